@@ -1,7 +1,7 @@
 /** What an app gets from an embedded peer. Options: --only NAMES (see `parts`) --runs N --etcd PATH --format json. */
 import { setTimeout } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
-import { AppProcesses } from '../test/coordination/app-processes.js'
+import { AppProcesses } from '../test/features/coordination/app-processes.js'
 import type { Commands } from './apps/app.js'
 import { type PutLoad, putsPerSecond } from './apps/loads.js'
 import { queueBacklogRows, queueIdleRows, queueLatencyRows, queueRateRows } from './apps/queues.js'

@@ -3,7 +3,7 @@
  * judged and the managers' tables are compared. What each kind of fault is: test/chaos/README.md.
  */
 import { messageOf } from '../lib/base/errors.js'
-import { describeOperation } from '../lib/sim/linearizability/index.js'
+import { describeOperation } from '../lib/lab/sim/linearizability/index.js'
 import { readChaosArguments, usage } from '../test/chaos/arguments.js'
 import { type ChaosReport, isGood, runChaos } from '../test/chaos/run.js'
 

@@ -12,23 +12,23 @@ const entries = {
   index: 'lib/index.ts',
   raft: 'lib/raft/index.ts',
   'raft-core': 'lib/raft/core/index.ts',
-  drivers: 'lib/drivers/index.ts',
-  compose: 'lib/compose/index.ts',
-  'docker-api': 'lib/docker-api/index.ts',
-  kubernetes: 'lib/drivers/kubernetes/index.ts',
-  queue: 'lib/queue/index.ts',
-  'node-cron': 'lib/coordination/node-cron.ts',
-  'socket-io': 'lib/adapters/socket-io/index.ts',
-  'express-session': 'lib/adapters/express-session.ts',
-  'fastify-session': 'lib/adapters/fastify-session.ts',
-  'express-rate-limit': 'lib/adapters/express-rate-limit.ts',
-  sim: 'lib/sim/index.ts',
-  testing: 'lib/testing/index.ts',
-  cli: 'lib/cli/main.ts',
-  'peer-process': 'lib/cli/demo/peer-process.ts',
-  'skein-proxy': 'lib/ingress/skein-proxy.ts',
+  drivers: 'lib/runtime/drivers/index.ts',
+  compose: 'lib/features/stacks/compose/index.ts',
+  'docker-api': 'lib/frontends/docker-api/index.ts',
+  kubernetes: 'lib/runtime/drivers/kubernetes/index.ts',
+  queue: 'lib/features/queues/index.ts',
+  'node-cron': 'lib/features/coordination/node-cron.ts',
+  'socket-io': 'lib/frontends/adapters/socket-io/index.ts',
+  'express-session': 'lib/frontends/adapters/express-session.ts',
+  'fastify-session': 'lib/frontends/adapters/fastify-session.ts',
+  'express-rate-limit': 'lib/frontends/adapters/express-rate-limit.ts',
+  sim: 'lib/lab/sim/index.ts',
+  testing: 'lib/lab/testing/index.ts',
+  cli: 'lib/frontends/cli/main.ts',
+  'peer-process': 'lib/frontends/cli/demo/peer-process.ts',
+  'skein-proxy': 'lib/runtime/ingress/skein-proxy.ts',
   'skein-thread': 'lib/peer/thread/skein-thread.ts',
-  janitor: 'lib/cli/demo/janitor.ts',
+  janitor: 'lib/frontends/cli/demo/janitor.ts',
 }
 const programs = new Set(['cli', 'peer-process', 'skein-proxy', 'skein-thread', 'janitor'])
 
@@ -54,9 +54,9 @@ export async function bundle(root) {
   const published = { entryPoints: entries, splitting: true, outdir: out, chunkNames: '[name]-[hash]', minifySyntax: true }
   await build({ ...common(root), ...published, plugins: [fewChunks, withoutComments, requiring, bundling] })
   // It runs in a container that sees no package.
-  await build({ ...common(root), entryPoints: ['lib/files/mirror/skein-mover.ts'], outdir: out })
+  await build({ ...common(root), entryPoints: ['lib/runtime/files/mirror/skein-mover.ts'], outdir: out })
   // It starts twice for every stage of a student's Raft, and must not split the chunks that peers load.
-  await build({ ...common(root), entryPoints: ['lib/grader/skein-grader.ts'], outdir: out })
+  await build({ ...common(root), entryPoints: ['lib/lab/grader/skein-grader.ts'], outdir: out })
   dropBareImports(out)
   for (const [name, { licence }] of Object.entries(bundled))
     copyFileSync(join(root, 'node_modules', name, licence), join(out, `${name}.${licence}`))
@@ -76,14 +76,14 @@ export async function bundle(root) {
     await build({ ...common(root), ...app, entryPoints: [`bench/overlay/${name}.ts`], outfile: join(members, `${file}.cjs`) })
   // Tests restart these often, and chaos times that. The hundreds of files in dist/lib/ would make it much slower than for the package.
   const restarted = {
-    entryPoints: ['test/chaos/peer-process.ts', 'test/coordination/peer-process.ts'],
+    entryPoints: ['test/chaos/peer-process.ts', 'test/features/coordination/peer-process.ts'],
     outdir: join(root, 'dist', 'test'),
     entryNames: '[dir]/[name].bundle',
   }
   await build({ ...common(root), ...restarted, plugins: [withoutComments, bundling] })
   const thread = {
-    entryPoints: ['test/coordination/faulty-network.ts'],
-    outfile: join(root, 'dist/test/coordination', 'skein-thread.js'),
+    entryPoints: ['test/features/coordination/faulty-network.ts'],
+    outfile: join(root, 'dist/test/features/coordination', 'skein-thread.js'),
   }
   await build({ ...common(root), ...thread, plugins: [withoutComments, bundling] })
   const types = join(out, 'types')

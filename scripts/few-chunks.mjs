@@ -5,22 +5,27 @@ import { relative, resolve } from 'node:path'
 
 /** The starts that must be quick, and the entries that are used without a peer. Only these decide how shared code is cut. */
 const deciding = [
-  'lib/cli/run.ts',
-  'lib/cli/system.ts',
-  'lib/cli/all-commands.ts',
+  'lib/frontends/cli/run.ts',
+  'lib/frontends/cli/system.ts',
+  'lib/frontends/cli/all-commands.ts',
   'lib/peer/peer.ts',
   'lib/peer/manager-part.ts',
-  'lib/client/connect.ts',
-  'lib/ingress/proxy/node-proxy.ts',
-  'lib/drivers/index.ts',
-  'lib/compose/index.ts',
-  'lib/docker-api/index.ts',
-  'lib/drivers/kubernetes/index.ts',
+  'lib/peer/client/connect.ts',
+  'lib/runtime/ingress/proxy/node-proxy.ts',
+  'lib/runtime/drivers/index.ts',
+  'lib/features/stacks/compose/index.ts',
+  'lib/frontends/docker-api/index.ts',
+  'lib/runtime/drivers/kubernetes/index.ts',
   'lib/raft/index.ts',
   'lib/raft/core/index.ts',
 ]
 /** Programs export nothing, so they are bundled as they are. */
-const programs = ['lib/cli/main.ts', 'lib/ingress/skein-proxy.ts', 'lib/cli/demo/peer-process.ts', 'lib/cli/demo/janitor.ts']
+const programs = [
+  'lib/frontends/cli/main.ts',
+  'lib/runtime/ingress/skein-proxy.ts',
+  'lib/frontends/cli/demo/peer-process.ts',
+  'lib/frontends/cli/demo/janitor.ts',
+]
 
 /** Every other entry is made to reach all deciding modules, so it splits none of their chunks. `dropBareImports` undoes that. */
 export const fewChunks = {

@@ -23,12 +23,12 @@ const copied = {
   'lib/raft/core': [
     'lib/base',
     'lib/raft/core',
-    'lib/sim',
+    'lib/lab/sim',
     'test/raft/core',
     'test/paper/raft-paper.test.js',
-    'test/sim/raft-seeds.js',
+    'test/lab/sim/raft-seeds.js',
   ],
-  'lib/raft/wal': ['lib/base', 'lib/wire', 'lib/storage', 'lib/raft/core', 'lib/raft/wal', 'test/raft/wal'],
+  'lib/raft/wal': ['lib/base', 'lib/base/wire', 'lib/base/storage', 'lib/raft/core', 'lib/raft/wal', 'test/raft/wal'],
 }
 const contracts = ['test/raft/contract.js', 'test/raft/checked-contract.js']
 /** A mutant counts as hung after this multiple of the unmodified code's run time. */

@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { dirname, join } from 'node:path'
 import { build } from 'esbuild'
 
-const pages = { dashboard: 'lib/web/dashboard/page', 'raft-lab': 'lib/web/raft-lab/page' }
+const pages = { dashboard: 'lib/features/web/dashboard/page', 'raft-lab': 'lib/lab/raft-lab/page' }
 
 export async function bundlePages(root) {
   const out = join(root, 'dist', 'npm')

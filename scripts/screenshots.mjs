@@ -2,7 +2,7 @@
 // Usage: node scripts/screenshots.mjs [SCENE...]
 import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { lessons } from '../dist/lib/web/raft-lab/lessons.js'
+import { lessons } from '../dist/lib/lab/raft-lab/lessons.js'
 import { launchBrowser, openPage } from '../dist/test/support/browser.js'
 import { dashboardScene } from './dashboard-scene.mjs'
 

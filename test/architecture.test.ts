@@ -210,7 +210,7 @@ t.test('no file imports itself through others, not even for a type', async (t) =
 
 t.test('outside drivers/, only model/driver-abilities knows a driver by its name', async (t) => {
   const naming = /(['"`])docker\1|driverStatus\??\.docker\b|\bdriver(?:\.name)? [!=]== '(?:process|inline)'/
-  const isAllowed = (path: string): boolean => path.startsWith('drivers/docker/') || path === 'model/driver-abilities.ts'
+  const isAllowed = (path: string): boolean => path.startsWith('runtime/drivers/docker/') || path === 'model/driver-abilities.ts'
   const found = files.flatMap((file) => {
     const path = relative(lib, file).replaceAll('\\', '/')
     const lines = isAllowed(path) ? [] : readFileSync(file, 'utf8').split('\n')
@@ -221,7 +221,7 @@ t.test('outside drivers/, only model/driver-abilities knows a driver by its name
 
 t.test('the command line and the dashboard reach a running cluster only through the public client', async (t) => {
   // The process of the demo's peers is no door: it breaks its own links for the story.
-  const isDoor = (file: string): boolean => /^(cli|web\/dashboard)\//.test(file) && file !== 'cli/demo/peer-process.ts'
+  const isDoor = (file: string): boolean => /^(cli|web\/dashboard)\//.test(file) && file !== 'frontends/cli/demo/peer-process.ts'
   const cannotCall = [
     'base',
     'model',
@@ -237,16 +237,16 @@ t.test('the command line and the dashboard reach a running cluster only through 
   ]
   // These files hold public functions of the package, and helpers that contact nobody.
   const alsoAllowed = [
-    'client/connect.ts',
-    'client/backup-file.ts',
+    'peer/client/connect.ts',
+    'features/backup/backup-file.ts',
     'peer/peer.ts',
     'peer/options.ts',
     'peer/directory/control-file-location.ts',
-    'security/join-token.ts',
+    'protocol/security/join-token.ts',
     'overlay/transport/addresses.ts',
     // Contexts check a key's form and store it, without a cluster.
-    'security/access-key.ts',
-    'storage/whole-file.ts',
+    'protocol/security/access-key.ts',
+    'base/storage/whole-file.ts',
   ]
   const inner = imports.filter(({ from, to }) => isDoor(from) && !cannotCall.includes(folderOf(to)) && !alsoAllowed.includes(to))
   t.strictSame(inner, [], 'no import of the inside of the client, a peer or a manager')
@@ -267,9 +267,9 @@ t.test('the command line and the dashboard reach a running cluster only through 
 })
 
 t.test('the code that loads a stack from text has no way to the disk or the environment', async (t) => {
-  const reached = new Set(['compose/load-text.ts'])
+  const reached = new Set(['features/stacks/compose/load-text.ts'])
   for (const file of reached) for (const each of imports) if (each.from === file && !each.typeOnly) reached.add(each.to)
-  t.ok(reached.has('compose/stack.ts'), 'the loader was found')
+  t.ok(reached.has('features/stacks/compose/stack.ts'), 'the loader was found')
   const outside = /'node:(?!(?:path|util|buffer|net|crypto)')|\bprocess\.(?:env|cwd|stdin)|\bimport\(/
   t.strictSame(
     [...reached].filter((file) => outside.test(readFileSync(join(lib, file), 'utf8'))),
@@ -299,8 +299,8 @@ t.test('no code tests the name of a verb', async (t) => {
 t.test('the check detects an upward import and a cycle', async (t) => {
   const at = { typeOnly: true, line: 1 }
   t.notOk(allowed({ ...at, from: 'base/ids.ts', to: 'model/task.ts' }))
-  t.notOk(allowed({ ...at, from: 'agent/agent.ts', to: 'store/store.ts' }))
-  t.notOk(allowed({ ...at, from: 'peer/peer.ts', to: 'cli/main.ts' }))
+  t.notOk(allowed({ ...at, from: 'runtime/agent/agent.ts', to: 'protocol/store/store.ts' }))
+  t.notOk(allowed({ ...at, from: 'peer/peer.ts', to: 'frontends/cli/main.ts' }))
   t.ok(allowed({ ...at, from: 'model/task.ts', to: 'base/ids.ts' }))
   const loop = new Map([
     ['a', ['b']],

@@ -4,11 +4,11 @@ import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { Command } from 'commander'
 import t from 'tap'
-import { buildProgram } from '../lib/cli/program.js'
-import { parseStack } from '../lib/compose/stack.js'
-import { splitWords } from '../lib/compose/words.js'
-import { fakeWorld, run } from './cli/fake-world.js'
+import { parseStack } from '../lib/features/stacks/compose/stack.js'
+import { splitWords } from '../lib/features/stacks/compose/words.js'
+import { buildProgram } from '../lib/frontends/cli/program.js'
 import { documents, page, read, root } from './documents.js'
+import { fakeWorld, run } from './frontends/cli/fake-world.js'
 
 /** Code blocks of a page, by language. */
 function blocks(page: string, language: string): string[] {

@@ -2,20 +2,20 @@
 import { existsSync, readdirSync } from 'node:fs'
 import type { Command } from 'commander'
 import t from 'tap'
-import { exitCodes } from '../lib/cli/index.js'
-import { buildProgram } from '../lib/cli/program.js'
-import { sessionlessMs } from '../lib/dispatcher/node-verdicts.js'
+import { sessionlessMs } from '../lib/control/dispatcher/node-verdicts.js'
+import { exitCodes } from '../lib/frontends/cli/index.js'
+import { buildProgram } from '../lib/frontends/cli/program.js'
 import { createPeer } from '../lib/index.js'
 import { defaultClusterSettings } from '../lib/model/cluster.js'
 import { replicasMax } from '../lib/model/mode.js'
 import { networksMax, networksOfClusterMax } from '../lib/model/network.js'
 import { payloadBytesMax } from '../lib/model/payload.js'
 import { raftMetricsOf } from '../lib/peer/status/raft-metrics.js'
+import { commandBytesMax } from '../lib/protocol/store/command-codec.js'
+import { keyBytesMax, valueBytesMax } from '../lib/protocol/store/nouns/kv/ops.js'
 import type { RaftRunnerMetrics } from '../lib/raft/index.js'
-import { commandBytesMax } from '../lib/store/command-codec.js'
-import { keyBytesMax, valueBytesMax } from '../lib/store/nouns/kv/ops.js'
-import { fakeWorld } from './cli/fake-world.js'
 import { documents, page, read, root } from './documents.js'
+import { fakeWorld } from './frontends/cli/fake-world.js'
 
 t.test('metrics.md names every metric, and no other, in both ways to write it', { timeout: 60_000 }, async (t) => {
   const rows = [...page('reference/metrics').matchAll(/^\| `(\w+)` \| (?:`(\w+)` \| )?[a-z0-9 ]+ \|/gm)]
@@ -89,10 +89,10 @@ t.test('README.md and ARCHITECTURE.md stay within their word limits', async (t) 
 t.test('the verb that ARCHITECTURE.md shows stands in three files, as it is printed', async (t) => {
   const sources = readdirSync(`${root}/lib`, { recursive: true, encoding: 'utf8' }).filter((path) => /\.tsx?$/.test(path))
   const files = sources.filter((path) => read(`lib/${path}`).includes("'nodes.label'"))
-  t.same(files.toSorted(), ['client/nodes.ts', 'contract/nodes.ts', 'manager/control/nodes.ts'])
+  t.same(files.toSorted(), ['control/client/nodes.ts', 'protocol/contract/nodes.ts', 'control/manager/api/nodes.ts'])
   const samples = [...read('ARCHITECTURE.md').matchAll(/```ts\n([^`]+)```/g)].map(([, code]) => code as string)
   t.same(
     samples.map((code) => files.find((path) => read(`lib/${path}`).includes(code))),
-    ['contract/nodes.ts', 'manager/control/nodes.ts', 'client/nodes.ts'],
+    ['protocol/contract/nodes.ts', 'control/manager/api/nodes.ts', 'control/client/nodes.ts'],
   )
 })

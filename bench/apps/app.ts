@@ -10,7 +10,7 @@ createServer((_request, response) => response.end('ok')).listen(0, '127.0.0.1')
 const given = JSON.parse(process.argv[2]!)
 const { entry = new URL('../../npm/index.js', import.meta.url).href, ...options } = given ?? {}
 const peer: Peer = given && (await (await import(entry)).createPeer(options))
-const queues = (): Promise<typeof import('../../lib/queue/index.js')> => import(new URL('queue.js', entry).href)
+const queues = (): Promise<typeof import('../../lib/features/queues/index.js')> => import(new URL('queue.js', entry).href)
 
 let target: QueueTarget | undefined
 const jobTimesMs: number[] = []

@@ -1,6 +1,6 @@
 /** The loads on a job queue, the same for skein and for its rival. */
 import { deferred } from '../../lib/base/deferred.js'
-import type { Queue } from '../../lib/queue/index.js'
+import type { Queue } from '../../lib/features/queues/index.js'
 
 export const inFlight = 64
 export const sample = { to: 'user@example.com', subject: 'Welcome to the shop', template: 'welcome', user: 4_711 }

@@ -1,7 +1,7 @@
 /** The figures of `skein/queue`. The app is a client, as an app of Redis is. */
 import { setTimeout } from 'node:timers/promises'
 import { deferred } from '../../lib/base/deferred.js'
-import { AppProcesses } from '../../test/coordination/app-processes.js'
+import { AppProcesses } from '../../test/features/coordination/app-processes.js'
 import { atMost, median, type Row, skipped, timesRival } from '../report.js'
 import type { Commands } from './app.js'
 import { hasRedis, startBullMq } from './bullmq.js'
@@ -9,7 +9,7 @@ import { hostMs, inFlight, jobsPerSecond, sample, targetOf } from './queue-loads
 
 const published = (entry: string) => import(new URL(`../../npm/${entry}.js`, import.meta.url).href)
 const { connect }: typeof import('../../lib/index.js') = await published('index')
-const { createQueue }: typeof import('../../lib/queue/index.js') = await published('queue')
+const { createQueue }: typeof import('../../lib/features/queues/index.js') = await published('queue')
 export const rounded = (value: number): number => Math.round(value * 100) / 100
 const dayMs = 24 * 3_600_000
 

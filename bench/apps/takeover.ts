@@ -2,8 +2,8 @@
 import { setTimeout } from 'node:timers/promises'
 import { systemClock } from '../../lib/base/system.js'
 import { eventually } from '../../test/cluster/support.js'
-import { type App, AppProcesses } from '../../test/coordination/app-processes.js'
-import type { Commands } from '../../test/coordination/peer-process.js'
+import { type App, AppProcesses } from '../../test/features/coordination/app-processes.js'
+import type { Commands } from '../../test/features/coordination/peer-process.js'
 import { atLeast, atMost, median, type Row } from '../report.js'
 
 type Holder = App<Commands>

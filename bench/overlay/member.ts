@@ -6,7 +6,7 @@ import { foundKeyring } from '../../lib/model/keyring.js'
 import { DatagramLane, sealBytes, UdpSocket } from '../../lib/overlay/datagram/index.js'
 import { SwimRunner, tcpTriage } from '../../lib/overlay/swim/index.js'
 import { LinkPool } from '../../lib/overlay/transport/index.js'
-import { Credentials, parseKeyString } from '../../lib/security/index.js'
+import { Credentials, parseKeyString } from '../../lib/protocol/security/index.js'
 import { monotonicMs } from './monotonic.js'
 
 export interface MemberSetup {

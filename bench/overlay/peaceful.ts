@@ -1,7 +1,7 @@
 /** Targets T8 to T13: false deaths and steady-state cost, with the same seed counts as the other targets. */
 import { resolveSwimOptions, suspicionBounds } from '../../lib/overlay/swim/index.js'
-import type { Peace, ScenarioOptions } from '../../test/sim/overlay/index.js'
-import { keepPeace, type OverlaySim, pauseInTurns, stallAtRandom } from '../../test/sim/overlay/index.js'
+import type { Peace, ScenarioOptions } from '../../test/lab/sim/overlay/index.js'
+import { keepPeace, type OverlaySim, pauseInTurns, stallAtRandom } from '../../test/lab/sim/overlay/index.js'
 import { atMost, median, type Row } from '../report.js'
 import { type Cell, fullSeeds, type Note, round, sizes } from './cells.js'
 

@@ -7,7 +7,7 @@ import {
   meetAgain,
   restartAll,
   restartOne,
-} from '../../test/sim/overlay/index.js'
+} from '../../test/lab/sim/overlay/index.js'
 import { atMost, median, missed, percentile, type Row, skipped, toTell } from '../report.js'
 import { type Cell, firstWord, fullSeeds, type Note, round, type Size, sizes } from './cells.js'
 

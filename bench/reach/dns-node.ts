@@ -1,10 +1,10 @@
 /** A node's DNS server with the given number of services, and a bare UDP echo, on loopback. Sends both ports to its parent. */
-import { Catalog, namesOn } from '../../lib/discovery/index.js'
-import { bindUdp } from '../../lib/ingress/bind.js'
-import { Counters } from '../../lib/ingress/proxy/counters.js'
-import { AddressBook } from '../../lib/ingress/proxy/names/address-book.js'
-import { answerName, type NetworkView } from '../../lib/ingress/proxy/names/answer-name.js'
-import { DnsServer } from '../../lib/ingress/proxy/names/dns-server.js'
+import { Catalog, namesOn } from '../../lib/runtime/discovery/index.js'
+import { bindUdp } from '../../lib/runtime/ingress/bind.js'
+import { Counters } from '../../lib/runtime/ingress/proxy/counters.js'
+import { AddressBook } from '../../lib/runtime/ingress/proxy/names/address-book.js'
+import { answerName, type NetworkView } from '../../lib/runtime/ingress/proxy/names/answer-name.js'
+import { DnsServer } from '../../lib/runtime/ingress/proxy/names/dns-server.js'
 
 const networks = [{ id: 'shop', name: 'shop' }]
 const services = Array.from({ length: Number(process.argv[2]) }, (_, at) => ({

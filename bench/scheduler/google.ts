@@ -6,10 +6,10 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { releaseLevel } from '../../lib/base/version.js'
-import { chunksOf } from '../../lib/orchestrator/chunks.js'
-import { planServices } from '../../lib/orchestrator/index.js'
+import { chunksOf } from '../../lib/control/orchestrator/chunks.js'
+import { planServices } from '../../lib/control/orchestrator/index.js'
 import { placementSteps } from '../../lib/scheduler/index.js'
-import { BenchCluster } from '../../test/orchestrator/bench-cluster.js'
+import { BenchCluster } from '../../test/control/orchestrator/bench-cluster.js'
 import { atLeast, atMost, type Row, skipped, toTell } from '../report.js'
 
 const dir = join(

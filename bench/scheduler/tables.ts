@@ -1,10 +1,10 @@
 /** Plans, places and applies the tasks of one service with the tables alone, at the sizes of SwarmKit's scheduler benchmarks. */
 import assert from 'node:assert/strict'
 import { releaseLevel } from '../../lib/base/version.js'
-import { chunksOf } from '../../lib/orchestrator/chunks.js'
-import { planEnforcement, planReaping, planServices } from '../../lib/orchestrator/index.js'
+import { chunksOf } from '../../lib/control/orchestrator/chunks.js'
+import { planEnforcement, planReaping, planServices } from '../../lib/control/orchestrator/index.js'
 import { placementSteps } from '../../lib/scheduler/index.js'
-import { BenchCluster } from '../../test/orchestrator/bench-cluster.js'
+import { BenchCluster } from '../../test/control/orchestrator/bench-cluster.js'
 import { atMost, median, type Row } from '../report.js'
 
 const sizes = [

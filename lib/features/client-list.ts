@@ -1,22 +1,22 @@
 /** The features' side of a client. This list loads with the package, so a `client.ts` keeps heavy code behind `import()`. */
 
-import { backupClient } from '../client/backup.js'
-import { blobsClient } from '../client/blobs.js'
-import type { ClientWorld } from '../client/calls.js'
-import { imagesClient } from '../client/images.js'
-import type { CoreNeeds } from '../client/index.js'
-import { kvClient } from '../client/kv/kv.js'
-import { problemsClient } from '../client/problems.js'
-import { queuesClient } from '../client/queues.js'
-import { topicsClient } from '../client/topics/topics.js'
-import { evacuate } from '../client/transfers.js'
-import { usageClient } from '../client/usage.js'
-import type { HandleWorld } from '../machines/handle.js'
-import { machinesClient } from '../machines/replication.js'
+import type { ClientWorld } from '../control/client/calls.js'
+import type { CoreNeeds } from '../control/client/index.js'
+import { backupClient } from './backup/client.js'
+import { blobsClient } from './blobs/client.js'
 import { type Coordinated, coordinationClient } from './coordination/client.js'
+import { imagesClient } from './images/client.js'
+import { kvClient } from './kv/client.js'
+import { machinesClient } from './machines/client.js'
+import type { HandleWorld } from './machines/handle.js'
+import { problemsClient } from './problems/client.js'
+import { queuesClient } from './queues/client.js'
 import { routesClient } from './routes/client.js'
 import { stacksClient } from './stacks/client.js'
+import { topicsClient } from './topics/client.js'
+import { usageClient } from './usage/client.js'
 import { volumesClient } from './volumes/client.js'
+import { evacuate } from './volumes/transfers.js'
 
 /** The members of `Cluster` that features supply. */
 export function featureMembers(world: ClientWorld & Coordinated & HandleWorld) {
@@ -37,4 +37,4 @@ export function featureMembers(world: ClientWorld & Coordinated & HandleWorld) {
   }
 }
 
-export const coreNeeds: CoreNeeds = { loadFiles: () => import('../client/files/spec-files.js'), evacuate }
+export const coreNeeds: CoreNeeds = { loadFiles: () => import('./blobs/spec-files.js'), evacuate }

@@ -40,7 +40,7 @@ export interface CatalogService extends InNamespace {
   readonly certificates?: readonly { readonly pem: string; readonly hosts: readonly string[] }[]
   /** The text of each secret that `basicAuth` names. Nodes keep it in memory only. */
   readonly users?: readonly { readonly secret: string; readonly text: string }[]
-  /** How routes with guards travel; see `dispatcher/guarded-routes`. A `Catalog` spreads this field over the entry. */
+  /** How routes with guards travel; see `control/dispatcher/guarded-routes`. A `Catalog` spreads this field over the entry. */
   readonly guarded?: Pick<CatalogService, 'routes'>
   /** The entry is meant only for nodes of earlier releases. A `Catalog` drops it. */
   readonly isStandIn?: true

@@ -1,11 +1,11 @@
-/** What a log entry says besides its operations, and what applying it gives. The operations are in `store/nouns`. */
+/** What a log entry says besides its operations, and what applying it gives. The operations are in `protocol/store/nouns`. */
 import type { AuditFacts } from './audit.js'
 import type { TaskState } from './task.js'
 
 export interface CommandHead {
   /** Makes retries safe. A command whose id was applied recently returns the first outcome and changes nothing. */
   readonly requestId: string
-  /** The leader's time when it proposed the command (see `store/leader-time`). Apply reads no local clock. */
+  /** The leader's time when it proposed the command (see `protocol/store/leader-time`). Apply reads no local clock. */
   readonly atMs: number
   /** The leader's wall clock, in commands that check certificate expiry. Needs level 3. Default: `atMs`. */
   readonly wallMs?: number

@@ -12,7 +12,7 @@ import type { Node } from './node.js'
 import type { ResolvedServiceSpec } from './service.js'
 import { runsPlatform } from './stored-image.js'
 
-/** Ends the trouble of a driver whose peer may not open the engine's socket. `drivers/docker/engine` writes these words. */
+/** Ends the trouble of a driver whose peer may not open the engine's socket. `runtime/drivers/docker/engine` writes these words. */
 export const closedSocketWords = 'refuses this user; add the user to the group docker'
 
 /** Begins the `namesObstacle` of a node whose containers resolve no name at all. */

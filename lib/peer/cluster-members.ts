@@ -1,8 +1,8 @@
-import type { AppSide } from '../client/app-side.js'
-import type { Call } from '../contract/call.js'
-import type { Cluster } from '../contract/cluster.js'
-import type { Replication } from '../contract/machines.js'
 import type { NodeRole } from '../model/node.js'
+import type { Call } from '../protocol/contract/call.js'
+import type { Cluster } from '../protocol/contract/cluster.js'
+import type { Replication } from '../protocol/contract/machines.js'
+import type { AppSide } from './client/app-side.js'
 
 export interface ClusterMembers extends Cluster, Replication {}
 

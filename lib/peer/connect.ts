@@ -1,6 +1,6 @@
 import { requireRealTimers } from '../base/timers.js'
-import { type ClientOptions, connect as connectHere } from '../client/connect.js'
-import type { Client } from '../contract/cluster.js'
+import type { Client } from '../protocol/contract/cluster.js'
+import { type ClientOptions, connect as connectHere } from './client/connect.js'
 import { hangMsOf, type ThreadOptions } from './thread-options.js'
 
 /** The options of `connect`. */

@@ -2,7 +2,7 @@
 import { isAbsolute } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { messageOf, SkeinError } from '../base/errors.js'
-import type { RuntimeDriver } from '../drivers/driver.js'
+import type { RuntimeDriver } from '../runtime/drivers/driver.js'
 
 export const driverModuleWords =
   "expected the URL of a module whose default export is the list of drivers, such as new URL('./drivers.mjs', import.meta.url)"

@@ -1,8 +1,8 @@
 /** Produces the events of `peer.on` that no other part emits. */
 
 import type { Clock } from '../base/clock.js'
-import type { Status } from '../contract/status.js'
 import type { NodeRole } from '../model/node.js'
+import type { Status } from '../protocol/contract/status.js'
 import type { AppEvents } from './app-events.js'
 import type { PeerMembership } from './membership/peer-membership.js'
 import type { PeerEvents } from './types.js'

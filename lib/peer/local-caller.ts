@@ -2,8 +2,8 @@ import type { Clock } from '../base/clock.js'
 import { isSkeinError } from '../base/errors.js'
 import { pause } from '../base/pause.js'
 import { Rounds } from '../base/rounds.js'
-import { isInconclusive } from '../client/connection/link-caller.js'
-import type { CallHead, StreamHead } from '../contract/call.js'
+import { isInconclusive } from '../control/client/connection/link-caller.js'
+import type { CallHead, StreamHead } from '../protocol/contract/call.js'
 import {
   type ControlCaller,
   type Params,
@@ -12,8 +12,8 @@ import {
   traitsOf,
   unknownOutcome,
   type Verb,
-} from '../contract/control.js'
-import type { Cursor } from '../contract/define.js'
+} from '../protocol/contract/control.js'
+import type { Cursor } from '../protocol/contract/define.js'
 
 /** How often a watch checks whether it should switch between the local manager and a remote manager. */
 const lookEveryMs = 1_000

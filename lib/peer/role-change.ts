@@ -7,10 +7,10 @@
  */
 
 import type { Logger } from '../base/logger.js'
-import type { RenewAnswer } from '../contract/peers/join.js'
-import type { ManagerAddress } from '../contract/peers/session.js'
 import type { LinkPool } from '../overlay/transport/index.js'
-import { type KeyPair, mustRenew } from '../security/index.js'
+import type { RenewAnswer } from '../protocol/contract/peers/join.js'
+import type { ManagerAddress } from '../protocol/contract/peers/session.js'
+import { type KeyPair, mustRenew } from '../protocol/security/index.js'
 import type { StoredIdentity } from './directory/state-dir.js'
 import type { OwnKeys } from './keys/own-keys.js'
 import type { ManagerPart } from './manager-part.js'

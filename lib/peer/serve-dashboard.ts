@@ -1,9 +1,9 @@
 import { systemClock } from '../base/system.js'
-import { connect } from '../client/connect.js'
-import { namespaceOfApi } from '../client/namespace-apis.js'
-import type { Cluster } from '../contract/cluster.js'
 import { checkDashboardOptions, type DashboardOptions } from '../model/dashboard-options.js'
 import { allNamespaces } from '../model/namespace.js'
+import type { Cluster } from '../protocol/contract/cluster.js'
+import { connect } from './client/connect.js'
+import { namespaceOfApi } from './client/namespace-apis.js'
 import type { Dashboard } from './types.js'
 
 /** A dashboard that `serveDashboard` has started. */
@@ -24,7 +24,7 @@ export interface ServedDashboard extends Dashboard, AsyncDisposable {
  */
 export async function serveDashboard(cluster: Cluster, o: DashboardOptions = {}): Promise<ServedDashboard> {
   const options = checkDashboardOptions(o)
-  const web = await import('../web/dashboard/server.js')
+  const web = await import('../features/web/dashboard/server.js')
   const namespace = namespaceOfApi(cluster)
   const { address, url, link, stop } = await web.serveDashboard({
     ...options,

@@ -1,4 +1,4 @@
-import { invalidOption } from '../contract/call-options.js'
+import { invalidOption } from '../protocol/contract/call-options.js'
 
 export interface ThreadOptions {
   /**

@@ -1,13 +1,13 @@
 import type { Clock } from '../base/clock.js'
-import type { Cluster } from '../contract/cluster.js'
-import type { LeaseOptions, Registration, Turn } from '../contract/leases.js'
-import type { Replication } from '../contract/machines.js'
-import type { Endpoints } from '../contract/networks.js'
-import type { Status } from '../contract/status.js'
 import type { NodeRole } from '../model/node.js'
 import type { DatagramSocket } from '../overlay/datagram/index.js'
 import type { Triage } from '../overlay/swim/index.js'
 import type { Transport } from '../overlay/transport/index.js'
+import type { Cluster } from '../protocol/contract/cluster.js'
+import type { LeaseOptions, Registration, Turn } from '../protocol/contract/leases.js'
+import type { Replication } from '../protocol/contract/machines.js'
+import type { Endpoints } from '../protocol/contract/networks.js'
+import type { Status } from '../protocol/contract/status.js'
 import type { LeaveOptions, StopOptions } from './stopping/stop-options.js'
 
 /** The names that `peer.on` takes, each with the arguments of its listener. */

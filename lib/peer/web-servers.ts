@@ -1,13 +1,13 @@
 /** A peer's optional HTTP servers. Their code is loaded only if an option asks for them. */
 import type { Clock } from '../base/clock.js'
 import { messageOf, SkeinError } from '../base/errors.js'
-import { connect } from '../client/connect.js'
 import type { FullManager } from '../features/manager-list.js'
-import type { Ingress } from '../ingress/index.js'
+import type { DashboardServer } from '../features/web/dashboard/server.js'
+import type { HttpServer } from '../features/web/http-server.js'
+import type { MetricValues } from '../features/web/monitoring/prometheus.js'
 import { allNamespaces } from '../model/namespace.js'
-import type { DashboardServer } from '../web/dashboard/server.js'
-import type { HttpServer } from '../web/http-server.js'
-import type { MetricValues } from '../web/monitoring/prometheus.js'
+import type { Ingress } from '../runtime/ingress/index.js'
+import { connect } from './client/connect.js'
 import type { ResolvedPeerOptions } from './options.js'
 import type { Part } from './parts.js'
 import { whyNotReady } from './status/readiness.js'
@@ -66,7 +66,7 @@ export class WebServers {
   async #serveDashboard(): Promise<void> {
     const { options, peer, clock } = this.#world
     if (options.dashboard === undefined) return
-    const { serveDashboard } = await import('../web/dashboard/server.js')
+    const { serveDashboard } = await import('../features/web/dashboard/server.js')
     const { dashboard, httpPorts } = options
     this.#dashboard = await serveDashboard({ ...dashboard, cluster: peer.namespace(allNamespaces), clock, connect, httpPorts })
   }
@@ -74,7 +74,7 @@ export class WebServers {
   async #serveMonitoring(): Promise<void> {
     const { options, peer, manager, isStopping } = this.#world
     if (options.monitoring === undefined) return
-    const { serveMonitoring } = await import('../web/monitoring/server.js')
+    const { serveMonitoring } = await import('../features/web/monitoring/server.js')
     const hang = (): string[] => [this.#world.whyHung() ?? []].flat()
     this.#monitoring = await serveMonitoring(options.monitoring.listen, {
       metrics: () => this.#metrics(),

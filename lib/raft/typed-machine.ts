@@ -1,8 +1,8 @@
 /**
  * Adapts a typed state machine to the runner. Also replicates results for exactly-once retries, and the ids of removed members.
  */
-import { decode, encode } from '../wire/codec.js'
-import { anything, array, badMessage, bytes, natural, string } from '../wire/decode.js'
+import { decode, encode } from '../base/wire/codec.js'
+import { anything, array, badMessage, bytes, natural, string } from '../base/wire/decode.js'
 import type { RaftId } from './core/index.js'
 import type { EntryPosition, StateMachine as RunnerStateMachine } from './runner/index.js'
 import { readTuple } from './wal/index.js'

@@ -4,8 +4,8 @@
  */
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import { isTerminal } from '../model/task.js'
-import { type Share, sharesOf } from '../store/nouns/task/census.js'
-import type { View } from '../store/view.js'
+import { type Share, sharesOf } from '../protocol/store/nouns/task/census.js'
+import type { View } from '../protocol/store/view.js'
 
 /** A rule, with the ids of the nodes that have a task of the other service. */
 export interface Rule {

@@ -7,7 +7,7 @@
 import { defaultNamespace, namespaceOf } from '../model/namespace.js'
 import type { Resources } from '../model/resources.js'
 import { dataOf } from '../model/volume.js'
-import type { View } from '../store/view.js'
+import type { View } from '../protocol/store/view.js'
 import type { Group } from './groups.js'
 import type { NodeTable } from './node-table.js'
 import type { PlacementStep } from './step.js'

@@ -2,7 +2,7 @@
 
 import { driverObstacle } from '../model/driver-status.js'
 import { claimsOfTask, type PortClaim } from '../model/port.js'
-import type { VolumeHome } from '../store/nouns/volume/queries.js'
+import type { VolumeHome } from '../protocol/store/nouns/volume/queries.js'
 import { breaks, type Rule } from './affinity.js'
 import type { Group } from './groups.js'
 import { type HeldPort, type NodeTable, status } from './node-table.js'

@@ -4,8 +4,8 @@ import { meetsConstraints } from '../model/constraints.js'
 import type { Node } from '../model/node.js'
 import type { ResolvedServiceSpec } from '../model/service.js'
 import { isTerminal, rank, type Task, wasDisplaced } from '../model/task.js'
-import type { VolumeHome } from '../store/nouns/volume/queries.js'
-import type { View } from '../store/view.js'
+import type { VolumeHome } from '../protocol/store/nouns/volume/queries.js'
+import type { View } from '../protocol/store/view.js'
 
 export interface Group {
   readonly key: string

@@ -3,8 +3,8 @@
 import { qualifiedName } from '../model/namespace.js'
 import type { Amounts } from '../model/release.js'
 import type { ResolvedServiceSpec } from '../model/service.js'
-import { withTasks } from '../store/nouns/release/handover-room.js'
-import type { View } from '../store/view.js'
+import { withTasks } from '../protocol/store/nouns/release/handover-room.js'
+import type { View } from '../protocol/store/view.js'
 import type { NodeTable } from './node-table.js'
 import type { PlacementStep } from './step.js'
 

@@ -2,9 +2,9 @@
 import type { Task } from '../model/task.js'
 import { isHolding } from '../model/transfer.js'
 import { dataOf } from '../model/volume.js'
-import { usesData } from '../store/nouns/transfer/queries.js'
-import { homeOf } from '../store/nouns/volume/queries.js'
-import type { View } from '../store/view.js'
+import { usesData } from '../protocol/store/nouns/transfer/queries.js'
+import { homeOf } from '../protocol/store/nouns/volume/queries.js'
+import type { View } from '../protocol/store/view.js'
 import { type Group, holdsResources } from './groups.js'
 
 export class KeptRoom {

@@ -1,8 +1,8 @@
 /** Finds the node for a task that has no binding yet, but whose data belongs with bound data. Pure. */
 import { meetsConstraints } from '../model/constraints.js'
 import { boundVolumesOf, isPath, keyOf } from '../model/volume.js'
-import { dataOfTask, hasMarks, homeOf, lastRunOf, type SlotRef, type VolumeHome } from '../store/nouns/volume/queries.js'
-import type { View } from '../store/view.js'
+import { dataOfTask, hasMarks, homeOf, lastRunOf, type SlotRef, type VolumeHome } from '../protocol/store/nouns/volume/queries.js'
+import type { View } from '../protocol/store/view.js'
 
 interface Index {
   readonly version: number

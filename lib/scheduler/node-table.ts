@@ -9,8 +9,8 @@ import { claimsOfTask, collide, type PortClaim } from '../model/port.js'
 import type { Amounts } from '../model/release.js'
 import type { ResolvedServiceSpec } from '../model/service.js'
 import { levelOfTask } from '../model/task-level.js'
-import type { Share } from '../store/nouns/task/census.js'
-import type { View } from '../store/view.js'
+import type { Share } from '../protocol/store/nouns/task/census.js'
+import type { View } from '../protocol/store/view.js'
 import { affinitiesOf, affinityKeyOf, type Rule, rulesForPlacing } from './affinity.js'
 
 /** Whether a node accepts tasks at all (`open`), or why it does not. */

@@ -1,5 +1,5 @@
 /** Places the tasks of a global service. Each task names its node, so the scheduler only checks that the task fits there. Pure. */
-import type { View } from '../store/view.js'
+import type { View } from '../protocol/store/view.js'
 import { explain } from './explain.js'
 import type { Filters } from './filters.js'
 import type { Group } from './groups.js'

@@ -5,9 +5,9 @@
 
 import { readSpread } from '../model/constraints.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
-import type { Op } from '../store/command.js'
-import { type Census, sharesOf } from '../store/nouns/task/census.js'
-import type { View } from '../store/view.js'
+import type { Op } from '../protocol/store/command.js'
+import { type Census, sharesOf } from '../protocol/store/nouns/task/census.js'
+import type { View } from '../protocol/store/view.js'
 import { packer } from './binpack.js'
 import { explain, type PlacementReport } from './explain.js'
 import { FairQueue, priorityOf } from './fair-queue.js'

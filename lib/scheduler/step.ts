@@ -1,5 +1,5 @@
 /** What the ways of placing tasks hand back to the scheduler. */
-import type { Op } from '../store/command.js'
+import type { Op } from '../protocol/store/command.js'
 import type { PlacementReport } from './explain.js'
 
 /** One step of a placement. The caller may yield to the event loop between steps. */

@@ -8,7 +8,7 @@ import { claimsOfTask, collide } from '../model/port.js'
 import { addResources, fits, noResources } from '../model/resources.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import { type Task, wasDisplaced } from '../model/task.js'
-import type { View } from '../store/view.js'
+import type { View } from '../protocol/store/view.js'
 import { breaks, type Rule, rulesForPlacing } from './affinity.js'
 import { countsForSpread, holdsResources } from './groups.js'
 

@@ -1,9 +1,9 @@
 /** Places the tasks that have volumes or created paths: each goes to the node that has its data. Pure. */
 import type { Task } from '../model/task.js'
 import { dataOf, keyOf } from '../model/volume.js'
-import { transferHolding } from '../store/nouns/transfer/queries.js'
-import { boundVolumesOfTask, homeOf, homesOfTask, type VolumeHome } from '../store/nouns/volume/queries.js'
-import type { View } from '../store/view.js'
+import { transferHolding } from '../protocol/store/nouns/transfer/queries.js'
+import { boundVolumesOfTask, homeOf, homesOfTask, type VolumeHome } from '../protocol/store/nouns/volume/queries.js'
+import type { View } from '../protocol/store/view.js'
 import { type Group, groupKeyOf } from './groups.js'
 import { neighbourOf, tiedVolumes } from './neighbours.js'
 import type { PlacementStep } from './step.js'

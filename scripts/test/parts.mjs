@@ -18,7 +18,7 @@ const features = {
   rollouts: ['canary', 'update', 'outlook'],
   routes: ['http', 'http2', 'acme', 'front-door', 'balancer'],
   secrets: ['payloads'],
-  stacks: ['compose', 'cli/deploy'],
+  stacks: ['compose', 'frontends/cli/deploy'],
   upgrade: ['second-release', 'old-managers', 'stored-directories', 'level'],
   volumes: ['mounts', 'docker-data', 'docker-files', 'mirror'],
 }

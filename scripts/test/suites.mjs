@@ -4,9 +4,9 @@
 export const tiers = ['main', 'process', 'system']
 
 /** The later nine tenths of the two longest simulations' seeds. */
-export const moreSeeds = ['sim/raft-more-seeds', ...[2, 3, 4, 5].map((part) => `drill/simulated/seeds-${part}`)]
+export const moreSeeds = ['lab/sim/raft-more-seeds', ...[2, 3, 4, 5].map((part) => `drill/simulated/seeds-${part}`)]
 
-const mutants = ['raft/mutants', 'sim/mutants', 'grader/mutants', 'pairs/mutants/']
+const mutants = ['raft/mutants', 'lab/sim/mutants', 'lab/grader/mutants', 'pairs/mutants/']
 
 const restoreKills = ['source', 'target', 'leader'].map((victim) => `system/restore-kills/all-${victim}`)
 
@@ -34,12 +34,12 @@ export const suites = [...new Set([...tiers, 'quick', ...Object.keys(named)])]
 const impure = [
   'architecture',
   'chaos/',
-  'cli/',
+  'frontends/cli/',
   'cluster/',
   'docs',
-  'drivers/',
+  'runtime/drivers/',
   'examples/',
-  'manager/damaged-database',
+  'control/manager/damaged-database',
   'optional-options',
   'overlay/datagram/',
   'overlay/transport/',
@@ -63,23 +63,23 @@ const impure = [
   'raft/wal/inspect',
   'raft/wal/real-disk',
   'scripts/',
-  'storage/storage',
+  'base/storage/storage',
   'support/',
   'tutorials/',
 ]
 
 /** Seeded simulations, properties and fuzzing that take several seconds a file. */
 const simulations = [
-  'compose/budget',
-  'coordination/chaos',
+  'features/stacks/compose/budget',
+  'features/coordination/chaos',
   'deploys/',
-  'dispatcher/leader-change',
-  'dispatcher/registration-limit',
+  'control/dispatcher/leader-change',
+  'control/dispatcher/registration-limit',
   'drill/simulated',
   'fuzz/',
-  'grader/',
-  'orchestrator/converges',
-  'orchestrator/rollout/simulation',
+  'lab/grader/',
+  'control/orchestrator/converges',
+  'control/orchestrator/rollout/simulation',
   'overlay/gossip/attack',
   'overlay/gossip/comparison',
   'overlay/gossip/field-bugs',
@@ -96,7 +96,7 @@ const simulations = [
   'peer/discovery/network-gossip',
   'peer/keys/certificate-renewal',
   'peer/membership/peer-membership',
-  'sim/',
+  'lab/sim/',
 ]
 
 /** The impure files that `npm test` runs: real peers with real tasks and routes, and the layers. */
@@ -104,8 +104,8 @@ const smoke = ['architecture', 'cluster/audit', 'cluster/http', 'cluster/waiting
 
 /** The files of each of these folders share a process. */
 const batched = [
-  'cli/',
-  'drivers/docker/',
+  'frontends/cli/',
+  'runtime/drivers/docker/',
   'overlay/datagram/',
   'overlay/gossip/',
   'overlay/swim/',

@@ -1,7 +1,7 @@
 import { getEventListeners } from 'node:events'
 import t from 'tap'
 import { pause } from '../../lib/base/pause.js'
-import { ManualClock } from '../../lib/testing/manual-clock.js'
+import { ManualClock } from '../../lib/lab/testing/manual-clock.js'
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 

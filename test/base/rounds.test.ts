@@ -1,6 +1,6 @@
 import t from 'tap'
 import { Rounds } from '../../lib/base/rounds.js'
-import { ManualClock } from '../../lib/testing/manual-clock.js'
+import { ManualClock } from '../../lib/lab/testing/manual-clock.js'
 
 t.test('a hundred callbacks run once per period on two timers', async (t) => {
   const clock = new ManualClock()

@@ -1,4 +1,4 @@
-import { ManualClock } from '../../lib/testing/manual-clock.js'
+import { ManualClock } from '../../lib/lab/testing/manual-clock.js'
 
 /** A manual clock whose wall time can be set. */
 export class SetClock extends ManualClock {

@@ -11,7 +11,7 @@ import { cellsToRun, simulatorRows } from '../../bench/overlay/simulator.js'
 import { rowsOf } from '../../bench/overlay/timed.js'
 import { rowsOrFault } from '../../bench/report.js'
 import { resolveSwimOptions, suspicionBounds } from '../../lib/overlay/swim/index.js'
-import type { Peace } from '../sim/overlay/index.js'
+import type { Peace } from '../lab/sim/overlay/index.js'
 
 const short: Wanted = { form: 'short', targets: new Set(), sizes: new Set(), seeds: undefined }
 const calm: Peace = { falseDead: 0, suspicions: 0, nodeHours: 1, packetsPerSecond: 2, bytesPerSecond: 200, cpuMsPerSecond: 0.1 }

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { seededRandom } from '../../lib/base/random.js'
-import type { Operation } from '../../lib/sim/linearizability/index.js'
+import type { Operation } from '../../lib/lab/sim/linearizability/index.js'
 import { faultNames, faults } from './faults/index.js'
 import { cutsOf } from './faults/partition.js'
 import { differences } from './own-tables.js'

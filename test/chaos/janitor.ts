@@ -4,7 +4,7 @@
  */
 import { rm } from 'node:fs/promises'
 import { createInterface } from 'node:readline'
-import { isRunning, readProcess } from '../../lib/cli/demo/processes.js'
+import { isRunning, readProcess } from '../../lib/frontends/cli/demo/processes.js'
 
 // Ignore signals, and exit only when standard input closes.
 for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(name, () => undefined)

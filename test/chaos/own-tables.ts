@@ -1,9 +1,9 @@
 /** Instruments a manager's process: exposes its tables, and shrinks its log so that a lagging manager needs a snapshot. */
 import { createHash } from 'node:crypto'
+import { encode } from '../../lib/base/wire/codec.js'
+import { Store, tablesFromChunks } from '../../lib/protocol/store/index.js'
+import { packRow } from '../../lib/protocol/store/row-codec.js'
 import { RaftRunner, type RaftRunnerOptions } from '../../lib/raft/runner/index.js'
-import { Store, tablesFromChunks } from '../../lib/store/index.js'
-import { packRow } from '../../lib/store/row-codec.js'
-import { encode } from '../../lib/wire/codec.js'
 
 /** What one manager's tables hold. Two managers that applied the same entries have the same. */
 export interface OwnTables {

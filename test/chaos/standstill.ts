@@ -1,4 +1,4 @@
-import type { Operation } from '../../lib/sim/linearizability/index.js'
+import type { Operation } from '../../lib/lab/sim/linearizability/index.js'
 
 /** A period without any acknowledged write. */
 export interface Standstill {

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { below, pick, type Random } from '../../lib/base/random.js'
 import type { Cluster } from '../../lib/index.js'
-import type { Operation, Value } from '../../lib/sim/linearizability/index.js'
+import type { Operation, Value } from '../../lib/lab/sim/linearizability/index.js'
 
 /** What a client needs of the run. */
 export interface WorkloadWorld {

@@ -2,9 +2,9 @@
 
 import { Server } from 'socket.io'
 import t from 'tap'
-import { rateLimitStore } from '../../lib/adapters/express-rate-limit.js'
-import { sessionStore } from '../../lib/adapters/express-session.js'
-import { createAdapter } from '../../lib/adapters/socket-io/index.js'
+import { rateLimitStore } from '../../lib/frontends/adapters/express-rate-limit.js'
+import { sessionStore } from '../../lib/frontends/adapters/express-session.js'
+import { createAdapter } from '../../lib/frontends/adapters/socket-io/index.js'
 import type { Peer } from '../../lib/index.js'
 import { patienceMs } from '../support/eventually.js'
 import { limitedApp, testOtherUses, testRateLimit } from './adapters/rate-limit.js'

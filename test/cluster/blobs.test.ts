@@ -4,7 +4,6 @@ import { once } from 'node:events'
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import type { TaskBlobs } from '../../lib/drivers/task-blobs.js'
 import {
   connect,
   inlineDriver,
@@ -14,6 +13,7 @@ import {
   type ServiceSpec,
   writeBackup,
 } from '../../lib/index.js'
+import type { TaskBlobs } from '../../lib/runtime/drivers/task-blobs.js'
 import { eventually, freshDir, startPeer, type Teardown } from './support.js'
 
 t.setTimeout(240_000)

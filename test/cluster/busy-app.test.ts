@@ -1,7 +1,7 @@
 // An app that makes more calls than the cluster takes, and an app whose manager has no quorum.
 import t from 'tap'
-import { traitsOf, verbNames } from '../../lib/contract/control.js'
 import { connect } from '../../lib/index.js'
+import { traitsOf, verbNames } from '../../lib/protocol/contract/control.js'
 import { eventually, freshDir, startPeer } from './support.js'
 
 t.setTimeout(600_000)

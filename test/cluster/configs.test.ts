@@ -2,9 +2,9 @@ import { createHash, randomBytes } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import type { InlineContext } from '../../lib/drivers/index.js'
 import { connect, inlineDriver } from '../../lib/index.js'
 import { payloadBytesMax } from '../../lib/model/payload.js'
+import type { InlineContext } from '../../lib/runtime/drivers/index.js'
 import { eventually, freshDir, startPeer } from './support.js'
 
 t.test(

@@ -1,9 +1,9 @@
 // Three managers and a worker as real processes, under each kind of fault. SKEIN_ROUNDS=10 repeats the faults.
 import t from 'tap'
-import { type App, AppProcesses, resumed } from '../coordination/app-processes.js'
-import { violations } from '../coordination/history.js'
-import { jobViolations } from '../coordination/job-history.js'
-import type { Commands } from '../coordination/peer-process.js'
+import { type App, AppProcesses, resumed } from '../features/coordination/app-processes.js'
+import { violations } from '../features/coordination/history.js'
+import { jobViolations } from '../features/coordination/job-history.js'
+import type { Commands } from '../features/coordination/peer-process.js'
 import { eventually } from './support.js'
 
 const leaseMs = 2_000

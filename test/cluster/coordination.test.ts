@@ -10,9 +10,9 @@ import cron from 'node-cron'
 import oldestCron from 'oldest-node-cron'
 import t from 'tap'
 import { deferred } from '../../lib/base/deferred.js'
-import { runCoordinator } from '../../lib/coordination/node-cron.js'
+import { runCoordinator } from '../../lib/features/coordination/node-cron.js'
 import { connect, inlineDriver, type Peer, restoreBackup, type Turn, writeBackup } from '../../lib/index.js'
-import { recoverRaftDir } from '../../lib/offline/raft-recovery.js'
+import { recoverRaftDir } from '../../lib/peer/offline/raft-recovery.js'
 import { eventually, freshDir, startPeer } from './support.js'
 
 t.setTimeout(240_000)

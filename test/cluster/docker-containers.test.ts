@@ -4,9 +4,9 @@ import { request } from 'node:http'
 import type { Socket } from 'node:net'
 import { buffer } from 'node:stream/consumers'
 import t from 'tap'
-import { offersTerminals } from '../../lib/drivers/process/terminal.js'
 import { connect, processDriver } from '../../lib/index.js'
-import { filtered, startApi } from '../docker-api/support.js'
+import { offersTerminals } from '../../lib/runtime/drivers/process/terminal.js'
+import { filtered, startApi } from '../frontends/docker-api/support.js'
 import { eventually, freshDir, startPeer } from './support.js'
 
 const peer = await startPeer(t, { listen: '127.0.0.1:0', availability: 'drain' })

@@ -3,7 +3,7 @@ import t from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { connect } from '../../lib/index.js'
 import { stackLabel } from '../../lib/model/stack-label.js'
-import { startApi } from '../docker-api/support.js'
+import { startApi } from '../frontends/docker-api/support.js'
 import { startPeer } from './support.js'
 
 const peer = await startPeer(t, {})

@@ -3,7 +3,7 @@ import '../support/short-watch.js'
 import { writeFileSync } from 'node:fs'
 import t from 'tap'
 import { connect } from '../../lib/index.js'
-import { filtered, startApi, type TestApi } from '../docker-api/support.js'
+import { filtered, startApi, type TestApi } from '../frontends/docker-api/support.js'
 import { freePort, freePorts } from '../support/ports.js'
 import { eventually, freshDir, startPeer } from './support.js'
 

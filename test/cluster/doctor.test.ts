@@ -1,9 +1,9 @@
 import { spawnSync } from 'node:child_process'
 import t from 'tap'
 import { systemClock } from '../../lib/base/system.js'
-import type { Finding } from '../../lib/contract/doctor.js'
 import { connect } from '../../lib/index.js'
-import { fakeWorld, run } from '../cli/fake-world.js'
+import type { Finding } from '../../lib/protocol/contract/doctor.js'
+import { fakeWorld, run } from '../frontends/cli/fake-world.js'
 import { ReleaseYard, withoutFirstRelease } from './releases.js'
 import { eventually, freshDir, startPeer } from './support.js'
 

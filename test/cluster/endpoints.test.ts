@@ -1,7 +1,7 @@
 /** Endpoints on real peers of one process: who sees what, from the first task to the last, and while managers are away. */
 import t from 'tap'
 import { systemClock } from '../../lib/base/system.js'
-import { foundCluster } from '../../lib/cli/demo/story.js'
+import { foundCluster } from '../../lib/frontends/cli/demo/story.js'
 import { type Endpoint, inlineDriver, type Peer } from '../../lib/index.js'
 import { everybody, LinkFaults } from '../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../lib/peer/index.js'

@@ -1,4 +1,4 @@
-import { ManualClock } from '../../lib/testing/manual-clock.js'
+import { ManualClock } from '../../lib/lab/testing/manual-clock.js'
 
 const stepMs = 5
 /** A longer turn of the event loop counts as this long. */

@@ -5,9 +5,9 @@ import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import t from 'tap'
-import { loadStack } from '../../lib/compose/index.js'
+import { loadStack } from '../../lib/features/stacks/compose/index.js'
 import { connect, inlineDriver, isSkeinError, type Peer, processDriver } from '../../lib/index.js'
-import { formatJoinString, parseJoinString } from '../../lib/security/index.js'
+import { formatJoinString, parseJoinString } from '../../lib/protocol/security/index.js'
 import { createPeer, eventually, freshDir, startPeer } from './support.js'
 
 const untilAborted = (signal: AbortSignal): Promise<void> =>

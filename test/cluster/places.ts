@@ -1,12 +1,12 @@
 /** Fixtures for network fault tests: clusters in one process, over links that can be cut. */
 import type { Clock } from '../../lib/base/clock.js'
-import type { InlineContext } from '../../lib/drivers/index.js'
 import { inlineDriver, type Peer, type PeerOptions } from '../../lib/index.js'
 import { UdpSocket } from '../../lib/overlay/datagram/index.js'
 import { tcpTriage } from '../../lib/overlay/swim/index.js'
 import { LinkFaults, WsTransport } from '../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../lib/peer/index.js'
 import type { PeerNetwork } from '../../lib/peer/types.js'
+import type { InlineContext } from '../../lib/runtime/drivers/index.js'
 import { eventuallyBy } from '../support/eventually.js'
 import { freshDir, type Teardown } from './support.js'
 

@@ -4,8 +4,8 @@ import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import t from 'tap'
+import { createQueue } from '../../lib/features/queues/index.js'
 import { inlineDriver } from '../../lib/index.js'
-import { createQueue } from '../../lib/queue/index.js'
 import { eventually, startPeer } from './support.js'
 
 async function work({ signal }: { readonly signal: AbortSignal }): Promise<void> {

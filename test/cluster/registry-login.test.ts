@@ -5,10 +5,10 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import t from 'tap'
-import { authorize } from '../../lib/contract/authorize.js'
-import { lookUpTag } from '../../lib/images/index.js'
+import { lookUpTag } from '../../lib/features/images/index.js'
 import { createPeer, restoreBackup, writeBackup } from '../../lib/index.js'
 import { parseImage } from '../../lib/model/image.js'
+import { authorize } from '../../lib/protocol/contract/authorize.js'
 
 const manifest = '{"schemaVersion":2}'
 const credentials = { username: 'ci', password: 'secret' }

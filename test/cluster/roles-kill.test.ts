@@ -1,6 +1,6 @@
 import t from 'tap'
-import { clientUrl } from '../../lib/cli/demo/observe.js'
-import { foundCluster } from '../../lib/cli/demo/story.js'
+import { clientUrl } from '../../lib/frontends/cli/demo/observe.js'
+import { foundCluster } from '../../lib/frontends/cli/demo/story.js'
 import { connect } from '../../lib/index.js'
 import { openFleet } from '../support/fleet.js'
 import { eventually } from './support.js'

@@ -7,7 +7,7 @@ import { systemClock } from '../../lib/base/system.js'
 import { connect, isSkeinError, type Peer } from '../../lib/index.js'
 import { LinkPool } from '../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../lib/peer/peer.js'
-import { Credentials, formatJoinString, KeyStore, parseJoinString } from '../../lib/security/index.js'
+import { Credentials, formatJoinString, KeyStore, parseJoinString } from '../../lib/protocol/security/index.js'
 import { createPeer, eventually, freshDir, startPeer, type Teardown } from './support.js'
 
 /** Three managers, with a directory each. */

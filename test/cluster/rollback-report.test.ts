@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { systemClock, systemRandom } from '../../lib/base/system.js'
 import { connect } from '../../lib/index.js'
-import { fakeWorld, run } from '../cli/fake-world.js'
+import { fakeWorld, run } from '../frontends/cli/fake-world.js'
 import { freePort } from '../support/ports.js'
 import { freshDir, startPeer } from './support.js'
 

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { systemClock, systemRandom } from '../../lib/base/system.js'
 import { connect, processDriver } from '../../lib/index.js'
-import { fakeWorld, run } from '../cli/fake-world.js'
+import { fakeWorld, run } from '../frontends/cli/fake-world.js'
 import { freshDir, startPeer } from './support.js'
 
 t.setTimeout(300_000)

@@ -7,10 +7,10 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import t from 'tap'
 import { systemClock, systemRandom } from '../../lib/base/system.js'
-import { joinCluster } from '../../lib/client/connection/join-requests.js'
-import { readRenewAnswer } from '../../lib/contract/peers/join.js'
+import { joinCluster } from '../../lib/control/client/connection/join-requests.js'
 import { connect } from '../../lib/index.js'
 import { LinkPool } from '../../lib/overlay/transport/index.js'
+import { readRenewAnswer } from '../../lib/protocol/contract/peers/join.js'
 import {
   Credentials,
   digestOf,
@@ -21,7 +21,7 @@ import {
   parseJoinString,
   provePossession,
   trustOfToken,
-} from '../../lib/security/index.js'
+} from '../../lib/protocol/security/index.js'
 import { createPeer, eventually, freshDir, startPeer } from './support.js'
 
 /** Every file under a directory. */

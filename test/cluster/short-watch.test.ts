@@ -1,6 +1,6 @@
 import '../support/short-watch.js'
 import t from 'tap'
-import { trialMs } from '../../lib/client/follow/outlook.js'
+import { trialMs } from '../../lib/control/client/follow/outlook.js'
 import { defaultMonitorMs } from '../../lib/model/rollout.js'
 import { startPeer } from './support.js'
 

@@ -2,10 +2,10 @@
 
 import t from 'tap'
 import { systemClock, systemRandom } from '../../lib/base/system.js'
-import { askCredential, joinCluster } from '../../lib/client/connection/join-requests.js'
-import { methods } from '../../lib/contract/authorize.js'
+import { askCredential, joinCluster } from '../../lib/control/client/connection/join-requests.js'
 import { connect, isSkeinError, type Peer, SkeinError } from '../../lib/index.js'
 import { type Link, LinkPool } from '../../lib/overlay/transport/index.js'
+import { methods } from '../../lib/protocol/contract/authorize.js'
 import {
   Credentials,
   type CredentialsState,
@@ -13,7 +13,7 @@ import {
   makeKeyPair,
   parseJoinString,
   trustOfToken,
-} from '../../lib/security/index.js'
+} from '../../lib/protocol/security/index.js'
 import { createPeer, eventually, freshDir, startPeer, type Teardown } from './support.js'
 
 t.setTimeout(180_000)

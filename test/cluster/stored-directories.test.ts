@@ -5,7 +5,7 @@ import t from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { systemClock } from '../../lib/base/system.js'
 import { createPeerOver } from '../../lib/peer/index.js'
-import { Ledger } from '../machines/ledger.js'
+import { Ledger } from '../features/machines/ledger.js'
 import { realNetwork } from './places.js'
 import { eventually, freshDir, startPeer } from './support.js'
 

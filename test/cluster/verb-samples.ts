@@ -3,8 +3,8 @@ import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import * as v from 'valibot'
-import { type AnyVerb, traitsOf } from '../../lib/contract/control.js'
-import { readParams } from '../../lib/contract/read-params.js'
+import { type AnyVerb, traitsOf } from '../../lib/protocol/contract/control.js'
+import { readParams } from '../../lib/protocol/contract/read-params.js'
 
 interface Schema extends v.GenericSchema {
   readonly entries?: Readonly<Record<string, Schema>>

@@ -2,8 +2,8 @@ import { rejects } from 'node:assert'
 import t from 'tap'
 import { deferred } from '../../lib/base/deferred.js'
 import { SkeinError } from '../../lib/base/errors.js'
-import type { Verb } from '../../lib/contract/control.js'
-import type { Stacks } from '../../lib/contract/stacks.js'
+import type { Verb } from '../../lib/protocol/contract/control.js'
+import type { Stacks } from '../../lib/protocol/contract/stacks.js'
 import { type DeploySite, fileOf, onSite } from './site.js'
 
 const prune = { prune: true }

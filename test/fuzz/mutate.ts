@@ -1,6 +1,6 @@
 /** Makes bad input out of good: what a failing disk, a broken peer or an attacker would make of a valid message. */
 import { below, type Random } from '../../lib/base/random.js'
-import { decode, encode } from '../../lib/wire/index.js'
+import { decode, encode } from '../../lib/base/wire/index.js'
 
 /** MessagePack type bytes at the boundaries of their ranges. */
 const telling = [

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { meetsConstraints, parseConstraints, parseSpread } from '../../lib/model/constraints.js'
-import { BenchCluster, codeOf } from '../orchestrator/bench-cluster.js'
+import { BenchCluster, codeOf } from '../control/orchestrator/bench-cluster.js'
 
 const cluster = new BenchCluster()
 const id = cluster.node('alpha', {

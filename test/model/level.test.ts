@@ -3,7 +3,7 @@ import t from 'tap'
 import { releaseLevel, releaseVersion } from '../../lib/base/version.js'
 import { findLevel, holdLabel, ownSoftware, refuseOldManager } from '../../lib/model/level.js'
 import type { Node } from '../../lib/model/node.js'
-import { refuseAbove } from '../../lib/store/level-reached.js'
+import { refuseAbove } from '../../lib/protocol/store/level-reached.js'
 
 const description = { hostname: 'h', os: 'linux', arch: 'x64', pid: 1, resources: { cpuNanos: 1, memoryBytes: 1 }, drivers: [] }
 const manager = (name: string, more: Partial<Node> = {}): Node =>

@@ -1,7 +1,7 @@
 import t from 'tap'
-import { withOwnPorts } from '../../lib/agent/task-traffic.js'
 import { resolveServiceSpec } from '../../lib/model/resolve-service.js'
 import { parsePorts } from '../../lib/model/short-ports.js'
+import { withOwnPorts } from '../../lib/runtime/agent/task-traffic.js'
 
 const resolve = (ports: unknown, task: object = { command: ['work'] }) =>
   resolveServiceSpec({ name: 'web', task, ports }).resolved

@@ -4,7 +4,7 @@ import { resolveServiceSpec } from '../../lib/model/resolve-service.js'
 import type { ServiceSpec } from '../../lib/model/service.js'
 import { newestFieldOf } from '../../lib/model/spec-level.js'
 import { levelOfTask } from '../../lib/model/task-level.js'
-import { refuseAbove } from '../../lib/store/level-reached.js'
+import { refuseAbove } from '../../lib/protocol/store/level-reached.js'
 
 const specWith = (more: object, task: object = {}) => ({ name: 'web', ...more, task: { command: ['x'], ...task } }) as ServiceSpec
 

@@ -8,7 +8,7 @@ import type { TaskTemplate } from '../../lib/model/service.js'
 import { specFields } from '../../lib/model/spec-fields.js'
 import { guardedIn, type TenantRows } from '../../lib/model/tenant.js'
 import { groupsOfNetwork, groupsOfSpec, objectionsToBuild } from '../../lib/model/wall.js'
-import { quotas } from '../../lib/store/nouns/namespace/quotas.js'
+import { quotas } from '../../lib/protocol/store/nouns/namespace/quotas.js'
 
 const container = (settings: TaskTemplate['container']) => ({ image: 'app', container: settings })
 const volume = (more: object) => ({ image: 'app', mounts: [{ type: 'volume', source: 'data', target: '/data', ...more }] })

@@ -1,5 +1,5 @@
 /** The writing verbs that no operation plays, by reason. */
-import type { Verb } from '../../lib/contract/control.js'
+import type { Verb } from '../../lib/protocol/contract/control.js'
 
 export const exemptions: Readonly<Record<string, readonly Verb[]>> = {
   'They change who may call, or who is informed, and no service.': [

@@ -1,10 +1,10 @@
 /** Damages skein on purpose, for the judgements that no case in `once-failed.cases` has called for. */
 import t, { type Test } from 'tap'
 import { SkeinError } from '../../lib/base/errors.js'
-import { Catalog } from '../../lib/discovery/index.js'
-import { ControlServer } from '../../lib/manager/index.js'
-import { Autoscaler } from '../../lib/manager/keepers/autoscaler.js'
-import { UsageWatch } from '../../lib/manager/usage/usage-watch.js'
+import { ControlServer } from '../../lib/control/manager/index.js'
+import { Autoscaler } from '../../lib/features/autoscale/autoscaler.js'
+import { UsageWatch } from '../../lib/features/usage/usage-watch.js'
+import { Catalog } from '../../lib/runtime/discovery/index.js'
 import { type Case, parseCases } from './case.js'
 import { play } from './play.js'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { traitsOf, verbNames } from '../../lib/contract/control.js'
+import { traitsOf, verbNames } from '../../lib/protocol/contract/control.js'
 import { readArguments } from './arguments.js'
 import { type Case, formatCase, parseCases } from './case.js'
 import { allPairs, drawTriples } from './draw.js'

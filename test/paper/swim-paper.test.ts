@@ -10,8 +10,8 @@ import {
   suspicionBounds,
   transmissionsOf,
 } from '../../lib/overlay/swim/index.js'
+import { OverlaySim } from '../lab/sim/overlay/index.js'
 import { alive, Lonely, nodeId, of } from '../overlay/swim/lonely.js'
-import { OverlaySim } from '../sim/overlay/index.js'
 
 const options = resolveSwimOptions()
 

@@ -1,8 +1,8 @@
 import t from 'tap'
 import { SkeinError } from '../../lib/base/errors.js'
-import type { ControlCaller, Params, Result } from '../../lib/contract/control.js'
+import { ManualClock } from '../../lib/lab/testing/manual-clock.js'
 import { OwnCaller, type OwnManager } from '../../lib/peer/local-caller.js'
-import { ManualClock } from '../../lib/testing/manual-clock.js'
+import type { ControlCaller, Params, Result } from '../../lib/protocol/contract/control.js'
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 

@@ -2,10 +2,10 @@ import { existsSync } from 'node:fs'
 import { inspect } from 'node:util'
 import t from 'tap'
 import { seededRandom } from '../../lib/base/random.js'
-import { inlineDriver } from '../../lib/drivers/index.js'
 import { createPeer } from '../../lib/index.js'
 import { checkNodeName } from '../../lib/model/check-node.js'
 import { askedJoin, type PeerOptions, resolvePeerOptions } from '../../lib/peer/options.js'
+import { inlineDriver } from '../../lib/runtime/drivers/index.js'
 
 const resolve = (options: unknown) => resolvePeerOptions(options as PeerOptions, 'my host', seededRandom(1))
 

@@ -1,10 +1,10 @@
 import t from 'tap'
-import type { RenewAnswer } from '../../lib/contract/peers/join.js'
 import type { NodeRole } from '../../lib/model/node.js'
 import type { StoredIdentity } from '../../lib/peer/directory/state-dir.js'
 import type { ManagerPart } from '../../lib/peer/manager-part.js'
 import { RoleChange, type RoleChangeWorld } from '../../lib/peer/role-change.js'
-import type { KeyPair } from '../../lib/security/index.js'
+import type { RenewAnswer } from '../../lib/protocol/contract/peers/join.js'
+import type { KeyPair } from '../../lib/protocol/security/index.js'
 
 interface Answer {
   readonly role: NodeRole

@@ -2,12 +2,12 @@
 import { makeId } from '../../lib/base/ids.js'
 import { silentLogger } from '../../lib/base/logger.js'
 import { seededRandom } from '../../lib/base/random.js'
+import { ManualClock } from '../../lib/lab/testing/manual-clock.js'
 import { foundKeyring, type Keyring } from '../../lib/model/keyring.js'
 import { DatagramLane } from '../../lib/overlay/datagram/index.js'
 import type { Triage } from '../../lib/overlay/swim/index.js'
 import { evidenceOf, LinkPool, parseAddress, Switchboard } from '../../lib/overlay/transport/index.js'
 import { PeerMembership } from '../../lib/peer/membership/peer-membership.js'
-import { ManualClock } from '../../lib/testing/manual-clock.js'
 import { MemoryDatagrams } from '../overlay/datagram/memory-datagrams.js'
 import { authority, cluster, makeHost, stranger } from '../overlay/transport/support.js'
 

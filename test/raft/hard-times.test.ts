@@ -174,7 +174,7 @@ t.test('a non-string request id is refused, and an unencodable result stops no p
 
 t.test('large remembered results are split into chunks within the snapshot limit', async (t) => {
   const typed = new TypedMachine(machine({ apply: () => new Uint8Array(300_000) }))
-  const { encode } = await import('../../lib/wire/codec.js')
+  const { encode } = await import('../../lib/base/wire/codec.js')
   for (let number = 1; number <= 100; number++) typed.apply(encode([`r${number}`, Buffer.of(1)]), { index: number, term: 1 })
   const sizes: number[] = []
   const chunks: Uint8Array[] = []

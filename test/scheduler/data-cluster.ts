@@ -1,7 +1,7 @@
 /** A simulated cluster whose services mount data. */
 import assert from 'node:assert/strict'
 import type { Mount } from '../../lib/model/mount.js'
-import { BenchCluster } from '../orchestrator/bench-cluster.js'
+import { BenchCluster } from '../control/orchestrator/bench-cluster.js'
 
 export function clusterOfThree(level = 3): { cluster: BenchCluster; nodes: string[] } {
   const cluster = new BenchCluster()

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
 import { describeTurn, summaryOf } from '../../lib/scheduler/index.js'
-import { gib, reserving, TenantCluster } from '../store/tenant-cluster.js'
+import { gib, reserving, TenantCluster } from '../protocol/store/tenant-cluster.js'
 import { planPlacement } from './plan-placement.js'
 
 const placed = (cluster: TenantCluster, id: string): number => cluster.tasks(id).filter(({ node }) => node !== undefined).length

@@ -1,8 +1,8 @@
 import { releaseLevel } from '../../lib/base/version.js'
 import type { Task } from '../../lib/model/task.js'
+import { decide } from '../../lib/protocol/store/nouns/service/decide.js'
 import { summaryOf } from '../../lib/scheduler/index.js'
-import { decide } from '../../lib/store/nouns/service/decide.js'
-import { BenchCluster, type NodeShape, type ServiceShape, specOf } from '../orchestrator/bench-cluster.js'
+import { BenchCluster, type NodeShape, type ServiceShape, specOf } from '../control/orchestrator/bench-cluster.js'
 import { planPlacement } from './plan-placement.js'
 
 /** Tables at this release's level, in which services are written as the leader writes them. */

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { drainOps, heldUpdate, planShortages, rehearse } from '../../lib/orchestrator/index.js'
-import { type ServiceShape, specOf } from '../orchestrator/bench-cluster.js'
+import { drainOps, heldUpdate, planShortages, rehearse } from '../../lib/control/orchestrator/index.js'
+import { type ServiceShape, specOf } from '../control/orchestrator/bench-cluster.js'
 import { idOf, PlacementWorld, reserving } from './placement-world.js'
 
 const on = (node: string) => ({ constraints: [`node.hostname == host-${node}`] })

@@ -1,7 +1,7 @@
+import type { Op } from '../../lib/protocol/store/command.js'
+import type { View } from '../../lib/protocol/store/view.js'
 import type { PlacementReport } from '../../lib/scheduler/explain.js'
 import { placementSteps } from '../../lib/scheduler/scheduler.js'
-import type { Op } from '../../lib/store/command.js'
-import type { View } from '../../lib/store/view.js'
 
 export interface PlacementOptions {
   /** Called between steps. Returning true ends the plan early and sets `more`. */

@@ -1,8 +1,8 @@
 import t from 'tap'
 import { ownSoftware } from '../../lib/model/level.js'
 import { summaryOf } from '../../lib/scheduler/index.js'
-import { BenchCluster } from '../orchestrator/bench-cluster.js'
-import { description } from '../store/harness.js'
+import { BenchCluster } from '../control/orchestrator/bench-cluster.js'
+import { description } from '../protocol/store/harness.js'
 import { planPlacement } from './plan-placement.js'
 
 function twoNodes(): BenchCluster {

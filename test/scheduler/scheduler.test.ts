@@ -2,9 +2,9 @@ import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
 import type { Task } from '../../lib/model/task.js'
+import type { Op } from '../../lib/protocol/store/command.js'
 import { describeReason, groupKeyOf, type PlacementReport, summaryOf } from '../../lib/scheduler/index.js'
-import type { Op } from '../../lib/store/command.js'
-import { BenchCluster, type ServiceShape } from '../orchestrator/bench-cluster.js'
+import { BenchCluster, type ServiceShape } from '../control/orchestrator/bench-cluster.js'
 import { planPlacement } from './plan-placement.js'
 
 const mebibyte = 2 ** 20

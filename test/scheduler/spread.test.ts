@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { NodeTable } from '../../lib/scheduler/node-table.js'
 import { spread, waterFill } from '../../lib/scheduler/spread.js'
-import { BenchCluster } from '../orchestrator/bench-cluster.js'
+import { BenchCluster } from '../control/orchestrator/bench-cluster.js'
 
 interface Row {
   readonly level: number

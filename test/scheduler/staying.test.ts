@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { Task } from '../../lib/model/task.js'
 import { failuresMany } from '../../lib/scheduler/rank.js'
-import type { ServiceShape } from '../orchestrator/bench-cluster.js'
+import type { ServiceShape } from '../control/orchestrator/bench-cluster.js'
 import { clusterOfThree } from './data-cluster.js'
 
 const shapeOf = (image: string, more: object = {}): ServiceShape => ({

@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { until } from '../../bench/raft/cluster.js'
-import { readProcess } from '../../lib/cli/demo/processes.js'
+import { readProcess } from '../../lib/frontends/cli/demo/processes.js'
 
 interface Outcome {
   readonly passed: number

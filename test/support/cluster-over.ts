@@ -1,11 +1,11 @@
 import type { Clock } from '../../lib/base/clock.js'
 import { type Logger, silentLogger } from '../../lib/base/logger.js'
 import { systemRandom } from '../../lib/base/system.js'
-import { apiOver } from '../../lib/client/namespace-apis.js'
-import { callerIn } from '../../lib/client/namespaces.js'
-import type { Cluster } from '../../lib/contract/cluster.js'
-import type { ControlCaller } from '../../lib/contract/control.js'
-import type { Replication } from '../../lib/contract/machines.js'
+import { callerIn } from '../../lib/control/client/namespaces.js'
+import { apiOver } from '../../lib/peer/client/namespace-apis.js'
+import type { Cluster } from '../../lib/protocol/contract/cluster.js'
+import type { ControlCaller } from '../../lib/protocol/contract/control.js'
+import type { Replication } from '../../lib/protocol/contract/machines.js'
 
 /** The public object directly on a caller, without the queue and the gathering of puts that a client has. */
 export function clusterOver(caller: ControlCaller, clock: Clock, logger?: Pick<Logger, 'warn'>): Cluster & Replication {

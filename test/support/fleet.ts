@@ -1,5 +1,5 @@
 import { fileURLToPath } from 'node:url'
-import { Fleet } from '../../lib/cli/demo/fleet.js'
+import { Fleet } from '../../lib/frontends/cli/demo/fleet.js'
 
 /** The demo's fleet. Its peers run the bundled program, which starts three times as fast as the modules. */
 export function openFleet(): Promise<Fleet> {

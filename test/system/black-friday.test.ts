@@ -1,7 +1,7 @@
 /** Ten replicas get five times their load, on three peers with real processes. The leader is killed while they grow. */
 import { spawnSync } from 'node:child_process'
 import t from 'tap'
-import { clientUrl } from '../../lib/cli/demo/observe.js'
+import { clientUrl } from '../../lib/frontends/cli/demo/observe.js'
 import { connect } from '../../lib/index.js'
 import { eventually } from '../cluster/support.js'
 import { openFleet } from '../support/fleet.js'

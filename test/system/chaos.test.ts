@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import t from 'tap'
-import { checkHistory, parseHistory } from '../../lib/sim/linearizability/index.js'
+import { checkHistory, parseHistory } from '../../lib/lab/sim/linearizability/index.js'
 import { faults } from '../chaos/faults/index.js'
 import { type ChaosReport, runChaos, whyMissing } from '../chaos/run.js'
 

@@ -3,9 +3,9 @@ import '../support/short-watch.js'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { dockerDriver, processDriver } from '../../lib/drivers/index.js'
 import { connect, createPeer } from '../../lib/index.js'
-import { fakeWorld, run } from '../cli/fake-world.js'
+import { dockerDriver, processDriver } from '../../lib/runtime/drivers/index.js'
+import { fakeWorld, run } from '../frontends/cli/fake-world.js'
 import { enterLab, eventually } from '../support/engine.js'
 
 const lab = await enterLab()

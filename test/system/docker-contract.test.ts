@@ -1,7 +1,7 @@
 import t from 'tap'
-import { dockerDriver } from '../../lib/drivers/index.js'
 import { createPeer } from '../../lib/index.js'
-import { testDriver } from '../../lib/testing/index.js'
+import { testDriver } from '../../lib/lab/testing/index.js'
+import { dockerDriver } from '../../lib/runtime/drivers/index.js'
 import { enterLab, eventually } from '../support/engine.js'
 
 const lab = await enterLab()

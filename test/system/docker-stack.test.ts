@@ -5,10 +5,10 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import t from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
-import { dockerDriver } from '../../lib/drivers/index.js'
 import { createPeer } from '../../lib/index.js'
-import { startApi } from '../docker-api/support.js'
+import { dockerDriver } from '../../lib/runtime/drivers/index.js'
 import { imagesObstacle, publishImages } from '../drill/images/index.js'
+import { startApi } from '../frontends/docker-api/support.js'
 import { enterLab, eventually } from '../support/engine.js'
 
 const lab = await enterLab()

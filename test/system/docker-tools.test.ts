@@ -8,7 +8,7 @@ import { text } from 'node:stream/consumers'
 import t from 'tap'
 import { type Cluster, dockerDriver, type ServiceSpec } from '../../lib/index.js'
 import { startPeer } from '../cluster/support.js'
-import { apiAt } from '../docker-api/support.js'
+import { apiAt } from '../frontends/docker-api/support.js'
 import { enterLab, eventually, type Machine } from '../support/engine.js'
 import { cliMain, publish } from '../support/engine-cli.js'
 

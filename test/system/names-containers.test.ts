@@ -10,7 +10,7 @@ import { promisify } from 'node:util'
 import t from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { createPeer, dockerDriver } from '../../lib/index.js'
-import { answer, readQuery } from '../../lib/ingress/proxy/names/dns-messages.js'
+import { answer, readQuery } from '../../lib/runtime/ingress/proxy/names/dns-messages.js'
 import { enterLab, eventually, nodeVolumes, type TestEngine } from '../support/engine.js'
 
 const lab = await enterLab()

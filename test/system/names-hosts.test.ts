@@ -7,7 +7,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import t from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { createPeer, dockerDriver } from '../../lib/index.js'
-import { answer, readQuery } from '../../lib/ingress/proxy/names/dns-messages.js'
+import { answer, readQuery } from '../../lib/runtime/ingress/proxy/names/dns-messages.js'
 import { enterLab, eventually } from '../support/engine.js'
 import { cliOf, runIn } from '../support/engine-cli.js'
 

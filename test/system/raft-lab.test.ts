@@ -6,8 +6,8 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import type { Page } from 'playwright-core'
 import t from 'tap'
-import { checkLink } from '../../lib/web/raft-lab/check-link.js'
-import { lessons } from '../../lib/web/raft-lab/lessons.js'
+import { checkLink } from '../../lib/lab/raft-lab/check-link.js'
+import { lessons } from '../../lib/lab/raft-lab/lessons.js'
 import { launchBrowser, noBrowser, openPage } from '../support/browser.js'
 
 t.setTimeout(240_000)

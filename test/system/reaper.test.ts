@@ -5,7 +5,7 @@ import t from 'tap'
 const asFirst = ['--pid', '--fork', '--mount-proc']
 const isAllowed = process.platform === 'linux' && spawnSync('unshare', [...asFirst, 'perl', '-e', '1']).status === 0
 const skip = !isAllowed && 'needs root, unshare and perl'
-const first = fileURLToPath(new URL('../drivers/process/first-process.js', import.meta.url))
+const first = fileURLToPath(new URL('../runtime/drivers/process/first-process.js', import.meta.url))
 
 t.test('where the peer is process 1, tasks leave no zombies and end as they do elsewhere', { skip }, async (t) => {
   const { stdout, stderr } = spawnSync('unshare', [...asFirst, process.execPath, first], { encoding: 'utf8' })

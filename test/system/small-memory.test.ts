@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process'
 import t from 'tap'
-import { sharedMemory } from '../../lib/drivers/process/task-files.js'
+import { sharedMemory } from '../../lib/runtime/drivers/process/task-files.js'
 
 const canMount = spawnSync('unshare', ['--mount', 'mount', '-t', 'tmpfs', 'tmpfs', sharedMemory]).status === 0
 
@@ -8,7 +8,7 @@ t.test(
   'secrets and configs that a small /dev/shm has no room for are refused with both sizes',
   { skip: !canMount && 'needs root and the right to mount a tmpfs' },
   async (t) => {
-    const module = new URL('../../lib/drivers/process/task-files.js', import.meta.url).href
+    const module = new URL('../../lib/runtime/drivers/process/task-files.js', import.meta.url).href
     const program = `
     import { existsSync } from 'node:fs'
     const { TaskFiles } = await import(${JSON.stringify(module)})

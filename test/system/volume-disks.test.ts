@@ -2,9 +2,9 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync, rmSync } from 'node:fs'
 import t from 'tap'
-import { sizesByEngine } from '../../lib/drivers/docker/disk/sizes.js'
-import { Engine } from '../../lib/drivers/docker/engine.js'
 import { createPeer, dockerDriver, type ServiceSpec } from '../../lib/index.js'
+import { sizesByEngine } from '../../lib/runtime/drivers/docker/disk/sizes.js'
+import { Engine } from '../../lib/runtime/drivers/docker/engine.js'
 import { enterLab, eventually } from '../support/engine.js'
 
 const mebibyte = 1024 ** 2

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { type Client, type Peer, restoreBackup, writeBackup } from '../../lib/index.js'
-import { parseAccessString } from '../../lib/security/index.js'
+import { parseAccessString } from '../../lib/protocol/security/index.js'
 import { connect, eventually, freshDir, startPeer, type Teardown } from './support.js'
 
 const refused = (reason: string) => ({

@@ -4,7 +4,7 @@
  */
 import t from 'tap'
 import type { Clock } from '../../lib/base/clock.js'
-import { EventQueue } from '../../lib/sim/event-queue.js'
+import { EventQueue } from '../../lib/lab/sim/event-queue.js'
 
 interface Timer {
   act: (() => void) | undefined

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import t from 'tap'
-import { makeKeyPair } from '../../lib/security/index.js'
+import { makeKeyPair } from '../../lib/protocol/security/index.js'
 import { leaderOf } from '../cluster/places.js'
 import { clock, pass, startCluster } from './support.js'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { JoinServer } from '../../lib/manager/joining/join-server.js'
+import { JoinServer } from '../../lib/control/manager/joining/join-server.js'
 import { eventually, pass, startCluster } from './support.js'
 
 t.test('a keeper that keeps throwing is listed until it succeeds, and the others work on', async (t) => {

@@ -2,9 +2,9 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import t from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
-import { runCoordinator } from '../../lib/coordination/node-cron.js'
+import { runCoordinator } from '../../lib/features/coordination/node-cron.js'
 import { type Cluster, type Replication, restoreBackup, writeBackup } from '../../lib/index.js'
-import { codec, Ledger } from '../machines/ledger.js'
+import { codec, Ledger } from '../features/machines/ledger.js'
 import { connect, eventually, freshDir, startPeer } from './support.js'
 
 const machines = { ledger: (namespace: string) => (namespace === 'plain' ? undefined : new Ledger()) }

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { createQueue } from '../../lib/queue/index.js'
+import { createQueue } from '../../lib/features/queues/index.js'
 import { connect, startPeer } from './support.js'
 
 const codec = { encode: (amount: number) => Uint8Array.of(amount), decode: ([amount = 0]: Uint8Array) => amount }

@@ -1,8 +1,8 @@
-/** Queues on one cluster: three managers, a worker and a client. test/queue has the cases that need virtual time. */
+/** Queues on one cluster: three managers, a worker and a client. test/features/queues has the cases that need virtual time. */
 import { once } from 'node:events'
 import t from 'tap'
 import { deferred } from '../../lib/base/deferred.js'
-import { createQueue, FinalError } from '../../lib/queue/index.js'
+import { createQueue, FinalError } from '../../lib/features/queues/index.js'
 import { connect, eventually, startPeer } from './support.js'
 
 const m1 = await startPeer(t, { name: 'm1' })

@@ -2,11 +2,11 @@
 import { once } from 'node:events'
 import t from 'tap'
 import { deferred } from '../../lib/base/deferred.js'
-import type { UnitEnd } from '../../lib/drivers/driver.js'
-import { blamed } from '../../lib/drivers/probe-failure.js'
 import { inlineDriver, type RuntimeDriver } from '../../lib/index.js'
 import { evictedWords } from '../../lib/model/task.js'
 import type { ExecOptions } from '../../lib/model/task-io.js'
+import type { UnitEnd } from '../../lib/runtime/drivers/driver.js'
+import { blamed } from '../../lib/runtime/drivers/probe-failure.js'
 import { eventually, pass, startCluster, startPeer, type Teardown } from './support.js'
 
 type Exec = (options: ExecOptions) => Promise<number>

@@ -1,9 +1,9 @@
-import { managerFeature } from '../../manager/feature.js'
-import type { FeatureWorld } from '../../manager/feature-list.js'
-import { Autoscaler } from '../../manager/keepers/autoscaler.js'
-import { shortageKeeper } from '../../manager/keepers/shortage-keeper.js'
-import type { UsageWatch } from '../../manager/usage/usage-watch.js'
+import { managerFeature } from '../../control/manager/feature.js'
+import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import type { UsageWatch } from '../usage/usage-watch.js'
+import { Autoscaler } from './autoscaler.js'
 import { autoscaleProblems } from './problems.js'
+import { shortageKeeper } from './shortage-keeper.js'
 
 /** Scales services by their load, and records which of them lack nodes. */
 export function autoscaleManager(world: FeatureWorld & { readonly usage: UsageWatch }) {

@@ -1,7 +1,7 @@
 /** Finds the autoscalers that cannot do their work. Pure. */
 
-import { type Answer, askService, closed, recovered, unknown } from '../../manager/problems/answer.js'
-import { type Facts, type Found, tasksProblemId } from '../../manager/problems/facts.js'
+import { type Answer, askService, closed, recovered, unknown } from '../../control/manager/problem-answer.js'
+import { type Facts, type Found, tasksProblemId } from '../../control/manager/problem-facts.js'
 import type { ScalingObstacle } from '../../model/autoscale.js'
 import { namespaceOf, qualifiedName } from '../../model/namespace.js'
 import type { Service } from '../../model/service.js'

@@ -1,7 +1,7 @@
-import { type BackupWorld, backup } from '../../manager/control/backup.js'
-import type { Handlers } from '../../manager/control/handlers.js'
-import { managerFeature } from '../../manager/feature.js'
-import type { FeatureWorld } from '../../manager/feature-list.js'
+import type { Handlers } from '../../control/manager/api/handlers.js'
+import { managerFeature } from '../../control/manager/feature.js'
+import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import { type BackupWorld, backup } from './handlers.js'
 
 /** Backups of the cluster's state. */
 export function backupManager(world: FeatureWorld & Pick<BackupWorld, 'bulk'>) {

@@ -1,8 +1,8 @@
-import { BlobKeeper } from '../../manager/blobs/blob-keeper.js'
-import type { BlobWorld } from '../../manager/blobs/world.js'
-import { blobHandlers } from '../../manager/control/blobs.js'
-import { managerFeature } from '../../manager/feature.js'
-import { type FeatureWorld, termSlot } from '../../manager/feature-list.js'
+import { managerFeature } from '../../control/manager/feature.js'
+import { type FeatureWorld, termSlot } from '../../control/manager/feature-list.js'
+import { BlobKeeper } from './leader/blob-keeper.js'
+import { blobHandlers } from './leader/handlers.js'
+import type { BlobWorld } from './leader/world.js'
 import { blobProblems } from './problems.js'
 
 /** Stored files and layers, with two copies of each. */

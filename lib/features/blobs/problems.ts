@@ -1,11 +1,11 @@
 /** Finds the stored images and files that lack copies. Pure. */
 
-import { liveHolders, shelvesOf, takersOf } from '../../manager/blobs/placement.js'
-import { type Answer, closed, headOf, recovered, unknown } from '../../manager/problems/answer.js'
-import { type Facts, type Found, nodeProblemId, type ProblemId } from '../../manager/problems/facts.js'
+import { type Answer, closed, headOf, recovered, unknown } from '../../control/manager/problem-answer.js'
+import { type Facts, type Found, nodeProblemId, type ProblemId } from '../../control/manager/problem-facts.js'
 import { listOf } from '../../model/host-measures.js'
 import { namespaceOf } from '../../model/namespace.js'
-import { type BlobUse, blobUses, wordsOfUses } from '../../store/nouns/blob/queries.js'
+import { type BlobUse, blobUses, wordsOfUses } from '../../protocol/store/nouns/blob/queries.js'
+import { liveHolders, shelvesOf, takersOf } from './leader/placement.js'
 
 /** A second copy of a large image needs this long. */
 const secondCopyMs = 120_000

@@ -1,6 +1,6 @@
 /** The public `locks`, `duties`, `singleton` and `cron`. */
-import type { Coordination } from '../../contract/leases.js'
-import type { Coordinator } from '../../coordination/coordinator.js'
+import type { Coordination } from '../../protocol/contract/leases.js'
+import type { Coordinator } from './coordinator.js'
 
 export interface Coordinated {
   /** Holds the leases of one namespace. The peer or client stops it. */

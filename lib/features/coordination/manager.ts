@@ -1,8 +1,8 @@
-import { leaseHandlers } from '../../manager/control/leases.js'
-import { managerFeature } from '../../manager/feature.js'
-import { type FeatureWorld, termSlot } from '../../manager/feature-list.js'
-import { LeaseKeeper } from '../../manager/leases/lease-keeper.js'
-import { dutyProblems } from '../../manager/problems/of-duties.js'
+import { managerFeature } from '../../control/manager/feature.js'
+import { type FeatureWorld, termSlot } from '../../control/manager/feature-list.js'
+import { leaseHandlers } from './leader/handlers.js'
+import { LeaseKeeper } from './leader/lease-keeper.js'
+import { dutyProblems } from './leader/problems.js'
 
 /** The leases behind an app's locks, duties and schedules. */
 export function coordinationManager(world: FeatureWorld) {

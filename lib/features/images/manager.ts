@@ -1,10 +1,10 @@
-import type { BlobVerbWorld } from '../../manager/control/blobs.js'
-import { imageHandlers } from '../../manager/control/images.js'
-import { storedImageHandlers } from '../../manager/control/stored-images.js'
-import { findImagePin } from '../../manager/engines/pin-image.js'
-import { managerFeature } from '../../manager/feature.js'
-import type { FeatureWorld } from '../../manager/feature-list.js'
-import { imageKeeper } from '../../manager/keepers/image-keeper.js'
+import { managerFeature } from '../../control/manager/feature.js'
+import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import type { BlobVerbWorld } from '../blobs/leader/handlers.js'
+import { imageHandlers } from './handlers.js'
+import { imageKeeper } from './image-keeper.js'
+import { findImagePin } from './pin-image.js'
+import { storedImageHandlers } from './stored-images.js'
 
 /** Builds, stores, pins and prunes images. */
 export function imagesManager(world: FeatureWorld & BlobVerbWorld) {

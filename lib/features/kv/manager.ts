@@ -1,7 +1,7 @@
-import { kvHandlers } from '../../manager/control/kv.js'
-import { managerFeature } from '../../manager/feature.js'
-import type { FeatureWorld } from '../../manager/feature-list.js'
-import { keyExpiry } from '../../manager/keepers/key-expiry.js'
+import { managerFeature } from '../../control/manager/feature.js'
+import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import { kvHandlers } from './handlers.js'
+import { keyExpiry } from './key-expiry.js'
 
 /** Keys, their values and their expiry. */
 export function kvManager(world: FeatureWorld) {

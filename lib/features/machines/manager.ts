@@ -1,7 +1,7 @@
-import { machineHandlers } from '../../manager/control/machines.js'
-import { managerFeature } from '../../manager/feature.js'
-import type { FeatureWorld } from '../../manager/feature-list.js'
-import { type HubWorld, MachineHub } from '../../manager/machines/hub.js'
+import { managerFeature } from '../../control/manager/feature.js'
+import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import { machineHandlers } from './handlers.js'
+import { type HubWorld, MachineHub } from './hub/hub.js'
 
 /** An app's state machines. Every manager serves its own copies. */
 export function machinesManager(world: FeatureWorld & Pick<HubWorld, 'machines'>) {

@@ -1,10 +1,10 @@
-import { namespaceHandlers } from '../../manager/control/namespaces.js'
-import { volumeHandlers } from '../../manager/control/volumes.js'
-import { managerFeature } from '../../manager/feature.js'
-import type { FeatureWorld } from '../../manager/feature-list.js'
-import { purgeHandlers } from '../../manager/namespaces/purge-handlers.js'
-import { PurgeKeeper } from '../../manager/namespaces/purge-keeper.js'
-import { purgeProblems } from '../../manager/problems/of-purges.js'
+import { managerFeature } from '../../control/manager/feature.js'
+import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import { volumeHandlers } from '../volumes/handlers.js'
+import { namespaceHandlers } from './handlers.js'
+import { purgeProblems } from './problems.js'
+import { purgeHandlers } from './purge-handlers.js'
+import { PurgeKeeper } from './purge-keeper.js'
 
 /** Creates, removes and purges namespaces. The core enforces their limits. */
 export function namespacesManager(world: FeatureWorld) {

@@ -1,7 +1,7 @@
-import { problemHandlers } from '../../manager/control/problems.js'
-import { managerFeature } from '../../manager/feature.js'
-import type { DeskWorld } from '../../manager/problems/desk.js'
-import { Lookout } from '../../manager/problems/lookout.js'
+import { managerFeature } from '../../control/manager/feature.js'
+import type { DeskWorld } from './desk.js'
+import { problemHandlers } from './handlers.js'
+import { Lookout } from './lookout.js'
 import { coreProblems } from './of-core.js'
 
 /** The list of all features' problems, and its webhook. Every manager looks for problems. */

@@ -1,13 +1,13 @@
 /** The problems that belong to no other feature: of the quorum, nodes, services, keepers and the webhook. Pure. */
 
-import { type Answer, askNode, closed, recovered, unknown } from '../../manager/problems/answer.js'
-import type { Facts, Found } from '../../manager/problems/facts.js'
-import { endOfDial, findDials } from '../../manager/problems/of-dials.js'
-import { endOfHost, endOfReleases, findHosts, findNodes, findQuorum, findReleases } from '../../manager/problems/of-nodes.js'
-import { endOfListener, endOfPorts, endOfReach, findPorts } from '../../manager/problems/of-ports.js'
-import { endOfJob, endOfRollout, findServices } from '../../manager/problems/of-services.js'
-import { endOfTasks } from '../../manager/problems/of-tasks.js'
-import { endOfErrors } from '../../manager/problems/of-traffic.js'
+import { type Answer, askNode, closed, recovered, unknown } from '../../control/manager/problem-answer.js'
+import type { Facts, Found } from '../../control/manager/problem-facts.js'
+import { endOfDial, findDials } from './of-dials.js'
+import { endOfHost, endOfReleases, findHosts, findNodes, findQuorum, findReleases } from './of-nodes.js'
+import { endOfListener, endOfPorts, endOfReach, findPorts } from './of-ports.js'
+import { endOfJob, endOfRollout, findServices } from './of-services.js'
+import { endOfTasks } from './of-tasks.js'
+import { endOfErrors } from './of-traffic.js'
 
 export const coreProblems = {
   finders: [findQuorum, findByNodes, findPorts, findDials, findReleases, findKeepers, findWebhook],

@@ -1,8 +1,8 @@
-import { queueHandlers } from '../../manager/control/queues.js'
-import { managerFeature } from '../../manager/feature.js'
-import { type FeatureWorld, termSlot } from '../../manager/feature-list.js'
-import { queueProblems } from '../../manager/problems/of-queues.js'
-import { QueueKeeper } from '../../manager/queues/queue-keeper.js'
+import { managerFeature } from '../../control/manager/feature.js'
+import { type FeatureWorld, termSlot } from '../../control/manager/feature-list.js'
+import { queueHandlers } from './leader/handlers.js'
+import { queueProblems } from './leader/problems.js'
+import { QueueKeeper } from './leader/queue-keeper.js'
 
 /** Job queues and their workers. */
 export function queuesManager(world: FeatureWorld) {

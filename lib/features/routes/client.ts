@@ -1,9 +1,9 @@
 /** The public `certificates` and `why`. */
 
-import type { Calls } from '../../client/calls.js'
-import { certificatesOver } from '../../client/certificates.js'
-import type { Cluster } from '../../contract/cluster.js'
+import type { Calls } from '../../control/client/calls.js'
 import { targetOf } from '../../model/url-target.js'
+import type { Cluster } from '../../protocol/contract/cluster.js'
+import { certificatesOver } from './certificate-calls.js'
 
 export function routesClient(calls: Calls): Pick<Cluster, 'certificates' | 'why'> {
   const { call, clock } = calls
@@ -12,7 +12,7 @@ export function routesClient(calls: Calls): Pick<Cluster, 'certificates' | 'why'
     async why(url, o) {
       const { host, port } = targetOf(url)
       const endMs = clock.now() + (o?.deadlineMs ?? Number.POSITIVE_INFINITY) * 0.9
-      const { addressesOf, tryConnection, withConnection } = await import('../../client/why.js')
+      const { addressesOf, tryConnection, withConnection } = await import('./why.js')
       const addresses = await addressesOf(o?.address ?? host)
       const answer = await call('routes.why', { url, addresses }, o, { own: ['address'], name: 'why' })
       return await withConnection(answer, addresses, port, (to) => tryConnection(to, port, endMs - clock.now(), o?.signal))

@@ -1,9 +1,9 @@
 /** Finds the certificates of routes that fail or expire. Pure. */
 
-import { renewalMs } from '../../manager/http/certificates.js'
-import { type Answer, closed, headOf, recovered, unknown } from '../../manager/problems/answer.js'
-import type { Facts, Found } from '../../manager/problems/facts.js'
+import { type Answer, closed, headOf, recovered, unknown } from '../../control/manager/problem-answer.js'
+import type { Facts, Found } from '../../control/manager/problem-facts.js'
 import { namespaceOf } from '../../model/namespace.js'
+import { renewalMs } from './certificates.js'
 
 export const certificateProblems = { finders: [findCertificates], endings: { certificate: endOfCertificate } }
 

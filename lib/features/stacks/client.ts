@@ -1,16 +1,16 @@
 /** The public `stacks`. */
 
-import type { ClientWorld } from '../../client/calls.js'
-import { releasesOver } from '../../client/releases.js'
-import { getStack, listStacks } from '../../client/stacks/read.js'
-import { removeStacks } from '../../client/stacks/remove.js'
-import type { Cluster } from '../../contract/cluster.js'
+import type { ClientWorld } from '../../control/client/calls.js'
+import type { Cluster } from '../../protocol/contract/cluster.js'
+import { getStack, listStacks } from './deploy/read.js'
+import { removeStacks } from './deploy/remove.js'
+import { releasesOver } from './releases.js'
 
-let deploys: Promise<typeof import('../../client/stacks/index.js')> | undefined
+let deploys: Promise<typeof import('./deploy/index.js')> | undefined
 
 /** Loads the code that plans and deploys stacks, which needs the YAML library. */
 export function loadDeploys(): NonNullable<typeof deploys> {
-  deploys ??= import('../../client/stacks/index.js')
+  deploys ??= import('./deploy/index.js')
   return deploys
 }
 

@@ -1,6 +1,6 @@
-import { releaseHandlers, restorationOps } from '../../manager/control/releases.js'
-import { managerFeature } from '../../manager/feature.js'
-import type { FeatureWorld } from '../../manager/feature-list.js'
+import { managerFeature } from '../../control/manager/feature.js'
+import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import { releaseHandlers, restorationOps } from './handlers.js'
 
 /** The releases of stacks. The deploy itself runs in the client. */
 export function stacksManager(world: FeatureWorld) {

@@ -1,6 +1,6 @@
-import { topicHandlers } from '../../manager/control/topics.js'
-import { managerFeature } from '../../manager/feature.js'
-import type { FeatureWorld } from '../../manager/feature-list.js'
+import { managerFeature } from '../../control/manager/feature.js'
+import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import { topicHandlers } from './handlers.js'
 
 /** Broadcasts, which the leader relays. */
 export function topicsManager(world: FeatureWorld) {

@@ -1,8 +1,8 @@
-import { usageHandlers } from '../../manager/control/usage.js'
-import { managerFeature } from '../../manager/feature.js'
-import type { FeatureWorld } from '../../manager/feature-list.js'
-import { Restarts } from '../../manager/usage/restarts.js'
-import { type UsageSources, UsageWatch } from '../../manager/usage/usage-watch.js'
+import { managerFeature } from '../../control/manager/feature.js'
+import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import { usageHandlers } from './handlers.js'
+import { Restarts } from './restarts.js'
+import { type UsageSources, UsageWatch } from './usage-watch.js'
 
 /** The figures of services and nodes. Every manager follows them. */
 export function usageManager(world: FeatureWorld & { readonly usageSources?: UsageSources }) {

@@ -1,8 +1,8 @@
 /** The public `volumes`. */
 
-import type { Calls } from '../../client/calls.js'
-import { transfersOver } from '../../client/transfers.js'
-import type { Cluster } from '../../contract/cluster.js'
+import type { Calls } from '../../control/client/calls.js'
+import type { Cluster } from '../../protocol/contract/cluster.js'
+import { transfersOver } from './transfers.js'
 
 export function volumesClient(calls: Calls): Pick<Cluster, 'volumes'> {
   const { call } = calls

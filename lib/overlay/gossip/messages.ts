@@ -12,8 +12,8 @@ import {
   refine,
   string,
   tagged,
-} from '../../wire/decode.js'
-import { decode, encode } from '../../wire/index.js'
+} from '../../base/wire/decode.js'
+import { decode, encode } from '../../base/wire/index.js'
 import { bucketCount, hashBytes } from './buckets.js'
 import { type Delta, deltaBytes, type Row, type Summary } from './keyspace.js'
 

@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.js'
 import type { NodeId } from '../../base/ids.js'
-import { badMessage } from '../../wire/index.js'
+import { badMessage } from '../../base/wire/index.js'
 
 const alphabet = '0123456789abcdefghijklmnopqrstuvwxyz'
 const digits = new Map([...alphabet].map((character, digit) => [character.charCodeAt(0), digit]))

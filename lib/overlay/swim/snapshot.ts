@@ -1,5 +1,5 @@
 import { type NodeId, parseNodeId } from '../../base/ids.js'
-import { array, bytes, natural, object, oneOf, optional, read, string } from '../../wire/index.js'
+import { array, bytes, natural, object, oneOf, optional, read, string } from '../../base/wire/index.js'
 import type { MemberRecord, MemberState } from './member.js'
 import { Roster } from './member-table.js'
 import type { Lanes } from './options.js'

@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
-import { type Identity, type LinkRole, mustRenew } from '../../security/index.js'
+import { type Identity, type LinkRole, mustRenew } from '../../protocol/security/index.js'
 import { Doubles } from './doubles.js'
 import type { Link } from './link.js'
 import { Places } from './places.js'

@@ -1,6 +1,6 @@
 /** How many calls may be in flight on one link, in one direction. Each lane has its own count, so no lane can starve another. */
-import type { CallLane } from '../../contract/call.js'
-import type { LinkRole } from '../../security/index.js'
+import type { CallLane } from '../../protocol/contract/call.js'
+import type { LinkRole } from '../../protocol/security/index.js'
 
 const callsMax = 1024
 /** A manager relays for all its clients and workers, and none of them may exhaust the limit. */

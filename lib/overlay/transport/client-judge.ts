@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/clock.js'
-import { isClient } from '../../security/index.js'
+import { isClient } from '../../protocol/security/index.js'
 import type { Link } from './link.js'
 
 /** Checks per batch. Each verifies a signature, which blocks heartbeats for half a millisecond. */

@@ -1,7 +1,7 @@
 import { assert, unreachable } from '../../base/assert.js'
 import { SkeinError } from '../../base/errors.js'
-import { certificateMaxBytes, chainMax, type Identity, type LinkRole, type LinkSide } from '../../security/index.js'
-import * as wire from '../../wire/index.js'
+import * as wire from '../../base/wire/index.js'
+import { certificateMaxBytes, chainMax, type Identity, type LinkRole, type LinkSide } from '../../protocol/security/index.js'
 import { errorFromWire, errorToWire } from './remote-errors.js'
 
 /** The wire versions an end can speak. */

@@ -4,7 +4,7 @@
  * May import: base, wire, security, contract (who may call which method). Must never know: who is alive, who leads, what raft frames and calls mean.
  * @module
  */
-export type { Identity } from '../../security/index.js'
+export type { Identity } from '../../protocol/security/index.js'
 export {
   addressToAdvertise,
   type InterfaceAddress,

@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/clock.js'
-import { type Credentials, readCertificate } from '../../security/index.js'
+import { type Credentials, readCertificate } from '../../protocol/security/index.js'
 import { type Connection, type ConnectionEnd, type ConnectionUser, type Listener, refused, type Transport } from './transport.js'
 
 /**

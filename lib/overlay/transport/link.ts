@@ -2,10 +2,17 @@ import { SkeinBug } from '../../base/assert.js'
 import { type Deferred, deferred } from '../../base/deferred.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { Rounds } from '../../base/rounds.js'
-import { authorize, refuseToAsk } from '../../contract/authorize.js'
-import { type Credentials, type Identity, type LinkSide, mustRenew, outdatedClient, type Trust } from '../../security/index.js'
-import { badFrame } from '../../wire/frame.js'
-import { Assembler, channels, type Frame, type MessageChannel, type RaftLane, readFrame } from '../../wire/index.js'
+import { badFrame } from '../../base/wire/frame.js'
+import { Assembler, channels, type Frame, type MessageChannel, type RaftLane, readFrame } from '../../base/wire/index.js'
+import { authorize, refuseToAsk } from '../../protocol/contract/authorize.js'
+import {
+  type Credentials,
+  type Identity,
+  type LinkSide,
+  mustRenew,
+  outdatedClient,
+  type Trust,
+} from '../../protocol/security/index.js'
 import { type Established, Handshake, type LinkPurpose, type Self, type Step } from './handshake.js'
 import { afterFairly, judgeSilence } from './lateness.js'
 import type { ResolvedLinkOptions } from './options.js'
@@ -22,11 +29,11 @@ export interface LinkHost {
   /** The final admission check, after authentication. A returned error refuses the link and is sent to the other end. */
   admit(identity: Identity, instance: string, version: number, remote: string): SkeinError | undefined
   readonly handlers: RpcHandlers
-  /** Decides which role may call which method. Default: `contract/authorize`. */
+  /** Decides which role may call which method. Default: `protocol/contract/authorize`. */
   readonly authorize?: typeof authorize
   /** Learns of each call that `authorize` refuses. */
   onRefused?(link: Link, method: string, refusal: SkeinError): void
-  /** Which calls may be sent to which roles. Default: `contract/authorize`. */
+  /** Which calls may be sent to which roles. Default: `protocol/contract/authorize`. */
   readonly refuseToAsk?: typeof refuseToAsk
   onRaftFrame(from: string, frame: Uint8Array): void
   /** Receives a gossip or SWIM message from a cluster member. */

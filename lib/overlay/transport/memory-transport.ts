@@ -3,7 +3,7 @@ import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { formatHostPort } from '../../base/host-port.js'
 import { queueMicrotask } from '../../base/timers.js'
-import { bindingBytes, type Credentials } from '../../security/index.js'
+import { bindingBytes, type Credentials } from '../../protocol/security/index.js'
 import { parseAddress, parseListen } from './addresses.js'
 import {
   type Connection,

@@ -1,7 +1,7 @@
 import { BoundedQueue } from '../../base/bounded-queue.js'
 import { type Deferred, deferred } from '../../base/deferred.js'
 import { SkeinError } from '../../base/errors.js'
-import { type Channel, channels, framePayloadMaxBytes, framePieceMinBytes, framesOf } from '../../wire/index.js'
+import { type Channel, channels, framePayloadMaxBytes, framePieceMinBytes, framesOf } from '../../base/wire/index.js'
 import { Pace } from './pace.js'
 import type { Connection } from './transport.js'
 

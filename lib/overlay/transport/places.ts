@@ -1,5 +1,5 @@
 import { SkeinError } from '../../base/errors.js'
-import { type Identity, isClient } from '../../security/index.js'
+import { type Identity, isClient } from '../../protocol/security/index.js'
 
 /** One node or client gets at most `linksMax / holdersMin` links. */
 const holdersMin = 8

@@ -1,7 +1,7 @@
 import { type ErrorCode, type ErrorDetail, messageOf, SkeinError } from '../../base/errors.js'
 import { firstReleaseOf } from '../../base/version.js'
-import { methods } from '../../contract/authorize.js'
-import { encode } from '../../wire/index.js'
+import { encode } from '../../base/wire/index.js'
+import { methods } from '../../protocol/contract/authorize.js'
 
 /** An error as it travels. */
 export interface WireError {

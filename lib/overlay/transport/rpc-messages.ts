@@ -1,5 +1,5 @@
 import { unreachable } from '../../base/assert.js'
-import { badMessage, channels, decode, encodeLent, natural, string, type Tally } from '../../wire/index.js'
+import { badMessage, channels, decode, encodeLent, natural, string, type Tally } from '../../base/wire/index.js'
 
 /** What is asked for: one answer, a stream of items, or one answer to a stream of chunks. */
 export type CallMode = 'call' | 'stream' | 'up'

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
 import { isError, SkeinError } from '../../base/errors.js'
-import type { Credentials } from '../../security/index.js'
+import type { Credentials } from '../../protocol/security/index.js'
 
 /**
  * What a closed connection or failed dial reveals about the remote process.
@@ -69,7 +69,7 @@ export interface Listener {
   close(): Promise<void>
 }
 
-/** The network under the links. The WebSocket and in-memory implementations both pass `lib/testing/transport-suite`. */
+/** The network under the links. The WebSocket and in-memory implementations both pass `lib/lab/testing/transport-suite`. */
 export interface Transport {
   /**
    * @param credentials read at the time of the dial.

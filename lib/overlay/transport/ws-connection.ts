@@ -2,7 +2,7 @@ import type { TLSSocket } from 'node:tls'
 import type { WebSocket } from 'ws'
 import { messageOf } from '../../base/errors.js'
 import { queueMicrotask, real } from '../../base/timers.js'
-import { bindingBytes } from '../../security/index.js'
+import { bindingBytes } from '../../protocol/security/index.js'
 import type { Connection, ConnectionEnd, ConnectionUser } from './transport.js'
 
 /** Label of the keying material that binds proofs to a connection (RFC 9266 §2). */

@@ -3,8 +3,8 @@
 import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
-import type { ManagerAddress } from '../../contract/peers/session.js'
 import { type InterfaceAddress, isAnywhere } from '../../overlay/transport/index.js'
+import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 import { AddressCore, type Finding, findAddress, findingByRoute, heardAt } from './choose-address.js'
 
 export interface AddressWorld {

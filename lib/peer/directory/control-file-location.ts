@@ -4,8 +4,8 @@
  */
 import { lstat, mkdtemp, readdir, readFile, readlink, rename, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { isTmpfs, sharedMemory } from '../../drivers/process/task-files.js'
-import { lifetimes } from '../../security/index.js'
+import { lifetimes } from '../../protocol/security/index.js'
+import { isTmpfs, sharedMemory } from '../../runtime/drivers/process/task-files.js'
 import { type StateDir, unusable } from './state-dir.js'
 
 const controlFile = 'control.json'

@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/clock.js'
-import { LevelStorage, MemoryStorage, type Storage } from '../../storage/index.js'
+import { LevelStorage, MemoryStorage, type Storage } from '../../base/storage/index.js'
 import { DirGuard } from './dir-guard.js'
 import { ignoreInGit } from './git-ignore.js'
 import { openStateDir, type StateDir } from './state-dir.js'

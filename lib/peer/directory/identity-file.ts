@@ -1,6 +1,6 @@
 import { messageOf, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
-import type { ManagerAddress } from '../../contract/peers/session.js'
+import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 import { type StateDir, type StoredIdentity, writeIdentity } from './state-dir.js'
 
 /** This peer's identity, in memory and in `identity.json`. */

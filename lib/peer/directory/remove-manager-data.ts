@@ -1,5 +1,5 @@
-import type { Storage } from '../../storage/index.js'
-import { forgetTables } from '../../store/forget-tables.js'
+import type { Storage } from '../../base/storage/index.js'
+import { forgetTables } from '../../protocol/store/forget-tables.js'
 import { removeRaftDir, type StateDir } from './state-dir.js'
 
 /**

@@ -3,8 +3,8 @@ import { access, mkdir, readFile, rm, stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import * as v from 'valibot'
 import { messageOf, SkeinError } from '../../base/errors.js'
+import { diskFull, writeWhole } from '../../base/storage/index.js'
 import { firstReleaseOf, releaseLevel, releaseVersion } from '../../base/version.js'
-import { diskFull, writeWhole } from '../../storage/index.js'
 
 /**
  * The layout of a peer's directory:

@@ -5,11 +5,11 @@
 import * as v from 'valibot'
 import { SkeinError } from '../../base/errors.js'
 import { type HostPort, parseHostPort } from '../../base/host-port.js'
-import { invalidOption } from '../../contract/call-options.js'
-import type { Endpoint, EndpointFilter } from '../../contract/networks.js'
+import { decode, encode } from '../../base/wire/codec.js'
 import { defaultNetwork } from '../../model/network.js'
 import { metaBytesMax } from '../../overlay/swim/index.js'
-import { decode, encode } from '../../wire/codec.js'
+import { invalidOption } from '../../protocol/contract/call-options.js'
+import type { Endpoint, EndpointFilter } from '../../protocol/contract/networks.js'
 import type { PeerMembership } from '../membership/peer-membership.js'
 
 type Addresses = Readonly<Record<string, string>>

@@ -4,6 +4,8 @@
  * only when it asks for endpoints.
  */
 import type { Clock } from '../../base/clock.js'
+import { parseTaskId, type Task } from '../../model/task.js'
+import type { Gossip, Table, TableRow } from '../../overlay/gossip/index.js'
 import {
   type BundleRow,
   bundleTable,
@@ -14,9 +16,7 @@ import {
   readEndpointRow,
   runsOf,
   taskIdsOf,
-} from '../../contract/peers/endpoint-rows.js'
-import { parseTaskId, type Task } from '../../model/task.js'
-import type { Gossip, Table, TableRow } from '../../overlay/gossip/index.js'
+} from '../../protocol/contract/peers/endpoint-rows.js'
 
 /** Tasks without ports that get rows of their own. Releases before 0.5.0 see only those. */
 export const singlesMax = 16

@@ -1,14 +1,21 @@
-/** `peer.endpoints`: feeds gossip rows and announcements to `discovery/endpoints`, and tells watchers what has changed. */
+/** `peer.endpoints`: feeds gossip rows and announcements to `runtime/discovery/endpoints`, and tells watchers what has changed. */
 
 import type { Agent } from 'node:http'
 import { assert } from '../../base/assert.js'
 import { deferred } from '../../base/deferred.js'
 import type { HostPort } from '../../base/host-port.js'
-import { sharedOptions } from '../../contract/call-options.js'
-import type { Endpoint, EndpointChange, EndpointFilter, Endpoints, FetchDispatcher } from '../../contract/networks.js'
-import { byServiceAndSlot, type Catalog, differences, endpointKey, endpointsOf, type HeldRow } from '../../discovery/index.js'
 import type { CatalogTask } from '../../model/catalog.js'
 import { refuseUnknown } from '../../model/options.js'
+import { sharedOptions } from '../../protocol/contract/call-options.js'
+import type { Endpoint, EndpointChange, EndpointFilter, Endpoints, FetchDispatcher } from '../../protocol/contract/networks.js'
+import {
+  byServiceAndSlot,
+  type Catalog,
+  differences,
+  endpointKey,
+  endpointsOf,
+  type HeldRow,
+} from '../../runtime/discovery/index.js'
 import { Announcements } from './announcements.js'
 import type { NetworkGossip, RowRef } from './network-gossip.js'
 

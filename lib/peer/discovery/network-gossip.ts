@@ -5,15 +5,15 @@
  */
 
 import type { Clock } from '../../base/clock.js'
-import { type EndpointRow, networkOf, scopeOf } from '../../contract/peers/endpoint-rows.js'
-import type { HeldRow } from '../../discovery/index.js'
 import { defaultNamespace } from '../../model/namespace.js'
 import type { NetworkRef } from '../../model/network.js'
 import type { NodeRole } from '../../model/node.js'
 import { type Task, taskId } from '../../model/task.js'
 import type { Gossip, OwnerState } from '../../overlay/gossip/index.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
-import type { Store } from '../../store/index.js'
+import { type EndpointRow, networkOf, scopeOf } from '../../protocol/contract/peers/endpoint-rows.js'
+import type { Store } from '../../protocol/store/index.js'
+import type { HeldRow } from '../../runtime/discovery/index.js'
 import type { PeerMembership } from '../membership/peer-membership.js'
 import { EndpointTable } from './endpoint-table.js'
 import { Attachments } from './network-attachments.js'

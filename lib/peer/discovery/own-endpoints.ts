@@ -1,11 +1,11 @@
 /** Derives from the local tasks which networks this node belongs to and which endpoint rows it publishes. */
 
-import type { TaskWitness } from '../../agent/index.js'
-import { type EndpointRow, endpointRowOf, hostOf } from '../../contract/peers/endpoint-rows.js'
-import type { AssignedTask, TaskReport } from '../../contract/peers/session.js'
 import { isUnready } from '../../model/health.js'
 import type { NetworkRef } from '../../model/network.js'
 import { isTerminal } from '../../model/task.js'
+import { type EndpointRow, endpointRowOf, hostOf } from '../../protocol/contract/peers/endpoint-rows.js'
+import type { AssignedTask, TaskReport } from '../../protocol/contract/peers/session.js'
+import type { TaskWitness } from '../../runtime/agent/index.js'
 
 /** Receives the resulting changes. */
 export interface EndpointSink {

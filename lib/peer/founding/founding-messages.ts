@@ -1,11 +1,11 @@
 /** The messages and persistent state of processes that found a cluster together. */
 import * as v from 'valibot'
 import { SkeinError } from '../../base/errors.js'
+import { decode, encode } from '../../base/wire/index.js'
 import type { Access } from '../../model/access.js'
 import { checkLabels, checkNodeName } from '../../model/check-node.js'
 import type { Availability } from '../../model/node.js'
 import { mapOf } from '../../model/validate.js'
-import { decode, encode } from '../../wire/index.js'
 import type { Answer, FoundingMemory, Question } from './paxos.js'
 
 /** A participant in the founding, with the fields of its future node record. */

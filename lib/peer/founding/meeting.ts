@@ -7,8 +7,8 @@ import { type Deferred, deferred } from '../../base/deferred.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { below, type Random } from '../../base/random.js'
-import { clientPool } from '../../client/connection/client-pool.js'
-import type { Seeds } from '../../client/connection/seeds.js'
+import { clientPool } from '../../control/client/connection/client-pool.js'
+import type { Seeds } from '../../control/client/connection/seeds.js'
 import type { LinkPool, Transport } from '../../overlay/transport/index.js'
 import {
   Credentials,
@@ -24,7 +24,7 @@ import {
   secretsEqual,
   serialBytes,
   trustOfToken,
-} from '../../security/index.js'
+} from '../../protocol/security/index.js'
 import {
   type Beginning,
   type MeetAnswer,

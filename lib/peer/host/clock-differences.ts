@@ -1,5 +1,5 @@
 /** Estimates other nodes' wall clock offsets from the timestamps in their load rows. Pure. */
-import type { LoadRow } from '../../contract/peers/worker-rows.js'
+import type { LoadRow } from '../../protocol/contract/peers/worker-rows.js'
 
 interface Estimate {
   readonly count: number

@@ -1,8 +1,8 @@
-import { declarationsOf } from '../../drivers/declaration.js'
-import type { RuntimeDriver } from '../../drivers/driver.js'
 import type { GenericIds } from '../../model/generic.js'
 import { ownSoftware } from '../../model/level.js'
 import type { DriverStatus, NodeDescription } from '../../model/node.js'
+import { declarationsOf } from '../../runtime/drivers/declaration.js'
+import type { RuntimeDriver } from '../../runtime/drivers/driver.js'
 import { thisHost } from './system-world.js'
 
 /** Describes this process and its host for the node record. @param probeTroubles By driver. */

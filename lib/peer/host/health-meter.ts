@@ -1,5 +1,5 @@
 /** Samples this peer's health: free disk space, log sync time, datagram connectivity and certificate expiry. */
-import type { OwnHealth } from '../../contract/peers/worker-rows.js'
+import type { OwnHealth } from '../../protocol/contract/peers/worker-rows.js'
 import type { Summary } from '../../raft/index.js'
 
 export interface HealthMeterWorld {

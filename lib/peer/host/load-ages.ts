@@ -1,5 +1,5 @@
 /** Tracks the age of each node's last load report by the local clock. Task updates do not make a report fresh. Pure. */
-import type { LoadRow } from '../../contract/peers/worker-rows.js'
+import type { LoadRow } from '../../protocol/contract/peers/worker-rows.js'
 
 interface Rise {
   readonly count: number

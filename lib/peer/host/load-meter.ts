@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../base/clock.js'
-import { type LoadRow, loadPeriodMs, type OwnHealth } from '../../contract/peers/worker-rows.js'
+import { type LoadRow, loadPeriodMs, type OwnHealth } from '../../protocol/contract/peers/worker-rows.js'
 
 /** Times of all CPUs since the host started, in any one unit. */
 export interface CpuTimes {

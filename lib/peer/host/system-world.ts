@@ -3,8 +3,8 @@ import { createSocket } from 'node:dgram'
 import { statfs } from 'node:fs/promises'
 import { isIPv6 } from 'node:net'
 import { cpus, hostname, networkInterfaces } from 'node:os'
-import { freeMemoryGauge, hostShare } from '../../drivers/host-share.js'
 import type { InterfaceAddress } from '../../overlay/transport/index.js'
+import { freeMemoryGauge, hostShare } from '../../runtime/drivers/host-share.js'
 
 /** Any port would do. */
 const discardPort = 9

@@ -6,12 +6,12 @@
 
 import type { Clock } from '../../base/clock.js'
 import type { SkeinError } from '../../base/errors.js'
-import { isRefusalOf } from '../../client/connection/ask-managers.js'
-import { managersAsOf } from '../../client/connection/join-requests.js'
-import type { Seeds } from '../../client/connection/seeds.js'
-import type { ManagerAddress } from '../../contract/peers/session.js'
-import type { Manager } from '../../manager/index.js'
+import { isRefusalOf } from '../../control/client/connection/ask-managers.js'
+import { managersAsOf } from '../../control/client/connection/join-requests.js'
+import type { Seeds } from '../../control/client/connection/seeds.js'
+import type { Manager } from '../../control/manager/index.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
+import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 
 export interface SeedKeeperWorld {
   readonly node: string

@@ -2,8 +2,8 @@
 
 import { isSkeinError, messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
-import type { Cluster } from '../../contract/cluster.js'
-import type { Node } from '../../contract/nodes.js'
+import type { Cluster } from '../../protocol/contract/cluster.js'
+import type { Node } from '../../protocol/contract/nodes.js'
 import type { ResolvedPeerOptions } from '../options.js'
 
 type Given = Pick<ResolvedPeerOptions, 'name' | 'isNamed' | 'labels' | 'availability' | 'isAvailabilityGiven'>

@@ -15,7 +15,7 @@ import {
   type StoredKeys,
   trustOf,
   trustOfToken,
-} from '../../security/index.js'
+} from '../../protocol/security/index.js'
 import type { StoredIdentity } from '../directory/state-dir.js'
 
 /** The identity and keys that a peer starts with. */

@@ -4,9 +4,9 @@ import type { Clock } from '../../base/clock.js'
 import { deferred } from '../../base/deferred.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
-import { isRefusalOf } from '../../client/connection/ask-managers.js'
-import type { ManagerAddress } from '../../contract/peers/session.js'
+import { isRefusalOf } from '../../control/client/connection/ask-managers.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
+import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 
 export interface StartupWatchWorld {
   readonly node: string

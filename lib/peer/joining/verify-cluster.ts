@@ -1,10 +1,10 @@
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import type { Random } from '../../base/random.js'
-import { clientPool } from '../../client/connection/client-pool.js'
-import type { Seeds } from '../../client/connection/seeds.js'
+import { clientPool } from '../../control/client/connection/client-pool.js'
+import type { Seeds } from '../../control/client/connection/seeds.js'
 import type { Transport } from '../../overlay/transport/index.js'
-import { Credentials, type JoinToken, trustOfToken } from '../../security/index.js'
+import { Credentials, type JoinToken, trustOfToken } from '../../protocol/security/index.js'
 
 export interface Doubt {
   /** Used in error messages. */

@@ -2,8 +2,15 @@ import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import type { Random } from '../../base/random.js'
-import type { RenewAnswer } from '../../contract/peers/join.js'
-import { type Credentials, checkNew, type KeyPair, makeKeyPair, readCertificate, renewalDelayMs } from '../../security/index.js'
+import type { RenewAnswer } from '../../protocol/contract/peers/join.js'
+import {
+  type Credentials,
+  checkNew,
+  type KeyPair,
+  makeKeyPair,
+  readCertificate,
+  renewalDelayMs,
+} from '../../protocol/security/index.js'
 
 export interface CertificateKeeperWorld {
   readonly clock: Clock

@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError, messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
-import { formatKeyString, isInTime, type KeyString, readCertificate, type Validity } from '../../security/index.js'
+import { formatKeyString, isInTime, type KeyString, readCertificate, type Validity } from '../../protocol/security/index.js'
 import { hasMemory, removeControlFile, writeControlFile } from '../directory/control-file-location.js'
 import type { StateDir } from '../directory/state-dir.js'
 

@@ -4,12 +4,12 @@ import { messageOf, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import type { Logger } from '../../base/logger.js'
 import type { Random } from '../../base/random.js'
-import { askManagers } from '../../client/connection/ask-managers.js'
-import { askCredential } from '../../client/connection/join-requests.js'
-import { type KeyRequest, type RenewAnswer, readRenewAnswer, type TrustUpdate } from '../../contract/peers/join.js'
-import type { ManagerAddress } from '../../contract/peers/session.js'
-import type { Manager } from '../../manager/index.js'
+import { askManagers } from '../../control/client/connection/ask-managers.js'
+import { askCredential } from '../../control/client/connection/join-requests.js'
+import type { Manager } from '../../control/manager/index.js'
 import type { Link, LinkPool } from '../../overlay/transport/index.js'
+import { type KeyRequest, type RenewAnswer, readRenewAnswer, type TrustUpdate } from '../../protocol/contract/peers/join.js'
+import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 import {
   bindingBytes,
   isInTime,
@@ -18,7 +18,7 @@ import {
   makeKeyPair,
   provePossession,
   readCertificate,
-} from '../../security/index.js'
+} from '../../protocol/security/index.js'
 import { localAddress } from '../address/choose-address.js'
 import type { StateDir, StoredIdentity } from '../directory/state-dir.js'
 import { CertificateKeeper } from './certificate-renewal.js'

@@ -1,9 +1,9 @@
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
-import type { JoinAnswer, RenewAnswer, TrustUpdate } from '../../contract/peers/join.js'
 import type { Access } from '../../model/access.js'
 import { type Keyring, sameSecrets } from '../../model/keyring.js'
-import { Credentials, type KeyPair, type KeyStore, type StoredKeys } from '../../security/index.js'
+import type { JoinAnswer, RenewAnswer, TrustUpdate } from '../../protocol/contract/peers/join.js'
+import { Credentials, type KeyPair, type KeyStore, type StoredKeys } from '../../protocol/security/index.js'
 
 /** Delay before retrying a failed save, for example on a full disk. */
 const retryMs = 5_000

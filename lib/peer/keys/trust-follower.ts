@@ -2,8 +2,8 @@ import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
-import { readTrustUpdate, type TrustUpdate } from '../../contract/peers/join.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
+import { readTrustUpdate, type TrustUpdate } from '../../protocol/contract/peers/join.js'
 
 export interface TrustFollowerWorld {
   readonly pool: LinkPool

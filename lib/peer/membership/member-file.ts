@@ -3,8 +3,8 @@ import { readFile, rename, writeFile } from 'node:fs/promises'
 import type { Clock } from '../../base/clock.js'
 import { codeOf, messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
+import { decode, encode } from '../../base/wire/index.js'
 import { type MemberSnapshot, readSnapshot, type SwimEvent } from '../../overlay/swim/index.js'
-import { decode, encode } from '../../wire/index.js'
 
 export interface MemberFileWorld {
   readonly clock: Clock

@@ -1,12 +1,17 @@
 /** Connects gossip to a peer's manager links and to the node states in the store. */
 
-import type { Agent } from '../../agent/index.js'
 import type { Clock } from '../../base/clock.js'
 import type { Random } from '../../base/random.js'
-import type { ReportedLoad } from '../../contract/nodes.js'
-import { networkOf } from '../../contract/peers/endpoint-rows.js'
-import type { TaskReport } from '../../contract/peers/session.js'
-import { type MeterRow, meterTable, readMeterRow, readUsageRow, usageTable } from '../../contract/peers/usage-rows.js'
+import { freshLoad } from '../../control/dispatcher/index.js'
+import { Refusals } from '../../model/cluster.js'
+import type { NodeRole } from '../../model/node.js'
+import type { UsageRow } from '../../model/usage.js'
+import { Gossip, type Table } from '../../overlay/gossip/index.js'
+import type { LinkPool } from '../../overlay/transport/index.js'
+import type { ReportedLoad } from '../../protocol/contract/nodes.js'
+import { networkOf } from '../../protocol/contract/peers/endpoint-rows.js'
+import type { TaskReport } from '../../protocol/contract/peers/session.js'
+import { type MeterRow, meterTable, readMeterRow, readUsageRow, usageTable } from '../../protocol/contract/peers/usage-rows.js'
 import {
   type LoadRow,
   loadTable,
@@ -18,14 +23,9 @@ import {
   type TaskRow,
   taskRowOf,
   taskTable,
-} from '../../contract/peers/worker-rows.js'
-import { freshLoad } from '../../dispatcher/index.js'
-import { Refusals } from '../../model/cluster.js'
-import type { NodeRole } from '../../model/node.js'
-import type { UsageRow } from '../../model/usage.js'
-import { Gossip, type Table } from '../../overlay/gossip/index.js'
-import type { LinkPool } from '../../overlay/transport/index.js'
-import type { Store } from '../../store/index.js'
+} from '../../protocol/contract/peers/worker-rows.js'
+import type { Store } from '../../protocol/store/index.js'
+import type { Agent } from '../../runtime/agent/index.js'
 import { PeerEndpoints } from '../discovery/endpoints.js'
 import { firstLifeOf, NetworkGossip } from '../discovery/network-gossip.js'
 import { OwnEndpoints } from '../discovery/own-endpoints.js'

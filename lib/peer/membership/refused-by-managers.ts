@@ -1,6 +1,6 @@
-import type { ManagerAddress } from '../../contract/peers/session.js'
 import { deathGraceMs } from '../../model/lease.js'
 import type { Triage } from '../../overlay/swim/index.js'
+import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 
 /** True if the managers that refuse this node's connections leave no majority. See `deathGraceMs`. */
 export async function isRefusedByManagers(self: string, managers: readonly ManagerAddress[], triage: Triage): Promise<boolean> {

@@ -1,14 +1,14 @@
 /** Brings the verbs that arrive on links to the gate. */
 
 import { SkeinError } from '../../base/errors.js'
-import { methodOf } from '../../contract/authorize.js'
-import { isStream, type StreamVerb, traitsOf, unknownOutcome, type Verb, verbNames } from '../../contract/control.js'
-import { callEnvelopeSchema, principalOf, streamEnvelopeSchema } from '../../contract/envelope.js'
+import type { Gate } from '../../control/manager/api/gate.js'
 import type { FullManager } from '../../features/manager-list.js'
-import type { Gate } from '../../manager/control/gate.js'
 import type { KeyHolder } from '../../model/access-key.js'
 import type { Link, RpcHandler } from '../../overlay/transport/index.js'
-import { type Identity, outdatedClient } from '../../security/index.js'
+import { methodOf } from '../../protocol/contract/authorize.js'
+import { isStream, type StreamVerb, traitsOf, unknownOutcome, type Verb, verbNames } from '../../protocol/contract/control.js'
+import { callEnvelopeSchema, principalOf, streamEnvelopeSchema } from '../../protocol/contract/envelope.js'
+import { type Identity, outdatedClient } from '../../protocol/security/index.js'
 import { read } from './read-parameters.js'
 
 export interface ControlHandlerWorld {

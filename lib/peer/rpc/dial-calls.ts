@@ -1,9 +1,9 @@
 /** A node's end of `agent.dial`. */
 import { isOneOf, messageOf } from '../../base/errors.js'
-import { type DialAnswer, type DialRequest, dialAnswerMs, dialMs, faultLengthMax } from '../../contract/peers/dials.js'
-import type { Ingress } from '../../ingress/index.js'
-import type { Manager } from '../../manager/index.js'
+import type { Manager } from '../../control/manager/index.js'
 import { type LinkPool, noLinkTo } from '../../overlay/transport/index.js'
+import { type DialAnswer, type DialRequest, dialAnswerMs, dialMs, faultLengthMax } from '../../protocol/contract/peers/dials.js'
+import type { Ingress } from '../../runtime/ingress/index.js'
 
 export interface Dialler {
   readonly id: string

@@ -2,13 +2,13 @@
 
 import * as v from 'valibot'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
-import { headOf } from '../../contract/call-options.js'
-import type { ControlCaller } from '../../contract/control.js'
-import type { Bulk } from '../../contract/peers/bulk.js'
-import type { RuntimeDriver } from '../../drivers/driver.js'
-import type { DataHost } from '../../drivers/engine-data.js'
-import type { EngineMethod, EngineStoreHost } from '../../drivers/engine-store.js'
 import type { FilesReport } from '../../model/files.js'
+import { headOf } from '../../protocol/contract/call-options.js'
+import type { ControlCaller } from '../../protocol/contract/control.js'
+import type { Bulk } from '../../protocol/contract/peers/bulk.js'
+import type { RuntimeDriver } from '../../runtime/drivers/driver.js'
+import type { DataHost } from '../../runtime/drivers/engine-data.js'
+import type { EngineMethod, EngineStoreHost } from '../../runtime/drivers/engine-store.js'
 import { read } from './read-parameters.js'
 
 const requestSchema = v.object({ method: v.string(), params: v.looseObject({}) })

@@ -1,9 +1,9 @@
-import type { Agent } from '../../agent/index.js'
 import { SkeinError } from '../../base/errors.js'
-import { BoundedLines, isSearch, matching, searchLimit } from '../../contract/log-search.js'
-import type { LogRequest, NodeLine } from '../../contract/logs.js'
-import type { Ingress } from '../../ingress/index.js'
 import type { LogOptions, UnitLogLine } from '../../model/task-io.js'
+import { BoundedLines, isSearch, matching, searchLimit } from '../../protocol/contract/log-search.js'
+import type { LogRequest, NodeLine } from '../../protocol/contract/logs.js'
+import type { Agent } from '../../runtime/agent/index.js'
+import type { Ingress } from '../../runtime/ingress/index.js'
 
 /**
  * Streams the log of a local task for a manager.

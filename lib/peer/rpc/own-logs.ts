@@ -1,19 +1,20 @@
 /** Answers `logs` on a worker. Without a manager, the worker gives the lines that it holds itself, and says so. */
-import type { Agent } from '../../agent/index.js'
+
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { isDisconnect } from '../../base/retry.js'
-import type { LinkChoice } from '../../client/connection/link-caller.js'
-import type { StreamHead } from '../../contract/call.js'
-import type { ControlCaller, Params, Result, StreamVerb } from '../../contract/control.js'
-import type { LogLine, LogRequest } from '../../contract/logs.js'
-import { gatherLogs, type LogScope, refuseConflicts } from '../../manager/control/kept-logs.js'
-import { noticeLine, retryMs } from '../../manager/control/merge-logs.js'
-import { sightOf } from '../../manager/control/sight.js'
+import type { LinkChoice } from '../../control/client/connection/link-caller.js'
+import { gatherLogs, type LogScope, refuseConflicts } from '../../control/manager/api/kept-logs.js'
+import { noticeLine, retryMs } from '../../control/manager/api/merge-logs.js'
+import { sightOf } from '../../control/manager/api/sight.js'
 import { LogPosition } from '../../model/log-position.js'
 import { sees } from '../../model/namespace.js'
 import { parseTaskId } from '../../model/task.js'
+import type { StreamHead } from '../../protocol/contract/call.js'
+import type { ControlCaller, Params, Result, StreamVerb } from '../../protocol/contract/control.js'
+import type { LogLine, LogRequest } from '../../protocol/contract/logs.js'
+import type { Agent } from '../../runtime/agent/index.js'
 
 interface OwnLogsWorld {
   readonly clock: Clock

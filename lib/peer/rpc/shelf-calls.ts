@@ -1,9 +1,15 @@
 /** Both ends of `agent.shelf`, by which the leader reaches the blobs of any node. */
 import { type Clock, timerMaxMs } from '../../base/clock.js'
-import type { Shelf } from '../../blobs/index.js'
-import type { Bulk } from '../../contract/peers/bulk.js'
-import { type AskShelf, shelfAnswerSchema, shelfReadSchema, shelfRequestSchema, shelfTicket } from '../../contract/peers/shelf.js'
+import type { Shelf } from '../../features/blobs/index.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
+import type { Bulk } from '../../protocol/contract/peers/bulk.js'
+import {
+  type AskShelf,
+  shelfAnswerSchema,
+  shelfReadSchema,
+  shelfRequestSchema,
+  shelfTicket,
+} from '../../protocol/contract/peers/shelf.js'
 import { asBroken } from './bulk.js'
 import { linked } from './manager-calls.js'
 import { read } from './read-parameters.js'

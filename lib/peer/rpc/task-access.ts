@@ -1,10 +1,10 @@
 /** Both ends of `agent.task`, the call by which a manager reaches a task on any node. */
 import * as v from 'valibot'
-import type { Agent } from '../../agent/index.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
-import { type AskTask, taskAnswerSchema, taskRequestSchema } from '../../contract/peers/task-access.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
+import { type AskTask, taskAnswerSchema, taskRequestSchema } from '../../protocol/contract/peers/task-access.js'
+import type { Agent } from '../../runtime/agent/index.js'
 import { linked } from './manager-calls.js'
 import { read } from './read-parameters.js'
 

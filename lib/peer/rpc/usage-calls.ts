@@ -1,8 +1,8 @@
 /** Both ends of `agent.usage`, by which a manager fetches the figures of tasks from a node, or the hour from another manager. */
 import * as v from 'valibot'
-import type { AskUsage, TaskUsageRow, UsageRequest } from '../../contract/peers/usage-rows.js'
 import type { FullManager } from '../../features/manager-list.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
+import type { AskUsage, TaskUsageRow, UsageRequest } from '../../protocol/contract/peers/usage-rows.js'
 import { read } from './read-parameters.js'
 
 export interface OwnUsage {

@@ -7,8 +7,8 @@ import { SkeinBug } from '../../base/assert.js'
 import type { Clock } from '../../base/clock.js'
 import { type Deferred, deferred } from '../../base/deferred.js'
 import { SkeinError } from '../../base/errors.js'
-import type { SessionApi } from '../../contract/peers/session.js'
 import { errorFromWire, errorToWire, type LinkPool } from '../../overlay/transport/index.js'
+import type { SessionApi } from '../../protocol/contract/peers/session.js'
 import { read } from '../rpc/read-parameters.js'
 
 export interface BeatRelayWorld {

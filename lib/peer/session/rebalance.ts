@@ -6,8 +6,8 @@
 
 import type { Clock } from '../../base/clock.js'
 import type { Random } from '../../base/random.js'
-import type { ManagerAddress } from '../../contract/peers/session.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
+import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 
 /** The planner's input. Times are from the local clock. */
 export interface HomingView {

@@ -3,8 +3,10 @@ import type { Clock } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import type { Random } from '../../base/random.js'
-import { isRefusalOf } from '../../client/connection/ask-managers.js'
-import { type AssignmentPiece, joinPieces } from '../../contract/peers/assignment-pieces.js'
+import { isRefusalOf } from '../../control/client/connection/ask-managers.js'
+import type { Manager } from '../../control/manager/index.js'
+import type { LinkPool } from '../../overlay/transport/index.js'
+import { type AssignmentPiece, joinPieces } from '../../protocol/contract/peers/assignment-pieces.js'
 import type {
   Assignments,
   BeatAnswer,
@@ -13,9 +15,7 @@ import type {
   SessionHello,
   SessionOpened,
   TaskReport,
-} from '../../contract/peers/session.js'
-import type { Manager } from '../../manager/index.js'
-import type { LinkPool } from '../../overlay/transport/index.js'
+} from '../../protocol/contract/peers/session.js'
 import { Homing } from './rebalance.js'
 
 type KnownManager = Pick<Manager, 'leading' | 'term' | 'sessions' | 'leaderWithin' | 'leaderNode' | 'managers' | 'raft'>

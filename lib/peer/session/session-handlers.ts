@@ -7,7 +7,10 @@ import * as v from 'valibot'
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { isDisconnect } from '../../base/retry.js'
-import { piecesOf } from '../../contract/peers/assignment-pieces.js'
+import type { Manager } from '../../control/manager/index.js'
+import { genericCountsSchema } from '../../model/generic.js'
+import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
+import { piecesOf } from '../../protocol/contract/peers/assignment-pieces.js'
 import {
   type Assignments,
   helloReportsMax,
@@ -16,10 +19,7 @@ import {
   type SessionHello,
   type SessionOpened,
   type TaskReport,
-} from '../../contract/peers/session.js'
-import type { Manager } from '../../manager/index.js'
-import { genericCountsSchema } from '../../model/generic.js'
-import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
+} from '../../protocol/contract/peers/session.js'
 import { read } from '../rpc/read-parameters.js'
 import { answerBeats, BeatRelay } from './heartbeat-relay.js'
 import { leaderWaitMs } from './session-finder.js'

@@ -1,4 +1,4 @@
-import type { Status } from '../../contract/status.js'
+import type { Status } from '../../protocol/contract/status.js'
 
 interface Condition {
   readonly phase: 'starting' | 'running' | 'stopping'

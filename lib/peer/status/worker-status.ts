@@ -1,4 +1,4 @@
-import type { Status } from '../../contract/status.js'
+import type { Status } from '../../protocol/contract/status.js'
 import type { StoredIdentity } from '../directory/state-dir.js'
 
 /** A worker's own view of the cluster: it knows managers, and nothing of raft. */

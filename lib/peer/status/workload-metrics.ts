@@ -1,20 +1,20 @@
 /** The series of services, jobs, duties, queues, volumes and nodes. docs/reference/metrics.md describes each. Pure. */
 
-import type { Node } from '../../contract/nodes.js'
-import type { ProblemList } from '../../contract/problems.js'
-import type { QueueStatus } from '../../contract/queues.js'
-import type { Service } from '../../contract/service-state.js'
-import type { ClusterUsage } from '../../contract/usage.js'
+import { figuresOfData } from '../../control/orchestrator/volumes/figures.js'
+import type { Labels, MetricValues, Sample } from '../../features/web/monitoring/prometheus.js'
 import { failedRuns } from '../../model/failed-runs.js'
 import { nameKey } from '../../model/lease.js'
 import { type InNamespace, inNamespace } from '../../model/namespace.js'
 import { unscopedData } from '../../model/volume.js'
-import { figuresOfData } from '../../orchestrator/volumes/figures.js'
-import { sizesByName } from '../../store/nouns/disk/queries.js'
-import { copiesOf } from '../../store/nouns/transfer/queries.js'
-import { namespaceOfData } from '../../store/nouns/volume/queries.js'
-import type { View } from '../../store/view.js'
-import type { Labels, MetricValues, Sample } from '../../web/monitoring/prometheus.js'
+import type { Node } from '../../protocol/contract/nodes.js'
+import type { ProblemList } from '../../protocol/contract/problems.js'
+import type { QueueStatus } from '../../protocol/contract/queues.js'
+import type { Service } from '../../protocol/contract/service-state.js'
+import type { ClusterUsage } from '../../protocol/contract/usage.js'
+import { sizesByName } from '../../protocol/store/nouns/disk/queries.js'
+import { copiesOf } from '../../protocol/store/nouns/transfer/queries.js'
+import { namespaceOfData } from '../../protocol/store/nouns/volume/queries.js'
+import type { View } from '../../protocol/store/view.js'
 
 export interface Workloads {
   readonly view: View

@@ -1,5 +1,5 @@
 /** Detects that the whole cluster is stopping, so that the last peers do not wait for writes that cannot commit. */
-import type { Membership } from '../../dispatcher/index.js'
+import type { Membership } from '../../control/dispatcher/index.js'
 
 export interface DesertionWorld {
   readonly membership: Pick<Membership, 'member' | 'observe'>

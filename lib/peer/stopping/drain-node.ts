@@ -2,9 +2,9 @@ import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
-import type { Call } from '../../contract/call.js'
-import { deadlineMsMax } from '../../contract/call.js'
-import type { Cluster } from '../../contract/cluster.js'
+import type { Call } from '../../protocol/contract/call.js'
+import { deadlineMsMax } from '../../protocol/contract/call.js'
+import type { Cluster } from '../../protocol/contract/cluster.js'
 
 export interface DrainOptions {
   readonly node: string

@@ -1,8 +1,9 @@
 /** Passes leadership on before a stopping leader's tasks and parts stop. The app's leader work would otherwise pause meanwhile. */
-import type { Agent } from '../../agent/index.js'
+
 import type { Clock } from '../../base/clock.js'
 import { pause } from '../../base/pause.js'
-import type { Manager } from '../../manager/index.js'
+import type { Manager } from '../../control/manager/index.js'
+import type { Agent } from '../../runtime/agent/index.js'
 
 /** After this time the peer stops without a session, and the new leader learns of the stop from gossip. */
 const sessionWithinMs = 1_000

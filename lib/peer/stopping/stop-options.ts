@@ -1,6 +1,6 @@
 import { SkeinError } from '../../base/errors.js'
-import { sharedOptions } from '../../contract/call-options.js'
 import { refuseUnknown } from '../../model/options.js'
+import { sharedOptions } from '../../protocol/contract/call-options.js'
 
 export interface StopOptions {
   /** Moves this node's tasks elsewhere first. */

@@ -1,7 +1,7 @@
 /** Within the thread: runs the peer, and serves its members to `threaded-peer`. */
 import { deferred } from '../../base/deferred.js'
-import type { Holders } from '../../client/app-side.js'
-import type { ApiWorld } from '../../client/namespace-apis.js'
+import type { Holders } from '../client/app-side.js'
+import type { ApiWorld } from '../client/namespace-apis.js'
 import { type RemoteApp, startPeer } from '../peer.js'
 import type { Peer, PeerEvents } from '../types.js'
 import { type PeerState, started } from '../wiring/peer-state.js'

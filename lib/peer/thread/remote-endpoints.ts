@@ -1,9 +1,9 @@
 /** `peer.endpoints` with a thread. The app keeps its own connections, and asks for the routes again when they have changed. */
 import { whenAborted } from '../../base/abort.js'
 import { systemClock, systemRandom } from '../../base/system.js'
-import type { Endpoint, Endpoints } from '../../contract/networks.js'
-import { Catalog } from '../../discovery/index.js'
-import { ServiceClients } from '../../ingress/app/service-clients.js'
+import type { Endpoint, Endpoints } from '../../protocol/contract/networks.js'
+import { Catalog } from '../../runtime/discovery/index.js'
+import { ServiceClients } from '../../runtime/ingress/app/service-clients.js'
 import { cell } from './protocol.js'
 import type { RemoteCaller } from './remote-caller.js'
 import type { Thread } from './thread.js'

@@ -2,7 +2,7 @@
 import { whenAborted } from '../../base/abort.js'
 import { messageOf } from '../../base/errors.js'
 import { systemClock } from '../../base/system.js'
-import { type LeaseTerms, leaseLost, type Renewal, type Upkeep, type UpkeepListener } from '../../coordination/upkeep.js'
+import { type LeaseTerms, leaseLost, type Renewal, type Upkeep, type UpkeepListener } from '../../features/coordination/upkeep.js'
 import type { Urgent } from './protocol.js'
 import type { Thread } from './thread.js'
 

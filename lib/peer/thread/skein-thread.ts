@@ -2,7 +2,7 @@
 import { workerData } from 'node:worker_threads'
 import { settlesWithin } from '../../base/pause.js'
 import { systemClock } from '../../base/system.js'
-import { clientParts } from '../../client/connect.js'
+import { clientParts } from '../client/connect.js'
 import { Host } from './host.js'
 import type { ThreadData } from './protocol.js'
 

@@ -1,8 +1,8 @@
 /** `connect` with `thread: true`, on the app's side. */
 import { whenAborted } from '../../base/abort.js'
-import { AppSide } from '../../client/app-side.js'
-import { type ClientOptions, checkConnect } from '../../client/connect.js'
-import type { Client } from '../../contract/cluster.js'
+import type { Client } from '../../protocol/contract/cluster.js'
+import { AppSide } from '../client/app-side.js'
+import { type ClientOptions, checkConnect } from '../client/connect.js'
 import { RemoteCaller } from './remote-caller.js'
 import { Thread } from './thread.js'
 

@@ -4,11 +4,11 @@
  */
 import { once, setMaxListeners } from 'node:events'
 import { SkeinError } from '../../base/errors.js'
-import { isInconclusive } from '../../client/connection/link-caller.js'
-import { methodOf } from '../../contract/authorize.js'
-import { isStream, traitsOf, unknownOutcome, type Verb, verbNames } from '../../contract/control.js'
-import { callEnvelopeSchema } from '../../contract/envelope.js'
+import { isInconclusive } from '../../control/client/connection/link-caller.js'
 import type { RpcHandler } from '../../overlay/transport/index.js'
+import { methodOf } from '../../protocol/contract/authorize.js'
+import { isStream, traitsOf, unknownOutcome, type Verb, verbNames } from '../../protocol/contract/control.js'
+import { callEnvelopeSchema } from '../../protocol/contract/envelope.js'
 import { read } from '../rpc/read-parameters.js'
 
 type Context = Parameters<RpcHandler>[1]

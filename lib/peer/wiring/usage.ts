@@ -1,7 +1,8 @@
 /** Connects the measuring of usage to the agent, the proxies, gossip and the manager. */
-import type { Agent } from '../../agent/index.js'
-import { NodeMeter } from '../../agent/usage/node-meter.js'
-import type { UsageSources } from '../../manager/usage/usage-watch.js'
+
+import type { UsageSources } from '../../features/usage/usage-watch.js'
+import type { Agent } from '../../runtime/agent/index.js'
+import { NodeMeter } from '../../runtime/agent/usage/node-meter.js'
 import { type OwnUsage, usageAsker } from '../rpc/usage-calls.js'
 import { type PeerState, started } from './peer-state.js'
 

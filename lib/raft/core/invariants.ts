@@ -7,7 +7,7 @@ import { NONE } from './state.js'
 
 /**
  * Checks the invariants of one peer. Walks the unstable log, so only tests and the simulator call it after each step. Invariants
- * that span peers (one leader per term, log matching) are checked in lib/sim.
+ * that span peers (one leader per term, log matching) are checked in lib/lab/sim.
  * @throws {SkeinBug} naming the first claim that does not hold
  */
 export function checkInvariants({ raft }: RawNode): void {

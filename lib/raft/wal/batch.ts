@@ -1,5 +1,5 @@
 /** The contents of one log write, and their encoding. */
-import { badMessage } from '../../wire/index.js'
+import { badMessage } from '../../base/wire/index.js'
 import type { ConfState, Entry, HardState } from '../core/state.js'
 import { confStateMaxBytes, entriesMaxBytes, packConfState, packEntries, unpackConfState, unpackEntries } from './entry-codec.js'
 import { Packer, type Scratch, scalarMaxBytes, Unpacker } from './msgpack.js'

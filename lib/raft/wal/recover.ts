@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path'
 import { isError, messageOf, SkeinError } from '../../base/errors.js'
-import { diskFull } from '../../storage/index.js'
+import { diskFull } from '../../base/storage/index.js'
 import { decodeRecordBody, type WalBatch } from './batch.js'
 import { readWhole, type WalFiles } from './files.js'
 import { type Scan, scanRecords } from './record.js'

@@ -6,9 +6,10 @@ import type { AddressInfo } from 'node:net'
 import { buffer } from 'node:stream/consumers'
 import { promisify } from 'node:util'
 import t from 'tap'
-import { sessionStore } from '../../../lib/adapters/express-session.js'
 import { deferred } from '../../../lib/base/deferred.js'
 import { silentLogger } from '../../../lib/base/logger.js'
+import { createQueue } from '../../../lib/features/queues/index.js'
+import { sessionStore } from '../../../lib/frontends/adapters/express-session.js'
 import {
   type ConnectOptions,
   connect,
@@ -18,7 +19,6 @@ import {
   SkeinError,
   type Turn,
 } from '../../../lib/index.js'
-import { createQueue } from '../../../lib/queue/index.js'
 import { block } from '../../support/block.js'
 import { eventually, freshDir } from '../support.js'
 import { drivers, start } from './support.js'

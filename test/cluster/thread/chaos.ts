@@ -1,9 +1,9 @@
 // Real processes with threads. A blocked app goes on reading its signals, and records each that has not aborted.
 import type { Test } from 'tap'
-import { type App, AppProcesses, resumed } from '../../coordination/app-processes.js'
-import { violations } from '../../coordination/history.js'
-import { jobViolations } from '../../coordination/job-history.js'
-import type { Commands } from '../../coordination/peer-process.js'
+import { type App, AppProcesses, resumed } from '../../features/coordination/app-processes.js'
+import { violations } from '../../features/coordination/history.js'
+import { jobViolations } from '../../features/coordination/job-history.js'
+import type { Commands } from '../../features/coordination/peer-process.js'
 import { eventually } from '../support.js'
 
 type Victim = App<Commands>

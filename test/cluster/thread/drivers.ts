@@ -1,8 +1,8 @@
 // The drivers of a peer with a thread. Their functions run in that thread, so they can also end it.
 import { once } from 'node:events'
 import { BroadcastChannel } from 'node:worker_threads'
-import { inlineDriver } from '../../../lib/drivers/inline/inline-driver.js'
-import { processDriver } from '../../../lib/drivers/process/process-driver.js'
+import { inlineDriver } from '../../../lib/runtime/drivers/inline/inline-driver.js'
+import { processDriver } from '../../../lib/runtime/drivers/process/process-driver.js'
 
 const crashOnRequest = async (): Promise<void> => {
   await once(new BroadcastChannel('crash') as unknown as EventTarget, 'message')

@@ -1,7 +1,7 @@
 /** What the operator asks of skein, each with its test of truth. */
 
 import { isSkeinError, messageOf, SkeinError } from '../../../lib/base/errors.js'
-import type { Service } from '../../../lib/contract/service-state.js'
+import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import type { Change } from '../steps.js'
 import { autoscale } from './autoscale.js'
 import { relabelWithDocker } from './docker.js'

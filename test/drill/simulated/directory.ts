@@ -1,10 +1,10 @@
 /** A peer's directory in memory. It outlives the peer's process, and a killed process writes nothing more. */
 import type { Clock } from '../../../lib/base/clock.js'
 import { pause } from '../../../lib/base/pause.js'
-import type { Founding, ManagerOptions } from '../../../lib/manager/index.js'
+import { diskFull } from '../../../lib/base/storage/disk-full.js'
+import { MemoryStorage, type Storage } from '../../../lib/base/storage/index.js'
+import type { Founding, ManagerOptions } from '../../../lib/control/manager/index.js'
 import { MemoryFiles, type WalFile, type WalFiles } from '../../../lib/raft/wal/index.js'
-import { diskFull } from '../../../lib/storage/disk-full.js'
-import { MemoryStorage, type Storage } from '../../../lib/storage/index.js'
 
 export const raftDir = '/raft'
 

@@ -1,9 +1,9 @@
 /** Makes the two requests of `docker service update`. Virtual time allows no socket, so they go straight to the routes. */
 import { silentLogger } from '../../../lib/base/logger.js'
-import { dockerErrorOf } from '../../../lib/docker-api/errors.js'
-import { routerOf } from '../../../lib/docker-api/http/router.js'
-import { worldOf } from '../../../lib/docker-api/serve.js'
-import { serviceRoutes } from '../../../lib/docker-api/services.js'
+import { dockerErrorOf } from '../../../lib/frontends/docker-api/errors.js'
+import { routerOf } from '../../../lib/frontends/docker-api/http/router.js'
+import { worldOf } from '../../../lib/frontends/docker-api/serve.js'
+import { serviceRoutes } from '../../../lib/frontends/docker-api/services.js'
 import type { Operator } from './operator.js'
 import { noteLabel } from './programs.js'
 import type { Outcome } from './terminal.js'

@@ -1,12 +1,13 @@
-/** Drives a pretended engine for one start of a peer. It follows the steps of `lib/drivers/docker`. */
-import { pauseOrThrow } from '../../../lib/agent/waits.js'
+/** Drives a pretended engine for one start of a peer. It follows the steps of `lib/runtime/drivers/docker`. */
+
 import type { Clock } from '../../../lib/base/clock.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { pause } from '../../../lib/base/pause.js'
-import type { Assigned, DriverDescription, DriverHost, RuntimeDriver, Unit } from '../../../lib/drivers/driver.js'
-import type { EngineStore, EngineStoreHost } from '../../../lib/drivers/engine-store.js'
 import type { DriverStatus } from '../../../lib/model/node.js'
 import { engineLostMessage } from '../../../lib/model/task.js'
+import { pauseOrThrow } from '../../../lib/runtime/agent/waits.js'
+import type { Assigned, DriverDescription, DriverHost, RuntimeDriver, Unit } from '../../../lib/runtime/drivers/driver.js'
+import type { EngineStore, EngineStoreHost } from '../../../lib/runtime/drivers/engine-store.js'
 import { type Container, isRunning } from './engine.js'
 import { engineStoreOf } from './engine-store.js'
 import type { Host } from './host.js'

@@ -1,11 +1,12 @@
 /** Makes the directories of peers: by founding, by joining, or from a backup. */
-import { BackupReader, FoundedTables, headBytes, readHead } from '../../../lib/backup/index.js'
+
 import { makeId } from '../../../lib/base/ids.js'
 import { seededRandom, shuffle } from '../../../lib/base/random.js'
-import { writeFirstLog } from '../../../lib/manager/index.js'
-import { type PlannedFounder, planFounder } from '../../../lib/offline/founder-dir.js'
-import { issueFrom, lifetimes, parseJoinString } from '../../../lib/security/index.js'
-import { bindingBytes, provePossession } from '../../../lib/security/possession.js'
+import { writeFirstLog } from '../../../lib/control/manager/index.js'
+import { BackupReader, FoundedTables, headBytes, readHead } from '../../../lib/features/backup/index.js'
+import { type PlannedFounder, planFounder } from '../../../lib/peer/offline/founder-dir.js'
+import { issueFrom, lifetimes, parseJoinString } from '../../../lib/protocol/security/index.js'
+import { bindingBytes, provePossession } from '../../../lib/protocol/security/possession.js'
 import { Directory, raftDir } from './directory.js'
 import type { Host } from './host.js'
 import type { Peer } from './peer.js'

@@ -1,7 +1,7 @@
 /** Candour: when a server has been away for over 10 s, the list of problems names the node, the volume or the quorum that is the cause. */
 
 import { pause } from '../../../lib/base/pause.js'
-import type { Cluster } from '../../../lib/contract/cluster.js'
+import type { Cluster } from '../../../lib/protocol/contract/cluster.js'
 import { type Server, servers } from './programs.js'
 import type { World } from './world.js'
 

@@ -1,7 +1,7 @@
 /** An app beside the shop runs jobs through every step. Each completion commits a counter. */
 import { pause } from '../../../lib/base/pause.js'
-import { Coordinator } from '../../../lib/coordination/index.js'
-import { createQueue, type Queue } from '../../../lib/queue/index.js'
+import { Coordinator } from '../../../lib/features/coordination/index.js'
+import { createQueue, type Queue } from '../../../lib/features/queues/index.js'
 import type { Operator } from './operator.js'
 
 const groups = ['a', 'b']

@@ -1,6 +1,6 @@
 /** The pretended network: cables, and one link between any two processes that can reach each other. */
 import type { Clock } from '../../../lib/base/clock.js'
-import type { DialFinding } from '../../../lib/dispatcher/confirmations.js'
+import type { DialFinding } from '../../../lib/control/dispatcher/confirmations.js'
 import type { Evidence } from '../../../lib/overlay/transport/transport.js'
 import { Link, type LinkWorld } from './link.js'
 import type { Time } from './time.js'

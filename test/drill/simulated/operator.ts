@@ -1,6 +1,6 @@
 /** The operator: plays a step, waits until the shop is back, and does what skein tells an operator to do. */
 import { pause } from '../../../lib/base/pause.js'
-import type { PlannedFounder } from '../../../lib/offline/founder-dir.js'
+import type { PlannedFounder } from '../../../lib/peer/offline/founder-dir.js'
 import { findFalseAlarm } from '../judge/problems.js'
 import {
   type Action,

@@ -1,5 +1,5 @@
 /** What the shop's programs do in a pretended container. */
-import type { Assigned } from '../../../lib/drivers/driver.js'
+import type { Assigned } from '../../../lib/runtime/drivers/driver.js'
 import type { Time } from './time.js'
 
 export const servers = ['db', 'cache', 'app', 'web'] as const

@@ -2,9 +2,9 @@
 import { readFile } from 'node:fs/promises'
 import { basename } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { loadStack } from '../../../lib/compose/load.js'
-import type { Stack } from '../../../lib/compose/loaded-stack.js'
+import { loadStack } from '../../../lib/features/stacks/compose/load.js'
 import type { ServiceSpec } from '../../../lib/model/service.js'
+import type { Stack } from '../../../lib/model/stacks/loaded-stack.js'
 import { noteLabel, type Server } from './programs.js'
 
 /** What one service is asked to run. */

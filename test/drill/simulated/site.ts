@@ -1,10 +1,10 @@
 /** Three pretended hosts, and the story of what happens to them. The drill and the pairs each supply programs, proxies and a judge. */
 
-import type { TaskTraffic } from '../../../lib/agent/task-traffic.js'
 import type { Logger } from '../../../lib/base/logger.js'
-import type { ProxyAnswer, ProxyRequest } from '../../../lib/contract/peers/proxy.js'
-import type { Assigned } from '../../../lib/drivers/driver.js'
-import type { UsageSources } from '../../../lib/manager/usage/usage-watch.js'
+import type { UsageSources } from '../../../lib/features/usage/usage-watch.js'
+import type { ProxyAnswer, ProxyRequest } from '../../../lib/protocol/contract/peers/proxy.js'
+import type { TaskTraffic } from '../../../lib/runtime/agent/task-traffic.js'
+import type { Assigned } from '../../../lib/runtime/drivers/driver.js'
 import { type HostName, hostNames } from '../steps.js'
 import type { Container, Data, Engine } from './engine.js'
 import { Host } from './host.js'

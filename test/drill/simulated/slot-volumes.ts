@@ -1,8 +1,8 @@
-/** An image's own VOLUME in a pretended engine. It follows `lib/drivers/docker/slot-volumes`, whose choice of a volume it uses. */
-import { volumeLabel } from '../../../lib/drivers/docker/labels.js'
-import { chooseVolumes, type HeldVolume } from '../../../lib/drivers/docker/slot-volumes.js'
-import type { Assigned } from '../../../lib/drivers/driver.js'
-import type { EngineStoreHost, SlotVolume } from '../../../lib/drivers/engine-store.js'
+/** An image's own VOLUME in a pretended engine. It follows `lib/runtime/drivers/docker/slot-volumes`, whose choice of a volume it uses. */
+import { volumeLabel } from '../../../lib/runtime/drivers/docker/labels.js'
+import { chooseVolumes, type HeldVolume } from '../../../lib/runtime/drivers/docker/slot-volumes.js'
+import type { Assigned } from '../../../lib/runtime/drivers/driver.js'
+import type { EngineStoreHost, SlotVolume } from '../../../lib/runtime/drivers/engine-store.js'
 import { type Container, type Engine, isRunning } from './engine.js'
 
 /** @param wanted The containers that are no leftovers. */

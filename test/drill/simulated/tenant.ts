@@ -1,6 +1,6 @@
 /** A team gets a namespace beside the shop, and uses one of the shop's names there. After any fault, it leaves. */
 import { isSkeinError, SkeinError } from '../../../lib/base/errors.js'
-import { callerIn } from '../../../lib/client/namespaces.js'
+import { callerIn } from '../../../lib/control/client/namespaces.js'
 import { clusterOver } from '../../support/cluster-over.js'
 import { clusterUnrest } from './judge-rest.js'
 import type { Operator } from './operator.js'

@@ -1,7 +1,7 @@
 /** Virtual time for asynchronous code: the next timer fires only when no promise and no immediate is left to run. */
 import type { Clock } from '../../../lib/base/clock.js'
 import { type Random, seededRandom } from '../../../lib/base/random.js'
-import { EventQueue } from '../../../lib/sim/event-queue.js'
+import { EventQueue } from '../../../lib/lab/sim/event-queue.js'
 
 export const epochMs = Date.UTC(2030, 0, 1)
 

@@ -1,13 +1,14 @@
-/** The agent's handle for one pretended container. It follows `lib/drivers/docker/container-unit`. */
-import { pauseOrThrow } from '../../../lib/agent/waits.js'
+/** The agent's handle for one pretended container. It follows `lib/runtime/drivers/docker/container-unit`. */
+
 import type { Clock } from '../../../lib/base/clock.js'
 import { deferred } from '../../../lib/base/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { pause } from '../../../lib/base/pause.js'
-import type { Unit, UnitEnd } from '../../../lib/drivers/driver.js'
-import { blamed } from '../../../lib/drivers/probe-failure.js'
 import { containerWaitMs } from '../../../lib/model/outliving.js'
 import { engineLostMessage } from '../../../lib/model/task.js'
+import { pauseOrThrow } from '../../../lib/runtime/agent/waits.js'
+import type { Unit, UnitEnd } from '../../../lib/runtime/drivers/driver.js'
+import { blamed } from '../../../lib/runtime/drivers/probe-failure.js'
 import type { Container, Engine } from './engine.js'
 
 export interface UnitParts {

@@ -1,9 +1,9 @@
 /** Imports into a pretended engine. An archive has one file, whose text is the number that stands for the content. */
 // Virtual time would run on while this module is read from the disk.
-import '../../../lib/client/volume-archives.js'
-import type { Bulk, Offer } from '../../../lib/contract/peers/bulk.js'
-import { changesIn, frameOf } from '../../../lib/files/mirror/changes.js'
-import { archiveEnd, headerOf, paddingOf } from '../../../lib/files/tar.js'
+import '../../../lib/features/volumes/volume-archives.js'
+import type { Bulk, Offer } from '../../../lib/protocol/contract/peers/bulk.js'
+import { changesIn, frameOf } from '../../../lib/runtime/files/mirror/changes.js'
+import { archiveEnd, headerOf, paddingOf } from '../../../lib/runtime/files/tar.js'
 
 /** By ticket, the uploads that have not ended. */
 const uploads = new Map<string, { readonly frames: Uint8Array[]; readonly keep: (content: number) => void }>()

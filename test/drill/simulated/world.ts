@@ -1,5 +1,5 @@
 /** The site of one simulated year, with the shop's programs and their judge. */
-import type { Assigned } from '../../../lib/drivers/driver.js'
+import type { Assigned } from '../../../lib/runtime/drivers/driver.js'
 import type { HostName } from '../steps.js'
 import { Judge } from './judge.js'
 import type { Peer } from './peer.js'

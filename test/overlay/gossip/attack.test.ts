@@ -1,6 +1,8 @@
 /** How a manager handles gossip from a worker whose key was stolen. All messages are encoded and decoded. */
 import t from 'tap'
 import { below, pick, type Random, seededRandom } from '../../../lib/base/random.js'
+import { natural } from '../../../lib/base/wire/decode.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { answersMaxBytes } from '../../../lib/overlay/gossip/answer-budget.js'
 import { never } from '../../../lib/overlay/gossip/holdings.js'
 import { Gossip } from '../../../lib/overlay/gossip/index.js'
@@ -8,8 +10,6 @@ import type { Delta, Row } from '../../../lib/overlay/gossip/keyspace.js'
 import { decodeGossip, encodeGossip, type GossipMessage, gossipMessageMaxBytes } from '../../../lib/overlay/gossip/messages.js'
 import { claimedEpochMax } from '../../../lib/overlay/gossip/rights.js'
 import { defaultSpaceTiming, ownerMaxBytes, ownerMaxRows, Space } from '../../../lib/overlay/gossip/space.js'
-import { ManualClock } from '../../../lib/testing/manual-clock.js'
-import { natural } from '../../../lib/wire/decode.js'
 
 /** A manager that accepts a worker's own rows, and any rows from other managers. */
 function manager(): Space {

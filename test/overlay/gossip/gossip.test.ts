@@ -1,10 +1,10 @@
 import t from 'tap'
 import type { Clock } from '../../../lib/base/clock.js'
 import { seededRandom } from '../../../lib/base/random.js'
+import { natural, string } from '../../../lib/base/wire/decode.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { Gossip } from '../../../lib/overlay/gossip/index.js'
 import { decodeGossip, encodeGossip } from '../../../lib/overlay/gossip/messages.js'
-import { ManualClock } from '../../../lib/testing/manual-clock.js'
-import { natural, string } from '../../../lib/wire/decode.js'
 
 interface World {
   readonly clock: ManualClock

@@ -3,13 +3,13 @@
  * writes are injected into a manager.
  */
 import { seededRandom } from '../../../lib/base/random.js'
+import { string } from '../../../lib/base/wire/decode.js'
+import { encode } from '../../../lib/base/wire/index.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { Gossip, type Table } from '../../../lib/overlay/gossip/index.js'
 import type { Delta } from '../../../lib/overlay/gossip/keyspace.js'
 import { decodeGossip, deltaMessages, encodeGossip, type GossipMessage } from '../../../lib/overlay/gossip/messages.js'
 import type { Part } from '../../../lib/overlay/gossip/rights.js'
-import { ManualClock } from '../../../lib/testing/manual-clock.js'
-import { string } from '../../../lib/wire/decode.js'
-import { encode } from '../../../lib/wire/index.js'
 
 const scope = 'network'
 const delayMs = 50

@@ -15,7 +15,7 @@ import {
 } from '../../../lib/overlay/swim/index.js'
 import { numberMax } from '../../../lib/overlay/swim/member.js'
 import { decodePacket, encodePacket } from '../../../lib/overlay/swim/swim-codec.js'
-import { OverlaySim } from '../../sim/overlay/index.js'
+import { OverlaySim } from '../../lab/sim/overlay/index.js'
 import { alive, Lonely, nodeId, of } from './lonely.js'
 
 const idOf = (number: number): NodeId => `m${String(number).padStart(11, '0')}` as NodeId

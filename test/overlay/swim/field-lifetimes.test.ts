@@ -3,7 +3,7 @@ import t from 'tap'
 import type { NodeId } from '../../../lib/base/ids.js'
 import { seededRandom } from '../../../lib/base/random.js'
 import { resolveSwimOptions, SwimCore } from '../../../lib/overlay/swim/index.js'
-import { OverlaySim } from '../../sim/overlay/index.js'
+import { OverlaySim } from '../../lab/sim/overlay/index.js'
 import { newsOf, others } from './watching.js'
 
 t.test(

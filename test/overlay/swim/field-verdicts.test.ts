@@ -10,7 +10,7 @@ import {
   resolveSwimOptions,
   SwimCore,
 } from '../../../lib/overlay/swim/index.js'
-import { keepPeace, OverlaySim, pauseInTurns } from '../../sim/overlay/index.js'
+import { keepPeace, OverlaySim, pauseInTurns } from '../../lab/sim/overlay/index.js'
 import { newsOf, others } from './watching.js'
 
 t.test('moby#26946, consul#19965: a member whose datagrams are filtered stays alive, says so, and takes it back', async (t) => {

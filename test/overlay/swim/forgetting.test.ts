@@ -1,7 +1,7 @@
 /** Dead and left members are remembered for a while to block late rumours, and then forgotten by all members. */
 import t from 'tap'
 import { resolveSwimOptions } from '../../../lib/overlay/swim/index.js'
-import { OverlaySim } from '../../sim/overlay/index.js'
+import { OverlaySim } from '../../lab/sim/overlay/index.js'
 import { alive, Lonely, nodeId, of } from './lonely.js'
 
 t.test('an expired tombstone is not restored by members that still hold it', async (t) => {

@@ -12,7 +12,7 @@ import {
   SwimCore,
   type SwimMessage,
 } from '../../../lib/overlay/swim/index.js'
-import { broadcast, detectDeath, healPartition, OverlaySim, restartAll, restartOne } from '../../sim/overlay/index.js'
+import { broadcast, detectDeath, healPartition, OverlaySim, restartAll, restartOne } from '../../lab/sim/overlay/index.js'
 import { alive, Lonely } from './lonely.js'
 
 const seeds = Array.from({ length: 10 }, (_, index) => index + 1)

@@ -1,6 +1,6 @@
 /** Groups with blocked datagrams. Each case was found by random fault injection and then minimised. */
 import t from 'tap'
-import { OverlaySim } from '../../sim/overlay/index.js'
+import { OverlaySim } from '../../lab/sim/overlay/index.js'
 import { newsOf } from './watching.js'
 
 t.test('a firewall that closed during a partition does not keep the two sides apart', async (t) => {

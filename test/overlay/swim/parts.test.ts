@@ -2,6 +2,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import type { NodeId } from '../../../lib/base/ids.js'
 import { seededRandom } from '../../../lib/base/random.js'
+import { decode, encode } from '../../../lib/base/wire/index.js'
 import { Awareness } from '../../../lib/overlay/swim/awareness.js'
 import { moved, origin, roundTripMs } from '../../../lib/overlay/swim/coordinate.js'
 import { Credibility } from '../../../lib/overlay/swim/credibility.js'
@@ -16,7 +17,6 @@ import { dated, goneTimesOf, readSnapshot, rosterOf, snapshotOf, stillRemembered
 import { type Case, deadAtMs } from '../../../lib/overlay/swim/suspicion.js'
 import { SwimCore } from '../../../lib/overlay/swim/swim-core.js'
 import { type Timer, Timers } from '../../../lib/overlay/swim/timers.js'
-import { decode, encode } from '../../../lib/wire/index.js'
 
 function nodeId(number: number): NodeId {
   return number.toString(36).padStart(12, '0') as NodeId

@@ -10,7 +10,7 @@ import {
   resolveSwimOptions,
   SwimCore,
 } from '../../../lib/overlay/swim/index.js'
-import { OverlaySim } from '../../sim/overlay/index.js'
+import { OverlaySim } from '../../lab/sim/overlay/index.js'
 import { alive, Lonely, nodeId, of, suspect } from './lonely.js'
 
 t.test('consul#9927, #14200: rumours of thousands of deaths stay bounded and drain, and a leave goes first', async (t) => {

@@ -4,6 +4,7 @@ import type { NodeId } from '../../../lib/base/ids.js'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { seededRandom } from '../../../lib/base/random.js'
 import { systemClock } from '../../../lib/base/system.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { foundKeyring } from '../../../lib/model/keyring.js'
 import { DatagramLane, UdpSocket } from '../../../lib/overlay/datagram/index.js'
 import {
@@ -16,7 +17,6 @@ import {
   tcpTriage,
 } from '../../../lib/overlay/swim/index.js'
 import type { LinkPool } from '../../../lib/overlay/transport/index.js'
-import { ManualClock } from '../../../lib/testing/manual-clock.js'
 import { freePort } from '../../support/ports.js'
 import { cluster, makeHost, networks, Pools } from '../transport/support.js'
 

@@ -11,7 +11,7 @@ import {
   restartAll,
   restartOne,
   stallAtRandom,
-} from '../../sim/overlay/index.js'
+} from '../../lab/sim/overlay/index.js'
 
 const seeds = Array.from({ length: 10 }, (_, index) => index + 1)
 

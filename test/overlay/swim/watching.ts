@@ -1,5 +1,5 @@
 import type { SwimEvent } from '../../../lib/overlay/swim/index.js'
-import type { OverlaySim } from '../../sim/overlay/index.js'
+import type { OverlaySim } from '../../lab/sim/overlay/index.js'
 
 /** The events that all members emit during `run`. */
 export function newsOf(sim: OverlaySim, run: () => void): { type: SwimEvent['type']; observer: number; subject: number }[] {

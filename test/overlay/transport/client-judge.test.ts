@@ -1,7 +1,7 @@
 import t from 'tap'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { ClientJudge } from '../../../lib/overlay/transport/client-judge.js'
 import type { Link } from '../../../lib/overlay/transport/index.js'
-import { ManualClock } from '../../../lib/testing/manual-clock.js'
 
 t.test('a thousand clients are judged some at a time, and nodes not at all', async (t) => {
   const clock = new ManualClock()

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { type Established, Handshake, type Self } from '../../../lib/overlay/transport/handshake.js'
-import type { Identity } from '../../../lib/security/index.js'
+import type { Identity } from '../../../lib/protocol/security/index.js'
 
 const a = 'aaaaaaaaaaaa'
 const b = 'bbbbbbbbbbbb'

@@ -1,6 +1,6 @@
 import t from 'tap'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { afterFairly, judgeSilence } from '../../../lib/overlay/transport/lateness.js'
-import { ManualClock } from '../../../lib/testing/manual-clock.js'
 
 t.test('a timer in time acts at once', async (t) => {
   const clock = new ManualClock()

@@ -1,6 +1,9 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import t from 'tap'
 import { systemClock } from '../../../lib/base/system.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
+import { TestAuthority } from '../../../lib/lab/testing/test-authority.js'
+import { testTransport } from '../../../lib/lab/testing/transport-suite.js'
 import {
   type Connection,
   type ConnectionEnd,
@@ -9,9 +12,6 @@ import {
   Switchboard,
   WsTransport,
 } from '../../../lib/overlay/transport/index.js'
-import { ManualClock } from '../../../lib/testing/manual-clock.js'
-import { TestAuthority } from '../../../lib/testing/test-authority.js'
-import { testTransport } from '../../../lib/testing/transport-suite.js'
 import { MemoryDatagrams } from '../datagram/memory-datagrams.js'
 import { until } from './support.js'
 

@@ -10,10 +10,10 @@ import { deferred } from '../../../lib/base/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { systemClock } from '../../../lib/base/system.js'
 import { releaseLevel } from '../../../lib/base/version.js'
+import { channels, framesOf } from '../../../lib/base/wire/index.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { type Link, LinkPool, type RpcContext, Switchboard, WsTransport } from '../../../lib/overlay/transport/index.js'
-import { Credentials, type Identity } from '../../../lib/security/index.js'
-import { ManualClock } from '../../../lib/testing/manual-clock.js'
-import { channels, framesOf } from '../../../lib/wire/index.js'
+import { Credentials, type Identity } from '../../../lib/protocol/security/index.js'
 import {
   authority,
   cluster,

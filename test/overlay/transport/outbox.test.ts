@@ -1,7 +1,7 @@
 import t from 'tap'
+import { channels, readFrame } from '../../../lib/base/wire/index.js'
 import type { Connection } from '../../../lib/overlay/transport/index.js'
 import { Outbox } from '../../../lib/overlay/transport/outbox.js'
-import { channels, readFrame } from '../../../lib/wire/index.js'
 
 const MiB = 1024 * 1024
 

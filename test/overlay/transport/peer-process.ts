@@ -2,7 +2,7 @@
 
 import { systemClock, systemRandom } from '../../../lib/base/system.js'
 import { LinkPool } from '../../../lib/overlay/transport/index.js'
-import { Credentials, parseKeyString } from '../../../lib/security/index.js'
+import { Credentials, parseKeyString } from '../../../lib/protocol/security/index.js'
 
 const { SKEIN_TEST_NODE: node = '', SKEIN_TEST_KEY = '' } = process.env
 const { own, trust } = parseKeyString(SKEIN_TEST_KEY)

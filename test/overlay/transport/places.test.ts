@@ -1,7 +1,7 @@
 import t from 'tap'
 import { deferred } from '../../../lib/base/deferred.js'
 import { Places } from '../../../lib/overlay/transport/places.js'
-import type { Identity, LinkRole } from '../../../lib/security/index.js'
+import type { Identity, LinkRole } from '../../../lib/protocol/security/index.js'
 
 const identity = (role: LinkRole, key: string, node = ''): Identity => ({ node, role, cluster: 'c', key })
 

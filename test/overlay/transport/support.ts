@@ -2,7 +2,7 @@ import type { SkeinError } from '../../../lib/base/errors.js'
 import { makeId } from '../../../lib/base/ids.js'
 import { seededRandom } from '../../../lib/base/random.js'
 import { systemClock } from '../../../lib/base/system.js'
-import { authorize } from '../../../lib/contract/authorize.js'
+import { TestAuthority } from '../../../lib/lab/testing/test-authority.js'
 import {
   type Identity,
   type LinkEvent,
@@ -14,8 +14,8 @@ import {
   type Transport,
   WsTransport,
 } from '../../../lib/overlay/transport/index.js'
-import type { CertifiedRole, Credentials } from '../../../lib/security/index.js'
-import { TestAuthority } from '../../../lib/testing/test-authority.js'
+import { authorize } from '../../../lib/protocol/contract/authorize.js'
+import type { CertifiedRole, Credentials } from '../../../lib/protocol/security/index.js'
 
 export const random = seededRandom(42)
 export const cluster = makeId(random)

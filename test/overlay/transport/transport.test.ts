@@ -9,10 +9,10 @@ import t from 'tap'
 import { WebSocket } from 'ws'
 import { deferred } from '../../../lib/base/deferred.js'
 import { systemClock } from '../../../lib/base/system.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
+import { TestAuthority } from '../../../lib/lab/testing/test-authority.js'
+import { testTransport } from '../../../lib/lab/testing/transport-suite.js'
 import { type Connection, type ConnectionEnd, Switchboard, WsTransport } from '../../../lib/overlay/transport/index.js'
-import { ManualClock } from '../../../lib/testing/manual-clock.js'
-import { TestAuthority } from '../../../lib/testing/test-authority.js'
-import { testTransport } from '../../../lib/testing/transport-suite.js'
 import { failure, until } from './support.js'
 
 const never = new AbortController().signal

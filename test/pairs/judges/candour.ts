@@ -1,6 +1,6 @@
 /** Lasting failures of visitors are listed, and a settled, healthy cluster lists nothing. No fault excuses either. */
-import type { Problem } from '../../../lib/contract/problems.js'
-import type { Service } from '../../../lib/contract/service-state.js'
+import type { Problem } from '../../../lib/protocol/contract/problems.js'
+import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import { findFalseAlarm } from '../../drill/judge/problems.js'
 import type { Answer } from '../world/proxy.js'
 import type { World } from '../world/world.js'

@@ -1,8 +1,9 @@
 /** What is due happens, or is listed as a problem: copies, jobs, a timed canary's verdict, and the count that the load asks for. */
-import type { Problem } from '../../../lib/contract/problems.js'
-import type { Service } from '../../../lib/contract/service-state.js'
+
 import { nextCronMs } from '../../../lib/model/cron.js'
 import { isFinalPhase } from '../../../lib/model/transfer.js'
+import type { Problem } from '../../../lib/protocol/contract/problems.js'
+import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import { isRolling } from '../world/operator.js'
 import { requestsPerReplica } from '../world/shapes.js'
 import type { World } from '../world/world.js'

@@ -1,6 +1,6 @@
 /** Success is reported on evidence. A version that fails is never recorded as good, and a sound version by itself passes. */
 import type { SkeinError } from '../../../lib/base/errors.js'
-import type { Service } from '../../../lib/contract/service-state.js'
+import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import { tagOf } from '../../drill/simulated/programs.js'
 import { isGood, names } from '../world/shapes.js'
 import type { World } from '../world/world.js'

@@ -1,6 +1,7 @@
 /** Everything settles, or says what it waits for. */
-import type { Service } from '../../../lib/contract/service-state.js'
+
 import { isFinalPhase } from '../../../lib/model/transfer.js'
+import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import { tagOf } from '../../drill/simulated/programs.js'
 import type { World } from '../world/world.js'
 

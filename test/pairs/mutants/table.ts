@@ -11,43 +11,43 @@ export interface Mutant {
 
 export const mutants: Readonly<Record<string, Mutant>> = {
   'a scale-down ignores readiness': {
-    file: 'orchestrator/shrink',
+    file: 'control/orchestrator/shrink',
     returns: ['worthOfSlot', '0'],
     pair: 'start-first: unready + shrink',
     promise: 'serving',
   },
   'the autoscaler does not ask the judge': {
-    file: 'orchestrator/autoscale/scalable',
+    file: 'control/orchestrator/autoscale/scalable',
     returns: ['needed', '0'],
     pair: 'stop-first: deploy-never-healthy + shrink',
     promise: 'serving',
   },
   'busy workers count as idle': {
-    file: 'orchestrator/stops/standing',
+    file: 'control/orchestrator/stops/standing',
     returns: ['oldestJobsOf', 'new Map()'],
     pair: 'start-first: busy-worker + shrink',
     promise: 'serving',
   },
   'a slot without a task loses its data': {
-    file: 'manager/keepers/volume-keeper',
+    file: 'features/volumes/volume-keeper',
     returns: ['hasLostItsSlot', '[...view.tasksOfSlot(id, slot)].length === 0'],
     pair: 'image-volume: sleep; grow',
     promise: 'data',
   },
   'no slot is parked': {
-    file: 'orchestrator/autoscale/parking',
+    file: 'control/orchestrator/autoscale/parking',
     returns: ['parkingOps', '[]'],
     pair: 'image-volume: sleep + neighbour',
     promise: 'data',
   },
   'a visitor wakes the unproven version': {
-    file: 'orchestrator/rollout/next-version',
+    file: 'control/orchestrator/rollout/next-version',
     returns: ['versionForClients', 'undefined'],
     pair: 'start-first: sleep + deploy-never-healthy',
     promise: 'serving',
   },
   'a sleeping service waits for its dependencies again': {
-    file: 'orchestrator/gate',
+    file: 'control/orchestrator/gate',
     returns: [
       'gateOf',
       'service.spec.dependsOn && !hasPassed(view, { ...service, spec: {} }, spec) ? dependencyGate(view, {}, resolveDependency(service.spec.dependsOn[0]), seen) : open',
@@ -56,7 +56,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     promise: 'serving',
   },
   'a rollback restores the whole spec': {
-    file: 'orchestrator/rollout/restored-spec',
+    file: 'control/orchestrator/rollout/restored-spec',
     returns: ['changesSince', '[]'],
     pair: 'start-first: guard; rollback',
     promise: 'settings',
@@ -68,7 +68,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     promise: 'evidence',
   },
   'no port is probed': {
-    file: 'store/nouns/service/port-wait',
+    file: 'protocol/store/nouns/service/port-wait',
     returns: ['portWaitOf', 'undefined'],
     pair: 'start-first: deploy-deaf; guard',
     promise: 'evidence|serving',

@@ -1,4 +1,4 @@
-import type { Verb } from '../../../lib/contract/control.js'
+import type { Verb } from '../../../lib/protocol/contract/control.js'
 import type { Given } from '../world/operator.js'
 import type { Need, Shape } from '../world/shapes.js'
 import type { World } from '../world/world.js'

@@ -1,6 +1,7 @@
 /** Deploys, and the commands that steer them. */
-import type { Service } from '../../../lib/contract/service-state.js'
+
 import type { CanaryPolicy } from '../../../lib/model/canary.js'
+import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import { tagOf } from '../../drill/simulated/programs.js'
 import { deployWithDocker } from '../world/docker-client.js'
 import { type Given, isRolling } from '../world/operator.js'

@@ -1,7 +1,7 @@
 /** States of the app, and work beside the service. */
 
-import { callerIn } from '../../../lib/client/namespaces.js'
-import type { Services } from '../../../lib/contract/services.js'
+import { callerIn } from '../../../lib/control/client/namespaces.js'
+import type { Services } from '../../../lib/protocol/contract/services.js'
 import { clusterOver } from '../../support/cluster-over.js'
 import { judgeTeamWork, judgeWriter } from '../judges/namespaces.js'
 import { names, sideSpec } from '../world/shapes.js'

@@ -1,14 +1,14 @@
 /** Updates the service through the handler of Docker's socket, without HTTP. */
 import { SkeinError } from '../../../lib/base/errors.js'
 import { silentLogger } from '../../../lib/base/logger.js'
-import type { Service } from '../../../lib/contract/service-state.js'
-import { DockerError } from '../../../lib/docker-api/errors.js'
-import { Query } from '../../../lib/docker-api/query.js'
-import { worldOf } from '../../../lib/docker-api/serve.js'
-import { withValue } from '../../../lib/docker-api/service-spec/field.js'
-import { toDocker } from '../../../lib/docker-api/service-spec/translate.js'
-import { updateService } from '../../../lib/docker-api/service-writes.js'
+import { DockerError } from '../../../lib/frontends/docker-api/errors.js'
+import { Query } from '../../../lib/frontends/docker-api/query.js'
+import { worldOf } from '../../../lib/frontends/docker-api/serve.js'
+import { withValue } from '../../../lib/frontends/docker-api/service-spec/field.js'
+import { toDocker } from '../../../lib/frontends/docker-api/service-spec/translate.js'
+import { updateService } from '../../../lib/frontends/docker-api/service-writes.js'
 import type { ServiceSpec } from '../../../lib/model/service.js'
+import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import type { World } from './world.js'
 
 /** Sends what Docker's API can express of `spec` as the client's own spec, as `docker stack deploy` does. */

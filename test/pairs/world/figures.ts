@@ -1,7 +1,8 @@
 /** Carries the visitors' outcomes to every manager, as a proxy's counter and gossip do. */
-import { TrafficCounter } from '../../../lib/discovery/index.js'
-import type { UsageSources } from '../../../lib/manager/usage/usage-watch.js'
+
+import type { UsageSources } from '../../../lib/features/usage/usage-watch.js'
 import type { Traffic } from '../../../lib/model/usage.js'
+import { TrafficCounter } from '../../../lib/runtime/discovery/index.js'
 
 const owner = 'visitors'
 

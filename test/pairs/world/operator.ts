@@ -1,6 +1,6 @@
 /** Gives commands through the public client, notes them in the ledger, and shows their ends to the judges. */
 import { SkeinError } from '../../../lib/base/errors.js'
-import type { Service } from '../../../lib/contract/service-state.js'
+import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import type { Settings } from './ledger.js'
 import { names, type Quality, replicasMax } from './shapes.js'
 import type { World } from './world.js'

@@ -1,8 +1,9 @@
-/** A node's proxy without sockets. It follows `lib/ingress/proxy/dialer`, with the real catalog, balancer and canary counter. */
-import type { TaskTraffic } from '../../../lib/agent/task-traffic.js'
-import type { ProxyAnswer, ProxyRequest } from '../../../lib/contract/peers/proxy.js'
-import { Balancer, CanaryCounter, Catalog } from '../../../lib/discovery/index.js'
+/** A node's proxy without sockets. It follows `lib/runtime/ingress/proxy/dialer`, with the real catalog, balancer and canary counter. */
+
 import type { CatalogService } from '../../../lib/model/catalog.js'
+import type { ProxyAnswer, ProxyRequest } from '../../../lib/protocol/contract/peers/proxy.js'
+import type { TaskTraffic } from '../../../lib/runtime/agent/task-traffic.js'
+import { Balancer, CanaryCounter, Catalog } from '../../../lib/runtime/discovery/index.js'
 import type { Container } from '../../drill/simulated/engine.js'
 import type { Host } from '../../drill/simulated/host.js'
 import type { Peer } from '../../drill/simulated/peer.js'

@@ -1,6 +1,6 @@
 /** Runs a real queue worker in each healthy container of the service. A job lasts until the case releases it. */
-import { Coordinator } from '../../../lib/coordination/index.js'
-import { createQueue } from '../../../lib/queue/index.js'
+import { Coordinator } from '../../../lib/features/coordination/index.js'
+import { createQueue } from '../../../lib/features/queues/index.js'
 import type { Container } from '../../drill/simulated/engine.js'
 import { names } from './shapes.js'
 import type { World } from './world.js'

@@ -1,6 +1,6 @@
 /** The site of one case: the drill's hosts, with one service, its visitors, its operator and the judges. */
 import { pause } from '../../../lib/base/pause.js'
-import type { Assigned } from '../../../lib/drivers/driver.js'
+import type { Assigned } from '../../../lib/runtime/drivers/driver.js'
 import { type Container, isRunning } from '../../drill/simulated/engine.js'
 import type { Host } from '../../drill/simulated/host.js'
 import type { Peer } from '../../drill/simulated/peer.js'

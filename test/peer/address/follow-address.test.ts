@@ -1,7 +1,7 @@
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { type AddressWorld, followAddress } from '../../../lib/peer/address/follow-address.js'
-import { ManualClock } from '../../../lib/testing/manual-clock.js'
 
 /** A machine with one address, among managers. */
 function world(more: Partial<AddressWorld> = {}) {

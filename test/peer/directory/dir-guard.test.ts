@@ -1,8 +1,8 @@
 import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { DirGuard } from '../../../lib/peer/directory/dir-guard.js'
-import { ManualClock } from '../../../lib/testing/manual-clock.js'
 
 t.test('the guard detects a removed, moved or replaced directory and ignores normal use', async (t) => {
   for (const [name, act, message] of [

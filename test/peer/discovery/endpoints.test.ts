@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import t from 'tap'
-import type { Endpoint } from '../../../lib/contract/networks.js'
-import type { HeldRow } from '../../../lib/discovery/index.js'
 import { PeerEndpoints } from '../../../lib/peer/discovery/endpoints.js'
 import type { RowRef } from '../../../lib/peer/discovery/network-gossip.js'
+import type { Endpoint } from '../../../lib/protocol/contract/networks.js'
+import type { HeldRow } from '../../../lib/runtime/discovery/index.js'
 
 /** Fake gossip rows of two networks, with a count of full scans. */
 class Rows {

@@ -1,10 +1,10 @@
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { Gossip } from '../../../lib/overlay/gossip/index.js'
 import { NetworkGossip, type NetworkGossipOptions } from '../../../lib/peer/discovery/network-gossip.js'
-import type { Op } from '../../../lib/store/command.js'
-import { ManualClock } from '../../../lib/testing/manual-clock.js'
-import { found, node, openHarness } from '../../store/harness.js'
+import type { Op } from '../../../lib/protocol/store/command.js'
+import { found, node, openHarness } from '../../protocol/store/harness.js'
 
 t.test('a namespace has a gossip scope only while it has tasks', async (t) => {
   const { store, submit } = await openHarness()

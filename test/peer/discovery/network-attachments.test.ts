@@ -1,7 +1,7 @@
 import t from 'tap'
 import { Attachments } from '../../../lib/peer/discovery/network-attachments.js'
-import type { Op } from '../../../lib/store/command.js'
-import { found, node, openHarness } from '../../store/harness.js'
+import type { Op } from '../../../lib/protocol/store/command.js'
+import { found, node, openHarness } from '../../protocol/store/harness.js'
 
 const id = 'network0000a'
 

@@ -1,14 +1,14 @@
 /** The state kept for failed, departed and removed nodes stays bounded under constant churn. */
 import t, { type Test } from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
-import { endpointTable, scopeOf } from '../../../lib/contract/peers/endpoint-rows.js'
+import { encode } from '../../../lib/base/wire/index.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import type { NetworkRef } from '../../../lib/model/network.js'
 import { Gossip } from '../../../lib/overlay/gossip/index.js'
 import { encodeGossip } from '../../../lib/overlay/gossip/messages.js'
 import { NetworkGossip, type NetworkGossipOptions } from '../../../lib/peer/discovery/network-gossip.js'
 import type { PeerMembership } from '../../../lib/peer/membership/peer-membership.js'
-import { ManualClock } from '../../../lib/testing/manual-clock.js'
-import { encode } from '../../../lib/wire/index.js'
+import { endpointTable, scopeOf } from '../../../lib/protocol/contract/peers/endpoint-rows.js'
 
 const hourMs = 3_600_000
 const [networkA, networkB, networkC] = ['a', 'b', 'c'].map((name) => ({ id: `network0000${name}`, name })) as [

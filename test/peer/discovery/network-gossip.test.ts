@@ -1,10 +1,10 @@
 /** Which nodes hold endpoint rows, and what happens when tasks, nodes and messages are lost. Time is virtual. */
 import t from 'tap'
-import type { Endpoint } from '../../../lib/contract/networks.js'
-import { endpointTable, scopeOf } from '../../../lib/contract/peers/endpoint-rows.js'
+import { encode } from '../../../lib/base/wire/index.js'
 import { gossipMessageMaxBytes } from '../../../lib/overlay/gossip/messages.js'
-import { encode } from '../../../lib/wire/index.js'
-import { found, openHarness, put } from '../../store/harness.js'
+import type { Endpoint } from '../../../lib/protocol/contract/networks.js'
+import { endpointTable, scopeOf } from '../../../lib/protocol/contract/peers/endpoint-rows.js'
+import { found, openHarness, put } from '../../protocol/store/harness.js'
 import { isOfNetworks, NetworkTown, networkA, networkB, serviceA, serviceB } from './network-town.js'
 
 const six = ['m1', 'm2', 'm3', 'w1', 'w2', 'w3']

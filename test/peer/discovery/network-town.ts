@@ -1,18 +1,18 @@
 /** Runs the real network gossip in virtual time. The test controls links, the store and membership. */
 
 import { seededRandom } from '../../../lib/base/random.js'
-import { endpointTable, networkOf, scopeOf } from '../../../lib/contract/peers/endpoint-rows.js'
-import type { AssignedTask, TaskReport } from '../../../lib/contract/peers/session.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import type { NetworkRef } from '../../../lib/model/network.js'
 import { type DesiredState, type TaskState, taskId } from '../../../lib/model/task.js'
 import { decodeGossip, encodeGossip, type GossipMessage } from '../../../lib/overlay/gossip/messages.js'
 import type { LinkEvent } from '../../../lib/overlay/transport/index.js'
 import { PeerGossip, type PeerGossipOptions } from '../../../lib/peer/membership/peer-gossip.js'
 import type { PeerMembership } from '../../../lib/peer/membership/peer-membership.js'
-import type { Op } from '../../../lib/store/command.js'
-import { ManualClock } from '../../../lib/testing/manual-clock.js'
-import { aTask } from '../../agent/fakes.js'
-import { found, type Harness, node as nodeOps, openHarness } from '../../store/harness.js'
+import { endpointTable, networkOf, scopeOf } from '../../../lib/protocol/contract/peers/endpoint-rows.js'
+import type { AssignedTask, TaskReport } from '../../../lib/protocol/contract/peers/session.js'
+import type { Op } from '../../../lib/protocol/store/command.js'
+import { found, type Harness, node as nodeOps, openHarness } from '../../protocol/store/harness.js'
+import { aTask } from '../../runtime/agent/fakes.js'
 
 type Pool = PeerGossipOptions['pool']
 type Members = Pick<PeerMembership, 'member' | 'presentStart' | 'observe' | 'members'>

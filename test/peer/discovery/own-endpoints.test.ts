@@ -1,10 +1,10 @@
 import t from 'tap'
-import type { EndpointRow } from '../../../lib/contract/peers/endpoint-rows.js'
-import type { AssignedTask } from '../../../lib/contract/peers/session.js'
 import type { NetworkRef } from '../../../lib/model/network.js'
 import type { DesiredState, TaskState } from '../../../lib/model/task.js'
 import { OwnEndpoints } from '../../../lib/peer/discovery/own-endpoints.js'
-import { aTask } from '../../agent/fakes.js'
+import type { EndpointRow } from '../../../lib/protocol/contract/peers/endpoint-rows.js'
+import type { AssignedTask } from '../../../lib/protocol/contract/peers/session.js'
+import { aTask } from '../../runtime/agent/fakes.js'
 
 const a: NetworkRef = { id: 'a', name: 'a' }
 const b: NetworkRef = { id: 'b', name: 'b' }

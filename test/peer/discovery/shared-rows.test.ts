@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
-import { bundleTasksMax, readBundleRow, runsOf, taskIdsOf } from '../../../lib/contract/peers/endpoint-rows.js'
+import { encode } from '../../../lib/base/wire/index.js'
 import { taskId } from '../../../lib/model/task.js'
 import { rowMaxBytes } from '../../../lib/overlay/gossip/index.js'
-import { encode } from '../../../lib/wire/index.js'
+import { bundleTasksMax, readBundleRow, runsOf, taskIdsOf } from '../../../lib/protocol/contract/peers/endpoint-rows.js'
 
 const service = 'aaaaaaaaaaaa'
 const row = { serviceName: 'n'.repeat(255), host: 'h'.repeat(255), ports: [], state: 'ready' }

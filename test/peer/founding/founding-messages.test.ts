@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError } from '../../../lib/base/errors.js'
+import { decode, encode } from '../../../lib/base/wire/index.js'
 import {
   type Beginning,
   packBeginning,
@@ -11,7 +12,6 @@ import {
   readMeetRequest,
   readMemory,
 } from '../../../lib/peer/founding/founding-messages.js'
-import { decode, encode } from '../../../lib/wire/index.js'
 
 const member = {
   id: 'aaaaaaaaaaaa',

@@ -1,6 +1,6 @@
 import t from 'tap'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { choreClock } from '../../../lib/peer/host/chore-clock.js'
-import { ManualClock } from '../../../lib/testing/manual-clock.js'
 
 t.test('multiples of two seconds share one timer, which ends with the last of them', async (t) => {
   const clock = new ManualClock()

@@ -1,9 +1,9 @@
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
-import type { LoadRow } from '../../../lib/contract/peers/worker-rows.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { nextEpoch } from '../../../lib/peer/directory/state-dir.js'
 import { LoadMeter } from '../../../lib/peer/host/load-meter.js'
-import { ManualClock } from '../../../lib/testing/manual-clock.js'
+import type { LoadRow } from '../../../lib/protocol/contract/peers/worker-rows.js'
 
 t.test(
   'load is published when it changes by more than a tenth, at most every ten seconds, and at least once a minute',

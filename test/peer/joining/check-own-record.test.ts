@@ -1,9 +1,9 @@
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { seededRandom } from '../../../lib/base/random.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import type { LinkPool } from '../../../lib/overlay/transport/index.js'
 import { ownRecordGone } from '../../../lib/peer/joining/check-own-record.js'
-import { ManualClock } from '../../../lib/testing/manual-clock.js'
 
 t.test('a manager waiting for a leader accepts only from managers that its record is gone', async (t) => {
   const clock = new ManualClock()

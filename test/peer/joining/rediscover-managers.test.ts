@@ -1,10 +1,10 @@
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
-import { Seeds } from '../../../lib/client/connection/seeds.js'
-import type { ManagerAddress } from '../../../lib/contract/peers/session.js'
+import { Seeds } from '../../../lib/control/client/connection/seeds.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import type { LinkPool } from '../../../lib/overlay/transport/index.js'
 import { SeedKeeper } from '../../../lib/peer/joining/rediscover-managers.js'
-import { ManualClock } from '../../../lib/testing/manual-clock.js'
+import type { ManagerAddress } from '../../../lib/protocol/contract/peers/session.js'
 
 /** A `SeedKeeper` with fake DNS and links. It has a join string only if names are given, and is a worker's unless a leader is. */
 function world(names: string[] | undefined, manager?: { leaderNode(): string | undefined }) {

@@ -2,7 +2,7 @@ import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import type { StoredIdentity } from '../../../lib/peer/directory/state-dir.js'
 import { type PlanWorld, planPeer } from '../../../lib/peer/joining/startup-plan.js'
-import type { StoredKeys } from '../../../lib/security/index.js'
+import type { StoredKeys } from '../../../lib/protocol/security/index.js'
 
 const world = { dir: '/d', name: 'm', isNamed: true, joinString: undefined, nowMs: Date.now(), random: seededRandom(1) }
 

@@ -1,8 +1,8 @@
 import t from 'tap'
-import type { RenewAnswer } from '../../../lib/contract/peers/join.js'
+import { TestAuthority } from '../../../lib/lab/testing/test-authority.js'
 import { CertificateKeeper } from '../../../lib/peer/keys/certificate-renewal.js'
-import { issueFrom, type KeyPair, lifetimes } from '../../../lib/security/index.js'
-import { TestAuthority } from '../../../lib/testing/test-authority.js'
+import type { RenewAnswer } from '../../../lib/protocol/contract/peers/join.js'
+import { issueFrom, type KeyPair, lifetimes } from '../../../lib/protocol/security/index.js'
 import { SetClock } from '../../base/set-clock.js'
 
 const [hourMs, dayMs] = [3_600_000, 86_400_000]

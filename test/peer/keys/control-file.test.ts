@@ -2,10 +2,10 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
+import { TestAuthority } from '../../../lib/lab/testing/test-authority.js'
 import type { StateDir } from '../../../lib/peer/directory/state-dir.js'
 import { ControlFile } from '../../../lib/peer/keys/control-file.js'
-import { formatKeyString, lifetimes, type OwnCertificate } from '../../../lib/security/index.js'
-import { TestAuthority } from '../../../lib/testing/test-authority.js'
+import { formatKeyString, lifetimes, type OwnCertificate } from '../../../lib/protocol/security/index.js'
 import { SetClock } from '../../base/set-clock.js'
 
 const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000]

@@ -2,11 +2,12 @@ import t from 'tap'
 import { deferred } from '../../../lib/base/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { seededRandom } from '../../../lib/base/random.js'
-import type { KeyRequest, RenewAnswer } from '../../../lib/contract/peers/join.js'
-import type { Manager } from '../../../lib/manager/index.js'
+import type { Manager } from '../../../lib/control/manager/index.js'
+import { TestAuthority } from '../../../lib/lab/testing/test-authority.js'
 import type { LinkPool } from '../../../lib/overlay/transport/index.js'
 import { KeyWork } from '../../../lib/peer/keys/key-maintenance.js'
 import { OwnKeys } from '../../../lib/peer/keys/own-keys.js'
+import type { KeyRequest, RenewAnswer } from '../../../lib/protocol/contract/peers/join.js'
 import {
   checkTime,
   issueFrom,
@@ -15,8 +16,7 @@ import {
   lifetimes,
   makeKeyPair,
   readCertificate,
-} from '../../../lib/security/index.js'
-import { TestAuthority } from '../../../lib/testing/test-authority.js'
+} from '../../../lib/protocol/security/index.js'
 import { SetClock } from '../../base/set-clock.js'
 
 const [hourMs, dayMs] = [3_600_000, 86_400_000]

@@ -1,10 +1,10 @@
 import { mkdirSync, rmdirSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import type { RenewAnswer } from '../../../lib/contract/peers/join.js'
+import { TestAuthority } from '../../../lib/lab/testing/test-authority.js'
 import { OwnKeys } from '../../../lib/peer/keys/own-keys.js'
-import { KeyStore, makeKeyPair, type OwnCertificate } from '../../../lib/security/index.js'
-import { TestAuthority } from '../../../lib/testing/test-authority.js'
+import type { RenewAnswer } from '../../../lib/protocol/contract/peers/join.js'
+import { KeyStore, makeKeyPair, type OwnCertificate } from '../../../lib/protocol/security/index.js'
 import { SetClock } from '../../base/set-clock.js'
 
 const authority = await TestAuthority.make()

@@ -4,10 +4,10 @@ import t from 'tap'
 import { type Deferred, deferred } from '../../../lib/base/deferred.js'
 import type { NodeId } from '../../../lib/base/ids.js'
 import { silentLogger } from '../../../lib/base/logger.js'
+import { decode } from '../../../lib/base/wire/index.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { type KeptMember, type MemberSnapshot, readSnapshot } from '../../../lib/overlay/swim/index.js'
 import { keptMembers, MemberFile } from '../../../lib/peer/membership/member-file.js'
-import { ManualClock } from '../../../lib/testing/manual-clock.js'
-import { decode } from '../../../lib/wire/index.js'
 
 const turns = async (): Promise<void> => {
   for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve))

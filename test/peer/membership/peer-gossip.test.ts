@@ -1,11 +1,11 @@
 /** How a manager treats workers' rows, depending on their node state in the store. */
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
-import { loadPeriodMs, managersScope } from '../../../lib/contract/peers/worker-rows.js'
+import { encode } from '../../../lib/base/wire/index.js'
 import { encodeGossip } from '../../../lib/overlay/gossip/messages.js'
 import { PeerGossip, type PeerGossipOptions } from '../../../lib/peer/membership/peer-gossip.js'
-import { encode } from '../../../lib/wire/index.js'
-import { found, node, openHarness } from '../../store/harness.js'
+import { loadPeriodMs, managersScope } from '../../../lib/protocol/contract/peers/worker-rows.js'
+import { found, node, openHarness } from '../../protocol/store/harness.js'
 
 const [manager, worker] = ['manager00001', 'worker000001']
 

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { callEnvelopeSchema } from '../../../lib/contract/envelope.js'
 import { read } from '../../../lib/peer/rpc/read-parameters.js'
+import { callEnvelopeSchema } from '../../../lib/protocol/contract/envelope.js'
 
 const readEnvelope = (value: unknown) => read(callEnvelopeSchema, value)
 

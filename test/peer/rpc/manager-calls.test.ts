@@ -1,7 +1,7 @@
 import t from 'tap'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import type { LinkEvent } from '../../../lib/overlay/transport/index.js'
 import { managerCalls } from '../../../lib/peer/rpc/manager-calls.js'
-import { ManualClock } from '../../../lib/testing/manual-clock.js'
 
 const line = { stream: 'stdout', at: new Date(0), text: 'a line' } as const
 

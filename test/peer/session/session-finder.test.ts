@@ -2,11 +2,11 @@ import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { hashText } from '../../../lib/base/hash.js'
 import { seededRandom } from '../../../lib/base/random.js'
-import type { ManagerAddress, SessionHello } from '../../../lib/contract/peers/session.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import type { LinkEvent } from '../../../lib/overlay/transport/index.js'
 import { settleMs, spreadMs } from '../../../lib/peer/session/rebalance.js'
 import { type FoundSession, SessionFinder, type SessionFinderWorld } from '../../../lib/peer/session/session-finder.js'
-import { ManualClock } from '../../../lib/testing/manual-clock.js'
+import type { ManagerAddress, SessionHello } from '../../../lib/protocol/contract/peers/session.js'
 
 const hello = {} as SessionHello
 const managers: readonly ManagerAddress[] = ['ma', 'mb', 'mc'].map((node) => ({ node, address: `${node}:1` }))

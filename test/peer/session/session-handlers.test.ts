@@ -1,10 +1,10 @@
 import t from 'tap'
 import { deferred } from '../../../lib/base/deferred.js'
 import { type ErrorCode, SkeinError } from '../../../lib/base/errors.js'
-import type { Assignments, SessionApi } from '../../../lib/contract/peers/session.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import type { CallOptions, RpcContext, RpcHandler } from '../../../lib/overlay/transport/index.js'
 import { installSessionHandlers } from '../../../lib/peer/session/session-handlers.js'
-import { ManualClock } from '../../../lib/testing/manual-clock.js'
+import type { Assignments, SessionApi } from '../../../lib/protocol/contract/peers/session.js'
 
 const hello = {
   address: 'w:1',

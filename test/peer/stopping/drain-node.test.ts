@@ -1,8 +1,8 @@
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
-import type { Cluster } from '../../../lib/contract/cluster.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { drainNode } from '../../../lib/peer/stopping/drain-node.js'
-import { ManualClock } from '../../../lib/testing/manual-clock.js'
+import type { Cluster } from '../../../lib/protocol/contract/cluster.js'
 
 /** @param fails how often saving the drain marker fails */
 async function drain(fails: number, { before = 'active', timeoutMs = 10_000, isAnswerLost = false } = {}) {

@@ -2,9 +2,9 @@ import { setImmediate as turn } from 'node:timers/promises'
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { silentLogger } from '../../../lib/base/logger.js'
-import type { Cluster } from '../../../lib/contract/cluster.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { Undraining } from '../../../lib/peer/stopping/undo-drain.js'
-import { ManualClock } from '../../../lib/testing/manual-clock.js'
+import type { Cluster } from '../../../lib/protocol/contract/cluster.js'
 
 /** A drained node with a given number of failing manager calls, followed by failing disk writes. */
 function drained({ failures = 0, diskFailures = 0, refusedAs = '' } = {}) {

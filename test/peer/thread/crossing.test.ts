@@ -5,6 +5,7 @@ import t from 'tap'
 import { deferred } from '../../../lib/base/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { systemClock } from '../../../lib/base/system.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { callClockOver } from '../../../lib/peer/thread/call-clock.js'
 import { CallChannel } from '../../../lib/peer/thread/channel.js'
 import { watchHangs } from '../../../lib/peer/thread/hang-watch.js'
@@ -14,7 +15,6 @@ import { Outbox } from '../../../lib/peer/thread/outbox.js'
 import type { Notice } from '../../../lib/peer/thread/protocol.js'
 import { RemoteCaller } from '../../../lib/peer/thread/remote-caller.js'
 import { pack, packError, unpack } from '../../../lib/peer/thread/values.js'
-import { ManualClock } from '../../../lib/testing/manual-clock.js'
 
 const crossed = (value: unknown): unknown => unpack(structuredClone(pack(value)))
 

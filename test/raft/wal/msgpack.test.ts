@@ -1,10 +1,10 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError } from '../../../lib/base/errors.js'
+import { decode, encode } from '../../../lib/base/wire/index.js'
 import type { Entry } from '../../../lib/raft/core/state.js'
 import { entriesMaxBytes, packEntries, unpackEntries } from '../../../lib/raft/wal/entry-codec.js'
 import { Packer, Scratch, Unpacker } from '../../../lib/raft/wal/msgpack.js'
-import { decode, encode } from '../../../lib/wire/index.js'
 
 type Plain = null | boolean | number | Uint8Array | readonly Plain[]
 

@@ -1,5 +1,5 @@
 import type { Clock } from '../../../base/clock.js'
-import type { RaftLane } from '../../../wire/index.js'
+import type { RaftLane } from '../../../base/wire/index.js'
 import type { Message, RaftId } from '../../core/index.js'
 import { coalesce } from './coalesce.js'
 import { encodeFrame, frameHead, messageSizeBytes } from './raft-codec.js'

@@ -1,5 +1,6 @@
 import t, { type Test } from 'tap'
 import { deferred } from '../../../../lib/base/deferred.js'
+import { ManualClock } from '../../../../lib/lab/testing/index.js'
 import {
   APPEND_THREAD,
   type Entry,
@@ -10,7 +11,6 @@ import {
 } from '../../../../lib/raft/core/index.js'
 import { Appender } from '../../../../lib/raft/runner/disk/appender.js'
 import { RaftDisk } from '../../../../lib/raft/wal/index.js'
-import { ManualClock } from '../../../../lib/testing/index.js'
 import { FaultyDisk, systemError } from '../../wal/faulty-disk.js'
 import { voters } from '../cluster.js'
 

@@ -1,10 +1,10 @@
 import t from 'tap'
 import { type Random, seededRandom } from '../../../../lib/base/random.js'
+import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import { MemoryStorage } from '../../../../lib/raft/core/index.js'
 import type { Applier } from '../../../../lib/raft/runner/requests/applier.js'
 import { Snapshotter, type SnapshotterParts } from '../../../../lib/raft/runner/snapshots/snapshotter.js'
 import type { RaftDisk, SnapshotMeta } from '../../../../lib/raft/wal/index.js'
-import { ManualClock } from '../../../../lib/testing/manual-clock.js'
 
 const conf = { voters: [1], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
 

@@ -1,9 +1,9 @@
 import t from 'tap'
+import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import type { Message } from '../../../../lib/raft/core/index.js'
 import { RaftOutbox } from '../../../../lib/raft/runner/wire/outbox.js'
 import { decodeFrame, frameHead } from '../../../../lib/raft/runner/wire/raft-codec.js'
 import { Stragglers } from '../../../../lib/raft/runner/wire/stragglers.js'
-import { ManualClock } from '../../../../lib/testing/manual-clock.js'
 import { group } from '../../core/harness.js'
 
 /** Peer 1 leads. Its frames reach the others only when the test delivers them. */

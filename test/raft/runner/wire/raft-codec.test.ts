@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError, SkeinError } from '../../../../lib/base/errors.js'
+import { encode } from '../../../../lib/base/wire/index.js'
 import { type ConfState, type Entry, type Message, type MessageType, makeMessage } from '../../../../lib/raft/core/index.js'
 import { decodeFrame, encodeFrame, frameHead } from '../../../../lib/raft/runner/index.js'
-import { encode } from '../../../../lib/wire/index.js'
 
 const refusals = ['ERR_SKEIN_BAD_MESSAGE', 'ERR_SKEIN_WIRE_VERSION', 'ERR_SKEIN_OTHER_CLUSTER'] as const
 const head = frameHead('c1u2s3t4e5r6')

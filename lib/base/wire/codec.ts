@@ -1,0 +1,78 @@
+import { Packr, RESET_BUFFER_MODE } from 'msgpackr/pack'
+import { SkeinBug } from '../assert.js'
+import { messageOf, SkeinError } from '../errors.js'
+import { scan, type Tally } from './scan.js'
+
+/**
+ * Every process uses the same configuration. Objects are plain maps, because msgpackr's records need state shared between
+ * processes. The options are a separate constant because `skipValues` is documented by msgpackr but missing from its types.
+ */
+const options = {
+  useRecords: false,
+  mapsAsObjects: true,
+  variableMapSize: true,
+  skipValues: [undefined],
+  encodeUndefinedAsNil: true,
+  int64AsType: 'number',
+  largeBigIntToFloat: true,
+  moreTypes: false,
+  structuredClone: false,
+  bundleStrings: false,
+  useToJSON: false,
+  // A view would keep the whole received chunk (often 64 KiB of socket data) alive for a few bytes of it.
+  copyBuffers: true,
+} as const
+
+const packr = new Packr(options)
+const firstBytes = 8192
+/** msgpackr grows its buffer to four times the value. This much stays, so that a transfer's messages all fit the same one. */
+const keptBytesMax = 12 * 1024 * 1024
+
+/**
+ * Encodes plain data: null, booleans, numbers, strings, dates, `Uint8Array`, and arrays and objects of these.
+ * A key whose value is undefined is left out.
+ * @throws {SkeinBug} when the value is not plain data (a symbol, a cycle)
+ */
+export function encode(value: unknown): Uint8Array {
+  return Buffer.from(encodeLent(value))
+}
+
+/** As `encode`, but the next encoding overwrites the result. Every few megabytes of new buffers cost V8 a full collection. */
+export function encodeLent(value: unknown): Uint8Array {
+  try {
+    const packed = packr.pack(value, RESET_BUFFER_MODE)
+    if (packed.buffer.byteLength > keptBytesMax) packr.useBuffer(Buffer.allocUnsafeSlow(firstBytes))
+    return packed
+  } catch (error) {
+    throw new SkeinBug(`cannot encode: ${messageOf(error)}`, { cause: error })
+  }
+}
+
+/**
+ * Decodes exactly one value. Byte arrays in the result are copies.
+ * @param limitBytes longer input is refused without being read
+ * @param valuesMax the most values allowed, including nested values
+ * @param tally receives the number of values
+ * @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE
+ */
+export function decode(bytes: Uint8Array, limitBytes: number, valuesMax?: number, tally?: Tally): unknown {
+  if (bytes.length > limitBytes) throw refusal(`${bytes.length} bytes, at most ${limitBytes} are accepted`)
+  const fault = scan(bytes, valuesMax, tally)
+  if (fault !== undefined) throw refusal(fault)
+  try {
+    // Pass a plain view. msgpackr slices byte strings with the input's class, so a Buffer would yield Buffers.
+    return packr.unpack(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length) as Buffer)
+  } catch (error) {
+    throw refusal(messageOf(error), error)
+  }
+}
+
+/** Counts a message's values, including nested values, without decoding them. Undefined if the message is malformed. */
+export function countValues(bytes: Uint8Array): number | undefined {
+  const tally = { values: 0 }
+  return scan(bytes, undefined, tally) === undefined ? tally.values : undefined
+}
+
+function refusal(words: string, cause?: unknown): SkeinError {
+  return new SkeinError('ERR_SKEIN_BAD_MESSAGE', `message does not decode: ${words}`, { path: '' }, { cause })
+}

@@ -1,0 +1,45 @@
+import { isSkeinError } from '../../base/errors.js'
+import type { AccessKey, AccessKeys } from '../../protocol/contract/access.js'
+import { headOf, refuseUnknown } from '../../protocol/contract/call-options.js'
+import { readParams } from '../../protocol/contract/read-params.js'
+import { formatAccessString, makeAccessSecret } from '../../protocol/security/index.js'
+import type { Calls } from './calls.js'
+import { callerIn } from './namespaces.js'
+
+/** The most calls with an unknown outcome that can be repeated. */
+const unsettledMax = 100
+
+export function accessOver({ call, caller }: Calls): AccessKeys {
+  /** By request id. The first attempt may have created the key, so a repeat must return the same key. */
+  const unsettled = new Map<string, Awaited<ReturnType<typeof makeAccessSecret>>>()
+  return {
+    async create(spec, o) {
+      refuseUnknown('access.create', spec, ['name', 'role', 'namespace', 'expiresInMs'])
+      const { name, role, namespace, expiresInMs } = spec
+      const head = headOf('access.create', o)
+      const made = unsettled.get(head.requestId) ?? (await makeAccessSecret())
+      const { secret, fingerprint } = made
+      const params = readParams('access.create', { name, role, fingerprint, ...(expiresInMs !== undefined && { expiresInMs }) })
+      try {
+        const asked = namespace === undefined ? caller : callerIn(namespace, caller)
+        const { created, anchor, addresses } = await asked.call('access.create', params, head)
+        unsettled.delete(head.requestId)
+        const warning = warningOf(created)
+        return { ...created, key: formatAccessString({ anchor, secret, addresses }), ...(warning && { warning }) }
+      } catch (error) {
+        if (isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN')) unsettled.set(head.requestId, made)
+        for (const oldest of [...unsettled.keys()].slice(0, -unsettledMax)) unsettled.delete(oldest)
+        throw error
+      }
+    },
+    list: (o) => call('access.list', {}, o),
+    self: async (o) => (await call('access.self', {}, o)).key,
+    revoke: async (ref, o) => void (await call('access.revoke', { ref }, o)),
+  }
+}
+
+function warningOf({ role, reach, namespace }: AccessKey): string | undefined {
+  if (reach === 'cluster' || namespace !== undefined || (role !== 'deployer' && role !== 'admin')) return undefined
+  const fact = `namespace default has no wall, so ${role === 'admin' ? 'its admin' : 'a deployer there'} is as good as an admin of the cluster`
+  return `${fact}: it can run anything on every host. For less, give the key a namespace of its own`
+}

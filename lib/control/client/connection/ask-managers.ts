@@ -1,0 +1,144 @@
+import { abortable } from '../../../base/abort.js'
+import { backoffMs } from '../../../base/backoff.js'
+import type { Clock } from '../../../base/clock.js'
+import { isOneOf, isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
+import { pause } from '../../../base/pause.js'
+import type { Random } from '../../../base/random.js'
+import { retryClassOf } from '../../../base/retry.js'
+import type { Link, LinkPool } from '../../../overlay/transport/index.js'
+import { Seeds } from './seeds.js'
+
+export interface AskOptions {
+  readonly pool: LinkPool
+  /** The caller's node id, if any. ERR_SKEIN_REMOVED for a different id only rules out the dialled address. */
+  readonly node?: string
+  /** `host:port`, at least one; seeds are looked up anew before every round. */
+  readonly addresses: readonly string[] | Seeds
+  /** The name of the request, for error messages. */
+  readonly what: string
+  readonly timeoutMs: number
+  readonly clock: Clock
+  readonly random: Random
+  readonly signal: AbortSignal | undefined
+  /** Called once with the reason if the request has not succeeded after a few seconds. */
+  waits?(why: string): void
+}
+
+/** When to explain the delay. A user may be waiting at a terminal. */
+const reportAfterMs = 3_000
+
+/** Bounds on one dial's timeout, so that an unresponsive address leaves time for the other addresses. */
+const [dialMinMs, dialMaxMs] = [1_000, 5_000]
+
+/** The backoff between two addresses and between two rounds. */
+const betweenMs = { firstMs: 50, maxMs: 1_000 } as const
+
+/** True if the error only shows that the dialled address belongs to an unrelated or incompatible peer. */
+export function isOfSomebodyElse(error: unknown): boolean {
+  return isOneOf(error, somebodyElse)
+}
+
+/** True if the cluster has removed `node`. The same code with another id means that this peer refused the other end. */
+export function isRefusalOf(node: string, error: unknown): error is SkeinError<'ERR_SKEIN_REMOVED'> {
+  return isSkeinError(error, 'ERR_SKEIN_REMOVED') && error.detail.node === node
+}
+
+function isOwnRefusal(node: string | undefined, error: unknown): boolean {
+  return node !== undefined && isSkeinError(error, 'ERR_SKEIN_REMOVED') && !isRefusalOf(node, error)
+}
+
+/** True for a transient error. Here that includes a failed precondition, such as a cluster that is still being founded. */
+export function mayPass(error: unknown): boolean {
+  return retryClassOf(error) !== undefined || isSkeinError(error, 'ERR_SKEIN_PRECONDITION')
+}
+
+/** Dial errors that rule out one address only. The address may have been reassigned, and its answer cannot be trusted. */
+const somebodyElse = [
+  'ERR_SKEIN_BAD_CERTIFICATE',
+  'ERR_SKEIN_OTHER_CLUSTER',
+  'ERR_SKEIN_WIRE_VERSION',
+  'ERR_SKEIN_BAD_MESSAGE',
+] as const
+
+/** Two managers may each take the other for the leader for a moment. */
+const redirectsMax = 3
+
+/**
+ * Tries the addresses in turn, each over a dedicated link, and follows redirects to the leader.
+ * @throws {SkeinError} a permanent error of `ask` or the dial at once. After `timeoutMs`, a transient error that lists each
+ * address with its failure. ERR_SKEIN_ABORTED.
+ */
+export async function askManagers<T>(options: AskOptions, ask: (link: Link) => Promise<T>): Promise<T> {
+  const { pool, addresses, what, timeoutMs, clock, random, signal } = options
+  const beganMs = clock.now()
+  const endMs = beganMs + timeoutMs
+  let isReported = false
+  const orAborted = <A>(work: Promise<A>): Promise<A> => (signal === undefined ? work : abortable(work, signal, what))
+  /** The latest error for each address. */
+  const missed = new Map<string, unknown>()
+  for (let round = 0; ; round++) {
+    if (signal?.aborted) throw aborted(what)
+    const queue = [...(addresses instanceof Seeds ? await orAborted(addresses.list()) : addresses)]
+    const deadlineMs = Math.min(dialMaxMs, Math.max(dialMinMs, timeoutMs / (2 * queue.length)))
+    let hope = false
+    let redirects = 0
+    for (let address = queue.shift(); address !== undefined; address = queue.shift()) {
+      if (signal?.aborted) throw aborted(what)
+      let link: Link | undefined
+      let leader: string | undefined
+      try {
+        // A bulk link does not replace an existing link to that peer, so other traffic is not interrupted.
+        link = await pool.dial(address, { deadlineMs, purpose: 'bulk', ...(signal && { signal }) })
+        return await orAborted(ask(link))
+      } catch (error) {
+        const isPassing = mayPass(error)
+        const isSomebodyElse = link === undefined && (isOfSomebodyElse(error) || isOwnRefusal(options.node, error))
+        if (!isPassing && !isSomebodyElse) throw error
+        hope ||= isPassing
+        missed.set(address, error)
+        if (clock.now() >= endMs) throw combinedError(options, missed)
+        const { address: other } = isSkeinError(error, 'ERR_SKEIN_NOT_LEADER') ? error.detail : {}
+        if (other !== undefined && other !== address && redirects++ < redirectsMax) leader = other
+      } finally {
+        link?.close('answered')
+      }
+      if (leader !== undefined) queue.unshift(leader)
+      else if (queue.length > 0) await pause(clock, backoffMs(round, betweenMs, random), signal)
+    }
+    if (missed.size > 0 && !hope) throw combinedError(options, missed)
+    if (!isReported && clock.now() - beganMs >= reportAfterMs) {
+      isReported = true
+      options.waits?.(messageOf(combinedError(options, missed)))
+    }
+    if (clock.now() >= endMs) throw combinedError(options, missed)
+    await pause(clock, backoffMs(round, betweenMs, random), signal)
+  }
+}
+
+/** Builds one error that groups the addresses by reason. The code comes from a peer that answered, if there was one. */
+function combinedError({ addresses, what }: AskOptions, missed: ReadonlyMap<string, unknown>): unknown {
+  const unknown = addresses instanceof Seeds ? addresses.unknown : []
+  const reasons = new Map<string, string[]>()
+  const add = (reason: string, address: string): void => void reasons.set(reason, [...(reasons.get(reason) ?? []), address])
+  for (const [address, error] of missed) add(without(address, messageOf(error)), address)
+  for (const { said, why } of unknown) add(why, said)
+  const errors = [...missed.values()]
+  const error = errors.find((each) => !isSkeinError(each, 'ERR_SKEIN_UNREACHABLE')) ?? errors[0]
+  if (errors.length === 1 && unknown.length === 0) return error
+  const all = [...reasons].map(([reason, of]) => `${reason} (${of.join(', ')})`)
+  const words = `${what}: none of the addresses would accept the request: ${all.join('; ')}`
+  if (error instanceof SkeinError) return new SkeinError(error.code, words, error.detail, { cause: error })
+  return error ?? new SkeinError('ERR_SKEIN_UNREACHABLE', words, { address: 'none' })
+}
+
+/** Removes the address from a message, so that equal reasons can be grouped. */
+function without(address: string, words: string): string {
+  return words
+    .split(' ')
+    .filter((word) => word !== address && word !== `${address}:`)
+    .join(' ')
+}
+
+function aborted(what: string): SkeinError<'ERR_SKEIN_ABORTED'> {
+  return new SkeinError('ERR_SKEIN_ABORTED', `${what}: aborted`, { what })
+}

@@ -1,0 +1,76 @@
+import { whenAborted } from '../../../base/abort.js'
+import type { Clock } from '../../../base/clock.js'
+import { SkeinError } from '../../../base/errors.js'
+import { pause } from '../../../base/pause.js'
+import { Turnstile } from '../../../base/turnstile.js'
+import { busyPauseMs, type CallHead } from '../../../protocol/contract/call.js'
+import { type ControlCaller, type Params, type Result, traitsOf, type Verb } from '../../../protocol/contract/control.js'
+
+/** More would add no throughput, and each turn of the event loop would take longer. A link takes 1,024 calls and streams. */
+const atOnce = 900
+/** A waiting call takes about a kilobyte, besides its values. */
+const waitingMax = 100_000
+
+/**
+ * Lets the excess of an app's calls on keys and machines wait in order. A turn of the event loop then handles a bounded number
+ * of calls, so heartbeats and renewals stay on time however many calls the app makes.
+ */
+export class CallQueue implements ControlCaller {
+  readonly #caller: ControlCaller
+  readonly #clock: Clock
+  readonly #turnstile = new Turnstile(atOnce)
+  readonly stream: ControlCaller['stream']
+  readonly stopping?: AbortSignal
+
+  constructor(caller: ControlCaller, clock: Clock) {
+    this.#caller = caller
+    this.#clock = clock
+    this.stream = (...request) => caller.stream(...request)
+    if (caller.stopping !== undefined) this.stopping = caller.stopping
+  }
+
+  call<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
+    if (!traitsOf(verb).isQueued) return this.#caller.call(verb, params, head)
+    if (this.#turnstile.hasRoom) return this.#turnstile.pass(() => this.#caller.call(verb, params, head))
+    if (this.#turnstile.waiting < waitingMax) return this.#callLater(verb, withOwnBytes(params), head)
+    return pause(this.#clock, busyPauseMs).then(() => Promise.reject(busy(verb, `${waitingMax} calls of this process wait`)))
+  }
+
+  /** A call waits for half of its deadline at most. With less time left, its outcome would often be unknown. */
+  #callLater<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
+    const [clock, { deadlineMs, signal }] = [this.#clock, head]
+    const endMs = clock.now() + deadlineMs
+    return new Promise((resolve, reject) => {
+      let isRefused = false
+      let unlisten: (() => void) | undefined
+      const refuse = (error: SkeinError): void => {
+        isRefused = true
+        cancel()
+        unlisten?.()
+        reject(error)
+      }
+      const cancel = clock.after(deadlineMs / 2, () => refuse(busy(verb, `it waited ${deadlineMs / 2} ms behind other calls`)))
+      unlisten = whenAborted(signal, () =>
+        refuse(new SkeinError('ERR_SKEIN_ABORTED', `${verb} was aborted by its caller`, { what: verb })),
+      )
+      void this.#turnstile.pass(async () => {
+        if (isRefused) return
+        cancel()
+        unlisten?.()
+        await this.#caller.call(verb, params, { ...head, deadlineMs: Math.max(1, endMs - clock.now()) }).then(resolve, reject)
+      })
+    })
+  }
+}
+
+function busy(verb: Verb, why: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_BUSY', `${verb} was not sent: ${why}; make fewer calls at once`, { limit: 'calls' })
+}
+
+/** The app may reuse a buffer as soon as its call has begun. */
+function withOwnBytes<Value>(value: Value): Value {
+  if (typeof value !== 'object' || value === null) return value
+  if (value instanceof Uint8Array) return Buffer.from(value) as Value
+  if (Array.isArray(value)) return value.map(withOwnBytes) as Value
+  return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, withOwnBytes(field)])) as Value
+}

@@ -1,0 +1,272 @@
+import { abortable } from '../../../base/abort.js'
+import type { Clock } from '../../../base/clock.js'
+import { isOneOf, isSkeinError, SkeinError } from '../../../base/errors.js'
+import { pause } from '../../../base/pause.js'
+import { systemLookup, systemRandom } from '../../../base/system.js'
+import { type DialOptions, evidenceOf, type Link, type LinkPool, type Transport } from '../../../overlay/transport/index.js'
+import {
+  Credentials,
+  credentialsOfKey,
+  isAccessString,
+  isKeyString,
+  type JoinToken,
+  makeKeyPair,
+  parseAccessString,
+  parseJoinString,
+  parseKeyString,
+  trustOfToken,
+} from '../../../protocol/security/index.js'
+import { clientPool } from './client-pool.js'
+import { askCredential, managersAsOf } from './join-requests.js'
+import type { ManagersInReach, OtherManager } from './manager-choice.js'
+import { Seeds } from './seeds.js'
+
+/** The dial timeout per address in the first and second pass. Setting up a link takes about five round trips. */
+const [promptMs, patientMs] = [2_000, 10_000]
+/** Several heartbeats, with which a follower learns what is committed. */
+const catchUpMs = 500
+/** A manager refuses a good access key in these ways while it lacks the key's record, or a certificate from a new root. */
+const ofLaggingManager = ['ERR_SKEIN_BAD_ACCESS_KEY', 'ERR_SKEIN_OTHER_CLUSTER', 'ERR_SKEIN_BAD_CERTIFICATE'] as const
+/** Beyond this many addresses, suggestions from workers are ignored. A worker's key may be compromised. */
+const knownMax = 32
+/** A manager that joined more recently than this may be unknown to a client that discovers managers. */
+const discoverEveryMs = 3_000
+
+/** The addresses and credentials parsed from a client's URL. */
+interface Target {
+  readonly addresses: readonly string[]
+  readonly credentials: Credentials
+  /** Undefined for an access key, and for a key string, whose certificate cannot be renewed. */
+  readonly token: JoinToken | undefined
+}
+
+type Dial = DialOptions & { readonly deadlineMs: number }
+
+/** A client's clock and network. */
+export interface ClientNetwork {
+  readonly clock: Clock
+  /** Default: WebSocket. */
+  readonly transport?: Transport
+}
+
+/** Manages a client's links to the addresses in its URL. */
+export class ClientLinks implements ManagersInReach {
+  readonly #clock: Clock
+  #url: string
+  readonly #reread: (() => Promise<string>) | undefined
+  #target: Target
+  #seeds: Seeds
+  /** The resolved addresses of the URL, plus manager addresses learned from workers. */
+  #known: string[] = []
+  #discovered: readonly string[] = []
+  readonly #pool: LinkPool
+  readonly #stopping = new AbortController()
+  #current: Link | undefined
+  #dialing: Promise<Link> | undefined
+  #turn = 0
+  /** Why the access key has ended. That is final, so no manager is asked again. */
+  #ended: unknown
+
+  /** @throws {SkeinError} ERR_SKEIN_BAD_JOIN_STRING */
+  constructor({ clock, transport }: ClientNetwork, url: string, reread?: () => Promise<string>) {
+    this.#clock = clock
+    this.#url = url
+    this.#reread = reread
+    this.#target = targetOf(url, clock)
+    const { addresses, credentials } = this.#target
+    this.#seeds = new Seeds(addresses, systemLookup, clock)
+    this.#pool = clientPool(credentials, { clock, random: systemRandom, transport })
+  }
+
+  /** Aborts when the client stops. */
+  get stopping(): AbortSignal {
+    return this.#stopping.signal
+  }
+
+  async any(deadlineMs: number, signal: AbortSignal | undefined): Promise<Link> {
+    if (this.#current?.isUp === true) return this.#current
+    const over = new AbortController()
+    const late = pause(this.#clock, deadlineMs, over.signal).then(() => {
+      throw this.#unreachable(`within ${Math.round(deadlineMs)} ms`)
+    })
+    try {
+      return await Promise.race([this.reach(signal), late])
+    } finally {
+      over.abort()
+    }
+  }
+
+  /** Like `any`, without a deadline. */
+  async reach(signal: AbortSignal | undefined): Promise<Link> {
+    if (this.#current?.isUp === true) return this.#current
+    if (this.#ended !== undefined) throw this.#ended
+    // Concurrent callers share one dial. The dial continues if one caller aborts.
+    this.#dialing ??= this.#dialShared()
+    return signal === undefined ? await this.#dialing : await abortable(this.#dialing, signal, 'dial')
+  }
+
+  others({ dialledAt }: Link): readonly OtherManager[] {
+    return [...new Set([...this.#known, ...this.#discovered])]
+      .filter((address) => address !== dialledAt)
+      .map((address) => ({ address }))
+  }
+
+  async dial(address: string): Promise<Link> {
+    await this.#renew()
+    return await this.#dialOne(address, { deadlineMs: promptMs, purpose: 'bulk' })
+  }
+
+  /** Keeps the addresses of all managers as fallbacks, until the client stops. Never rejects. */
+  async discoverManagers(): Promise<void> {
+    while (!this.stopping.aborted) {
+      const named = this.#current?.isUp === true ? await managersAsOf(this.#current) : []
+      if (named.length > 0) this.#discovered = named.slice(0, knownMax)
+      await pause(this.#clock, discoverEveryMs, this.stopping)
+    }
+  }
+
+  stop(): Promise<void> {
+    this.#stopping.abort()
+    return this.#pool.stop()
+  }
+
+  async #dialShared(): Promise<Link> {
+    try {
+      await this.#renew()
+      const link = await this.#dialNext(promptMs)
+      // An operator can do little through a worker, so do not reuse that link. The next call searches for a manager again.
+      if (link.identity.role === 'manager' || !this.#needsManager) this.#current = link
+      return link
+    } finally {
+      this.#dialing = undefined
+    }
+  }
+
+  /** Takes the key and the addresses of a URL that has changed. */
+  async #renew(): Promise<void> {
+    const url = await this.#reread?.().catch(() => undefined) // the peer is away, and other managers may accept the last key
+    if (url === undefined || url === this.#url) return
+    const next = targetOf(url, this.#clock)
+    // The pool holds the first credentials.
+    const { credentials } = this.#target
+    credentials.replace(next.credentials.state)
+    this.#url = url
+    this.#target = { ...next, credentials }
+    this.#seeds = new Seeds(next.addresses, systemLookup, this.#clock)
+  }
+
+  async #dialNext(deadlineMs: number): Promise<Link> {
+    const addresses = [...new Set([...(await this.#seeds.list(deadlineMs)), ...this.#discovered])]
+    const first = this.#turn % addresses.length
+    this.#known = [...addresses.slice(first), ...addresses.slice(0, first)]
+    const signal = this.stopping
+    let last: unknown = this.#unreachable(this.#seeds.unknown.map(({ said, why }) => `(${said}: ${why})`).join(' '))
+    // A worker relays only the calls that its own key permits. Use a worker only if no manager answers.
+    const workers: Link[] = []
+    let mayAnswerYet = addresses.length === 0
+    // The loop also visits addresses that are appended while it runs.
+    for (const address of this.#known) {
+      this.#turn++
+      try {
+        const link = await this.#dialOne(address, { deadlineMs, signal })
+        if (link.identity.role === 'manager') {
+          closeAll(workers)
+          return link
+        }
+        if (this.#needsManager) await this.#hear(link)
+        workers.push(link)
+      } catch (error) {
+        if (isSkeinError(error, 'ERR_SKEIN_BAD_ACCESS_KEY') && error.detail.reason !== 'unknown') {
+          closeAll(workers)
+          this.#ended = error
+          throw error
+        }
+        if (!isSkeinError(last, 'ERR_SKEIN_BAD_ACCESS_KEY')) last = error
+        // The peer was too slow, or it changed its role and certificate during the request.
+        mayAnswerYet ||= evidenceOf(error) === 'silent' || isSkeinError(error, 'ERR_SKEIN_LINK_LOST')
+      }
+    }
+    if (this.#target.credentials.role === 'key' && deadlineMs < patientMs && isOneOf(last, ofLaggingManager)) {
+      await pause(this.#clock, catchUpMs, signal)
+      mayAnswerYet = true
+    }
+    if (mayAnswerYet && deadlineMs < patientMs && !signal.aborted && (workers.length === 0 || this.#needsManager)) {
+      closeAll(workers)
+      return await this.#dialNext(patientMs)
+    }
+    const [worker, ...others] = workers
+    closeAll(others)
+    if (worker !== undefined) return worker
+    throw last
+  }
+
+  get #needsManager(): boolean {
+    return ['operator', 'key'].includes(this.#target.credentials.role)
+  }
+
+  async #dialOne(address: string, how: Dial): Promise<Link> {
+    const { token, credentials } = this.#target
+    if (token !== undefined && !isFresh(credentials, this.#clock)) await this.#certify(token, address, how)
+    return await this.#pool.dial(address, how)
+  }
+
+  /**
+   * Exchanges the token for a certificate.
+   * @throws {SkeinError} ERR_SKEIN_NOT_LEADER from a worker, ERR_SKEIN_PRECONDITION from a new manager that has no tables yet
+   */
+  async #certify(token: JoinToken, address: string, how: DialOptions): Promise<void> {
+    const { credentials } = this.#target
+    const { role, secret } = token
+    credentials.replace({ own: undefined, trust: trustOfToken(token) })
+    const keys = await makeKeyPair()
+    const link = await this.#pool.dial(address, { ...how, purpose: 'bulk' })
+    try {
+      const { own, trust } = await askCredential(link, keys, { role, secret }, systemRandom)
+      credentials.replace({ own, trust })
+    } catch (error) {
+      if (isOneOf(error, ['ERR_SKEIN_NOT_LEADER', 'ERR_SKEIN_PRECONDITION'])) await this.#hear(link)
+      throw error
+    } finally {
+      link.close('answered')
+    }
+  }
+
+  /**
+   * Adds the managers that this peer knows. A manager in the URL may have been demoted, or may have only just become one.
+   * @throws {SkeinError} ERR_SKEIN_LINK_LOST, because a peer closes its links when its role changes
+   */
+  async #hear(link: Link): Promise<void> {
+    const named = (await managersAsOf(link)).filter((address) => !this.#known.includes(address))
+    if (this.#known.length < knownMax) this.#known.push(...named)
+    if (!link.isUp) throw new SkeinError('ERR_SKEIN_LINK_LOST', `${link.remote} closed the link`, { node: link.identity.node })
+  }
+
+  #unreachable(when: string): SkeinError {
+    const address = this.#target.addresses.join(',')
+    return new SkeinError('ERR_SKEIN_UNREACHABLE', `nobody answered at ${address} ${when}`.trimEnd(), { address })
+  }
+}
+
+function targetOf(url: string, clock: Clock): Target {
+  const wallMs = (): number => clock.wallMs()
+  if (isKeyString(url)) {
+    const { own, trust, addresses } = parseKeyString(url)
+    return { addresses, credentials: new Credentials({ own, trust }, wallMs), token: undefined }
+  }
+  if (isAccessString(url)) {
+    const key = parseAccessString(url)
+    return { addresses: key.addresses, credentials: new Credentials(credentialsOfKey(key), wallMs), token: undefined }
+  }
+  const { token, addresses } = parseJoinString(url)
+  const credentials = new Credentials({ own: undefined, trust: trustOfToken(token) }, wallMs)
+  return { addresses, credentials, token }
+}
+
+/** True if at least half of the certificate's lifetime remains, so it will not expire soon after a link opens. */
+function isFresh({ certificate }: Credentials, clock: Clock): boolean {
+  return certificate !== undefined && clock.wallMs() < (certificate.notBeforeMs + certificate.notAfterMs) / 2
+}
+
+function closeAll(links: readonly Link[]): void {
+  for (const link of links) link.close('not in use')
+}

@@ -1,0 +1,145 @@
+import { isSkeinError, SkeinError } from '../../../base/errors.js'
+import { makeId } from '../../../base/ids.js'
+import type { Random } from '../../../base/random.js'
+import { retry } from '../../../base/retry.js'
+import { heldName } from '../../../model/node.js'
+import type { Link } from '../../../overlay/transport/index.js'
+import {
+  type CredentialAnswer,
+  type JoinAnswer,
+  type JoinRequest,
+  readCredentialAnswer,
+  readJoinAnswer,
+  readManagersAnswer,
+  type TokenClaim,
+} from '../../../protocol/contract/peers/join.js'
+import {
+  checkNew,
+  digestOf,
+  type KeyPair,
+  type OwnCertificate,
+  provePossession,
+  readCertificate,
+} from '../../../protocol/security/index.js'
+import { type AskOptions, askManagers, isOfSomebodyElse, mayPass } from './ask-managers.js'
+
+export interface JoinAttempt extends Omit<AskOptions, 'what' | 'timeoutMs'> {
+  readonly keys: KeyPair
+  /** Digest of the root that the token pins. */
+  readonly root: string
+  readonly request: Omit<JoinRequest, 'publicKey' | 'proof'>
+}
+
+/** A joining node gives up if no manager has admitted it within this time. */
+const joinTimeoutMs = 30_000
+const callMs = 5_000
+/** The most manager addresses accepted from a worker, whose key may be compromised. */
+const namedMax = 16
+/**
+ * How long to wait for a name that another node holds. Managers detect a dead holder within seconds, so after `heldNameMs` a
+ * live holder keeps the name. A holder behind NAT can only be detected by timeout, which takes half a minute.
+ */
+const [heldNameMs, silentNameMs] = [10_000, 45_000]
+
+/**
+ * Sends the join request to the addresses in turn. The request is safe to repeat. The pool's credentials pin the root, so the
+ * secret goes only to a manager certified by that root.
+ * @throws {SkeinError} ERR_SKEIN_BAD_JOIN_SECRET, ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_BAD_CERTIFICATE, ERR_SKEIN_WIRE_VERSION,
+ * ERR_SKEIN_REMOVED and ERR_SKEIN_ALREADY_EXISTS at once. If the name's holder may have died, ERR_SKEIN_ALREADY_EXISTS comes
+ * after 10 s, or 45 s for a silent holder. ERR_SKEIN_UNREACHABLE or ERR_SKEIN_NO_QUORUM after 30 s.
+ */
+export async function joinCluster(attempt: JoinAttempt): Promise<JoinAnswer> {
+  const { clock, root } = attempt
+  const answer = await askUntilFree(attempt)
+  const { roots, retired } = answer.trust
+  if (![...roots, ...retired].some((each) => digestOf(each) === root)) {
+    throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', 'the answer to join.join: the pinned root is not among its roots', {
+      path: 'trust',
+    })
+  }
+  checkNew(readCertificate(answer.certificate), clock.wallMs())
+  return answer
+}
+
+async function askUntilFree({ keys, root: _, request, ...options }: JoinAttempt): Promise<JoinAnswer> {
+  const { publicKey } = keys
+  const { clock } = options
+  const beganMs = clock.now()
+  /** The leader's latest answer, if that answer was that the name's holder is silent but not yet down. */
+  let silence: SkeinError | undefined
+  /** Rotates through the managers that a worker suggests, because some may be down. */
+  let turn = 0
+  const ask = async (link: Link): Promise<JoinAnswer> => {
+    if (link.identity.role !== 'manager') {
+      const named = await managersAsOf(link)
+      throw noManager(link, named[turn++ % named.length])
+    }
+    const proof = provePossession(keys, { purpose: 'join', id: request.id, publicKey, binding: link.binding })
+    try {
+      return readJoinAnswer(await link.call('join.join', { ...request, publicKey, proof }, { deadlineMs: callMs }))
+    } catch (error) {
+      if (isHeld(error, 'silent')) silence = error
+      else if (!isSkeinError(error, 'ERR_SKEIN_NOT_LEADER')) silence = undefined
+      throw isHeld(error, 'alive') && clock.now() - beganMs >= heldNameMs ? taken(error, request.name) : error
+    }
+  }
+  let endMs = beganMs
+  const attempt = (): Promise<JoinAnswer> => {
+    const timeoutMs = silence === undefined ? joinTimeoutMs : Math.min(joinTimeoutMs, beganMs + silentNameMs - clock.now())
+    endMs = clock.now() + timeoutMs
+    return askManagers({ ...options, what: 'join', timeoutMs }, ask)
+  }
+  return await retry(attempt, (error) => {
+    const isOver = clock.now() >= endMs && (mayPass(error) || isOfSomebodyElse(error))
+    if (silence === undefined || !isOver) throw error // aborted, or permanently refused
+    if (clock.now() - beganMs >= silentNameMs) throw taken(silence, request.name)
+  })
+}
+
+function isHeld(error: unknown, how: keyof typeof heldName): error is SkeinError<'ERR_SKEIN_PRECONDITION'> {
+  return isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === heldName[how]
+}
+
+function taken(cause: SkeinError, name: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_ALREADY_EXISTS', cause.message, { kind: 'node', name }, { cause })
+}
+
+/**
+ * The error when the dialled peer is not a manager. A token's secret is never sent to a worker, even at an address from the join
+ * string. The worker's key may be compromised.
+ * @param address where to ask instead
+ */
+function noManager({ identity, remote }: Link, address?: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_NOT_LEADER', `${remote} is a ${identity.role}; ask a manager`, {
+    leader: undefined,
+    ...(address !== undefined && { address }),
+  })
+}
+
+/** Asks the peer for the managers' addresses. Returns an empty list on any failure. */
+export async function managersAsOf(link: Link): Promise<readonly string[]> {
+  try {
+    return readManagersAnswer(await link.call('join.managers', null, { deadlineMs: callMs })).slice(0, namedMax)
+  } catch {
+    return []
+  }
+}
+
+/**
+ * Requests a client certificate for these keys.
+ * @throws {SkeinError} ERR_SKEIN_BAD_JOIN_SECRET, ERR_SKEIN_NOT_LEADER (a worker was asked)
+ */
+export async function askCredential(
+  link: Link,
+  keys: KeyPair,
+  token: TokenClaim | undefined,
+  random: Random,
+): Promise<CredentialAnswer & { readonly own: OwnCertificate }> {
+  if (token !== undefined && link.identity.role !== 'manager') throw noManager(link)
+  const { publicKey } = keys
+  const id = makeId(random)
+  const proof = provePossession(keys, { purpose: 'credential', id, publicKey, binding: link.binding })
+  const request = { id, publicKey, proof, ...(token && { token }) }
+  const answer = readCredentialAnswer(await link.call('join.credential', request, { deadlineMs: callMs }))
+  return { ...answer, own: { certificate: answer.certificate, keys } }
+}

@@ -1,0 +1,203 @@
+import { backoffMs } from '../../../base/backoff.js'
+import { Cancellers } from '../../../base/cancellers.js'
+import type { Clock } from '../../../base/clock.js'
+import { isSkeinError, SkeinError } from '../../../base/errors.js'
+import { pause } from '../../../base/pause.js'
+import type { Random } from '../../../base/random.js'
+import { isDisconnect, retry, retryClassOf } from '../../../base/retry.js'
+import { namespacesLevel } from '../../../model/namespace.js'
+import type { Link } from '../../../overlay/transport/index.js'
+import { methodOf } from '../../../protocol/contract/authorize.js'
+import type { CallHead, StreamHead } from '../../../protocol/contract/call.js'
+import { busyPauseMs } from '../../../protocol/contract/call.js'
+import {
+  type ControlCaller,
+  type Params,
+  type Result,
+  type StreamVerb,
+  traitsOf,
+  unknownOutcome,
+  type Verb,
+} from '../../../protocol/contract/control.js'
+import { callEnvelope, channelOf, isFoundInEveryRelease, streamEnvelope } from '../../../protocol/contract/envelope.js'
+
+/** Chooses the manager that receives calls. */
+export interface LinkChoice {
+  /**
+   * Returns a live link to a manager, replacing a lost link if necessary.
+   * @throws ERR_SKEIN_UNREACHABLE and the handshake's refusals
+   */
+  link(deadlineMs: number, signal: AbortSignal | undefined): Promise<Link>
+  /** If the manager at `than` knows no leader, switches to a manager that does. True if it switched. Never rejects. */
+  better(than: Link): Promise<boolean>
+}
+
+export interface LinkCallerWorld {
+  readonly clock: Clock
+  readonly random: Random
+  readonly choice: LinkChoice
+  /** True for a client outside the cluster. If its call is forbidden to a worker, the peer that relayed it is that worker. */
+  readonly isClient?: boolean
+  /** Aborts when the links shut down. Retries then stop, so that no timer keeps the process alive. */
+  readonly stopping: AbortSignal
+}
+
+/** How often a pending call checks for a better manager. Most elections end within one or two intervals. */
+const lookEveryMs = 1_000
+/** ERR_SKEIN_NO_QUORUM is retried for this long, because the manager may be unaware of an election in progress. */
+const noQuorumMs = 3_000
+
+/**
+ * Sends verbs to a manager over a link. If the link is lost or the manager is cut off from the leader, the call is retried on
+ * another manager with the same request id.
+ */
+export class LinkCaller implements ControlCaller {
+  readonly #world: LinkCallerWorld
+  readonly #cancellers = new Cancellers()
+
+  constructor(world: LinkCallerWorld) {
+    this.#world = world
+  }
+
+  get stopping(): AbortSignal {
+    return this.#world.stopping
+  }
+
+  async call<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
+    const { clock, random, stopping, choice } = this.#world
+    const beginMs = clock.now()
+    const endMs = beginMs + head.deadlineMs
+    const writes = traitsOf(verb).effect === 'write'
+    let lost: unknown
+    let link: Link | undefined
+    const attempt = async (): Promise<Result<V>> => {
+      link = undefined
+      // An abort also ends each pause at once, so further attempts would block the event loop until the deadline.
+      if (head.signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `${verb} was aborted by its caller`, { what: verb })
+      const leftMs = Math.max(1, endMs - clock.now())
+      link = await choice.link(leftMs, head.signal)
+      refuseOldPeer(link, head)
+      const envelope = callEnvelope(params, { ...head, deadlineMs: leftMs }, 'direct')
+      // Wait slightly longer than the manager does, so that the caller gets the manager's error instead of a bare timeout.
+      const o = { deadlineMs: leftMs + 500, ...(head.signal && { signal: head.signal }) }
+      return (await this.#ask(link, verb, envelope, o)) as Result<V>
+    }
+    return await retry(attempt, async (error, retries) => {
+      const misleading = this.#isMisled(error) ? link : undefined
+      // The peer was demoted after it was dialled. Close the link so that the retry goes to a manager.
+      misleading?.close('the peer is no longer a manager')
+      const mayRetry =
+        misleading !== undefined ||
+        isDisconnect(error) ||
+        isTooEarly(error) ||
+        (link && (await this.#mayFindLeader(link, error, beginMs, head)))
+      if (!mayRetry) {
+        if (isSkeinError(error, 'ERR_SKEIN_BUSY')) await pause(clock, busyPauseMs)
+        if (!writes) throw error
+        // A manager that did not answer may still have applied the write.
+        if (link !== undefined && isSkeinError(error, 'ERR_SKEIN_TIMEOUT')) throw unknownOutcome(verb, head.requestId, error)
+        // An earlier attempt whose link was lost may have been applied too, whatever stopped this attempt.
+        throw lost !== undefined && ((link === undefined && !head.signal?.aborted) || isInconclusive(error))
+          ? unknownOutcome(verb, head.requestId, lost)
+          : error
+      }
+      if (link !== undefined && isDisconnect(error)) lost = error
+      const waitMs = backoffMs(retries, { firstMs: 50, maxMs: 500 }, random)
+      const isLast = stopping.aborted || clock.now() + waitMs >= endMs
+      if (isLast) throw writes && lost !== undefined ? unknownOutcome(verb, head.requestId, lost) : error
+      await pause(clock, waitMs, head.signal)
+    })
+  }
+
+  #isMisled(error: unknown): boolean {
+    return this.#world.isClient === true && isSkeinError(error, 'ERR_SKEIN_FORBIDDEN') && error.detail.role === 'worker'
+  }
+
+  /**
+   * Calls the manager, but abandons the call if a better manager is found. A manager without a leader could use up the deadline.
+   * @throws {SkeinError} ERR_SKEIN_LINK_LOST (abandoned, outcome unknown) and the errors of `Link.call`
+   */
+  async #ask(link: Link, verb: Verb, envelope: object, o: { deadlineMs: number; signal?: AbortSignal }): Promise<unknown> {
+    const { clock, choice } = this.#world
+    const elsewhere = this.#cancellers.lend(o.signal)
+    const cancel = clock.every(lookEveryMs, () => {
+      void choice.better(link).then((isFound) => isFound && elsewhere.abort())
+    })
+    try {
+      const options = { deadlineMs: o.deadlineMs, signal: elsewhere.signal, channel: channelOf(verb) }
+      return await link.call(methodOf(verb), envelope, options)
+    } catch (error) {
+      if (!elsewhere.signal.aborted || o.signal?.aborted) throw error
+      const { node } = link.identity
+      throw new SkeinError('ERR_SKEIN_LINK_LOST', `manager ${node} knows no leader; another one does`, { node }, { cause: error })
+    } finally {
+      cancel()
+      elsewhere.release()
+    }
+  }
+
+  /** Whether to retry a call that was refused for lack of a leader. Nothing was written, so a retry is safe. */
+  async #mayFindLeader(link: Link, refusal: unknown, beginMs: number, head: CallHead): Promise<boolean> {
+    if (!isSkeinError(refusal, 'ERR_SKEIN_NO_QUORUM')) return false
+    const { clock } = this.#world
+    const isFound = await this.#hasBetter(link, beginMs + head.deadlineMs - clock.now(), head.signal)
+    return isFound || clock.now() < beginMs + noQuorumMs
+  }
+
+  /** Searches for a better manager until `withinMs` has passed or the signal aborts. */
+  async #hasBetter(link: Link, withinMs: number, signal: AbortSignal | undefined): Promise<boolean> {
+    const { clock, choice } = this.#world
+    const over = new AbortController()
+    const end = signal === undefined ? over.signal : AbortSignal.any([signal, over.signal])
+    const isFound = await Promise.race([choice.better(link), pause(clock, withinMs, end).then(() => false)])
+    over.abort()
+    return isFound
+  }
+
+  async *stream<V extends StreamVerb>(
+    verb: V,
+    params: Params<V>,
+    signal: AbortSignal | undefined,
+    head: StreamHead = {},
+  ): AsyncGenerator<Result<V>> {
+    const cursor = traitsOf(verb).cursor?.(params)
+    const goesOn = cursor !== undefined
+    for (let attempt = 0; ; attempt++) {
+      if (signal?.aborted) return
+      let link: Link | undefined
+      try {
+        link = await this.#world.choice.link(10_000, signal)
+        refuseOldPeer(link, head)
+        const envelope = streamEnvelope(cursor?.request() ?? params, head, 'direct')
+        for await (const item of link.stream(methodOf(verb), envelope, { ...(signal && { signal }) })) {
+          attempt = 0
+          if (cursor?.isNew(item) ?? true) yield item as Result<V>
+        }
+        return
+      } catch (error) {
+        if (signal?.aborted || (goesOn && this.#world.stopping.aborted)) return
+        if (!goesOn || !(isDisconnect(error) || isTooEarly(error) || isSkeinError(error, 'ERR_SKEIN_NOT_LEADER'))) throw error
+        // If the stream ended but the link is up, the manager has lost the leader and its data may be stale.
+        if (link?.isUp) await this.#hasBetter(link, 10_000, signal)
+        await pause(this.#world.clock, backoffMs(attempt, { firstMs: 50, maxMs: 2_000 }, this.#world.random), signal)
+      }
+    }
+  }
+}
+
+/** Release 0.1.0 would ignore the namespace, and act in `default`. */
+function refuseOldPeer({ version }: Link, { namespace }: StreamHead): void {
+  if (namespace === undefined || version >= namespacesLevel || isFoundInEveryRelease(namespace)) return
+  const words = `namespace ${namespace}: this needs level ${namespacesLevel}, and the peer that was reached has level ${version}; upgrade it`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level' })
+}
+
+/** This peer's calls are forbidden until it has renewed its certificate, which it is about to do. */
+function isTooEarly(error: unknown): boolean {
+  return isSkeinError(error, 'ERR_SKEIN_FORBIDDEN') && ['returning', 'demoted'].includes(error.detail.role)
+}
+
+/** True if this error leaves open whether an earlier attempt, whose answer was lost, was applied. */
+export function isInconclusive(error: unknown): boolean {
+  return isDisconnect(error) || isTooEarly(error) || retryClassOf(error) === 'refused'
+}

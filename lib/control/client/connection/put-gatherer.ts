@@ -1,0 +1,144 @@
+import type { Clock } from '../../../base/clock.js'
+import { type Deferred, deferred } from '../../../base/deferred.js'
+import { isSkeinError, SkeinError } from '../../../base/errors.js'
+import type { CallHead, StreamHead } from '../../../protocol/contract/call.js'
+import {
+  type ControlCaller,
+  type Params,
+  type Result,
+  type StreamVerb,
+  traitsOf,
+  unknownOutcome,
+  type Verb,
+} from '../../../protocol/contract/control.js'
+import { gatheredPutsMax } from '../../../protocol/contract/kv.js'
+import { isInconclusive } from './link-caller.js'
+
+/** A larger put travels alone. Its bytes cost more than its call, and a full group must stay small enough for a slow line. */
+const putBytesMax = 1024
+/** Further puts travel alone, so that the link's limit on calls keeps one caller from filling the leader's queue. */
+const underWayMax = 4 * gatheredPutsMax
+/** The time between two questions whether the leader knows `kv.puts`. It may have been upgraded by then. */
+const askEveryMs = 60_000
+
+/** The request id, the key and the value. */
+type GatheredPut = Params<'kv.puts'>['puts'][number]
+
+/** What the puts of one group have in common. */
+type SharedHead = Pick<CallHead, 'deadlineMs' | 'namespace'>
+
+interface Waiting {
+  readonly put: GatheredPut
+  readonly version: Deferred<unknown>
+}
+
+/**
+ * Sends small puts that are made at the same moment as one call, which halves their cost on both ends. The first put leaves at
+ * once. Each put stays a command of its own, with its own request id, version and error, and calls keep their order.
+ */
+export class PutGatherer implements ControlCaller {
+  readonly #caller: ControlCaller
+  readonly #clock: Pick<Clock, 'now'>
+  /** The puts that followed the first one. Undefined while no put was made in this moment. */
+  #group: { readonly head: SharedHead; readonly puts: Waiting[] } | undefined
+  #underWay = 0
+  #isKnown = false
+  #askedMs = Number.NEGATIVE_INFINITY
+  readonly stopping?: AbortSignal
+
+  constructor(caller: ControlCaller, clock: Pick<Clock, 'now'>) {
+    this.#caller = caller
+    this.#clock = clock
+    if (caller.stopping !== undefined) this.stopping = caller.stopping
+  }
+
+  call<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
+    const traits = traitsOf(verb)
+    const put = traits.effect === 'write' && traits.isPut ? plainPut(params as Params<'kv.put'>, head) : undefined
+    if (put !== undefined && this.#group?.head.deadlineMs === head.deadlineMs && this.#group.head.namespace === head.namespace) {
+      if (this.#isKnown && this.#underWay < underWayMax) return this.#add(put) as Promise<Result<V>>
+      this.#askIfDue(head)
+    }
+    this.#flush()
+    if (put !== undefined) {
+      this.#group = { head, puts: [] }
+      void Promise.resolve().then(() => this.#flush())
+    }
+    return this.#caller.call(verb, params, head)
+  }
+
+  stream<V extends StreamVerb>(
+    verb: V,
+    params: Params<V>,
+    signal: AbortSignal | undefined,
+    head?: StreamHead,
+  ): AsyncIterable<Result<V>> {
+    return this.#caller.stream(verb, params, signal, head)
+  }
+
+  /** An empty group finds an earlier release. Later calls would overtake real puts that had to be sent again. */
+  #askIfDue(head: CallHead): void {
+    if (this.#isKnown || this.#clock.now() < this.#askedMs + askEveryMs) return
+    this.#askedMs = this.#clock.now()
+    this.#caller.call('kv.puts', { puts: [] }, head).then(
+      () => (this.#isKnown = true),
+      () => undefined, // puts go on travelling alone
+    )
+  }
+
+  #add([requestId, key, value]: GatheredPut): Promise<unknown> {
+    const version = deferred<unknown>()
+    // The caller may reuse its buffer for the next put.
+    if (this.#group?.puts.push({ put: [requestId, key, Buffer.from(value)], version }) === gatheredPutsMax) this.#flush()
+    return version.promise
+  }
+
+  #flush(): void {
+    if (this.#group === undefined) return
+    const { puts, head } = this.#group
+    this.#group = undefined
+    if (puts.length > 1) void this.#sendTogether(puts, head)
+    else for (const { put, version } of puts) this.#sendAlone(put, head).then(version.resolve, version.reject)
+  }
+
+  /** Never rejects. */
+  async #sendTogether(puts: readonly Waiting[], shared: SharedHead): Promise<void> {
+    const endMs = this.#clock.now() + shared.deadlineMs
+    this.#underWay += puts.length
+    try {
+      const head = { ...shared, requestId: (puts[0] as Waiting).put[0] }
+      const answers = await this.#caller.call('kv.puts', { puts: puts.map(({ put }) => put) }, head)
+      puts.forEach(({ version }, at) => {
+        const answer = answers[at]
+        if (typeof answer === 'object') version.reject(new SkeinError(answer.code, answer.message, answer.detail))
+        else version.resolve(answer)
+      })
+    } catch (error) {
+      const rest = { ...shared, deadlineMs: Math.max(1, endMs - this.#clock.now()) }
+      for (const { put, version } of puts) this.#recover(put, error, rest).then(version.resolve, version.reject)
+    } finally {
+      this.#underWay -= puts.length
+    }
+  }
+
+  /** The outcome of one put whose group failed. */
+  async #recover(put: GatheredPut, error: unknown, head: SharedHead): Promise<unknown> {
+    if (isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN')) throw unknownOutcome('kv.put', put[0], error)
+    if (!isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) throw error
+    // A manager of an earlier release has taken over. Its predecessor may have written the group.
+    this.#isKnown = false
+    return await this.#sendAlone(put, head).catch((later: unknown) => {
+      throw isInconclusive(later) ? unknownOutcome('kv.put', put[0], later) : later
+    })
+  }
+
+  #sendAlone([requestId, key, value]: GatheredPut, head: SharedHead): Promise<unknown> {
+    return this.#caller.call('kv.put', { key, value }, { ...head, requestId })
+  }
+}
+
+/** Undefined for a put that is large, has a condition, or can be aborted. */
+function plainPut({ key, value, ifVersion }: Params<'kv.put'>, head: CallHead): GatheredPut | undefined {
+  const isPlain = ifVersion === undefined && head.signal === undefined && head.by === undefined
+  return isPlain && key.length + value.length <= putBytesMax ? [head.requestId, key, value] : undefined
+}

@@ -1,0 +1,83 @@
+/** Resolves the addresses of a join string. Each host name expands to all its addresses and is resolved again periodically. */
+import type { Clock } from '../../../base/clock.js'
+import { deferred } from '../../../base/deferred.js'
+import { messageOf } from '../../../base/errors.js'
+import { formatHostPort, parseHostPort } from '../../../base/host-port.js'
+
+/** Every address of a host; rejects when it has none. */
+export type Lookup = (host: string) => Promise<readonly string[]>
+
+/** How long a DNS answer is cached. Pods and hosts change their addresses. */
+const lookupMs = 15_000
+/** The longest wait for DNS, so that a slow lookup does not hold up the other addresses. */
+const waitMs = 2_000
+/** Limits the addresses dialled for one name, however many DNS returns. */
+const perNameMax = 32
+
+interface Entry {
+  readonly said: string
+  found: readonly string[]
+  atMs: number
+  /** Why the last lookup failed. */
+  why: string | undefined
+  /** The lookup in progress. */
+  lookup: Promise<void> | undefined
+}
+
+export class Seeds {
+  readonly #clock: Clock
+  readonly #lookup: Lookup
+  readonly #entries: readonly Entry[]
+
+  /** @param said `host:port`, at least one. */
+  constructor(said: readonly string[], lookup: Lookup, clock: Clock) {
+    this.#lookup = lookup
+    this.#clock = clock
+    this.#entries = said.map((each) => ({
+      said: each,
+      found: [],
+      atMs: Number.NEGATIVE_INFINITY,
+      why: undefined,
+      lookup: undefined,
+    }))
+  }
+
+  /**
+   * Returns each distinct `host:port`. A name whose lookup fails keeps its previous addresses. Never rejects.
+   * @param patienceMs how long to wait for slow lookups
+   */
+  async list(patienceMs = waitMs): Promise<readonly string[]> {
+    const late = deferred()
+    const cancel = this.#clock.after(patienceMs, late.resolve)
+    await Promise.race([Promise.all(this.#entries.map((entry) => this.#refresh(entry))), late.promise])
+    cancel()
+    return [...new Set(this.#entries.flatMap(({ found }) => found))]
+  }
+
+  /** The names that did not resolve, with the reason. */
+  get unknown(): readonly { readonly said: string; readonly why: string }[] {
+    return this.#entries.flatMap(({ said, found, why }) => (found.length === 0 && why !== undefined ? [{ said, why }] : []))
+  }
+
+  async #refresh(entry: Entry): Promise<void> {
+    // Empty results are not cached. The caller already waits between attempts.
+    if (entry.found.length > 0 && this.#clock.now() - entry.atMs < lookupMs) return
+    entry.lookup ??= this.#look(entry).finally(() => {
+      entry.lookup = undefined
+    })
+    await entry.lookup
+  }
+
+  async #look(entry: Entry): Promise<void> {
+    const address = parseHostPort(entry.said)
+    if (address === undefined) return
+    try {
+      const hosts = await this.#lookup(address.host)
+      entry.found = hosts.slice(0, perNameMax).map((host) => formatHostPort({ host, port: address.port }))
+      entry.why = undefined
+    } catch (error) {
+      entry.why = messageOf(error)
+    }
+    entry.atMs = this.#clock.now()
+  }
+}

@@ -1,0 +1,29 @@
+import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { defaultDrainTimeoutMs } from '../../model/rollout.js'
+import { deadlineMsMax } from '../../protocol/contract/call.js'
+import { headOf } from '../../protocol/contract/call-options.js'
+import type { ControlCaller } from '../../protocol/contract/control.js'
+import type { DrainCall, Node } from '../../protocol/contract/nodes.js'
+import { readParams } from '../../protocol/contract/read-params.js'
+
+/** Begins the drain of a node, without waiting for it. */
+export async function requestDrain(caller: ControlCaller, ref: string, o: DrainCall | undefined): Promise<Node> {
+  const head = headOf('nodes.drain', o, ['wait', 'timeoutMs', 'moveVolumes', 'onProgress'])
+  const params = readParams('nodes.availability', { ref, availability: 'drain' })
+  const holdMs = holdMsOf(o ?? {})
+  try {
+    return await caller.call('nodes.availability', { ...params, ...(holdMs !== undefined && { holdMs }) }, head)
+  } catch (error) {
+    // An older manager refuses `holdMs`. A caller that did not ask for a time gets that release's drain.
+    if (holdMs === undefined || o?.timeoutMs !== undefined || !isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION')) throw error
+    return await caller.call('nodes.availability', params, head)
+  }
+}
+
+function holdMsOf({ wait, timeoutMs, deadlineMs = deadlineMsMax }: DrainCall): number | undefined {
+  // Leave half of the caller's deadline for stopping the tasks.
+  if (timeoutMs === undefined) return wait === true ? Math.min(defaultDrainTimeoutMs, Math.floor(deadlineMs / 2)) : undefined
+  if (Number.isInteger(timeoutMs) && timeoutMs >= 0 && timeoutMs <= deadlineMsMax) return timeoutMs
+  const words = `timeoutMs: expected a whole number of milliseconds from 0 to ${deadlineMsMax}, got ${timeoutMs}`
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'timeoutMs', got: timeoutMs })
+}

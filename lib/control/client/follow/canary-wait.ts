@@ -1,0 +1,26 @@
+/** A manual canary ends a wait, because only an operator lets its rollout go on. Pure. */
+import { isSkeinError, SkeinError } from '../../../base/errors.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+
+export function awaitsPromotion({ rollout }: Pick<Service, 'rollout'>): boolean {
+  return rollout?.phase === 'updating' && rollout.canary?.state === 'waiting'
+}
+
+/** True while the rollout is paused, or a canary holds it back. Tasks of both versions then belong to the service. */
+export function isHeldBack({ rollout }: Pick<Service, 'rollout'>): boolean {
+  return rollout?.phase === 'paused' || (rollout?.phase === 'updating' && (rollout.canary?.state ?? 'promoted') !== 'promoted')
+}
+
+/** Undefined unless the service waits for the promotion of its own canary, or of a dependency's. */
+export function promotionError(service: Service): SkeinError | undefined {
+  const { name, rollout, gate, spec } = service
+  const canaryOf = awaitsPromotion(service) ? name : spec.mode?.schedule ? undefined : gate?.canaryOf
+  if (canaryOf === undefined) return undefined
+  const reason = canaryOf === name ? `version ${rollout?.specVersion} runs as a canary` : `waits for the canary of ${canaryOf}`
+  const words = `${name}: ${reason}; run skein rollout promote ${canaryOf}, or skein rollout abort ${canaryOf}`
+  return new SkeinError('ERR_SKEIN_UPDATE_PAUSED', words, { task: undefined, reason, lines: [], canaryOf })
+}
+
+export function isPromotionError(error: unknown): boolean {
+  return isSkeinError(error, 'ERR_SKEIN_UPDATE_PAUSED') && error.detail.canaryOf !== undefined
+}

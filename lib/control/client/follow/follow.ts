@@ -1,0 +1,343 @@
+/** Waits for several goals at once, using a single watch. `outlook` evaluates each reading of the tasks. */
+
+import { nanoid } from 'nanoid'
+import type { Clock } from '../../../base/clock.js'
+import { SkeinError } from '../../../base/errors.js'
+import { pause } from '../../../base/pause.js'
+import { pullingWords } from '../../../model/image.js'
+import { allNamespaces, qualifiedName } from '../../../model/namespace.js'
+import { isUnderWay } from '../../../model/rollout.js'
+import { waitsForData } from '../../../model/volume.js'
+import type { CallHead } from '../../../protocol/contract/call.js'
+import { deadlineMsMax } from '../../../protocol/contract/call.js'
+import type { ControlCaller } from '../../../protocol/contract/control.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import type { Task } from '../../../protocol/contract/tasks.js'
+import type { Change, Followed, FollowOptions, Goal, Progress } from '../../../protocol/contract/watch.js'
+import { readTasks, readTasksOfRemoved, type TaskReading } from '../read-tasks.js'
+import { awaitsPromotion } from './canary-wait.js'
+import { notConvergedText, type Outlook, outlookOfEnds, restsText, trialLeftMs, trialMs } from './outlook.js'
+import { isAtWork } from './outlook-modes.js'
+import { judgeService, type ServiceReading } from './service-reading.js'
+
+/** A goal fails after this long without progress, unless the caller set a timeout. */
+const patienceMs = 60_000
+/** Goals are also polled at this interval, because the watch may lag or be refused. */
+const lookEveryMs = 1_000
+/** The pause after a poll, as a multiple of its duration. Following 100,000 tasks must not keep a manager busy. */
+const restFactor = 4
+/** From this many slots on, a rollout's tasks are listed again only after `restPerSlotMs` for each slot. */
+const manySlots = 50
+const restPerSlotMs = 2
+/** The most goals that are polled concurrently. */
+const looksMax = 8
+
+/** The result of polling a goal once. */
+interface Look {
+  readonly outlook: Outlook
+  /** The answer came from a manager without quorum and may be out of date. */
+  readonly isStale: boolean
+  /** The leader's wall clock, if it is known. */
+  readonly leaderMs: number | undefined
+  /** The trial period of the service's tasks. */
+  readonly monitorMs?: number
+  /** Set if the goal cannot be reached, for example because the service used up its restart attempts. */
+  readonly failure: SkeinError | undefined
+  /** Builds the timeout error, which explains why the goal is not reached. */
+  describe(timeoutMs: number): SkeinError
+}
+
+/**
+ * Yields the progress of each goal. Every goal ends with `reached` or `failed`.
+ * @throws {SkeinError} ERR_SKEIN_ABORTED
+ */
+export async function* follow(
+  caller: ControlCaller,
+  clock: Clock,
+  goals: readonly Goal[],
+  { signal, timeoutMs, monitorMs }: FollowOptions = {},
+): AsyncGenerator<Followed> {
+  if (goals.length === 0) return
+  // One signal for the watch and for every call under it.
+  const stop = new AbortController()
+  const limits = { timeoutMs, monitorMs }
+  let open = goals.map((goal) => new GoalTracker(caller, clock, goal, limits, stop.signal))
+  const head = goals.some(({ type }) => type === 'drained') ? { namespace: allNamespaces } : {}
+  const feed = new ChangeFeed(caller.stream('watch', { kinds: ['task', 'service', 'node'] }, stop.signal, head), (change) => {
+    for (const tracker of open) tracker.onChange(change)
+  })
+  const onAbort = (): void => {
+    stop.abort(signal?.reason)
+    feed.wake()
+  }
+  signal?.addEventListener('abort', onAbort, { once: true })
+  if (signal?.aborted) onAbort()
+  try {
+    while (open.length > 0) {
+      const due = open.filter((tracker) => tracker.dueInMs <= 0).slice(0, looksMax)
+      const found = await Promise.all(due.map((tracker) => tracker.look()))
+      if (signal?.aborted) throw aborted(signal)
+      for (const each of found) if (each !== undefined) yield each
+      open = open.filter((tracker) => !tracker.isOver)
+      const waitMs = Math.min(...open.map((tracker) => tracker.dueInMs))
+      if (open.length > 0 && waitMs > 0) await feed.orAfter(clock, waitMs)
+      if (signal?.aborted) throw aborted(signal)
+    }
+  } finally {
+    signal?.removeEventListener('abort', onAbort)
+    stop.abort()
+    feed.end()
+  }
+}
+
+function aborted({ reason }: AbortSignal): SkeinError<'ERR_SKEIN_ABORTED'> {
+  return new SkeinError('ERR_SKEIN_ABORTED', 'waiting was aborted by its caller', { what: 'follow' }, { cause: reason })
+}
+
+/** Tracks the progress of one goal. */
+class GoalTracker {
+  readonly #caller: ControlCaller
+  readonly #clock: Clock
+  readonly #goal: Goal
+  readonly #timeoutMs: number | undefined
+  readonly #monitorMs: number | undefined
+  readonly #signal: AbortSignal
+  readonly #beganMs: number
+  /** When the goal last made progress. */
+  #advancedMs: number
+  #bestRunning = 0
+  /** The latest reports of the pulls under way. */
+  #pulls = ''
+  /** When a rollout was last seen under way. The leader ends every rollout, so no limit applies until then. */
+  #rollingAtMs = Number.NEGATIVE_INFINITY
+  #hasSeenRollout = false
+  /** A trial that may outlast `patienceMs`, and so is added to it. */
+  #proofMs: number | undefined
+  /** The last reading of the service's tasks, and until when it may serve again. */
+  #reading: { readonly tasks: TaskReading; readonly specVersion: number; readonly untilMs: number } | undefined
+  /** Since when the observed state has matched the goal. */
+  #stableSinceMs: number | undefined
+  #lookAtMs: number
+  /** No poll starts before this time, even if a change arrives. */
+  #restUntilMs: number
+  #shown = ''
+  #last: Progress | undefined
+  /** The id of the goal's service or node, once resolved. Used to filter changes. */
+  #id: string | undefined
+  isOver = false
+
+  constructor(
+    caller: ControlCaller,
+    clock: Clock,
+    goal: Goal,
+    { timeoutMs, monitorMs }: { readonly timeoutMs: number | undefined; readonly monitorMs: number | undefined },
+    signal: AbortSignal,
+  ) {
+    this.#caller = caller
+    this.#clock = clock
+    this.#goal = goal
+    this.#timeoutMs = timeoutMs
+    this.#monitorMs = monitorMs
+    this.#signal = signal
+    this.#beganMs = this.#advancedMs = this.#lookAtMs = this.#restUntilMs = clock.now()
+  }
+
+  get dueInMs(): number {
+    return Math.max(this.#lookAtMs, this.#restUntilMs) - this.#clock.now()
+  }
+
+  onChange(change: Change): void {
+    if (change.type === 'mark') return
+    if (change.type === 'resync' || change.kind === 'node' || this.#id === undefined) this.#lookAtMs = this.#clock.now()
+    else if (this.#isOurs(change.type === 'set' ? change.object : change.was)) this.#lookAtMs = this.#clock.now()
+  }
+
+  /** True if the changed object is the goal's service or node, or one of its tasks. */
+  #isOurs(object: { readonly id: string } & Partial<Pick<Task, 'service' | 'node'>>): boolean {
+    return object.id === this.#id || object.service === this.#id || object.node === this.#id
+  }
+
+  /** Polls the goal. Returns undefined if nothing changed. Never rejects: an error fails the goal. */
+  async look(): Promise<Followed | undefined> {
+    const beginMs = this.#clock.now()
+    // A change that arrives during the poll makes the next poll due at once.
+    this.#lookAtMs = beginMs + lookEveryMs
+    try {
+      return this.#judge(await this.#read())
+    } catch (error) {
+      return this.#fail(error as Error)
+    } finally {
+      const tookMs = this.#clock.now() - beginMs
+      // Leave time for a final poll before the deadline.
+      this.#restUntilMs = Math.min(beginMs + (1 + restFactor) * tookMs, this.#endMs - 2 * tookMs)
+    }
+  }
+
+  #judge(look: Look): Followed | undefined {
+    const { outlook, isStale, leaderMs, failure } = look
+    const { progress } = outlook
+    if (failure !== undefined) return this.#fail(failure, progress)
+    const nowMs = this.#clock.now()
+    if (progress.running > this.#bestRunning || progress.ending !== undefined) this.#advancedMs = nowMs
+    const pulls = progress.slots.flatMap(({ why }) => (why?.startsWith(pullingWords) ? [why] : [])).join()
+    if (pulls !== this.#pulls && pulls !== '') this.#advancedMs = nowMs
+    this.#pulls = pulls
+    this.#bestRunning = Math.max(this.#bestRunning, progress.running)
+    this.#stableSinceMs = outlook.isReached && !isStale ? (this.#stableSinceMs ?? nowMs) : undefined
+    if (this.#stableSinceMs !== undefined) {
+      const leftMs = trialLeftMs(outlook, nowMs - this.#stableSinceMs, leaderMs, look.monitorMs ?? 0)
+      if (leftMs <= 0) {
+        this.isOver = true
+        return { goal: this.#goal, state: 'reached', progress: { ...progress, phase: 'converged' } }
+      }
+      this.#lookAtMs = Math.min(this.#lookAtMs, nowMs + leftMs)
+    }
+    const leftMs = this.#endMs - nowMs
+    if (leftMs <= 0) return this.#fail(look.describe(nowMs - this.#beganMs), progress)
+    this.#lookAtMs = Math.min(this.#lookAtMs, nowMs + leftMs)
+    const shown = JSON.stringify(progress)
+    if (shown === this.#shown) return undefined
+    this.#shown = shown
+    this.#last = progress
+    return { goal: this.#goal, state: 'under way', progress }
+  }
+
+  #fail(error: Error, progress = this.#last): Followed {
+    this.isOver = true
+    return { goal: this.#goal, state: 'failed', error, progress }
+  }
+
+  get #endMs(): number {
+    if (this.#timeoutMs !== undefined) return this.#beganMs + this.#timeoutMs
+    const endMs = Math.min(Math.max(this.#beganMs, this.#rollingAtMs) + deadlineMsMax, this.#advancedMs + patienceMs)
+    return endMs + (this.#proofMs ?? 0)
+  }
+
+  readonly #head = (): CallHead => ({
+    requestId: nanoid(),
+    deadlineMs: Math.min(Math.max(1, this.#endMs - this.#clock.now()), deadlineMsMax),
+    signal: this.#signal,
+  })
+
+  async #read(): Promise<Look> {
+    switch (this.#goal.type) {
+      case 'converged':
+        return await this.#readService(this.#goal)
+      case 'removed':
+        return await this.#readRemoved(this.#goal.service)
+      case 'drained':
+        return await this.#readNode(this.#goal.node)
+    }
+  }
+
+  async #readService(goal: ServiceReading['goal']): Promise<Look> {
+    const service = await this.#caller.call('services.get', { ref: this.#id ?? goal.service }, this.#head())
+    this.#id = service.id
+    const { items, stale, atMs } = await this.#tasksOf(service)
+    const policyMs = service.spec.update?.monitorMs
+    const shortMs = (this.#timeoutMs ?? patienceMs) / 3
+    const isShort = policyMs === undefined && shortMs < trialMs && !goal.awaitsProof
+    const ownMs = this.#monitorMs ?? (isShort ? shortMs : undefined)
+    this.#hasSeenRollout ||= isUnderWay(service.rollout)
+    // A longer `update.monitorMs` applies to rollouts only, not to creating or scaling, unless the goal asks for it.
+    this.#proofMs = goal.awaitsProof && service.rollout === undefined ? policyMs : undefined
+    // The rollout's own end is the better answer, so a short timeout cuts its last wait only at the last polls.
+    const monitorMs = this.#endMs - this.#clock.now() < 1.5 * lookEveryMs ? ownMs : this.#monitorMs
+    const reading = { goal, service, tasks: items, hasSeenRollout: this.#hasSeenRollout, monitorMs }
+    const { outlook, failure } = await judgeService(this.#caller, reading)
+    // The leader ends every rollout, except one that waits for an operator to promote its canary or settle a task's data.
+    const isHeld = awaitsPromotion(service) || items.some(({ observed, why }) => observed === 'preparing' && waitsForData(why))
+    if (isUnderWay(service.rollout) && !isHeld && !stale) this.#advancedMs = this.#rollingAtMs = this.#clock.now()
+    if (isAtWork(service, items) && !stale) this.#advancedMs = this.#rollingAtMs = this.#clock.now()
+    const { progress } = outlook
+    return {
+      outlook,
+      isStale: stale,
+      leaderMs: atMs,
+      monitorMs: ownMs ?? this.#proofMs ?? Math.min(policyMs ?? trialMs, trialMs),
+      failure,
+      describe: (afterMs) =>
+        notConverged(notConvergedText(service, items, progress, this.#timeoutMs ?? afterMs, stale), service.name, progress),
+    }
+  }
+
+  /** During a rollout the record decides, and the tasks are only shown. So a long list is read seldom. */
+  async #tasksOf({ id, rollout, desired, specVersion }: Service): Promise<TaskReading> {
+    const [last, nowMs] = [this.#reading, this.#clock.now()]
+    if (isUnderWay(rollout) && last?.specVersion === specVersion && nowMs < last.untilMs) return last.tasks
+    const tasks = await readTasks(this.#caller, { service: id }, this.#head)
+    this.#reading = { tasks, specVersion, untilMs: desired < manySlots ? nowMs : nowMs + desired * restPerSlotMs }
+    return tasks
+  }
+
+  async #readRemoved(service: string): Promise<Look> {
+    this.#id = service
+    const { items, stale } = await readTasksOfRemoved(this.#caller, service, this.#head)
+    return this.#ends(items[0]?.serviceName ?? service, items, stale)
+  }
+
+  async #readNode(ref: string): Promise<Look> {
+    const node = await this.#caller.call('nodes.get', { ref: this.#id ?? ref }, this.#head())
+    this.#id = node.id
+    const { items, stale } = await readTasks(this.#caller, { node: node.id }, () => ({
+      ...this.#head(),
+      namespace: allNamespaces,
+    }))
+    // Derive `away` from the node's state. Older releases do not set it on a drained node's tasks.
+    const tasks = items.map((task) => ({
+      ...task,
+      name: qualifiedName(task, task.name),
+      away: task.away || node.state === 'down',
+    }))
+    const words = `node ${node.name} is ${node.availability}, no longer drained: its tasks stay`
+    const failure = new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is not drained' })
+    return { ...this.#ends(node.name, tasks, stale), failure: node.availability === 'drain' ? undefined : failure }
+  }
+
+  #ends(name: string, tasks: readonly Task[], isStale: boolean): Look {
+    const outlook = outlookOfEnds(tasks)
+    const { progress } = outlook
+    const describe = (afterMs: number): SkeinError =>
+      notConverged(`${name}: after ${this.#timeoutMs ?? afterMs} ms ${restsText(progress.ending ?? [])}`, name, progress)
+    return { outlook, isStale, leaderMs: undefined, failure: undefined, describe }
+  }
+}
+
+function notConverged(words: string, service: string, { running, desired }: Progress): SkeinError<'ERR_SKEIN_NOT_CONVERGED'> {
+  return new SkeinError('ERR_SKEIN_NOT_CONVERGED', words, { service, running, desired })
+}
+
+/** Consumes a watch and wakes the polling loop. If the watch fails, only periodic polling remains. */
+class ChangeFeed {
+  readonly #changes: AsyncIterator<Change>
+  #rest = new AbortController()
+
+  constructor(changes: AsyncIterable<Change>, onChange: (change: Change) => void) {
+    this.#changes = changes[Symbol.asyncIterator]()
+    void this.#read(onChange)
+  }
+
+  async #read(onChange: (change: Change) => void): Promise<void> {
+    for (;;) {
+      const next = await this.#changes.next().catch(() => undefined)
+      if (next === undefined || next.done) return
+      onChange(next.value)
+      this.wake()
+    }
+  }
+
+  /** Resolves with the next change, or after `waitMs`. */
+  async orAfter(clock: Clock, waitMs: number): Promise<void> {
+    this.#rest = new AbortController()
+    await pause(clock, waitMs, this.#rest.signal)
+  }
+
+  wake(): void {
+    this.#rest.abort()
+  }
+
+  /** Not awaited: a link that hangs must not hold up an answer. */
+  end(): void {
+    this.#changes.return?.().catch(() => undefined)
+  }
+}

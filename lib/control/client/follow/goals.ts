@@ -1,0 +1,27 @@
+/** The goal that a change of a service waits for. Pure. */
+
+import { isScaledOrRelabelled } from '../../../model/service.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import type { Goal } from '../../../protocol/contract/watch.js'
+import { isHeldBack } from './canary-wait.js'
+
+/** `scale` also stands for a change of labels. Neither concerns the rollout. */
+export type ChangeKind = 'deploy' | 'scale' | 'restart'
+
+export type ServiceGoal = Extract<Goal, { type: 'converged' }>
+
+/** @param service As the change has returned it. */
+export function goalAfter(kind: ChangeKind, { id, specVersion, rollout, spec }: Service): ServiceGoal {
+  return {
+    type: 'converged',
+    service: id,
+    specVersion,
+    ...(kind === 'scale' && rollout !== undefined && isHeldBack({ rollout }) && { acceptsPause: true }),
+    ...(kind === 'restart' && spec.mode?.schedule !== undefined && { awaitsRun: true }),
+  }
+}
+
+/** Tells from the answer to a write what it has changed. */
+export function kindOfWrite({ previous, spec }: Service): ChangeKind {
+  return previous !== undefined && isScaledOrRelabelled(previous, spec) ? 'scale' : 'deploy'
+}

@@ -1,0 +1,61 @@
+/** Outlooks that do not ask every slot to run the current version. Pure. */
+
+import { hasEnded } from '../../../model/rollout.js'
+import { givenReplicas } from '../../../model/service.js'
+import { waitingMessage } from '../../../model/task.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import type { Task } from '../../../protocol/contract/tasks.js'
+import { type Outlook, outlookOfService } from './outlook.js'
+
+/**
+ * A deploy ends with its rollout, which skips the slots that find no node. The slots that a scale-up adds are still waited for,
+ * and so is a service without any other slot.
+ */
+export function outlookWithoutHomeless(service: Service, tasks: readonly Task[]): Outlook {
+  const { rollout, desired, previous } = service
+  // The caller has not asked for the slots that autoscaling adds.
+  const isAutoscaled = service.spec.autoscale !== undefined
+  const wasSkipped =
+    hasEnded(rollout) && previous !== undefined && (isAutoscaled || (givenReplicas(previous) ?? desired) >= desired)
+  const homeless = slotsWhere(tasks, (ofSlot) => {
+    const { observed, why = '' } = ofSlot.at(-1) ?? {}
+    if (observed !== 'pending' || why === waitingMessage || why.includes('not heard of yet')) return false
+    const placed = ofSlot.findLast(({ node }) => node !== undefined)
+    return placed === undefined ? wasSkipped : placed.away || placed.observed === 'shutdown' || placed.observed === 'orphaned'
+  })
+  return outlookWithout(homeless.size < desired ? homeless : new Set(), service, tasks)
+}
+
+/**
+ * During a pause, tasks of any version count. A slot in which the paused version has failed may run for a moment, but never counts.
+ * `isBroken` is true if there is such a slot.
+ */
+export function outlookInPause(service: Service, tasks: readonly Task[]): Outlook & { readonly isBroken: boolean } {
+  const { specVersion: first = 0, failedTask } = service.rollout ?? {}
+  const broken = slotsWhere(tasks, (ofSlot) => {
+    if (ofSlot.some((task) => task.specVersion < first && task.observed === 'running' && task.desired === 'running')) return false
+    const last = ofSlot.at(-1)
+    const hasFailed = (task: Task): boolean => task.id === failedTask || (task.specVersion >= first && task.observed === 'failed')
+    return last !== undefined && last.specVersion >= first && service.rollout?.failed !== 0 && ofSlot.some(hasFailed)
+  })
+  const accepted = tasks.map((task) => ({ ...task, current: !broken.has(task.slot) }))
+  const outlook = outlookWithout(broken, service, accepted)
+  return { ...outlook, isBroken: broken.size > 0 }
+}
+
+/** The progress still shows all slots. */
+function outlookWithout(slots: ReadonlySet<number>, service: Service, tasks: readonly Task[]): Outlook {
+  const whole = outlookOfService(service, tasks)
+  if (slots.size === 0) return whole
+  const others = tasks.filter(({ slot }) => !slots.has(slot))
+  return { ...outlookOfService({ ...service, desired: service.desired - slots.size }, others), progress: whole.progress }
+}
+
+/** `holds` gets the tasks of one slot, oldest first, without those that are being removed. */
+function slotsWhere(tasks: readonly Task[], holds: (ofSlot: readonly Task[]) => boolean): ReadonlySet<number> {
+  const bySlot = new Map<number, Task[]>()
+  for (const task of tasks) if (task.desired !== 'remove') bySlot.set(task.slot, [...(bySlot.get(task.slot) ?? []), task])
+  return new Set(
+    [...bySlot].flatMap(([slot, ofSlot]) => (holds(ofSlot.sort((a, b) => a.generation - b.generation)) ? [slot] : [])),
+  )
+}

@@ -1,0 +1,44 @@
+/** What "converged" means for jobs and global services. Pure. */
+
+import { isUnready } from '../../../model/health.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import type { Task } from '../../../protocol/contract/tasks.js'
+import type { Outlook } from './outlook.js'
+
+/** @param replicated The outlook of a replicated service, from which the other modes differ. */
+export function outlookInMode(
+  service: Service,
+  tasks: readonly Task[],
+  replicated: (service: Service, tasks: readonly Task[]) => Outlook,
+): Outlook {
+  const { job, desired, spec } = service
+  // A paused or down node gets the new version when it returns, so its slot is not waited for.
+  const awaited = tasks.filter(({ suspended }) => !suspended)
+  if (job === undefined) return replicated({ ...service, desired: desired - tasks.filter(runsOnPausedNode).length }, awaited)
+  const { progress } = replicated(service, awaited)
+  // A scheduled job has converged once its schedule is stored.
+  const isScheduled = spec.mode?.schedule !== undefined
+  return {
+    progress: { ...progress, phase: 'rolling', running: job.completed },
+    isReached: isScheduled || job.state === 'succeeded',
+    onTrial: [],
+    exhausted: job.state === 'failed' && !isScheduled ? awaited.find(({ exhausted }) => exhausted) : undefined,
+  }
+}
+
+/** True while work is under way that may rightly take long: a job, a dependency, a pre-deploy task or a slow first start. */
+export function isAtWork({ job, gate, portCheck, specVersion, spec }: Service, tasks: readonly Task[]): boolean {
+  if (gate !== undefined) return gate.state === 'waiting'
+  // No node ends a task that never gets ready.
+  const own = tasks.filter((task) => task.specVersion === specVersion && !task.away && !isUnready({ message: task.why }))
+  const states = new Set(own.map(({ observed }) => observed))
+  if (job !== undefined) return states.has('running') || states.has('starting')
+  // The leader ends the wait for a port, unless the task keeps restarting.
+  if (portCheck !== undefined && states.has('running')) return !states.has('failed') && !states.has('complete')
+  // The task's node ends a start that never becomes healthy.
+  return states.has('starting') && !states.has('failed') && (spec.task.health ?? spec.task.image) !== undefined
+}
+
+function runsOnPausedNode({ suspended, observed, desired, away }: Task): boolean {
+  return suspended === true && observed === 'running' && desired === 'running' && !away
+}

@@ -1,0 +1,166 @@
+/** Works out from one reading of the tasks what remains until a goal is reached. Pure. */
+
+import { SkeinError } from '../../../base/errors.js'
+import { testMonitorMs } from '../../../base/test-settings.js'
+import { isFailing } from '../../../model/health.js'
+import { defaultMonitorMs } from '../../../model/rollout.js'
+import { isTerminal, notReplacedWords, rank } from '../../../model/task.js'
+import { waitsForData } from '../../../model/volume.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import type { Task } from '../../../protocol/contract/tasks.js'
+import type { Progress, TaskRest } from '../../../protocol/contract/watch.js'
+
+/** The default trial period: a new task counts as successful once it has run this long. */
+export const trialMs = testMonitorMs ?? defaultMonitorMs
+
+export interface Outlook {
+  readonly progress: Progress
+  /** The observed state matches the goal now. The tasks may still be in their trial period. */
+  readonly isReached: boolean
+  /** Running tasks that must stay up for the trial period. */
+  readonly onTrial: readonly Task[]
+  /** The service gave up on this task: no further attempt follows. */
+  readonly exhausted: Task | undefined
+}
+
+/** The goal is that every slot runs the current spec and that no other task of the service runs. */
+export function outlookOfService(service: Service, tasks: readonly Task[]): Outlook {
+  const newest = newestBySlot(tasks)
+  const running = newest.filter(isDone)
+  const rests = restsOf(tasks.filter((task) => !shouldRun(task)))
+  const isOutdated = tasks.some((task) => task.desired !== 'remove' && task.observed === 'running' && !isDone(task))
+  const progress: Progress = {
+    desired: service.desired,
+    running: running.length,
+    phase: running.length === service.desired && !isOutdated ? 'verifying' : 'rolling',
+    slots: newest.map((task) => ({ slot: task.slot, state: task.observed, node: task.nodeName, why: task.why })),
+    ...rests,
+  }
+  // With start-first, an old task runs beside its successor until the successor has proved itself.
+  const isDoubled = tasks.some((task) => !task.current && !task.away && shouldRun(task) && task.observed === 'running')
+  // After a scale-down the leader takes a moment to choose the slots to remove. A failed slot may still be chosen.
+  const isPlanned = newest.length <= service.desired
+  return {
+    progress,
+    isReached:
+      running.length === service.desired && newest.length === service.desired && rests.ending === undefined && !isDoubled,
+    onTrial: running.filter(({ finished }) => !finished),
+    exhausted: isPlanned ? tasks.find((task) => hasGivenUp(service, task)) : undefined,
+  }
+}
+
+/** The goal is that all these tasks end, as after removing a service or draining a node. */
+export function outlookOfEnds(tasks: readonly Task[]): Outlook {
+  const rests = restsOf(tasks)
+  const progress: Progress = { desired: 0, running: rests.ending?.length ?? 0, phase: 'rolling', slots: [], ...rests }
+  return { progress, isReached: rests.ending === undefined, onTrial: [], exhausted: undefined }
+}
+
+/**
+ * The milliseconds left in the trial period. Zero or less means that the trial is over.
+ * @param watchedMs how long the caller has seen the state match the goal
+ * @param leaderMs the leader's wall clock now; undefined where it is not known
+ */
+export function trialLeftMs(
+  { onTrial }: Pick<Outlook, 'onTrial'>,
+  watchedMs: number,
+  leaderMs: number | undefined,
+  monitorMs: number,
+): number {
+  if (onTrial.length === 0) return 0
+  if (leaderMs === undefined) return monitorMs - watchedMs
+  const newestMs = onTrial.reduce((newest, { updatedAt }) => Math.max(newest, updatedAt.getTime()), Number.NEGATIVE_INFINITY)
+  // If the wall clock was set back, a task's start lies in the future. The observed time still counts.
+  return monitorMs - Math.max(watchedMs, leaderMs - newestMs)
+}
+
+export function exhaustedError(service: Service, failed: Task, tail = ''): SkeinError<'ERR_SKEIN_TASKS_EXHAUSTED'> {
+  const words = `${service.name}: gave up on ${failed.name} after its restart attempts; last: ${failed.why}${tail}`
+  return new SkeinError('ERR_SKEIN_TASKS_EXHAUSTED', words, { task: failed })
+}
+
+/** Explains why a service did not converge in time. */
+export function notConvergedText(
+  service: Service,
+  tasks: readonly Task[],
+  { running, desired, slots, ending = [] }: Progress,
+  timeoutMs: number,
+  isStale: boolean,
+): string {
+  const waiting = slots.find(({ why }) => waitsForData(why ?? '')) ?? slots.find(({ state }) => state !== 'running')
+  const older = tasks.filter((task) => shouldRun(task) && !task.current && task.observed === 'running' && !task.away)
+  const kept = older.find(({ why }) => why.startsWith(notReplacedWords))
+  const failed = lastFailure(service, tasks)
+  const isOnTrial = !isStale && service.job === undefined && desired > 0 && running === desired && ending.length === 0
+  return (
+    `${service.name}: ${running} of ${desired} run what was asked for after ${Math.round(timeoutMs)} ms` +
+    (older.length === 0 ? '' : `, and ${older.length} the version before`) +
+    (isStale && running === desired ? ', as one manager remembers it: no majority confirms that' : '') +
+    (isOnTrial ? ', but the trial period is not over' : '') +
+    (service.why === undefined ? '' : `; ${service.why}`) +
+    (kept === undefined ? '' : `; ${kept.name} is ${kept.why}`) +
+    (waiting === undefined ? '' : `; slot ${waiting.slot} is ${waiting.state}: ${waiting.why}`) +
+    (failed === undefined ? '' : failureText(failed, waiting?.why)) +
+    (ending.length === 0 ? '' : `; ${restsText(ending)}`)
+  )
+}
+
+/** For example `web.3 on w1 has not ended yet (and 2 more)`. */
+export function restsText(ending: readonly TaskRest[]): string {
+  const [first] = ending
+  if (first === undefined) return 'nothing runs any more'
+  const more = ending.length > 1 ? ` (and ${ending.length - 1} more)` : ''
+  return `${first.name} on ${first.node} has not ended yet${more}`
+}
+
+/** The newest task of each slot decides what the slot shows; a slot that is to be removed is not shown. */
+function newestBySlot(tasks: readonly Task[]): readonly Task[] {
+  const newest = new Map<number, Task>()
+  for (const task of tasks) {
+    if (task.desired === 'remove') continue
+    const best = newest.get(task.slot)
+    // An older task may return with its node after its replacement has ended.
+    if (best === undefined || isDone(task) || (task.generation > best.generation && !isDone(best))) newest.set(task.slot, task)
+  }
+  return [...newest.values()].sort((a, b) => a.slot - b.slot)
+}
+
+/** True if the task has the current spec and either runs on a live node or has finished for good. */
+function isDone(task: Task): boolean {
+  if (isFailing({ message: task.why })) return false
+  return task.current && (task.finished || (task.observed === 'running' && task.desired === 'running' && !task.away))
+}
+
+function shouldRun({ desired }: Task): boolean {
+  return rank(desired) <= rank('running')
+}
+
+/** Lists the tasks that have not ended yet. Unassigned tasks have no process and are skipped. */
+function restsOf(tasks: readonly Task[]): Pick<Progress, 'ending' | 'away'> {
+  const left = tasks.filter(({ node, observed }) => node !== undefined && !isTerminal(observed))
+  const [ending, away] = [left.filter((task) => !task.away).map(restOf), left.filter((task) => task.away).map(restOf)]
+  return { ...(ending.length > 0 && { ending }), ...(away.length > 0 && { away }) }
+}
+
+function restOf({ id, name, node = '', nodeName = node, observed }: Task): TaskRest {
+  return { task: id, name, node: nodeName, state: observed }
+}
+
+/** A slot whose newest attempt failed and that will not be tried again. */
+function hasGivenUp({ specVersion }: Service, task: Task): boolean {
+  return task.exhausted && task.specVersion === specVersion && task.desired !== 'remove'
+}
+
+/** A service in a crash loop shows running tasks most of the time, so only its last failure explains the problem. */
+function lastFailure({ specVersion }: Service, tasks: readonly Task[]): Task | undefined {
+  const ofNow = tasks.filter((task) => task.specVersion === specVersion)
+  const failed = ofNow.filter(({ observed }) => observed === 'failed' || observed === 'rejected')
+  return failed.sort((a, b) => a.updatedAt.getTime() - b.updatedAt.getTime()).at(-1)
+}
+
+/** @param said a reason that the message already contains, which is not repeated */
+function failureText({ id, observed, why }: Task, said: string | undefined): string {
+  const words = why === said ? '' : `; ${id} ended before: ${why}`
+  // A rejected task never started, so it has no logs.
+  return observed === 'rejected' ? words : `${words} (skein task logs ${id})`
+}

@@ -1,0 +1,124 @@
+/** Runs one-off jobs: creates a job, follows its output, and removes it. */
+
+import { customAlphabet } from 'nanoid'
+import type { Clock } from '../../base/clock.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { pause } from '../../base/pause.js'
+import { retryClassOf } from '../../base/retry.js'
+import { LogPosition } from '../../model/log-position.js'
+import { oneOffLabel } from '../../model/one-off.js'
+import type { ServiceSpec } from '../../model/service.js'
+import { invalid, plainData } from '../../model/validate.js'
+import { headOf } from '../../protocol/contract/call-options.js'
+import type { ControlCaller } from '../../protocol/contract/control.js'
+import type { JobEvent, JobExit, JobRun, JobRunOptions, JobSpec, Jobs } from '../../protocol/contract/jobs.js'
+import type { LogRequest } from '../../protocol/contract/logs.js'
+import type { Service } from '../../protocol/contract/service-state.js'
+import type { PlainServices } from './services.js'
+
+interface JobsWorld {
+  readonly caller: ControlCaller
+  readonly clock: Clock
+  readonly services: PlainServices
+}
+
+/** Half of Linux's limit for one variable. */
+const payloadBytesMax = 64 * 1024
+const retryMs = 250
+/** Leaves room for the suffix within a name's 63 characters. */
+const stemLengthMax = 50
+const suffix = customAlphabet('0123456789abcdefghijklmnopqrstuvwxyz', 8)
+
+export function jobsOver(world: JobsWorld): Jobs {
+  return {
+    run(spec, o = {}) {
+      const started = start(world, spec, o)
+      return Object.assign(started, {
+        async *[Symbol.asyncIterator]() {
+          yield* await started
+        },
+      })
+    },
+  }
+}
+
+async function start(world: JobsWorld, spec: JobSpec, o: JobRunOptions): Promise<JobRun> {
+  headOf('jobs.run', o, ['payload'])
+  const { payload, ...call } = o
+  const job = await world.services.create(runSpecOf(spec, payload), call)
+  let exit: JobExit | undefined
+  async function* read(): AsyncGenerator<JobEvent> {
+    try {
+      exit = yield* outputOf(world, job, o.signal)
+    } finally {
+      // A failed removal must not hide the result. The leader removes the job later.
+      await world.services.remove(job.id, { wait: true, deadlineMs: 15_000 }).catch(() => {})
+    }
+    yield exit
+  }
+  const events = read()
+  return {
+    id: job.id,
+    name: job.name,
+    [Symbol.asyncIterator]: () => events,
+    async wait() {
+      for await (const event of events) if (event.type === 'exit') break
+      if (exit === undefined) throw aborted(job, o.signal)
+      return exit
+    },
+  }
+}
+
+/** Each run gets a name of its own, so that runs of one spec can overlap. `services.create` validates the rest. */
+function runSpecOf(spec: JobSpec, payload: unknown): ServiceSpec {
+  if (typeof spec?.task !== 'object' || spec.task === null) throw invalid('task', 'is missing; add it', undefined)
+  const { name = 'job', mode = { job: {} }, task, labels, restart = { when: 'none' } } = spec
+  if (mode?.job === undefined) throw invalid('mode', 'jobs.run expects { job }, or no mode for one task', undefined)
+  if (mode.schedule !== undefined) throw invalid('mode.schedule', 'jobs.run runs a job now; use services.create', undefined)
+  return {
+    ...spec,
+    name: typeof name === 'string' ? `${name.slice(0, stemLengthMax)}-run-${suffix()}` : name,
+    labels: { ...labels, [oneOffLabel]: 'true' },
+    mode,
+    restart,
+    task: payload === undefined ? task : { ...task, payload: payloadText(payload) },
+  }
+}
+
+function payloadText(payload: unknown): string {
+  if (payload instanceof Uint8Array) throw invalid('payload', 'expected text or JSON data; encode bytes as base64', undefined)
+  const text = typeof payload === 'string' ? payload : JSON.stringify(plainData(payload, 'payload'))
+  const size = Buffer.byteLength(text)
+  if (size <= payloadBytesMax) return text
+  const words = `payload: ${size} bytes, at most ${payloadBytesMax}; give larger data as a config`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'payload', size, limit: payloadBytesMax })
+}
+
+/** Yields the output until the job has ended. After a leader change the output resumes without repeating a line. */
+async function* outputOf(
+  { caller, clock, services }: JobsWorld,
+  service: Service,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<JobEvent, JobExit> {
+  const position = new LogPosition<LogRequest>({ service: service.id, follow: true, untilJobEnds: true })
+  for (; !signal?.aborted; await pause(clock, retryMs, signal)) {
+    let isComplete = false
+    try {
+      for await (const line of caller.stream('logs', position.request(), signal)) {
+        if (position.isNew(line)) yield { type: 'output', ...line }
+      }
+      isComplete = true
+    } catch (error) {
+      // A lagging manager may not know the job yet. The read below finds out whether the job was removed.
+      if (retryClassOf(error) === undefined && !isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
+    }
+    if (signal?.aborted) break
+    const { job, why } = await services.get(service.id, { deadlineMs: 60_000, ...(signal && { signal }) })
+    if (isComplete && job?.exitCode !== undefined) return { type: 'exit', exitCode: job.exitCode, why: why ?? 'finished' }
+  }
+  throw aborted(service, signal)
+}
+
+function aborted({ name }: Service, signal: AbortSignal | undefined): SkeinError<'ERR_SKEIN_ABORTED'> {
+  return new SkeinError('ERR_SKEIN_ABORTED', `job ${name} was cancelled`, { what: 'jobs.run' }, { cause: signal?.reason })
+}

@@ -1,0 +1,40 @@
+import { allNamespaces, namespaceForm, namespaceWords } from '../../model/namespace.js'
+import { invalidOption, refuseUnknown } from '../../protocol/contract/call-options.js'
+import type { ControlCaller, Params } from '../../protocol/contract/control.js'
+import type { Namespaces } from '../../protocol/contract/namespaces.js'
+import { type Calls, filterOf, shownKeys } from './calls.js'
+import { removalsOver } from './purge.js'
+
+const settingKeys = ['labels', 'quota', 'defaults', 'allow', 'hosts', 'ports', 'priorityMax', 'weight']
+
+export function namespacesOver(calls: Calls): Namespaces {
+  const { call } = calls
+  return {
+    async create(spec, o) {
+      refuseUnknown('namespaces.create', spec, ['name', 'adopt', ...settingKeys], shownKeys)
+      const { name, labels = {}, adopt, ...settings } = spec
+      return await call('namespaces.create', { name, labels, settings, ...(adopt !== undefined && { adopt }) }, o)
+    },
+    get: (name, o) => call('namespaces.get', { name }, o),
+    list: async (filter = {}, o) => await call('namespaces.list', { filter: filterOf('namespaces.list', filter) }, o),
+    async update(name, change, o) {
+      refuseUnknown('namespaces.update', change, ['version', ...settingKeys])
+      const { labels = {}, version, ...settings } = change
+      return await call('namespaces.update', { name, labels, settings, ...(version !== undefined && { version }) }, o)
+    },
+    check: async (change, o) => (await call('namespaces.check', change as Params<'namespaces.check'>, o)).items,
+    ...removalsOver(calls),
+  }
+}
+
+/** Makes the calls in a namespace, except those that name their own. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export function callerIn(namespace: string, caller: ControlCaller): ControlCaller {
+  if (typeof namespace !== 'string' || (namespace !== allNamespaces && !namespaceForm.test(namespace)))
+    throw invalidOption('namespace', `namespace ${JSON.stringify(namespace)}: expected ${namespaceWords}`, namespace)
+  const { stopping } = caller
+  return {
+    ...(stopping && { stopping }),
+    call: (verb, params, head) => caller.call(verb, params, { namespace, ...head }),
+    stream: (verb, params, signal, head) => caller.stream(verb, params, signal, { namespace, ...head }),
+  }
+}

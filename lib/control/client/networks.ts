@@ -1,0 +1,22 @@
+/** The public `networks`. */
+
+import { refuseUnknown } from '../../protocol/contract/call-options.js'
+import type { NetworkSpec, Networks } from '../../protocol/contract/networks.js'
+import { type Calls, filterOf, shownKeys } from './calls.js'
+
+export function networksOver({ call }: Calls): Networks {
+  return {
+    async create(spec: NetworkSpec, o) {
+      refuseUnknown('networks.create', spec, ['name', 'labels', 'engine', 'note'], shownKeys)
+      const { name, labels = {}, engine, note } = spec
+      return await call(
+        'networks.create',
+        { name, labels, ...(engine !== undefined && { engine }), ...(note !== undefined && { note }) },
+        o,
+      )
+    },
+    get: (ref, o) => call('networks.get', { ref }, o),
+    list: async (filter = {}, o) => await call('networks.list', { filter: filterOf('networks.list', filter) }, o),
+    remove: async (ref, o) => void (await call('networks.remove', { ref }, o)),
+  }
+}

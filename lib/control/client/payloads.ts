@@ -1,0 +1,52 @@
+/** The public `secrets` and `configs`. */
+
+import { toBytes } from '../../base/bytes.js'
+import { SkeinError } from '../../base/errors.js'
+import { checkPayload, type PayloadKind } from '../../model/payload.js'
+import { refuseUnknown, withoutRequestId } from '../../protocol/contract/call-options.js'
+import type { Cluster } from '../../protocol/contract/cluster.js'
+import type { Params } from '../../protocol/contract/control.js'
+import type { PayloadSpec } from '../../protocol/contract/payloads.js'
+import { type Calls, filterOf, shownKeys } from './calls.js'
+
+export function payloadsOver({ call }: Calls): Pick<Cluster, 'secrets' | 'configs'> {
+  return {
+    secrets: {
+      create: async (spec, o) => await call('secrets.create', newPayload('secret', spec), o),
+      get: (ref, o) => call('secrets.get', { ref }, o),
+      async matches(ref, data, o) {
+        const answer: unknown = await call('secrets.matches', { ref, data: checkPayload('secret', toBytes(data)) }, o)
+        if (typeof answer === 'boolean') return answer
+        // Without a quorum, a manager of release 0.4.0 answers `{ stale: true }`, which a caller would take for a match.
+        const words = 'secrets.matches refused: the manager has no quorum. Bring managers back'
+        throw new SkeinError('ERR_SKEIN_NO_QUORUM', words, (await call('status', {}, withoutRequestId(o))).quorum)
+      },
+      list: async (filter = {}, o) => await call('secrets.list', { filter: filterOf('secrets.list', filter) }, o),
+      async update(ref, change, o) {
+        refuseUnknown('secrets.update', change, ['labels'], [...shownKeys, 'name', 'data', 'note'])
+        return await call('secrets.update', { ref, labels: change.labels }, o)
+      },
+      remove: async (ref, o) => void (await call('secrets.remove', { ref }, o)),
+    },
+    configs: {
+      create: async (spec, o) => await call('configs.create', newPayload('config', spec), o),
+      get: (ref, o) => call('configs.get', { ref }, o),
+      list: async (filter = {}, o) => await call('configs.list', { filter: filterOf('configs.list', filter) }, o),
+      async update(ref, change, o) {
+        refuseUnknown('configs.update', change, ['labels'], [...shownKeys, 'name', 'data', 'note'])
+        return await call('configs.update', { ref, labels: change.labels }, o)
+      },
+      remove: async (ref, o) => void (await call('configs.remove', { ref }, o)),
+    },
+  }
+}
+
+/**
+ * Validates a secret or config before it is sent.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_INVALID_OPTION
+ */
+function newPayload(kind: PayloadKind, spec: PayloadSpec): Params<'secrets.create'> {
+  refuseUnknown(`${kind}s.create`, spec, ['name', 'data', 'labels', 'note'], shownKeys)
+  const { name, data, labels = {}, note } = spec
+  return { name, data: checkPayload(kind, toBytes(data)), labels, ...(note !== undefined && { note }) }
+}

@@ -1,0 +1,58 @@
+/** `namespaces.contents` and `namespaces.remove`. */
+
+import { isOneOf, isSkeinError, SkeinError } from '../../base/errors.js'
+import { pause } from '../../base/pause.js'
+import { contentLine } from '../../model/namespace.js'
+import type { Call } from '../../protocol/contract/call.js'
+import { signalOf } from '../../protocol/contract/call-options.js'
+import type { Namespaces, PurgeOptions } from '../../protocol/contract/namespaces.js'
+import type { Calls } from './calls.js'
+import { refuseNonFlags } from './workflow.js'
+
+const waitMs = 300_000
+const pollMs = 200
+
+export function removalsOver(calls: Calls): Pick<Namespaces, 'contents' | 'remove'> {
+  const { call, clock } = calls
+  const remove = async (name: string, o?: Partial<PurgeOptions>) => {
+    const [{ purge, wait = true, deadlineMs = waitMs }, beganMs] = [o ?? {}, clock.now()]
+    const more = { own: ['purge', 'wait'], name: 'namespaces.remove' }
+    refuseNonFlags(more.name, { purge, wait })
+    if (!purge) return await call('namespaces.remove', { name }, o, more).then(() => (purge === undefined ? undefined : []))
+    const contents = await call('namespaces.purge', { name }, o, more).catch(refuseOlderManager)
+    while (wait && (await isPurging(calls, name, signalOf(o)))) {
+      if (clock.now() - beganMs >= deadlineMs) throw await unfinished(calls, name, deadlineMs)
+      await pause(clock, pollMs, o?.signal)
+    }
+    return contents
+  }
+  return {
+    contents: (name, o) => call('namespaces.contents', { name }, o).catch(refuseOlderManager),
+    remove: remove as Namespaces['remove'],
+  }
+}
+
+/** A purge outlasts an election. */
+async function isPurging({ call }: Calls, name: string, o: Call): Promise<boolean> {
+  try {
+    const { isPurging, stale } = await call('namespaces.get', { name }, o)
+    return isPurging === true || stale === true
+  } catch (error) {
+    if (!isOneOf(error, ['ERR_SKEIN_NOT_FOUND', 'ERR_SKEIN_NO_QUORUM'])) throw error
+    return isSkeinError(error, 'ERR_SKEIN_NO_QUORUM')
+  }
+}
+
+async function unfinished({ call }: Calls, name: string, timeoutMs: number): Promise<SkeinError> {
+  // The list only explains the timeout.
+  const left = await call('namespaces.contents', { name }, { deadlineMs: 2_000 }).catch(() => [])
+  const list = left.length === 0 ? '' : ` (${left.map((each) => contentLine(each, 5)).join('; ')})`
+  const words = `namespace ${name} is not gone yet${list}; the leader goes on; if a node is down, bring it back or give it up with skein node rm --force`
+  return new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'purge', timeoutMs })
+}
+
+function refuseOlderManager(cause: unknown): never {
+  if (!isSkeinError(cause, 'ERR_SKEIN_UNKNOWN_METHOD')) throw cause
+  const words = 'a purge needs level 6, and a manager runs an earlier release; see skein level show'
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level' }, { cause })
+}

@@ -1,0 +1,74 @@
+/** Reads task lists of any length page by page, or in one answer if the manager does not support paging. */
+
+import { isSkeinError } from '../../base/errors.js'
+import type { CallHead } from '../../protocol/contract/call.js'
+import type { ControlCaller, Params, Result } from '../../protocol/contract/control.js'
+import type { List } from '../../protocol/contract/objects.js'
+import type { Task } from '../../protocol/contract/tasks.js'
+
+type Filter = Omit<Params<'tasks.list'>, 'after'>
+
+export interface TaskReading extends List<Task> {
+  /** The manager's wall clock at the last page, if the manager sent it. */
+  readonly atMs: number | undefined
+}
+
+/**
+ * Returns all matching tasks, ordered by service name, slot and newest attempt first. A change between two pages may be missing.
+ * A watch from the returned `version` delivers such changes.
+ * @param unpaged the filter to use if the manager does not support paging
+ */
+export async function readTasks(
+  caller: ControlCaller,
+  filter: Filter,
+  head: () => CallHead,
+  unpaged: Filter = filter,
+): Promise<TaskReading> {
+  const pages: (readonly Task[])[] = []
+  let version: number | undefined
+  let isStale = false
+  for (let after = ''; ; ) {
+    const page = await pageAfter(caller, filter, after, head())
+    if (page === undefined) return { ...(await caller.call('tasks.list', unpaged, head())), atMs: undefined }
+    pages.push(page.items)
+    version ??= page.version
+    isStale ||= page.stale
+    if (page.next === undefined) return { items: pages.flat(), version, stale: isStale, atMs: page.atMs }
+    after = page.next
+  }
+}
+
+/** The remaining tasks of a removed service. @param service its id or former name */
+export async function readTasksOfRemoved(
+  caller: ControlCaller,
+  service: string,
+  head: () => CallHead,
+): Promise<Pick<TaskReading, 'items' | 'stale'>> {
+  try {
+    // A manager without paging cannot filter by a removed service, so the fallback lists all tasks.
+    const { items, stale } = await readTasks(caller, { service }, head, {})
+    return { items: items.filter((task) => isOf(task, service) && task.desired === 'remove'), stale }
+  } catch (error) {
+    if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return { items: [], stale: false }
+    throw error
+  }
+}
+
+function isOf(task: Task, service: string): boolean {
+  return task.service === service || task.serviceName === service
+}
+
+/** Returns undefined if the manager runs release 0.1.0, which has no paging. */
+async function pageAfter(
+  caller: ControlCaller,
+  filter: Filter,
+  after: string,
+  head: CallHead,
+): Promise<Result<'tasks.list'> | undefined> {
+  try {
+    return await caller.call('tasks.list', { ...filter, after }, head)
+  } catch (error) {
+    if (isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION')) return undefined
+    throw error
+  }
+}

@@ -1,0 +1,39 @@
+/** Requests a rebalance, and waits for its end. */
+import { SkeinError } from '../../base/errors.js'
+import { pause } from '../../base/pause.js'
+import { retryClassOf } from '../../base/retry.js'
+import { type RebalancePlan, tasksText, underWay } from '../../model/rebalance.js'
+import type { WaitingCall } from '../../protocol/contract/call.js'
+import { signalOf } from '../../protocol/contract/call-options.js'
+import type { Service } from '../../protocol/contract/service-state.js'
+import { type Calls, waiting } from './calls.js'
+
+const pollMs = 250
+/** The wait outlasts an election, or the restart of a manager. */
+const unansweredMaxMs = 60_000
+
+/** The leader gives every move a deadline, so the wait needs none of its own. */
+export async function rebalance({ call, clock }: Calls, ref: string, o: WaitingCall | undefined): Promise<RebalancePlan> {
+  const endMs = clock.now() + (o?.deadlineMs ?? Number.POSITIVE_INFINITY)
+  const plan = await call('services.rebalance', { ref }, o, waiting)
+  if (o?.wait !== true || (plan.count === 0 && plan.why !== underWay)) return plan
+  for (let answeredAtMs = clock.now(); ; await pause(clock, pollMs, o.signal)) {
+    const service = await call('services.get', { ref }, signalOf(o)).catch((error: unknown) => {
+      const mayWait = clock.now() < Math.min(endMs, answeredAtMs + unansweredMaxMs)
+      if (!mayWait || o.signal?.aborted || retryClassOf(error) === undefined) throw error
+    })
+    if (service === undefined) continue
+    const { state = 'done', moved = 0, reason } = service.rebalance ?? {}
+    if (service.stale !== true) {
+      answeredAtMs = clock.now()
+      if (state === 'done') return plan
+      if (state === 'stopped') throw unfinished(service, `has stopped after ${tasksText(moved)}: ${reason}`)
+    }
+    if (clock.now() >= Math.min(endMs, answeredAtMs + unansweredMaxMs))
+      throw unfinished(service, `has not ended in time, and goes on; ${tasksText(moved)} moved so far`)
+  }
+}
+
+function unfinished({ name, running, desired }: Service, words: string): SkeinError<'ERR_SKEIN_NOT_CONVERGED'> {
+  return new SkeinError('ERR_SKEIN_NOT_CONVERGED', `${name}: the rebalance ${words}`, { service: name, running, desired })
+}

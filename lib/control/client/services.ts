@@ -1,0 +1,183 @@
+/** The public `services`. */
+
+import { isSkeinError } from '../../base/errors.js'
+import { retry } from '../../base/retry.js'
+import { unsentPathOf } from '../../model/files.js'
+import { holdMsMax } from '../../model/http-route.js'
+import type { ServiceSpec } from '../../model/service.js'
+import type { ServicePlan } from '../../model/service-plan.js'
+import type { WaitingCall } from '../../protocol/contract/call.js'
+import { headOf, refuseUnknown, sharedOptions, signalOf, withoutRequestId } from '../../protocol/contract/call-options.js'
+import type { Service } from '../../protocol/contract/service-state.js'
+import type { SendOptions, Services } from '../../protocol/contract/services.js'
+import { type Calls, filterOf, followOptions, waiting } from './calls.js'
+import { converge } from './follow/converge.js'
+import { type ChangeKind, goalAfter, kindOfWrite } from './follow/goals.js'
+import { rebalance } from './rebalance.js'
+
+/** `workflowsOver` adds the rest. */
+export type PlainServices = Omit<Services, 'wait' | 'run' | 'addresses'>
+
+/** Replaces the paths of the caller's host in a spec by digests, and back. */
+export interface SpecFiles {
+  readFilesOf(spec: ServiceSpec, signal: AbortSignal | undefined): Promise<{ readonly spec: ServiceSpec }>
+  sendFilesOf(calls: Calls, spec: ServiceSpec, o?: SendOptions): Promise<ServiceSpec>
+  withPathsOf(given: ServiceSpec | undefined, planned: ServiceSpec): ServiceSpec
+}
+
+/** Attempts that `services.update` makes when the spec is changed concurrently. */
+const updateTriesMax = 10
+
+/** A spec that is no object is refused by the call that takes it. */
+const hasUnsent = (spec: ServiceSpec): boolean => unsentPathOf(spec?.task ?? {}) !== undefined
+
+export function servicesOver(calls: Calls, loadFiles: () => Promise<SpecFiles>): PlainServices {
+  const { caller, clock, warnings, checkWait, call, done, logs } = calls
+  /** A spec without files is written at once, so that calls keep their order. */
+  const writing = (spec: ServiceSpec, o: WaitingCall | undefined, write: (spec: ServiceSpec) => Promise<Service>) => {
+    warnings.ignoredReplicas('services', spec)
+    return hasUnsent(spec) ? services.sendFiles(spec, signalOf(o)).then(write) : write(spec)
+  }
+  /** A plan sends nothing. Its spec keeps the caller's paths, so that `apply` sends them. */
+  const planned = async (
+    given: readonly ServiceSpec[],
+    o: WaitingCall | undefined,
+    plan: (specs: readonly ServiceSpec[]) => Promise<{ readonly items: readonly ServicePlan[] }>,
+  ) => {
+    if (!(Array.isArray(given) && given.some(hasUnsent))) return (await plan(given)).items
+    const { readFilesOf, withPathsOf } = await loadFiles()
+    const { items } = await plan(await Promise.all(given.map(async (spec) => (await readFilesOf(spec, o?.signal)).spec)))
+    return items.map((item) => ({
+      ...item,
+      spec: withPathsOf(
+        given.find(({ name }) => name === item.name),
+        item.spec,
+      ),
+    }))
+  }
+  /** Like `done`, but reads the service again after waiting. */
+  const changed = async (o: WaitingCall | undefined, act: () => Promise<Service>, kind?: ChangeKind): Promise<Service> => {
+    const service = await done(o, act, (answer) => goalAfter(kind ?? kindOfWrite(answer), answer))
+    return o?.wait === true ? await services.get(service.id, signalOf(o)) : service
+  }
+  const services: PlainServices = {
+    create: (spec, o) => changed(o, () => writing(spec, o, (sent) => call('services.create', { spec: sent }, o, waiting))),
+    ensure: (spec, o) => changed(o, () => writing(spec, o, (sent) => call('services.ensure', { spec: sent }, o, waiting))),
+    async sendFiles(spec, o) {
+      refuseUnknown('services.sendFiles', o, ['onProgress'], sharedOptions)
+      return hasUnsent(spec) ? await (await loadFiles()).sendFilesOf(calls, spec, o) : spec
+    },
+    get: (ref, o) => call('services.get', { ref }, o),
+    list: async (filter = {}, o) => await call('services.list', { filter: filterOf('services.list', filter) }, o),
+    async remove(ref, o) {
+      headOf('services.remove', o, waiting.own)
+      // Wait by id, because a new service may reuse the name. If this removal is a retry, the service may already be gone.
+      const id = o?.wait === true ? await idIfAny(services.get(ref, withoutRequestId(o))) : undefined
+      const service = id ?? ref
+      await done(
+        o,
+        () => call('services.remove', { ref: service }, o, waiting),
+        () => ({ type: 'removed', service }),
+      )
+    },
+    replace: (ref, spec, version, o) =>
+      changed(o, () =>
+        writing(spec, o, (sent) =>
+          call(
+            'services.replace',
+            {
+              ref,
+              spec: sent,
+              version,
+              ...(o?.takeFrom && { takeFrom: o.takeFrom }),
+              ...(o?.acceptMissingImage && { acceptMissingImage: true }),
+            },
+            o,
+            {
+              own: ['wait', 'takeFrom', 'acceptMissingImage'],
+            },
+          ),
+        ),
+      ),
+    scale: (ref, replicas, o) => changed(o, () => call('services.scale', { ref, replicas }, o, waiting), 'scale'),
+    restart: (ref, o) => changed(o, () => call('services.restart', { ref }, o, waiting), 'restart'),
+    async hold(ref, o) {
+      warnings.bareNumber('services.hold', o, 'forMs')
+      return await call('routes.hold', { ref, forMs: o?.forMs ?? holdMsMax }, o, { own: ['forMs'], name: 'services.hold' })
+    },
+    release: (ref, o) => call('routes.hold', { ref, forMs: 0 }, o, { name: 'services.release' }),
+    update: (ref, change, o) =>
+      changed(o, async () => {
+        headOf('services.update', o, waiting.own)
+        checkWait('services.update', o)
+        const attempt = async (): Promise<Service> => {
+          const { spec, version, id } = await services.get(ref, withoutRequestId(o))
+          // Each attempt is a different write, so it gets a fresh request id.
+          return await writing(change(spec), o, (sent) =>
+            call('services.replace', { ref: id, spec: sent, version }, withoutRequestId(o)),
+          )
+        }
+        return await retry(attempt, (error, retries) => {
+          if (retries + 1 === updateTriesMax || !isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT')) throw error
+        })
+      }),
+    rollback: (ref, o) =>
+      changed(o, () => {
+        warnings.bareNumber('services.rollback', o, 'to')
+        const params = { ref, ...(o?.to !== undefined && { to: o.to }) }
+        return call('rollouts.rollback', params, o, { own: ['wait', 'to'], name: 'services.rollback' })
+      }),
+    async versions(ref, o) {
+      const params = { ref, ...(o?.changes && { changes: o.changes }) }
+      const { items, stale } = await call('rollouts.versions', params, o, { own: ['changes'], name: 'services.versions' })
+      return stale === true ? items.map((item) => ({ ...item, stale })) : items
+    },
+    pauseRollout: (ref, o) => call('rollouts.steer', { ref, action: 'pause' }, o, { name: 'services.pauseRollout' }),
+    resumeRollout: (ref, o) =>
+      changed(o, () => call('rollouts.steer', { ref, action: 'resume' }, o, { ...waiting, name: 'services.resumeRollout' })),
+    promoteRollout: (ref, o) =>
+      changed(
+        o,
+        () => call('rollouts.decide', { ref, action: 'promote' }, o, { ...waiting, name: 'services.promoteRollout' }),
+        'deploy',
+      ),
+    abortRollout: (ref, o) =>
+      changed(
+        o,
+        () => call('rollouts.decide', { ref, action: 'abort' }, o, { ...waiting, name: 'services.abortRollout' }),
+        'deploy',
+      ),
+    plan: async (spec, o) =>
+      (
+        await planned([spec], o, (specs) => call('rollouts.plan', { specs, missing: 'refuse' }, o, { name: 'services.plan' }))
+      )[0] as ServicePlan,
+    planAll: (given, o) =>
+      planned(given, o, (specs) =>
+        call('rollouts.plan', { specs, missing: 'assume', ...(o?.removed && { removed: [...o.removed] }) }, o, {
+          own: ['removed'],
+          name: 'services.planAll',
+        }),
+      ),
+    rebalance: (ref, o) => rebalance(calls, ref, o),
+    planRebalance: (ref, o) => call('services.planRebalance', { ref }, o),
+    apply: async ({ spec, version }, o) =>
+      await (version === 0 ? services.create(spec, o) : services.replace(spec?.name, spec, version, o)),
+    converge(ref, o = {}, ...extra) {
+      warnings.bareNumber('services.converge', o, 'timeoutMs', extra)
+      refuseUnknown('services.converge', o, followOptions, sharedOptions)
+      return converge(caller, clock, ref, o)
+    },
+    logs: (ref, o, ...extra) => logs('services.logs', { service: ref }, o, extra),
+    endpoints: (ref, o) => call('services.endpoints', { ref }, o),
+  }
+  return services
+}
+
+async function idIfAny(found: Promise<Service>): Promise<string | undefined> {
+  try {
+    return (await found).id
+  } catch (error) {
+    if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return undefined
+    throw error
+  }
+}

@@ -1,0 +1,26 @@
+/** The public `tasks`. */
+
+import { headOf, refuseUnknown, withoutRequestId } from '../../protocol/contract/call-options.js'
+import { readParams } from '../../protocol/contract/read-params.js'
+import type { Tasks } from '../../protocol/contract/tasks.js'
+import type { Calls } from './calls.js'
+import { readTasks } from './read-tasks.js'
+import { taskAccess } from './task-access.js'
+
+export function tasksOver({ caller, call, logs }: Calls): Tasks {
+  return {
+    get: (ref, o) => call('tasks.get', { ref }, o),
+    async list(filter = {}, o) {
+      headOf('tasks.list', o)
+      refuseUnknown('tasks.list', filter, ['service', 'node'])
+      const { items, version, stale } = await readTasks(caller, readParams('tasks.list', filter), () =>
+        headOf('tasks.list', withoutRequestId(o)),
+      )
+      return { items, version, stale }
+    },
+    why: (ref, o) => call('tasks.why', { ref }, o),
+    addresses: (node, tasks, o) => call('tasks.addresses', { node, tasks }, o),
+    logs: (ref, o, ...extra) => logs('tasks.logs', { task: ref }, o, extra),
+    ...taskAccess({ caller, call }),
+  }
+}

@@ -1,0 +1,21 @@
+/** Warns of data that an image keeps outside the mounts of its service. */
+
+import type { ServiceSpec } from '../../../model/service.js'
+import { unboundAction } from '../../../model/volume.js'
+import type { Workflow } from '../workflow.js'
+
+/** Only a node that has an image knows its VOLUME paths. The leader records them in an event when a task is prepared. */
+export async function warnOfImageVolumes(
+  flow: Workflow,
+  services: readonly { readonly spec: ServiceSpec; readonly updatedAt: Date }[],
+): Promise<void> {
+  const containers = services.filter(({ spec }) => spec.task.image !== undefined)
+  if (containers.length === 0) return
+  const lines = new Map<string, string>()
+  for await (const { kind, action, name, detail, at } of flow.cluster.events()) {
+    if (kind !== 'task' || action !== unboundAction) continue
+    const service = containers.find(({ spec, updatedAt }) => name.replace(/\.\d+$/, '') === spec.name && at >= updatedAt)
+    if (service !== undefined) lines.set(service.spec.name, `${service.spec.name}: ${detail}`)
+  }
+  for (const words of lines.values()) flow.warn('image', words)
+}

@@ -1,0 +1,116 @@
+/** Waits for changed services, and keeps what became of each, so that the result describes the end also after a failure. */
+
+import { isOneOf, isSkeinError } from '../../../base/errors.js'
+import { limited } from '../../../base/limited.js'
+import { isUnderWay } from '../../../model/rollout.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import type { GoalOutcome, NamedGoal, ServiceOutcome } from '../../../protocol/contract/waiting.js'
+import { isPromotionError } from '../follow/canary-wait.js'
+import { goalAfter, type ServiceGoal } from '../follow/goals.js'
+import type { Workflow } from '../workflow.js'
+import { followAll, throwGravest, timeoutCodes } from './goals.js'
+
+/** The last reading has its own deadline, because the deadline of the call may be used up. It is short, because an aborted caller waits for it. */
+const readWithinMs = 800
+const readsMax = 8
+/** A service that converged this long before the last one is checked again. */
+const outdatedAfterMs = 1_000
+const unplacedShownMax = 3
+
+export class ServiceOutcomes {
+  readonly #flow: Workflow
+  /** By name, as last read. */
+  readonly #services = new Map<string, Service>()
+  readonly #outcomes = new Map<string, GoalOutcome>()
+  /** The names whose rollouts were under way when they were added. */
+  readonly #unfinished = new Set<string>()
+
+  constructor(flow: Workflow) {
+    this.#flow = flow
+  }
+
+  get services(): readonly Service[] {
+    return [...this.#services.values()]
+  }
+
+  outcomeOf(name: string): GoalOutcome | undefined {
+    return this.#outcomes.get(name)
+  }
+
+  /** Notes a service as a write has returned it. */
+  add(service: Service): void {
+    this.#services.set(service.name, service)
+    this.#outcomes.delete(service.name)
+    if (isUnderWay(service.rollout)) this.#unfinished.add(service.name)
+  }
+
+  /**
+   * Waits for all services at once, so that one failure does not hide another.
+   * @throws {SkeinError} the gravest failure, once all services have ended; ERR_SKEIN_ABORTED
+   */
+  async wait(goalOf: (service: Service) => ServiceGoal = (service) => goalAfter('deploy', service)): Promise<void> {
+    // A short deadline must not end the wait with success while a rollout may still fail.
+    const awaited = this.services.map((service) => ({
+      name: service.name,
+      goal: { ...goalOf(service), ...(isUnderWay(service.rollout) && { awaitsProof: true }) },
+    }))
+    await this.#follow(awaited)
+    const lastMs = Math.max(...[...this.#outcomes.values()].map(({ tookMs }) => tookMs))
+    await this.#follow(awaited.filter(({ name }) => this.#hasRelapsed(name, lastMs)))
+    const outcomes = awaited.flatMap(({ name }) => this.#outcomes.get(name) ?? [])
+    for (const outcome of outcomes) if (outcome.error === undefined) this.#remarkOn(outcome)
+    throwGravest(this.#flow, outcomes)
+  }
+
+  entries(): readonly ServiceOutcome[] {
+    return this.services.map((service) => {
+      const waited = this.#outcomes.get(service.name)
+      return { service, state: stateAfter(waited), waited }
+    })
+  }
+
+  async #follow(awaited: readonly NamedGoal[]): Promise<void> {
+    if (awaited.length === 0) return
+    await followAll(this.#flow, awaited, (outcome) => this.#outcomes.set(outcome.name, outcome))
+    const { services } = this.#flow.cluster
+    const [inTurn, signal] = [limited(readsMax), AbortSignal.timeout(readWithinMs)]
+    const hasTime = (this.#flow.remainingMs ?? readWithinMs) >= readWithinMs
+    const read = async ({ id, name }: Service): Promise<void> => {
+      this.#services.set(name, await inTurn(() => services.get(id, hasTime ? this.#flow.call : { signal })))
+    }
+    // A failed reading must not replace the outcome. The service is then shown as it was written.
+    await Promise.allSettled(this.services.map(read))
+  }
+
+  /** True if a service has lost tasks while the call waited for the others. */
+  #hasRelapsed(name: string, lastMs: number): boolean {
+    const [service, outcome] = [this.#services.get(name), this.#outcomes.get(name)]
+    if (service === undefined || outcome === undefined || outcome.error !== undefined || service.job !== undefined) return false
+    return lastMs - outcome.tookMs >= outdatedAfterMs && service.running < outcome.running
+  }
+
+  #remarkOn({ name, unplaced }: GoalOutcome): void {
+    const flow = this.#flow
+    const { rollout } = this.#services.get(name) ?? {}
+    const more = unplaced.length - unplacedShownMax
+    for (const words of unplaced.slice(0, unplacedShownMax)) flow.warn('placement', `${words}; it starts when a node has room`)
+    if (more > 0) flow.warn('placement', `${more} more slots of ${name} have no node`)
+    if (rollout?.phase === 'paused') flow.note('rollout', `${name}: its rollout stays paused (skein rollout status ${name})`)
+    if (rollout?.phase === 'updating' && rollout.canary?.state === 'waiting')
+      flow.note('rollout', `${name}: its canary still waits (skein rollout status ${name})`)
+    if (rollout?.canary?.reason && this.#unfinished.has(name)) flow.note('rollout', `${name}: ${rollout.canary.reason}`)
+    if (rollout?.phase === 'pending')
+      flow.note('rollout', `${name}: no task has tried this version; its rollout goes on with the first task`)
+  }
+}
+
+function stateAfter(waited: GoalOutcome | undefined): ServiceOutcome['state'] {
+  if (waited === undefined) return 'under-way'
+  const { error } = waited
+  if (error === undefined) return 'converged'
+  if (isSkeinError(error, 'ERR_SKEIN_ROLLED_BACK')) return 'rolled-back'
+  if (isPromotionError(error)) return 'canary'
+  if (isSkeinError(error, 'ERR_SKEIN_UPDATE_PAUSED')) return 'paused'
+  if (isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT')) return 'superseded'
+  return isOneOf(error, timeoutCodes) ? 'timed-out' : 'failed'
+}

@@ -1,0 +1,47 @@
+/** The public `services.wait`. */
+
+import { invalidOption } from '../../../protocol/contract/call-options.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import type { ServiceOutcome, ServiceWaitEvent, ServiceWaitOptions } from '../../../protocol/contract/waiting.js'
+import type { ClientWorld } from '../calls.js'
+import { goalAfter, kindOfWrite, type ServiceGoal } from '../follow/goals.js'
+import { Workflow } from '../workflow.js'
+import { warnOfImageVolumes } from './image-volumes.js'
+import { warnOfKeptFiles } from './kept-files.js'
+import { ServiceOutcomes } from './service-outcomes.js'
+import { noteUnreachableNames } from './unreachable-names.js'
+
+export async function waitForServices(
+  world: ClientWorld,
+  changed: readonly Service[],
+  o: ServiceWaitOptions | undefined,
+): Promise<readonly ServiceOutcome[]> {
+  const flow = new Workflow<ServiceWaitEvent>(world, 'services.wait', o, ['after'])
+  const after = o?.after
+  if (after !== undefined && !['deploy', 'scale', 'restart', 'nothing'].includes(after))
+    throw invalidOption('after', 'services.wait: after: expected deploy, scale, restart or nothing', after)
+  if (!Array.isArray(changed) || changed.some((service) => typeof service?.specVersion !== 'number'))
+    throw invalidOption('services', 'services.wait: expected a list of services, as a write or `get` returns them', undefined)
+  const outcomes = new ServiceOutcomes(flow)
+  for (const service of changed) outcomes.add(service)
+  try {
+    if (after === 'nothing') await outcomes.wait(goalOfRollout)
+    else {
+      // A failed remark must neither replace the error that it may explain, nor fail a finished change.
+      await outcomes
+        .wait((service) => goalAfter(after ?? kindOfWrite(service), service))
+        .finally(() => noteUnreachableNames(flow, changed).catch(() => undefined))
+      await warnOfKeptFiles(flow, outcomes.services).catch(() => undefined)
+      await warnOfImageVolumes(flow, outcomes.services).catch(() => undefined)
+    }
+  } catch (error) {
+    flow.emit({ type: 'failed', error, services: outcomes.entries() })
+    throw error
+  }
+  return outcomes.entries()
+}
+
+/** A completed rollout is judged as the update that began it was. */
+function goalOfRollout({ id, specVersion, rollout }: Service): ServiceGoal {
+  return { type: 'converged', service: id, ...(rollout?.phase === 'completed' && { specVersion }) }
+}

@@ -1,0 +1,122 @@
+/** What the steps of one long call share: the cluster, one signal, one deadline, and the listener for progress. */
+
+import { abortable } from '../../base/abort.js'
+import { type Clock, timerMaxMs } from '../../base/clock.js'
+import { messageOf, SkeinError } from '../../base/errors.js'
+import type { Logger } from '../../base/logger.js'
+import { settlesWithin } from '../../base/pause.js'
+import { type Call, deadlineMsMax } from '../../protocol/contract/call.js'
+import { invalidOption, refuseUnknown, sharedOptions, signalOf } from '../../protocol/contract/call-options.js'
+import type { Cluster } from '../../protocol/contract/cluster.js'
+import type { LongCall, Remark, WaitEvent } from '../../protocol/contract/waiting.js'
+import type { Calls, ClientWorld } from './calls.js'
+
+export class Workflow<in Event = never> {
+  readonly cluster: Cluster
+  /** For verbs that have no public method. */
+  readonly calls: Calls
+  readonly clock: Clock
+  readonly name: string
+  readonly #logger: Logger
+  readonly #options: LongCall<Event | WaitEvent>
+  readonly #startMs: number
+  readonly #imageWarnings = new Set<string>()
+
+  /**
+   * @param name The call's public name.
+   * @param own The call's options besides those of `LongCall`.
+   * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
+   */
+  constructor(world: ClientWorld, name: string, o: LongCall<Event | WaitEvent> | undefined, own: readonly string[] = []) {
+    refuseUnknown(name, o, [...own, 'onProgress', ...sharedOptions])
+    const { deadlineMs, onProgress } = o ?? {}
+    if (deadlineMs !== undefined && !(Number.isFinite(deadlineMs) && deadlineMs > 0))
+      throw invalidOption('deadlineMs', `${name}: deadlineMs: expected milliseconds above 0, got ${deadlineMs}`, deadlineMs)
+    if (onProgress !== undefined && typeof onProgress !== 'function')
+      throw invalidOption('onProgress', `${name}: onProgress: expected a function`, undefined)
+    this.cluster = world.cluster
+    this.calls = world
+    this.clock = world.clock
+    this.name = name
+    this.#logger = world.logger
+    this.#options = o ?? {}
+    this.#startMs = world.clock.now()
+  }
+
+  /** Milliseconds left of the deadline, at least 1; undefined when there is none. */
+  get remainingMs(): number | undefined {
+    const { deadlineMs } = this.#options
+    return deadlineMs === undefined ? undefined : Math.max(1, deadlineMs - Math.round(this.clock.now() - this.#startMs))
+  }
+
+  /** The options for one step. */
+  get call(): Call {
+    const { remainingMs } = this
+    return { ...signalOf(this.#options), ...(remainingMs !== undefined && { deadlineMs: Math.min(remainingMs, deadlineMsMax) }) }
+  }
+
+  /** @throws {SkeinError} ERR_SKEIN_ABORTED */
+  throwIfAborted(): void {
+    const { signal } = this.#options
+    if (signal?.aborted)
+      throw new SkeinError(
+        'ERR_SKEIN_ABORTED',
+        `${this.name} was aborted by its caller`,
+        { what: this.name },
+        { cause: signal.reason },
+      )
+  }
+
+  /**
+   * Call this before the first write. Otherwise a call that is out of time would still make its changes.
+   * @throws {SkeinError} ERR_SKEIN_ABORTED, ERR_SKEIN_TIMEOUT
+   */
+  throwIfOver(): void {
+    this.throwIfAborted()
+    const { deadlineMs = Number.POSITIVE_INFINITY } = this.#options
+    if (this.clock.now() - this.#startMs >= deadlineMs) throw this.#timedOut(deadlineMs)
+  }
+
+  /** Waits for the caller's own code before the first write, but not past the signal or the deadline. Throws as `throwIfOver`. */
+  async within<T>(answer: T | Promise<T>): Promise<T> {
+    const { signal, deadlineMs } = this.#options
+    const work = signal === undefined ? Promise.resolve(answer) : abortable(Promise.resolve(answer), signal, this.name)
+    if (deadlineMs !== undefined && !(await settlesWithin(work, this.clock, Math.min(this.remainingMs ?? 0, timerMaxMs))))
+      throw this.#timedOut(deadlineMs)
+    return await work
+  }
+
+  #timedOut(timeoutMs: number): SkeinError {
+    const words = `${this.name}: the time ran out before the first write; nothing was changed`
+    return new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: this.name, timeoutMs })
+  }
+
+  /** A listener's mistake must not leave a change half done. A listener that returns a promise is not waited for. */
+  emit(event: Event | WaitEvent): void {
+    const report = (error: unknown): void => this.#logger.warn({}, `${this.name}: onProgress threw: ${messageOf(error)}`)
+    try {
+      const returned: unknown = this.#options.onProgress?.(event)
+      if (returned !== undefined) Promise.resolve(returned).catch(report)
+    } catch (error) {
+      report(error)
+    }
+  }
+
+  note(about: Remark['about'], text: string): void {
+    this.emit({ type: 'note', about, text })
+  }
+
+  warn(about: Remark['about'], text: string): void {
+    // A deploy may learn the same fact when it resolves an image, and again from an event.
+    if (about === 'image' && this.#imageWarnings.has(text)) return
+    if (about === 'image') this.#imageWarnings.add(text)
+    this.emit({ type: 'warning', about, text })
+  }
+}
+
+/** A text such as "false" would count as true, and might prune. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export function refuseNonFlags(call: string, flags: Readonly<Record<string, unknown>>): void {
+  for (const [option, value] of Object.entries(flags))
+    if (value !== undefined && typeof value !== 'boolean')
+      throw invalidOption(option, `${call}: ${option}: expected true or false, got ${typeof value}`, value)
+}

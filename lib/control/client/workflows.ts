@@ -1,0 +1,38 @@
+/** The core's calls that are made of other public calls. */
+
+import { oneOffSpec } from '../../model/one-off.js'
+import type { Call } from '../../protocol/contract/call.js'
+import { headOf, invalidOption, withoutRequestId } from '../../protocol/contract/call-options.js'
+import type { Cluster } from '../../protocol/contract/cluster.js'
+import type { Service } from '../../protocol/contract/service-state.js'
+import type { ClientWorld } from './calls.js'
+import { levelOver } from './level.js'
+import type { PlainServices } from './services.js'
+import { addressesOf } from './waiting/addresses.js'
+import { waitForGoals } from './waiting/goals.js'
+import { waitForServices } from './waiting/services.js'
+
+export function workflowsOver(world: ClientWorld, services: PlainServices): Pick<Cluster, 'services' | 'level' | 'waitFor'> {
+  const serviceOf = async (service: string | Service, o: Call | undefined): Promise<Service> =>
+    typeof service === 'object' && service !== null ? service : await services.get(service, withoutRequestId(o))
+  return {
+    services: {
+      ...services,
+      wait: (changed, o) => waitForServices(world, changed, o),
+      async addresses(service, o) {
+        headOf('services.addresses', o)
+        return await addressesOf({ cluster: world.cluster, call: withoutRequestId(o) }, await serviceOf(service, o))
+      },
+      async run(service, command, o) {
+        headOf('services.run', o, ['env'])
+        const { env, ...call } = o ?? {}
+        // Without a command, the task would start the service's image a second time.
+        if (!Array.isArray(command) || command.length === 0)
+          throw invalidOption('command', 'services.run: expected the command as a list of words', undefined)
+        return await world.cluster.jobs.run(oneOffSpec(await serviceOf(service, o), command, env), call)
+      },
+    },
+    level: levelOver(world),
+    waitFor: (goals, o) => waitForGoals(world, goals, o),
+  }
+}

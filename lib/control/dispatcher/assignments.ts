@@ -1,0 +1,198 @@
+/**
+ * Builds the assignment messages for one worker: the full set first, then differences. Pure.
+ * An ended task stays assigned until its record is deleted, so that the worker keeps its logs while users can request them.
+ */
+
+import { assert } from '../../base/assert.js'
+import type { CatalogUpdate } from '../../model/catalog.js'
+import { isContainer } from '../../model/driver-abilities.js'
+import type { PayloadKind } from '../../model/payload.js'
+import type { ResolvedServiceSpec } from '../../model/service.js'
+import { type DesiredState, isTerminal, type Task, taskId } from '../../model/task.js'
+import { withServiceFacts } from '../../model/task-templates.js'
+import type {
+  AssignedPayload,
+  AssignedTask,
+  Assignments,
+  ManagerAddress,
+  ServiceBudget,
+} from '../../protocol/contract/peers/session.js'
+import type { View } from '../../protocol/store/view.js'
+import { PayloadFeed } from './payload-feed.js'
+
+/** Returns a secret's plaintext, or undefined if the secret is missing or cannot be decrypted. */
+export type OpenSecret = (id: string) => Uint8Array | undefined
+
+/** The most payload bytes in one message. Small pieces let task updates get through on a slow link. */
+const payloadsPerMessageBytes = 32 * 1024
+
+type PayloadUpdates = Pick<Assignments, 'secrets' | 'dropSecrets' | 'configs' | 'dropConfigs'>
+
+/** The specs of one message. Its tasks share them, so that a link carries each once. */
+type Specs = Map<ResolvedServiceSpec, AssignedTask['spec']>
+
+export class AssignmentFeed {
+  readonly #node: string
+  readonly #open: OpenSecret
+  readonly #nextCatalogUpdate: () => CatalogUpdate | undefined
+  /** The desired state last sent, by task id. No other field that the worker needs ever changes. */
+  readonly #sent = new Map<string, DesiredState>()
+  readonly #secrets = new PayloadFeed()
+  readonly #configs = new PayloadFeed()
+  readonly #budgets: () => readonly ServiceBudget[]
+  #budgetsSent: readonly ServiceBudget[] = []
+  #managersSent = ''
+  #sequence = 0
+
+  constructor(
+    node: string,
+    open: OpenSecret = () => undefined,
+    nextCatalogUpdate = (): CatalogUpdate | undefined => undefined,
+    budgets = (): readonly ServiceBudget[] => [],
+  ) {
+    this.#budgets = budgets
+    this.#node = node
+    this.#open = open
+    this.#nextCatalogUpdate = nextCatalogUpdate
+  }
+
+  /** The full set of assignments. The worker stops and forgets any task that is not in it. */
+  complete(view: View, managers: readonly ManagerAddress[]): Assignments {
+    this.#sent.clear()
+    this.#secrets.beginAnew()
+    this.#configs.beginAnew()
+    this.#managersSent = JSON.stringify(managers)
+    this.#budgetsSent = []
+    this.#sequence = 1
+    const specs: Specs = new Map()
+    const set = Array.from(view.tasksOfNode(this.#node), (task) => this.#tell(view, task, specs))
+    const updates = { ...this.#payloadUpdates(view), ...this.#catalogUpdate(), ...this.#budgetUpdate() }
+    return { type: 'complete', appliesTo: 0, resultsIn: this.#sequence, set, remove: [], ...updates, managers }
+  }
+
+  /**
+   * What changed for the worker since the last message; undefined when nothing did.
+   * @param changed Ids of the node's tasks that were written or deleted since then. Default: all its tasks are compared.
+   */
+  difference(view: View, managers: readonly ManagerAddress[], changed = this.#allIds(view)): Assignments | undefined {
+    assert(this.#sequence > 0, 'the full set is sent before any difference')
+    const set: AssignedTask[] = []
+    const remove: string[] = []
+    const specs: Specs = new Map()
+    for (const id of changed) {
+      const task = view.taskById(id)
+      if (task !== undefined && this.#sent.get(id) !== task.desired) set.push(this.#tell(view, task, specs))
+      if (task === undefined && this.#sent.has(id)) remove.push(id)
+    }
+    for (const id of remove) this.#sent.delete(id)
+    const newManagers = this.#newManagers(managers)
+    const updates = { ...this.#payloadUpdates(view), ...this.#catalogUpdate(), ...this.#budgetUpdate() }
+    const isQuiet = set.length === 0 && remove.length === 0 && Object.keys(updates).length === 0
+    if (isQuiet && newManagers === undefined) return undefined
+    const appliesTo = this.#sequence++
+    return {
+      type: 'incremental',
+      appliesTo,
+      resultsIn: this.#sequence,
+      set,
+      remove,
+      ...updates,
+      ...(newManagers && { managers: newManagers }),
+    }
+  }
+
+  #allIds(view: View): ReadonlySet<string> {
+    return new Set([...Array.from(view.tasksOfNode(this.#node), taskId), ...this.#sent.keys()])
+  }
+
+  #tell(view: View, task: Task, specs: Specs): AssignedTask {
+    const spec = view.spec(task.service, task.specVersion)
+    assert(spec !== undefined, 'a spec is kept while a task refers to it')
+    const told = specs.get(spec) ?? withEngineNetworks(view, withScheduledTime(view, task, withServiceFacts(spec)))
+    specs.set(spec, told)
+    const id = taskId(task)
+    this.#sent.set(id, task.desired)
+    return {
+      id,
+      service: task.service,
+      serviceName: spec.name,
+      slot: task.slot,
+      desired: task.desired,
+      ...(isTerminal(task.observed) && { ended: task.observed }),
+      spec: told,
+    }
+  }
+
+  /** The next pieces of secrets and configs to send, and the ids to drop. Call again until the result is empty. */
+  #payloadUpdates(view: View): PayloadUpdates {
+    const needed = payloadsNeeded(view, this.#node)
+    const dropSecrets = this.#secrets.dropped(needed.secret)
+    const dropConfigs = this.#configs.dropped(needed.config)
+    const secrets = this.#secrets.next(needed.secret, payloadsPerMessageBytes, this.#open)
+    const roomBytes = payloadsPerMessageBytes - sizeOf(secrets)
+    const configs = this.#configs.next(needed.config, roomBytes, (id) => view.config(id)?.data).map(copied)
+    return {
+      ...(secrets.length > 0 && { secrets }),
+      ...(dropSecrets.length > 0 && { dropSecrets }),
+      ...(configs.length > 0 && { configs }),
+      ...(dropConfigs.length > 0 && { dropConfigs }),
+    }
+  }
+
+  #catalogUpdate(): Pick<Assignments, 'routes'> {
+    const routes = this.#nextCatalogUpdate()
+    return routes === undefined ? {} : { routes }
+  }
+
+  #budgetUpdate(): Pick<Assignments, 'budgets'> {
+    const [sent, budgets] = [this.#budgetsSent, this.#budgets()]
+    this.#budgetsSent = budgets
+    return budgets === sent || budgets.length + sent.length === 0 ? {} : { budgets }
+  }
+
+  #newManagers(managers: readonly ManagerAddress[]): readonly ManagerAddress[] | undefined {
+    const text = JSON.stringify(managers)
+    if (text === this.#managersSent) return undefined
+    this.#managersSent = text
+    return managers
+  }
+}
+
+/**
+ * An agent in this process receives the same buffers and overwrites them after use, so it must not get the record's own bytes.
+ */
+function copied(piece: AssignedPayload): AssignedPayload {
+  return piece.data === undefined ? piece : { ...piece, data: Uint8Array.from(piece.data) }
+}
+
+/** Ids of the secrets and configs used by this node's tasks, excluding tasks that have ended or are being stopped. */
+function payloadsNeeded(view: View, node: string): Readonly<Record<PayloadKind, ReadonlySet<string>>> {
+  const needed = { secret: new Set<string>(), config: new Set<string>() }
+  for (const { service, specVersion, meantToRun } of view.sharesOfNode(node)) {
+    if (meantToRun === 0) continue
+    const spec = view.spec(service, specVersion)
+    for (const { id } of spec?.task.secrets ?? []) needed.secret.add(id)
+    for (const { id } of spec?.task.configs ?? []) needed.config.add(id)
+  }
+  return needed
+}
+
+function sizeOf(payloads: readonly AssignedPayload[]): number {
+  return payloads.reduce((sum, { data }) => sum + (data?.length ?? 0), 0)
+}
+
+/** Workers have no network records, so a container's assignment carries the engine settings of its networks. */
+function withEngineNetworks(view: View, task: AssignedTask['spec']): AssignedTask['spec'] {
+  if (!isContainer(task)) return task
+  const networks = task.networks.map((ref) => {
+    const engine = view.network(ref.id)?.engine
+    return engine === undefined ? ref : { ...ref, engine }
+  })
+  return { ...task, networks }
+}
+
+/** The time travels as an ordinary variable, so that workers of every release pass it on. */
+function withScheduledTime(view: View, { service, specVersion }: Task, spec: AssignedTask['spec']): AssignedTask['spec'] {
+  const forMs = view.service(service)?.runs?.find((run) => run.specVersion === specVersion)?.scheduledForMs
+  return forMs === undefined ? spec : { ...spec, env: { ...spec.env, SKEIN_SCHEDULED_FOR: new Date(forMs).toISOString() } }
+}

@@ -1,0 +1,38 @@
+import type { Clock } from '../../base/clock.js'
+
+const lookMs = 1_000
+
+/**
+ * A monotonic clock that leaves out stalls and clock jumps longer than twice `lookMs`. A stalled process cannot receive
+ * heartbeats, so that time must not count as a node's silence. Timeouts on this clock fire late rather than early.
+ */
+export class AwakeTime {
+  readonly #clock: Clock
+  readonly #cancel: () => void
+  #lastMs: number
+  #lostMs = 0
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+    this.#lastMs = clock.now()
+    this.#cancel = clock.every(lookMs, () => this.now())
+  }
+
+  now(): number {
+    const nowMs = this.#clock.now()
+    const passedMs = nowMs - this.#lastMs
+    if (passedMs > 2 * lookMs) this.#lostMs += passedMs
+    this.#lastMs = nowMs
+    return nowMs - this.#lostMs
+  }
+
+  /** Milliseconds left out so far. */
+  get lostMs(): number {
+    this.now()
+    return this.#lostMs
+  }
+
+  stop(): void {
+    this.#cancel()
+  }
+}

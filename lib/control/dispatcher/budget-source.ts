@@ -1,0 +1,25 @@
+/** The `minRunning` of the services whose driver is not built in. Another system may evict their tasks, and must know it. Pure. */
+
+import { abilitiesOf, driverOf } from '../../model/driver-abilities.js'
+import type { ServiceSpec } from '../../model/service.js'
+import type { ServiceBudget } from '../../protocol/contract/peers/session.js'
+import type { Change } from '../../protocol/store/index.js'
+
+export class BudgetSource {
+  /** A change gives a new list, so readers compare by identity. */
+  all: readonly ServiceBudget[] = []
+
+  /** Returns whether the budgets have changed. */
+  apply(change: Extract<Change, { kind: 'service' }>): boolean {
+    return change.type === 'set' ? this.set(change.object.id, change.object.spec) : this.set(change.was.id, undefined)
+  }
+
+  set(service: string, spec: ServiceSpec | undefined): boolean {
+    const [driver, minRunning] = [driverOf(spec?.task ?? {}), spec?.availability?.minRunning]
+    const now = minRunning && abilitiesOf(driver).isAssumed ? { service, driver, minRunning } : undefined
+    const was = this.all.find((each) => each.service === service)
+    if (was?.minRunning === now?.minRunning && was?.driver === now?.driver) return false
+    this.all = this.all.filter((each) => each !== was).concat(now ?? [])
+    return true
+  }
+}

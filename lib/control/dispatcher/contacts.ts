@@ -1,0 +1,25 @@
+/** Tracks when this leader last replied to each node. A partitioned node starts its self-fencing timer no later than that. */
+import type { Clock } from '../../base/clock.js'
+
+/** Lives for one term. Entries of removed nodes are kept, because such a node may still be running its tasks. */
+export class Contacts {
+  readonly #clock: Pick<Clock, 'now'>
+  /** The start of the term. Replies from earlier leaders are unknown, but count from before this time. */
+  readonly #sinceMs: number
+  readonly #answeredMs = new Map<string, number>()
+
+  constructor(clock: Pick<Clock, 'now'>) {
+    this.#clock = clock
+    this.#sinceMs = clock.now()
+  }
+
+  /** Call this just before replying to the node. */
+  answer(node: string): void {
+    this.#answeredMs.set(node, this.#clock.now())
+  }
+
+  /** Milliseconds since the last reply that could have reset the node's self-fencing timer. */
+  silentMs(node: string): number {
+    return this.#clock.now() - (this.#answeredMs.get(node) ?? this.#sinceMs)
+  }
+}

@@ -1,0 +1,82 @@
+/** Implements SessionApi on the store while this manager is the leader. */
+
+import type { Evidence } from '../../overlay/transport/transport.js'
+import type {
+  Assignments,
+  BeatAnswer,
+  SessionApi,
+  SessionHello,
+  SessionOpened,
+  TaskReport,
+} from '../../protocol/contract/peers/session.js'
+import { type DispatcherWorld, notLeading, Term } from './term.js'
+
+export class Dispatcher implements SessionApi {
+  readonly #world: DispatcherWorld
+  #term: Term | undefined
+
+  /** Does nothing until `start`. */
+  constructor(world: DispatcherWorld) {
+    this.#world = world
+  }
+
+  /** Starts a term. Nodes must register with this leader, or they are eventually marked down. */
+  start(): void {
+    if (this.#term !== undefined) return
+    this.#term = new Term(this.#world)
+    this.#term.begin()
+  }
+
+  /** Closes sessions, streams and timers. Resolves when the dispatcher has no proposal in flight. Idempotent. */
+  async stop(): Promise<void> {
+    const term = this.#term
+    this.#term = undefined
+    await term?.end()
+  }
+
+  async open(node: string, hello: SessionHello): Promise<SessionOpened> {
+    return await this.#leading().open(node, hello)
+  }
+
+  async beat(node: string, session: string, agoMs?: number): Promise<BeatAnswer> {
+    return this.#leading().beat(node, session, agoMs)
+  }
+
+  /** Errors are thrown when the first item is requested. */
+  async *assignments(node: string, session: string, signal: AbortSignal): AsyncGenerator<Assignments, void, void> {
+    yield* this.#leading().assignments(node, session, signal)
+  }
+
+  async report(node: string, session: string, reports: readonly TaskReport[]): Promise<{ readonly forget: readonly string[] }> {
+    return await this.#leading().report(node, session, reports)
+  }
+
+  async leave(node: string, session: string, tasks?: 'keep'): Promise<void> {
+    await this.#leading().leave(node, session, tasks)
+  }
+
+  /** Milliseconds for which no leader can have answered the node; 0 while this manager does not lead. */
+  silentMs(node: string): number {
+    return this.#term?.silentMs(node) ?? 0
+  }
+
+  /** True until the node has registered with this leader and reported its tasks. */
+  isUnheard(node: string): boolean {
+    return this.#term?.isUnheard(node) ?? true
+  }
+
+  /** Reports that a link to the node ended or could not be opened. The node may then be marked down sooner. */
+  linkDown(node: string, evidence: Evidence): void {
+    this.#term?.linkDown(node, evidence)
+  }
+
+  /** Reports that the node has connected, which shows that its process is alive. */
+  linkUp(node: string): void {
+    this.#term?.linkUp(node)
+  }
+
+  #leading(): Term {
+    if (this.#term === undefined) throw notLeading()
+    return this.#term
+  }
+}

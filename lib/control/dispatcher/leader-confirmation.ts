@@ -1,0 +1,53 @@
+/**
+ * Tracks when a quorum last confirmed this manager as leader. A deposed leader may still reply to workers that the new leader has
+ * marked down. Workers therefore run their self-fencing timers from the last confirmation, not from the last reply.
+ */
+import type { Clock } from '../../base/clock.js'
+import { type Moment, momentOf, sinceMs } from '../../base/moment.js'
+
+export interface LeaderConfirmationWorld {
+  readonly clock: Clock
+  /** Resolves when a majority has confirmed, since the call, that this manager leads; rejects otherwise. */
+  confirm(): Promise<void>
+}
+
+export class LeaderConfirmation {
+  readonly #world: LeaderConfirmationWorld
+  #confirmed: Moment | undefined
+  #isAsking = false
+  #cancel: (() => void) | undefined
+
+  constructor(world: LeaderConfirmationWorld) {
+    this.#world = world
+  }
+
+  begin(periodMs: number): void {
+    this.#cancel = this.#world.clock.every(periodMs, () => void this.#ask())
+    void this.#ask()
+  }
+
+  end(): void {
+    this.#cancel?.()
+  }
+
+  /** Milliseconds since the last confirmation, or undefined if there has been none. */
+  agoMs(): number | undefined {
+    return this.#confirmed && sinceMs(this.#confirmed, momentOf(this.#world.clock))
+  }
+
+  /** One round at a time. */
+  async #ask(): Promise<void> {
+    if (this.#isAsking) return
+    this.#isAsking = true
+    // Use the start of the round. Leadership may already be lost by the time the replies arrive.
+    const began = momentOf(this.#world.clock)
+    try {
+      await this.#world.confirm()
+      this.#confirmed = began
+    } catch {
+      // There is no quorum, or the term has ended. Keep the previous confirmation.
+    } finally {
+      this.#isAsking = false
+    }
+  }
+}

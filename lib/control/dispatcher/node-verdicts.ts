@@ -1,0 +1,260 @@
+/**
+ * Decides the state of each node from the leader's current evidence. Pure and stateless: once the changes are applied a second
+ * run finds none, and a new leader reaches the same result from the same evidence.
+ *
+ * - A node is down within a second if its link ended and its host then refused a connection.
+ * - A node that two members report as failed is down after `lostAfterMs` of silence, so it survives a short partition.
+ * - Silence alone makes a node degraded: it keeps its tasks but gets no new ones. After the pause tolerance the node is down.
+ * - The brake: if a third of the nodes fall silent together, the leader itself may be partitioned, so no task moves for `holdMs`.
+ *   Held nodes stay held while others return. The hold is stored in their records and survives a leader change.
+ * Source: the zone brake of Kubernetes' node controller; Rapid (arXiv 1803.03620) for the cut.
+ */
+
+import { earlier } from '../../base/clock.js'
+import { diedNodeMessage, lateDeath, leftNodeMessage, type Node, type NodeState } from '../../model/node.js'
+import type { Evidence } from '../../overlay/transport/transport.js'
+import { graceMs, type HeartbeatSettings, lostAfterMs, provenDeadMs } from './heartbeat.js'
+
+/** A node's state according to SWIM membership. Times are on the local clock. */
+export interface Member {
+  /** `degraded` means that the host responds but the process does not. */
+  readonly state: 'alive' | 'degraded' | 'suspect' | 'failed' | 'left'
+  /** The number of members that reported this state. */
+  readonly accusers: number
+  /** True if the node's host refused a connection. */
+  readonly isRefused: boolean
+  readonly sinceMs: number
+  /** When a message last arrived from the member itself, on any channel. */
+  readonly heardMs: number
+}
+
+/** How a link ended. */
+export interface LinkEnd {
+  readonly evidence: Evidence
+  readonly atMs: number
+  /** True once a dial was refused. Until then the network may be the cause of the broken link. */
+  readonly isConfirmed: boolean
+}
+
+/** The leader's evidence about one node. Times are on the local clock. */
+export interface Signs {
+  /** An `expected` node is in the cluster but has not registered with this leader. */
+  readonly session: 'registered' | 'expected'
+  /** When the last session message arrived. For an expected node, when the leader began to wait for it. */
+  readonly heardMs: number
+  /** The start of the node's silence: `heardMs`, moved forward by any time that this process was stalled. */
+  readonly silentFromMs: number
+  /** How the node's link ended, if the node has not made contact since. */
+  readonly ended: LinkEnd | undefined
+  readonly member: Member | undefined
+}
+
+export interface VerdictView {
+  readonly nodes: Iterable<Pick<Node, 'id' | 'state' | 'message'>>
+  signs(node: string): Signs | undefined
+  readonly settings: HeartbeatSettings
+  readonly nowMs: number
+  /** Silence is ignored until this time, because this process was stalled and may have unread heartbeats. */
+  readonly listenUntilMs: number
+}
+
+export interface NodeVerdict {
+  readonly node: string
+  readonly state: NodeState
+  readonly message: string
+}
+
+export interface Verdicts {
+  /** Nodes whose record must change, in the order of the view. */
+  readonly changes: readonly NodeVerdict[]
+  /** When the result would change even without new evidence. */
+  readonly wakeAtMs: number | undefined
+  /** Nodes that would be down without the brake. */
+  readonly held: readonly string[]
+}
+
+/** The brake needs at least this many silent nodes. A single silent node does not suggest a partition. */
+const brakeNodesMin = 2
+/** The brake engages when at least 1 / `brakeOneIn` of the nodes are silent. */
+const brakeOneIn = 3
+/** How long the brake holds after the last node fell silent. A leader that still has its quorum by then is not partitioned. */
+const holdMs = 60_000
+/** Time for a failure report to spread, and for a live node's refutation to come back. */
+const settledMs = 200
+/** A node that membership reports as alive, but that has no working session, is down after this time. */
+export const sessionlessMs = 300_000
+
+const messages = {
+  ready: 'ready',
+  silent: 'no heartbeat',
+  paused: 'its machine answers, its process does not',
+  sessionless: 'alive, but without a session',
+  dead: diedNodeMessage,
+  failed: 'given up by other members',
+  left: leftNodeMessage,
+  held: 'silent together with many others: nothing is moved until it is clear who is cut off',
+} as const
+
+/** The verdict on one node before the brake is applied. */
+interface Finding {
+  readonly state: NodeState | 'same'
+  readonly message: string
+  /** True if silence is the only evidence. Only such nodes count towards the brake and are held by it. */
+  readonly isSilence: boolean
+  readonly nextMs: number | undefined
+}
+
+export function judgeNodes({ nodes, signs, settings, nowMs, listenUntilMs }: VerdictView): Verdicts {
+  const findings: { readonly node: Pick<Node, 'id' | 'state' | 'message'>; readonly found: Finding }[] = []
+  let up = 0
+  let lastSilentMs = Number.NEGATIVE_INFINITY
+  let lastHeldMs = Number.NEGATIVE_INFINITY
+  let silent = 0
+  for (const node of nodes) {
+    const its = signs(node.id)
+    const found = its && notBetter(node, its, findingOf(its, settings, nowMs, listenUntilMs))
+    const isGone = isDownAlready(node, found)
+    if (!isGone) up++
+    if (its === undefined || found === undefined) continue
+    findings.push({ node, found })
+    if (isGone || !found.isSilence) continue
+    silent++
+    const silentMs = its.silentFromMs + graceMs(settings)
+    lastSilentMs = Math.max(lastSilentMs, silentMs)
+    if (node.message === messages.held) lastHeldMs = Math.max(lastHeldMs, silentMs)
+  }
+  const areTogether = silent >= brakeNodesMin && silent * brakeOneIn >= up
+  // Held nodes stay held while others return. Otherwise the last few would fall below the threshold and be marked down.
+  const holdUntilMs = { all: areTogether ? lastSilentMs + holdMs : Number.NEGATIVE_INFINITY, held: lastHeldMs + holdMs }
+  const changes: NodeVerdict[] = []
+  const held: string[] = []
+  let wakeAtMs: number | undefined
+  for (const { node, found } of findings) {
+    let { state, message } = found
+    const wasHeld = node.message === messages.held
+    const untilMs = wasHeld ? Math.max(holdUntilMs.all, holdUntilMs.held) : holdUntilMs.all
+    const isHeld = found.isSilence && nowMs < untilMs
+    if (isHeld) {
+      if (state === 'down') held.push(node.id)
+      state = 'degraded'
+      message = messages.held
+      wakeAtMs = earlier(wakeAtMs, untilMs)
+    }
+    wakeAtMs = earlier(wakeAtMs, found.nextMs)
+    // An `unknown` node is already treated as degraded, so keep that state until the node would be down.
+    const isUnheard = state === 'degraded' && node.state === 'unknown' && found.state !== 'down'
+    // Update the record when the reason for `degraded` changes, because operators read it.
+    const isSaid = state !== 'degraded' || message === node.message
+    const isSame = state === 'same' || isUnheard || (state === node.state && isHeld === wasHeld && isSaid)
+    if (!isSame) changes.push({ node: node.id, state: state as NodeState, message })
+  }
+  return { changes, wakeAtMs, held }
+}
+
+/** True if the node is recorded as down without contrary evidence, or is proved dead. The brake ignores such nodes. */
+function isDownAlready({ state }: Pick<Node, 'state'>, found: Finding | undefined): boolean {
+  if (found === undefined || found.state === 'same') return state === 'down'
+  return found.state === 'down' && (state === 'down' || !found.isSilence)
+}
+
+/** A node that is down and has not registered again must not become degraded merely because its silence timer restarted. */
+function notBetter({ state }: Pick<Node, 'state'>, { session }: Signs, found: Finding): Finding {
+  return state === 'down' && session === 'expected' && found.state === 'degraded'
+    ? { ...found, state: 'same', isSilence: false }
+    : found
+}
+
+/**
+ * A failure or leave from before this term takes effect once the node has had the grace period to register. For an expected node,
+ * `heardMs` is not a sign of life and must not override the report.
+ */
+function sinceBegun(signs: Signs, settings: HeartbeatSettings): Signs {
+  const { session, heardMs, silentFromMs, member } = signs
+  const isGone = member?.state === 'left' || member?.state === 'failed'
+  if (session !== 'expected' || !isGone || member.sinceMs >= heardMs) return signs
+  // The proof of a leader's death races with the election that the death causes. The order of the two must not matter.
+  const isFreshProof =
+    member.state === 'failed' &&
+    member.isRefused &&
+    member.heardMs <= member.sinceMs &&
+    heardMs - member.sinceMs < settings.heartbeatMs / 2
+  return { ...signs, member: { ...member, sinceMs: isFreshProof ? heardMs : silentFromMs + graceMs(settings) } }
+}
+
+function findingOf(given: Signs, settings: HeartbeatSettings, nowMs: number, listenUntilMs: number): Finding {
+  const signs = sinceBegun(given, settings)
+  const { session, heardMs, silentFromMs, member } = signs
+  const isHeardSince = (atMs: number): boolean => Math.max(heardMs, member?.heardMs ?? heardMs) > atMs
+  if (member?.state === 'left' && heardMs <= member.sinceMs) {
+    // A node that leaves closes its link. If the link is still open the report may be false, so wait for the next heartbeat.
+    const atMs =
+      session === 'registered' && signs.ended === undefined ? silentFromMs + 1.5 * settings.heartbeatMs : member.sinceMs
+    if (nowMs >= atMs) return certain('down', messages.left)
+    return { state: 'same', message: '', isSilence: false, nextMs: atMs }
+  }
+  if (nowMs < listenUntilMs) return { state: 'same', message: '', isSilence: false, nextMs: listenUntilMs }
+  const deadAtMs = deathAtMs(signs, settings, isHeardSince)
+  if (deadAtMs !== undefined && nowMs >= deadAtMs) return certain('down', deathMessage(given, nowMs))
+  const quiet = silenceOf(signs, settings, nowMs)
+  const nextMs = earlier(deadAtMs, quiet.nextMs)
+  if (member?.state === 'failed' && !isHeardSince(member.sinceMs)) {
+    // Several accusers rule out a fault of the leader's own link. The brake still applies unless the host refused a dial.
+    const atMs = member.isRefused ? member.sinceMs + settings.heartbeatMs : lostAtMs(signs, member, settings)
+    const isCredible = member.accusers >= 2
+    if (isCredible && nowMs >= atMs) return { state: 'down', message: messages.failed, isSilence: !member.isRefused, nextMs }
+    const state = quiet.state === 'down' ? 'down' : 'degraded'
+    return { ...quiet, state, message: messages.failed, nextMs: earlier(isCredible ? atMs : undefined, nextMs) }
+  }
+  if (quiet.state === 'same' && member?.state === 'degraded' && heardMs <= member.sinceMs)
+    return { state: 'degraded', message: messages.paused, isSilence: false, nextMs }
+  if (quiet.state === 'same' && session === 'registered')
+    return { state: 'ready', message: messages.ready, isSilence: false, nextMs }
+  return { ...quiet, nextMs }
+}
+
+/** When a node reported as failed has been silent long enough, since its last message on any channel or the start of the term. */
+function lostAtMs({ session, silentFromMs }: Signs, member: Member, settings: HeartbeatSettings): number {
+  const patienceMs = session === 'registered' ? lostAfterMs(settings) : graceMs(settings)
+  return Math.max(member.sinceMs + settledMs, member.heardMs + lostAfterMs(settings), silentFromMs + patienceMs)
+}
+
+/** When the node's process counts as dead, if its host refused a connection and the node has not made contact since. */
+function deathAtMs(
+  { session, silentFromMs, ended, member }: Signs,
+  settings: HeartbeatSettings,
+  isHeardSince: (atMs: number) => boolean,
+): number | undefined {
+  if (member?.state === 'failed' && member.isRefused && member.accusers >= 2 && !isHeardSince(member.sinceMs)) {
+    // A worker behind NAT refuses all dials but still sends heartbeats, so wait for its next heartbeat.
+    const isLinked = session === 'registered' && ended === undefined
+    return isLinked ? Math.max(member.sinceMs, silentFromMs + 1.5 * settings.heartbeatMs) : member.sinceMs
+  }
+  if (ended === undefined || !ended.isConfirmed || isHeardSince(ended.atMs)) return undefined
+  const waitMs = provenDeadMs(ended.evidence, settings)
+  return waitMs === undefined ? undefined : ended.atMs + waitMs
+}
+
+/** The time that a new leader has waited for a dead node counts towards the wait for that node's containers. */
+function deathMessage({ session, heardMs, member }: Signs, nowMs: number): string {
+  const hasWaited = member?.state === 'failed' && nowMs - Math.max(member.sinceMs, heardMs) >= lateDeath.afterMs
+  return session === 'expected' && hasWaited ? lateDeath.message : messages.dead
+}
+
+/** The verdict from silence alone: unchanged within the grace period, then degraded, and down after the pause tolerance. */
+function silenceOf({ session, silentFromMs, member }: Signs, settings: HeartbeatSettings, nowMs: number): Finding {
+  const degradedAtMs = silentFromMs + graceMs(settings)
+  const isAlive = member?.state === 'alive' && nowMs - member.heardMs < settings.pauseToleranceMs
+  const downAtMs = silentFromMs + (isAlive ? sessionlessMs : Math.max(settings.pauseToleranceMs, graceMs(settings)))
+  if (nowMs < degradedAtMs) return { state: 'same', message: '', isSilence: false, nextMs: degradedAtMs }
+  // A silent session counts towards the brake even if membership reports the node alive. A live node without a session may only
+  // be waiting to register.
+  const isSilence = !isAlive || session === 'registered'
+  if (nowMs >= downAtMs) return { state: 'down', message: messages.silent, isSilence, nextMs: undefined }
+  if (!isAlive) return { state: 'degraded', message: messages.silent, isSilence, nextMs: downAtMs }
+  const believedUntilMs = (member?.heardMs ?? nowMs) + settings.pauseToleranceMs
+  return { state: 'degraded', message: messages.sessionless, isSilence, nextMs: Math.min(downAtMs, believedUntilMs) }
+}
+
+function certain(state: NodeState, message: string): Finding {
+  return { state, message, isSilence: false, nextMs: undefined }
+}

@@ -1,0 +1,186 @@
+/** Runs `judgeNodes` during a term: schedules the checks, records the verdicts and retries failed writes. */
+import type { Clock } from '../../base/clock.js'
+import type { NodeState } from '../../model/node.js'
+import type { Evidence } from '../../overlay/transport/transport.js'
+import type { View } from '../../protocol/store/view.js'
+import type { AwakeTime } from './awake-time.js'
+import { Confirmations, type DialFinding } from './confirmations.js'
+import { type HeartbeatSettings, provenDeadMs } from './heartbeat.js'
+import { judgeNodes, type Member } from './node-verdicts.js'
+import type { Sessions } from './sessions.js'
+
+/** The leader's view of which nodes are alive. Implemented over SWIM. */
+export interface Membership {
+  /** undefined: nothing is known of this node. */
+  member(node: string): Member | undefined
+  /** Calls `changed` after every change. Returns a function that unsubscribes. */
+  observe(changed: () => void): () => void
+}
+
+export interface NodeWatchWorld {
+  readonly clock: Clock
+  readonly awake: Pick<AwakeTime, 'lostMs'>
+  readonly sessions: Sessions
+  readonly membership: Membership | undefined
+  /** Connects to an address and disconnects. Never rejects. Without this function, broken links cannot be confirmed. */
+  readonly dial: ((address: string) => Promise<DialFinding>) | undefined
+  settings(): HeartbeatSettings
+  view(): View
+  /** Resolves when the state is committed. */
+  record(node: string, state: NodeState, message: string): Promise<void>
+  /** Called when the node is down, to end its streams. */
+  lost(node: string): void
+}
+
+/**
+ * The minimum pause between two checks. A check costs about 1 µs per node, so large clusters pause 1 ms per `nodesPerPauseMs`.
+ */
+const pauseLeastMs = 20
+const nodesPerPauseMs = 50
+
+export class NodeWatch {
+  readonly #world: NodeWatchWorld
+  readonly #confirmations: Confirmations | undefined
+  /** Verdicts whose proposals are in flight. */
+  readonly #recording = new Map<string, NodeState>()
+  /** Nodes judged down whose records do not show it yet, each with its message. */
+  readonly #lost = new Map<string, string>()
+  #timer: { readonly atMs: number; readonly cancel: () => void } | undefined
+  #listenUntilMs = Number.NEGATIVE_INFINITY
+  #unobserve: (() => void) | undefined
+  #ended = false
+  /** The total stall time of this process at the last check. */
+  #lostMs = 0
+  #pauseMs = pauseLeastMs
+
+  constructor(world: NodeWatchWorld) {
+    this.#world = world
+    const { dial, clock } = world
+    this.#confirmations =
+      dial &&
+      new Confirmations({
+        clock,
+        dial,
+        address: (node) => world.view().node(node)?.address,
+        refused: (node) => {
+          world.sessions.confirm(node)
+          this.soon()
+        },
+      })
+  }
+
+  begin(): void {
+    this.#unobserve = this.#world.membership?.observe(() => this.soon())
+    this.soon()
+  }
+
+  end(): void {
+    this.#ended = true
+    this.#unobserve?.()
+    this.#confirmations?.end()
+    this.#timer?.cancel()
+    this.#timer = undefined
+  }
+
+  /** Schedules a check because new evidence has arrived. */
+  soon(): void {
+    this.#arm(this.#world.clock.now() + this.#pauseMs)
+  }
+
+  linkDown(node: string, evidence: Evidence): void {
+    const { sessions, clock, settings } = this.#world
+    sessions.linkDown(node, evidence, clock.now())
+    const ended = sessions.signs(node)?.ended
+    const waitMs = ended && !ended.isConfirmed ? provenDeadMs(ended.evidence, settings()) : undefined
+    if (waitMs !== undefined) this.#confirmations?.ask(node, waitMs / 2)
+    this.soon()
+  }
+
+  linkUp(node: string): void {
+    this.#world.sessions.linkUp(node)
+    this.#confirmations?.drop(node)
+  }
+
+  /** Discards pending verdicts on a node that has just registered. */
+  registered(node: string): void {
+    this.#lost.delete(node)
+    this.#recording.delete(node)
+    this.#confirmations?.drop(node)
+    this.soon()
+  }
+
+  /** A heartbeat from a node that is not recorded as ready triggers a check, which can mark it ready. */
+  heard(node: string): void {
+    if (this.#world.view().node(node)?.state !== 'ready') this.soon()
+  }
+
+  #arm(atMs: number): void {
+    if (this.#ended || (this.#timer !== undefined && this.#timer.atMs <= atMs)) return
+    this.#timer?.cancel()
+    const { clock } = this.#world
+    const cancel = clock.after(Math.max(0, atMs - clock.now()), () => this.#look(atMs))
+    this.#timer = { atMs, cancel }
+  }
+
+  #look(plannedMs: number): void {
+    const { clock, awake, sessions, membership, settings, view } = this.#world
+    this.#timer = undefined
+    const nowMs = clock.now()
+    const { lostMs } = awake
+    if (lostMs > this.#lostMs) sessions.postpone(lostMs - this.#lostMs, nowMs)
+    this.#lostMs = lostMs
+    // After a stall Node.js runs timers before it reads sockets. Wait for queued heartbeats before judging any node.
+    if (nowMs - plannedMs > settings().heartbeatMs / 2) this.#listenUntilMs = nowMs + settings().heartbeatMs
+    let nodes = 0
+    const { changes, wakeAtMs } = judgeNodes({
+      nodes: view().nodes(),
+      signs: (node) => {
+        nodes++
+        const signs = sessions.signs(node)
+        if (signs === undefined) return undefined
+        // List the fields explicitly. An object spread costs as much as the whole verdict, and there may be thousands of nodes.
+        const { session, heardMs, silentFromMs, ended } = signs
+        return { session, heardMs, silentFromMs, ended, member: membership?.member(node) }
+      },
+      settings: settings(),
+      nowMs,
+      listenUntilMs: this.#listenUntilMs,
+    })
+    this.#pauseMs = Math.max(pauseLeastMs, nodes / nodesPerPauseMs)
+    for (const { node, state, message } of changes) {
+      if (state === 'down') {
+        sessions.forget(node)
+        this.#lost.set(node, message)
+        this.#world.lost(node)
+      } else this.#record(node, state, message)
+    }
+    for (const [node, message] of this.#lost) this.#recordLoss(node, message)
+    if (wakeAtMs !== undefined) this.#arm(Math.max(wakeAtMs, nowMs + this.#pauseMs))
+  }
+
+  /** Proposes `down` until it is recorded, the node is removed, or the node returns. */
+  #recordLoss(node: string, message: string): void {
+    const record = this.#world.view().node(node)
+    if (record === undefined || record.state === 'down' || this.#world.sessions.signs(node) !== undefined) this.#lost.delete(node)
+    else this.#record(node, 'down', message)
+  }
+
+  #record(node: string, state: NodeState, message: string): void {
+    if (this.#recording.get(node) === state) return
+    this.#recording.set(node, state)
+    const done = (): void => {
+      if (this.#recording.get(node) === state) this.#recording.delete(node)
+    }
+    this.#world.record(node, state, message).then(
+      () => {
+        done()
+        this.soon()
+      },
+      () => {
+        done()
+        // The proposal failed, for example without a quorum. Check again later, and record the verdict if it still holds.
+        this.#arm(this.#world.clock.now() + this.#world.settings().heartbeatMs)
+      },
+    )
+  }
+}

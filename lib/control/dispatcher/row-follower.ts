@@ -1,0 +1,46 @@
+/** Records the task states that workers gossip, by the rules in `observed-rows`. Runs for one term. */
+
+import type { Clock } from '../../base/clock.js'
+import { pause } from '../../base/pause.js'
+import type { TaskObservation } from '../../model/command.js'
+import type { Rows, TaskRow } from '../../protocol/contract/peers/worker-rows.js'
+import type { View } from '../../protocol/store/view.js'
+import { findInRows } from './observed-rows.js'
+
+export interface RowFollowerWorld {
+  readonly rows: Rows<TaskRow>
+  readonly clock: Clock
+  view(): View
+  /** Resolves when the updates are committed. */
+  record(updates: readonly TaskObservation[]): Promise<void>
+}
+
+/** The delay after a failed proposal, before all rows are read again. */
+const retryMs = 1_000
+
+/**
+ * Reads all rows first, so that a new leader learns at once what happened during the election. Then follows the changes.
+ * Workers report the same states over their sessions. The first report is recorded, and the duplicate changes nothing.
+ */
+export async function followRows({ rows, clock, view, record }: RowFollowerWorld, signal: AbortSignal): Promise<void> {
+  while (!signal.aborted) {
+    const over = new AbortController()
+    const changes = rows.watch(AbortSignal.any([signal, over.signal]))[Symbol.asyncIterator]()
+    try {
+      // Subscribe before reading all rows, so that no change is missed. Duplicates are harmless.
+      const first = changes.next()
+      await record(findInRows(rows.rows(), view()))
+      for (let next = await first; next.done !== true; next = await changes.next()) {
+        const present = next.value.flatMap(({ owner, key, next }) => (next === undefined ? [] : [{ owner, key, value: next }]))
+        await record(findInRows(present, view()))
+      }
+    } catch {
+      // There is no quorum, or the batch is full. The next round reads all rows again.
+    } finally {
+      // An abandoned watch would buffer changes forever.
+      over.abort()
+      void changes.return?.()
+    }
+    await pause(clock, retryMs, signal)
+  }
+}

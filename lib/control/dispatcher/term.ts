@@ -1,0 +1,460 @@
+/** The dispatcher's state for one leader term: sessions, timers, assignments and reports. A term cannot be restarted. */
+
+import type { Clock } from '../../base/clock.js'
+import { type Deferred, deferred } from '../../base/deferred.js'
+import { SkeinError } from '../../base/errors.js'
+import type { Random } from '../../base/random.js'
+import { checkNodeDescription } from '../../model/check-node.js'
+import { isRefused } from '../../model/cluster.js'
+import type { TaskObservation } from '../../model/command.js'
+import { changesHealth, isDelayed } from '../../model/health.js'
+import { levelOf } from '../../model/level.js'
+import { keptNodeMessage, type NodeDescription, stoppedNodeMessage } from '../../model/node.js'
+import { canAdvance, type TaskState, taskId } from '../../model/task.js'
+import type { Evidence } from '../../overlay/transport/transport.js'
+import type { Endpoints } from '../../protocol/contract/networks.js'
+import {
+  type Assignments,
+  type BeatAnswer,
+  type ManagerAddress,
+  reportedStates,
+  type SessionHello,
+  type SessionOpened,
+  type TaskReport,
+} from '../../protocol/contract/peers/session.js'
+import type { Rows, TaskRow } from '../../protocol/contract/peers/worker-rows.js'
+import type { Op } from '../../protocol/store/command.js'
+import type { Change, Store } from '../../protocol/store/index.js'
+import { AssignmentFeed, type OpenSecret } from './assignments.js'
+import { AwakeTime } from './awake-time.js'
+import { BudgetSource } from './budget-source.js'
+import { CatalogSource } from './catalog-source.js'
+import type { DialFinding } from './confirmations.js'
+import { Contacts } from './contacts.js'
+import { beatPeriodMs, type HeartbeatSettings } from './heartbeat.js'
+import { LeaderConfirmation } from './leader-confirmation.js'
+import { type Membership, NodeWatch } from './node-watch.js'
+import { RegistrationLimit, type RegistrationLimitOptions } from './registration-limit.js'
+import { followRows } from './row-follower.js'
+import { Sessions } from './sessions.js'
+import { StatusBatch } from './status-batch.js'
+
+export interface DispatcherWorld {
+  readonly store: Pick<Store, 'view' | 'onChange' | 'submit'>
+  readonly clock: Clock
+  readonly random: Random
+  /** The cluster's present settings. */
+  settings(): HeartbeatSettings
+  /** Where managers can be reached now. */
+  managers(): readonly ManagerAddress[]
+  /** Liveness according to SWIM. If omitted, only sessions and links provide evidence. */
+  readonly membership?: Membership | undefined
+  /** Connects to an address and disconnects. Never rejects. Without this function, broken links cannot be confirmed. */
+  readonly dial?: ((address: string) => Promise<DialFinding>) | undefined
+  /** Resolves when a quorum has confirmed this leader after the call. If omitted, heartbeat replies carry no `ledAgoMs`. */
+  readonly confirm?: (() => Promise<void>) | undefined
+  /** The rate limit on worker registrations. */
+  readonly admission?: RegistrationLimitOptions | undefined
+  /** Decrypts the secrets that tasks need. If omitted, no secret can be delivered. */
+  readonly openSecret?: OpenSecret | undefined
+  /** Task states that workers gossip. If omitted, states arrive only through sessions. */
+  readonly rows?: Rows<TaskRow> | undefined
+  /** The source of `CatalogTask.ports`. */
+  readonly watchEndpoints?: Endpoints['watch'] | undefined
+}
+
+type NodeStatus = Extract<Op, { op: 'node.status' }>
+
+interface Stream {
+  readonly session: string
+  woken: Deferred<void>
+  /** Ids of the node's tasks that changed since the last message. */
+  readonly changed: Set<string>
+}
+
+/** The deadline of the dispatcher's proposals. A proposal that misses it counts as failed and is retried. */
+const proposeMs = 5_000
+/** Longest message of a task in the log: a thousand reports fit one command with room to spare. */
+const messageLengthMax = 300
+/** Descriptions are large; this many fit one command. */
+const nodesPerProposal = 100
+
+/** Changes of the catalog within this time reach the workers in one message. Every such message goes to every node. */
+const routesMs = 25
+
+const workerStates: ReadonlySet<TaskState> = new Set(reportedStates)
+
+export class Term {
+  readonly #world: DispatcherWorld
+  readonly #sessions: Sessions
+  readonly #admission: RegistrationLimit
+  readonly #streams = new Map<string, Stream>()
+  readonly #nodes: StatusBatch<string, NodeStatus>
+  readonly #tasks: StatusBatch<number, TaskObservation>
+  readonly #watch: NodeWatch
+  readonly #awake: AwakeTime
+  /** The nodes whose tasks this leader has recorded at a registration. */
+  readonly #reported = new Set<string>()
+  readonly #contacts: Contacts
+  readonly #confirmation: LeaderConfirmation | undefined
+  /** Descriptions with a field that waits for a higher level than `level`, by node. */
+  readonly #withheld = new Map<
+    string,
+    { readonly session: string; readonly description: NodeDescription; readonly level: number }
+  >()
+  readonly #ending = new AbortController()
+  readonly #catalog = new CatalogSource((id) => this.#world.openSecret?.(id))
+  readonly #budgets = new BudgetSource()
+  #cancelCatalog: (() => void) | undefined
+  #followsPorts = false
+  #cleanups: (() => void)[] = []
+  #following: Promise<void> = Promise.resolve()
+
+  constructor(world: DispatcherWorld) {
+    this.#world = world
+    this.#sessions = new Sessions(world.random)
+    this.#admission = new RegistrationLimit(world.random, world.admission)
+    this.#awake = new AwakeTime(world.clock)
+    this.#contacts = new Contacts(this.#awake)
+    this.#confirmation = world.confirm && new LeaderConfirmation({ clock: world.clock, confirm: world.confirm })
+    this.#nodes = new StatusBatch({
+      clock: world.clock,
+      itemsMax: nodesPerProposal,
+      merge: (was, next) => ({ ...was, ...next }),
+      propose: (ops) => this.#submit(ops),
+    })
+    this.#tasks = new StatusBatch({
+      clock: world.clock,
+      merge: (was, next) => (canAdvance(was.state, next.state) || changesHealth(was, next) ? next : was),
+      propose: (updates) => this.#submit([{ op: 'tasks.observe', updates }]),
+    })
+    this.#watch = new NodeWatch({
+      clock: world.clock,
+      awake: this.#awake,
+      sessions: this.#sessions,
+      membership: world.membership,
+      dial: world.dial,
+      settings: () => world.settings(),
+      view: () => world.store.view(),
+      record: (id, state, message) => this.#nodes.add([[id, { op: 'node.status', id, state, message }]]),
+      lost: (node) => this.#wake(node),
+    })
+  }
+
+  /**
+   * No node has registered with this leader yet. A ready node stays ready if membership reports it alive, and otherwise becomes
+   * unknown until it registers. A leader change alone marks no node down.
+   */
+  begin(): void {
+    const { store, clock, membership } = this.#world
+    const unheard: [string, NodeStatus][] = []
+    for (const { id, state } of store.view().nodes()) {
+      if (state === 'down') continue
+      this.#sessions.expect(id, clock.now())
+      if (state === 'ready' && membership?.member(id)?.state !== 'alive')
+        unheard.push([id, { op: 'node.status', id, state: 'unknown', message: 'the new leader has not heard of it yet' }])
+    }
+    this.#nodes.add(unheard).catch(() => {
+      // The nodes then stay recorded as ready, but their silence is still detected.
+    })
+    this.#catalog.begin(store.view())
+    for (const { id, spec } of store.view().services()) this.#budgets.set(id, spec)
+    void this.#followPorts()
+    this.#cleanups.push(store.onChange((changes) => this.#changed(changes)))
+    this.#watch.begin()
+    this.#confirmation?.begin(this.#world.settings().heartbeatMs)
+    this.#following = this.#followRows()
+  }
+
+  /** Closes every session. Resolves when all work of this term has finished. */
+  async end(): Promise<void> {
+    this.#ending.abort()
+    for (const cleanup of this.#cleanups.splice(0)) cleanup()
+    this.#cancelCatalog?.()
+    this.#watch.end()
+    this.#awake.stop()
+    this.#confirmation?.end()
+    for (const node of this.#streams.keys()) this.#wake(node)
+    await Promise.all([this.#nodes.close(notLeading()), this.#tasks.close(notLeading()), this.#following])
+  }
+
+  async open(node: string, { description, address, reports }: SessionHello): Promise<SessionOpened> {
+    await this.#refuseStranger(node)
+    const checked = checkNodeDescription(description)
+    const { clock } = this.#world
+    const retryAfterMs = this.#admission.ask(clock.now(), node)
+    if (retryAfterMs !== undefined) {
+      // A registration attempt shows that the node is alive, so waiting for admission does not count as silence.
+      this.#sessions.heard(node, clock.now())
+      const words = `too many workers register at once; ask again in ${retryAfterMs} ms`
+      throw new SkeinError('ERR_SKEIN_BUSY', words, { limit: 'sessions', retryAfterMs })
+    }
+    // Opening a session commits an entry, which confirms this leader. The reply therefore resets the node's self-fencing timer.
+    this.#contacts.answer(node)
+    // Record the reports before marking the node ready. Otherwise tasks that ended during its absence would appear to be running.
+    await this.#tasks.add(this.#updatesOf(node, reports).updates)
+    this.#reported.add(node)
+    const session = this.#sessions.register(node, clock.now())
+    this.#watch.registered(node)
+    this.#wake(node)
+    const status: NodeStatus = {
+      op: 'node.status',
+      id: node,
+      state: 'ready',
+      message: 'ready',
+      description: this.#recordable(node, session, checked),
+      address,
+    }
+    try {
+      await this.#nodes.add([[node, status]])
+    } catch (error) {
+      this.#sessions.withdraw(node, session, clock.now())
+      throw error
+    }
+    return { session, heartbeatMs: beatPeriodMs(this.#world.settings(), this.#world.random), managers: this.#world.managers() }
+  }
+
+  /** Older managers would drop a newer field, and their tables would diverge. */
+  #recordable(node: string, session: string, description: NodeDescription): NodeDescription {
+    const level = levelOf(this.#world.store.view().cluster)
+    const { driverStatus, driverAbilities, generic, ...older } = description
+    const isKnown = (driverStatus === undefined || level >= 3) && ((driverAbilities ?? generic) === undefined || level >= 5)
+    const statuses = Object.entries(driverStatus ?? {})
+    if (isKnown && (level >= 6 || statuses.every(([, { warning }]) => warning === undefined))) {
+      this.#withheld.delete(node)
+      return description
+    }
+    this.#withheld.set(node, { session, description, level })
+    if (driverStatus === undefined || level < 3) return older
+    const known = Object.fromEntries(statuses.map(([name, { warning: _warning, ...status }]) => [name, status]))
+    return { ...(level >= 5 ? description : older), driverStatus: known }
+  }
+
+  #recordWithheld(): void {
+    const now = levelOf(this.#world.store.view().cluster)
+    for (const [id, { session, description: whole, level }] of this.#withheld) {
+      if (now <= level) continue
+      if (!this.#sessions.holds(id, session)) {
+        this.#withheld.delete(id)
+        continue
+      }
+      const description = this.#recordable(id, session, whole)
+      // After a failure the node's next registration brings the fields. Until then the node rejects what it cannot run.
+      this.#nodes.add([[id, { op: 'node.status', id, state: 'ready', message: 'ready', description }]]).catch(() => {})
+    }
+  }
+
+  beat(node: string, session: string, agoMs = 0): BeatAnswer {
+    this.#signOfLife(node, session, agoMs)
+    this.#contacts.answer(node)
+    const heartbeatMs = beatPeriodMs(this.#world.settings(), this.#world.random)
+    const ledAgoMs = this.#confirmation?.agoMs()
+    return { heartbeatMs, ...(ledAgoMs !== undefined && { ledAgoMs }) }
+  }
+
+  /** Milliseconds during which no leader can have replied to the node. */
+  silentMs(node: string): number {
+    return this.#contacts.silentMs(node)
+  }
+
+  isUnheard(node: string): boolean {
+    return !this.#reported.has(node)
+  }
+
+  /** If the agent opens a second stream for the session, the first stream ends. */
+  async *assignments(node: string, session: string, signal: AbortSignal): AsyncGenerator<Assignments, void, void> {
+    this.#refuseWithoutSession(node, session)
+    const feed = new AssignmentFeed(node, this.#world.openSecret, this.#catalog.reader(), () => this.#budgets.all)
+    const stream: Stream = { session, woken: deferred(), changed: new Set() }
+    this.#wake(node)
+    this.#streams.set(node, stream)
+    const onAbort = (): void => stream.woken.resolve()
+    signal.addEventListener('abort', onAbort)
+    try {
+      yield feed.complete(this.#world.store.view(), this.#world.managers())
+      while (!signal.aborted && this.#streams.get(node) === stream) {
+        this.#refuseWithoutSession(node, session)
+        const message = feed.difference(this.#world.store.view(), this.#world.managers(), stream.changed)
+        stream.changed.clear()
+        if (message !== undefined) yield message
+        else await stream.woken.promise
+        stream.woken = deferred()
+      }
+    } finally {
+      signal.removeEventListener('abort', onAbort)
+      if (this.#streams.get(node) === stream) this.#streams.delete(node)
+    }
+  }
+
+  async report(node: string, session: string, reports: readonly TaskReport[]): Promise<{ readonly forget: readonly string[] }> {
+    // A node that has left may still report how its tasks ended. Such a report is not a sign of life.
+    if (!this.#sessions.hasLeft(node, session)) this.#signOfLife(node, session)
+    const { updates, forget } = this.#updatesOf(node, reports)
+    await this.#tasks.add(updates)
+    return { forget }
+  }
+
+  /** Splits a worker's reports into updates to record and ids of tasks that the worker must forget. */
+  #updatesOf(
+    node: string,
+    reports: readonly TaskReport[],
+  ): { readonly updates: readonly (readonly [number, TaskObservation])[]; readonly forget: readonly string[] } {
+    const view = this.#world.store.view()
+    const forget: string[] = []
+    const updates: [number, TaskObservation][] = []
+    for (const { id, state, message, exitCode } of reports) {
+      if (!workerStates.has(state)) {
+        throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', `report of ${id}: a worker may not report the state ${state}`, {
+          path: 'reports.state',
+        })
+      }
+      const task = view.taskById(id)
+      // After recovery from older state, a task id may have been reissued to another node. This worker must then stop its copy.
+      if (task === undefined || task.node !== node) {
+        forget.push(id)
+        continue
+      }
+      // Older managers would skip a change of health, and their tables would diverge.
+      const level = isDelayed(task) || isDelayed({ message }) ? 5 : 3
+      const isHealthChange =
+        levelOf(view.cluster) >= level && changesHealth({ state: task.observed, message: task.message }, { state, message })
+      if (!canAdvance(task.observed, state) && !isHealthChange) continue
+      const update = { task: task.handle, state, message: message.slice(0, messageLengthMax) }
+      updates.push([task.handle, exitCode === undefined ? update : { ...update, exitCode }])
+    }
+    return { updates, forget }
+  }
+
+  async leave(node: string, session: string, tasks?: 'keep'): Promise<void> {
+    this.#refuseWithoutSession(node, session)
+    this.#sessions.leave(node, session)
+    this.#wake(node)
+    try {
+      await this.#nodes.add([
+        [node, { op: 'node.status', id: node, state: 'down', message: tasks === 'keep' ? keptNodeMessage : stoppedNodeMessage }],
+      ])
+    } catch (error) {
+      // The node is still recorded as up, so let the usual silence detection mark it down.
+      this.#sessions.expect(node, this.#world.clock.now())
+      this.#watch.soon()
+      throw error
+    }
+  }
+
+  linkDown(node: string, evidence: Evidence): void {
+    this.#watch.linkDown(node, evidence)
+  }
+
+  linkUp(node: string): void {
+    this.#watch.linkUp(node)
+  }
+
+  async #submit(ops: readonly Op[]): Promise<void> {
+    await this.#world.store.submit(ops, { by: 'leader', deadlineMs: proposeMs, signal: this.#ending.signal })
+  }
+
+  async #followRows(): Promise<void> {
+    const { rows, clock, store } = this.#world
+    if (rows === undefined) return
+    const record = (updates: readonly TaskObservation[]): Promise<void> =>
+      this.#tasks.add(updates.map((update) => [update.task, update] as const))
+    await followRows({ rows, clock, view: () => store.view(), record }, this.#ending.signal)
+  }
+
+  #changed(changes: readonly Change[]): void {
+    if (this.#withheld.size > 0) this.#recordWithheld()
+    const touched = new Set<string>()
+    for (const change of changes) {
+      if (change.kind === 'task') {
+        const task = change.type === 'set' ? change.object : change.was
+        if (task.node === undefined) continue
+        touched.add(task.node)
+        this.#streams.get(task.node)?.changed.add(taskId(task))
+      }
+      if (change.kind === 'service' && this.#budgets.apply(change)) for (const node of this.#streams.keys()) touched.add(node)
+      if (change.kind !== 'node') continue
+      this.#nodeChanged(change)
+      // Wake all streams only if the manager list may have changed. Doing so for each joining worker would take quadratic time.
+      if (concernsManagers(change)) for (const node of this.#streams.keys()) touched.add(node)
+    }
+    for (const node of touched) this.#wake(node)
+    if (this.#catalog.apply(this.#world.store.view(), changes)) this.#sendCatalogSoon()
+  }
+
+  /** Begins with the catalog's first entry, so that a cluster without ports does not pay for the watch. */
+  async #followPorts(): Promise<void> {
+    if (this.#followsPorts || this.#catalog.isEmpty) return
+    this.#followsPorts = true
+    const { signal } = this.#ending
+    for await (const changes of this.#world.watchEndpoints?.({ signal }) ?? [])
+      for (const { next } of changes) if (next && !signal.aborted && this.#catalog.setPorts(next)) this.#sendCatalogSoon()
+  }
+
+  #sendCatalogSoon(): void {
+    void this.#followPorts()
+    this.#cancelCatalog ??= this.#world.clock.after(routesMs, () => {
+      this.#cancelCatalog = undefined
+      for (const node of this.#streams.keys()) this.#wake(node)
+    })
+  }
+
+  #nodeChanged(change: Extract<Change, { kind: 'node' }>): void {
+    if (change.type === 'removed') {
+      this.#sessions.forget(change.was.id)
+    } else if (change.was === undefined) {
+      this.#sessions.expect(change.object.id, this.#world.clock.now())
+      this.#watch.soon()
+    }
+  }
+
+  #wake(node: string): void {
+    this.#streams.get(node)?.woken.resolve()
+  }
+
+  #signOfLife(node: string, session: string, agoMs = 0): void {
+    if (this.#ending.signal.aborted) throw notLeading()
+    if (!this.#sessions.beat(node, session, this.#world.clock.now() - agoMs)) throw sessionInvalid(node)
+    this.#watch.heard(node)
+  }
+
+  #refuseWithoutSession(node: string, session: string): void {
+    if (this.#ending.signal.aborted) throw notLeading()
+    if (!this.#sessions.holds(node, session)) throw sessionInvalid(node)
+  }
+
+  /** Refuses a node that has no record. The error stops the peer, so it must not rest on stale tables. */
+  async #refuseStranger(node: string): Promise<void> {
+    if (this.#ending.signal.aborted) throw notLeading()
+    const { store, confirm } = this.#world
+    if (store.view().node(node) !== undefined) return
+    // A leader that was deposed without noticing lacks the records of nodes that have joined since.
+    await confirm?.().catch(() => {
+      throw notLeading()
+    })
+    const view = store.view()
+    if (view.node(node) !== undefined) return
+    if (view.cluster !== undefined && isRefused(view.cluster, node)) {
+      throw new SkeinError('ERR_SKEIN_REMOVED', `node ${node} was removed; start it with an empty directory to join again`, {
+        node,
+      })
+    }
+    const words = `node ${node}: this cluster has no record of it; start it with an empty directory and a join string`
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'node', ref: node })
+  }
+}
+
+function concernsManagers(change: Extract<Change, { kind: 'node' }>): boolean {
+  const next = change.type === 'set' ? change.object : undefined
+  if (change.was?.role !== 'manager' && next?.role !== 'manager') return false
+  return change.was?.role !== next?.role || change.was?.address !== next?.address
+}
+
+export function notLeading(): SkeinError<'ERR_SKEIN_NOT_LEADER'> {
+  return new SkeinError('ERR_SKEIN_NOT_LEADER', 'this manager does not lead; ask the others', { leader: undefined })
+}
+
+function sessionInvalid(node: string): SkeinError<'ERR_SKEIN_SESSION_INVALID'> {
+  return new SkeinError('ERR_SKEIN_SESSION_INVALID', `node ${node}: the session is unknown or has expired; register again`, {
+    node,
+  })
+}

@@ -1,0 +1,115 @@
+/** The verbs about access keys. */
+
+import { SkeinError } from '../../../base/errors.js'
+import { checkKeyName, hourOf, idOfKey, type KeyAnchor, type AccessKey as KeyRecord } from '../../../model/access-key.js'
+import { inNamespace, namespaceOf } from '../../../model/namespace.js'
+import type { AccessKey, accessVerbs } from '../../../protocol/contract/access.js'
+import { homeOf } from '../../../protocol/contract/principal.js'
+import { digestOf, issuingRoot, makeAnchor } from '../../../protocol/security/index.js'
+import type { View } from '../../../protocol/store/view.js'
+import { byName } from './filter.js'
+import type { CallContext, Handlers } from './handlers.js'
+import type { ControlWorld } from './world.js'
+import { callerName, type Writer } from './writer.js'
+
+export function accessHandlers(world: ControlWorld, { submit, once }: Writer): Handlers<keyof typeof accessVerbs> {
+  const view = () => world.store.view()
+  /** Keys that are created at the same time share the new anchor. */
+  let newest: { readonly root: string; readonly anchor: Promise<KeyAnchor> } | undefined
+  const presentAnchor = async (): Promise<KeyAnchor> => {
+    const { cluster } = view()
+    if (cluster === undefined)
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', 'the cluster is still being founded; try again', { what: 'founding' })
+    const root = digestOf(issuingRoot(cluster.access).certificate)
+    for (const anchor of view().keyAnchors()) if (anchor.root === root) return anchor
+    if (newest?.root !== root) newest = { root, anchor: makeAnchor(root, world.sealSecret) }
+    return await newest.anchor
+  }
+  return {
+    'access.create': async ({ name, role, fingerprint, expiresInMs }, context) => {
+      checkKeyName(name)
+      const anchor = await presentAnchor()
+      const key = {
+        name,
+        keyRole: role,
+        fingerprint,
+        anchor: anchor.id,
+        createdBy: callerName(view(), context),
+        ...inNamespace(context.namespace),
+        reachesAll: role === 'admin' && context.isClusterWide === true,
+        ...(expiresInMs !== undefined && { expiresAtMs: Math.ceil(world.clock.wallMs() + expiresInMs) }),
+      }
+      const first = view().keyAnchor(anchor.id) === undefined ? [{ op: 'access.anchor', ...anchor } as const] : []
+      await submit([{ op: 'access.create', ...key }, ...first], context)
+      const record = view().accessKey(idOfKey(fingerprint))
+      if (record === undefined || namespaceOf(record) !== context.namespace) throw madeBefore(name)
+      return { created: present(record), anchor: record.anchor, addresses: world.managerAddresses() }
+    },
+    'access.list': async (_, context) => {
+      const keys = keysFor(view(), context).sort(
+        (a, b) => byName({ name: namespaceOf(a) }, { name: namespaceOf(b) }) || byName(a, b),
+      )
+      return { items: keys.map(present), version: view().version, stale: false }
+    },
+    'access.self': async (_, { principal }) => {
+      const record = principal.key && view().accessKey(principal.key.id)
+      return record === undefined ? {} : { key: present(record) }
+    },
+    'access.revoke': ({ ref }, context) =>
+      once(context, () => submit([{ op: 'access.revoke', id: findKey(keysFor(view(), context), ref).id }], context)),
+    'access.used': async ({ ids }, context) => {
+      await submit([{ op: 'access.used', ids: [...ids], hourMs: hourOf(world.clock.wallMs()) }], context)
+      return null
+    },
+  }
+}
+
+function keysFor(view: View, context: CallContext): KeyRecord[] {
+  if (context.isClusterWide) return [...view.accessKeys()]
+  const keys = [...view.accessKeysIn(context.namespace)]
+  return homeOf(context.principal) === undefined ? keys : keys.filter(({ reachesAll }) => !reachesAll)
+}
+
+function findKey(keys: readonly KeyRecord[], ref: string): KeyRecord {
+  const byId = keys.filter(({ id }) => id === ref)
+  const found = byId.length > 0 ? byId : keys.filter(({ name }) => name === ref)
+  const [key, another] = found
+  const detail = { kind: 'access key', ref }
+  if (key === undefined) throw new SkeinError('ERR_SKEIN_NOT_FOUND', `no access key ${ref}; skein access ls lists them`, detail)
+  if (another === undefined) return key
+  const some = found.slice(0, 5)
+  const words = `access key ${ref}: ${found.length} namespaces have one, such as ${some.map(namespaceOf).join(', ')}; name the namespace`
+  throw new SkeinError('ERR_SKEIN_AMBIGUOUS', words, { ...detail, candidates: some.map(({ id }) => id) })
+}
+
+function present({
+  id,
+  name,
+  role,
+  namespace,
+  reachesAll,
+  createdBy,
+  createdAtMs,
+  expiresAtMs,
+  usedAtMs,
+  version,
+}: KeyRecord): AccessKey {
+  return {
+    id,
+    name,
+    ...inNamespace(namespace),
+    role,
+    reach: reachesAll ? 'cluster' : 'namespace',
+    version,
+    createdBy,
+    createdAt: new Date(createdAtMs),
+    updatedAt: new Date(createdAtMs),
+    ...(expiresAtMs !== undefined && { expiresAt: new Date(expiresAtMs) }),
+    ...(usedAtMs !== undefined && { lastUsedAt: new Date(usedAtMs) }),
+  }
+}
+
+function madeBefore(name: string): SkeinError {
+  const words = `access key ${name}: an earlier call with this requestId has created a key, which cannot be shown again; revoke it, and use a new requestId`
+  return new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'access key', name })
+}

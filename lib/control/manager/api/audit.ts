@@ -1,0 +1,44 @@
+/** The verbs of the audit trail. */
+
+import type { StoredAudit } from '../../../model/audit.js'
+import { namespaceOf } from '../../../model/namespace.js'
+import type { AuditEntry, auditVerbs } from '../../../protocol/contract/audit.js'
+import { homeOf } from '../../../protocol/contract/principal.js'
+import type { View } from '../../../protocol/store/view.js'
+import type { Handlers } from './handlers.js'
+import type { Writer } from './writer.js'
+
+/** Entries in one answer: a few hundred KiB. */
+const pageEntries = 1_000
+
+export function auditHandlers(view: () => View, { submit }: Writer): Handlers<keyof typeof auditVerbs> {
+  return {
+    'audit.list': async ({ after, sinceMs }, { principal, namespace, isClusterWide }) => {
+      const isTenant = homeOf(principal) !== undefined
+      const only = isClusterWide ? undefined : namespace
+      // The entries of an earlier namespace of this name stay for the cluster's admin alone.
+      const fromMs = Math.max(sinceMs, isTenant ? (view().namespace(namespace)?.createdAtMs ?? 0) : 0)
+      const items: AuditEntry[] = []
+      let newest = after
+      for (const entry of view().audit.after(after, only)) {
+        if (items.length === pageEntries) return { items, newest, more: true }
+        if (entry.atMs >= fromMs) items.push(present(entry))
+        newest = entry.id
+      }
+      return { items, newest, more: false }
+    },
+    'audit.report': async ({ entries }, context) => {
+      await submit([{ op: 'audit.add', entries }], context)
+      return null
+    },
+  }
+}
+
+function present({ atMs, ...facts }: StoredAudit): AuditEntry {
+  const { by, from, action, name, detail, error, count } = facts
+  const who = from === '' || by.endsWith(` at ${from}`) ? by : `${by} at ${from}`
+  const what = [action, name, facts.namespace && `in ${facts.namespace}`, detail && `(${detail})`].filter(Boolean).join(' ')
+  const refusal = error === undefined ? '' : `: refused${count === undefined ? '' : ` ${count} times`} with ${error}`
+  const outcome = error === undefined ? 'allowed' : 'refused'
+  return { ...facts, at: new Date(atMs), namespace: namespaceOf(facts), outcome, text: `${who}: ${what}${refusal}` }
+}

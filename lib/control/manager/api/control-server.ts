@@ -1,0 +1,301 @@
+import { Cancellers } from '../../../base/cancellers.js'
+import { isSkeinError, SkeinError } from '../../../base/errors.js'
+import { pause } from '../../../base/pause.js'
+import { retry, retryClassOf } from '../../../base/retry.js'
+import { setImmediate } from '../../../base/timers.js'
+import { defaultNamespace, type Sight } from '../../../model/namespace.js'
+import type { CallHead, StreamHead } from '../../../protocol/contract/call.js'
+import { busyPauseMs } from '../../../protocol/contract/call.js'
+import type { AnyVerb } from '../../../protocol/contract/control.js'
+import {
+  type ControlCaller,
+  type Params,
+  type Result,
+  type StreamVerb,
+  traitsOf,
+  unknownOutcome,
+  type Verb,
+} from '../../../protocol/contract/control.js'
+import { homeOf, type Principal } from '../../../protocol/contract/principal.js'
+import type { Status } from '../../../protocol/contract/status.js'
+import { refusalOfKey } from '../../../protocol/store/nouns/access-key/queries.js'
+import { findNamespace } from '../../../protocol/store/nouns/namespace/queries.js'
+import { Auditor } from '../audit/auditor.js'
+import { LeaderAbsence } from '../replica/leader-absence.js'
+import { censorOf } from './censor.js'
+import { coreHandlers, type FeatureHandlers } from './handler-table.js'
+import type { CallContext, Handlers, StreamContext } from './handlers.js'
+import { requestIdIn, sightOf } from './sight.js'
+import { whileLed } from './while-led.js'
+import type { ControlWorld } from './world.js'
+
+/** The longest wait between two attempts of a call after the leader was lost. */
+const retryMs = 100
+
+/** Ends an attempt for which no leader is known. Callers never see this error. */
+const noLeader = new SkeinError('ERR_SKEIN_NOT_LEADER', 'no leader is known', { leader: undefined })
+
+/**
+ * Routes the calls that have passed the gate, according to their declarations. The leader runs the handler, and a follower
+ * forwards to the leader. Without a quorum, some reads are answered from the local tables and marked stale. Other calls then
+ * fail with ERR_SKEIN_NO_QUORUM after a few election timeouts.
+ */
+export class ControlServer implements ControlCaller {
+  readonly audit: Auditor
+  readonly #world: ControlWorld
+  readonly #handlers: Handlers<AnyVerb>
+  readonly #cancellers = new Cancellers()
+  #lists: Promise<void> = Promise.resolve()
+  readonly #absence: LeaderAbsence
+
+  constructor(world: ControlWorld, ofFeatures: FeatureHandlers) {
+    this.#world = world
+    this.#absence = new LeaderAbsence(world.clock, world.leaderWaitMs, () => world.leaderNode() !== undefined)
+    this.#handlers = { ...coreHandlers(world), ...ofFeatures }
+    this.audit = new Auditor({ clock: world.clock, logger: world.logger, control: this, view: () => world.store.view() })
+  }
+
+  async call<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
+    const { stale } = traitsOf(verb)
+    const wantsOwn = stale === 'ifAsked' && 'stale' in params && params.stale && !this.#world.isStopped()
+    if (stale === 'always' || wantsOwn) return await this.#handle(verb, params, head)
+    try {
+      return await this.#callLeader(verb, params, head)
+    } catch (error) {
+      if (isSkeinError(error, 'ERR_SKEIN_BUSY')) await pause(this.#world.clock, busyPauseMs)
+      if (!isSkeinError(error, 'ERR_SKEIN_NO_QUORUM') || stale !== 'marked') throw error
+      return await this.#stale(verb, params, head).catch((absent: unknown) => {
+        // An error carries no mark, and the object may exist in entries that this manager lacks.
+        throw isSkeinError(absent, 'ERR_SKEIN_NOT_FOUND') ? error : absent
+      })
+    }
+  }
+
+  /** Retries across leader changes, until the deadline or until there has been no leader for `leaderWaitMs`. */
+  #callLeader<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
+    const { clock, leaderWaitMs } = this.#world
+    const endMs = clock.now() + head.deadlineMs
+    let giveUpMs = Math.min(endMs, clock.now() + leaderWaitMs)
+    let lastError: unknown
+    const checkActive = (): void => {
+      if (head.signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `${verb} was aborted by its caller`, { what: verb })
+      if (this.#world.isStopped()) throw this.#stopped(verb, lastError)
+    }
+    let askedAtMs = 0
+    const attempt = () => {
+      askedAtMs = clock.now()
+      return this.#route(verb, params, { ...head, deadlineMs: Math.max(1, endMs - askedAtMs) })
+    }
+    checkActive()
+    return retry(attempt, async (error) => {
+      const kind = retryClassOf(error)
+      // If an earlier attempt may have been executed, a later refusal does not settle the outcome.
+      if (kind === 'refused' && isOpen(verb, lastError)) throw outcomeUnknown(verb, head, lastError)
+      if (kind === 'refused' || kind === undefined) throw error
+      if (error !== noLeader && retryClassOf(lastError) !== 'unknown') lastError = error
+      // There was a leader until now, so the wait for the next leader starts here.
+      if (kind === 'unknown') giveUpMs = Math.min(endMs, Math.max(giveUpMs, clock.now() + leaderWaitMs))
+      // The time for which a leader worked on the call before it stepped down was no wait for a leader.
+      if (isSkeinError(error, 'ERR_SKEIN_NOT_LEADER')) giveUpMs = Math.min(endMs, giveUpMs + clock.now() - askedAtMs)
+      if (clock.now() >= giveUpMs) {
+        if (isOpen(verb, lastError)) throw outcomeUnknown(verb, head, lastError)
+        throw withoutLeader(verb, this.#world.status().quorum, lastError)
+      }
+      await this.#world.leaderChange(Math.min(retryMs, Math.max(1, giveUpMs - clock.now())), head.signal)
+      // A slow leader may use the caller's whole deadline. The call ends early only if there is no leader.
+      if (this.#world.leading()) giveUpMs = endMs
+      checkActive()
+    })
+  }
+
+  #route<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
+    if (this.#world.leading()) return this.carryOut(verb, params, head)
+    const leader = this.#world.leaderNode()
+    if (leader === undefined || leader === this.#world.node) throw noLeader
+    return this.#ask(leader, verb, params, head)
+  }
+
+  /** The error for a call on a stopped manager. The caller may retry on another manager with the same request id. */
+  #stopped(verb: Verb, lastError: unknown): SkeinError {
+    if (!isOpen(verb, lastError)) return new SkeinError('ERR_SKEIN_STOPPED', `${verb}: this peer has stopped`, { what: 'peer' })
+    const { node } = this.#world.status()
+    const words = `${verb}: this peer stopped being a manager before the answer arrived; it may have happened`
+    return new SkeinError('ERR_SKEIN_LINK_LOST', words, { node }, { cause: lastError })
+  }
+
+  /**
+   * Forwards a call, and abandons it if the leader changes. The old leader may never answer, and the new leader can be asked
+   * with the same request id.
+   * @throws {SkeinError} ERR_SKEIN_LINK_LOST (abandoned, outcome unknown) and the leader's errors
+   */
+  async #ask<V extends Verb>(leader: string, verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
+    const { clock, forward, leaderNode } = this.#world
+    const deposed = this.#cancellers.lend(head.signal)
+    const cancel = clock.every(retryMs, () => {
+      if (leaderNode() !== leader) deposed.abort()
+    })
+    try {
+      return await forward(leader, verb, params, { ...head, signal: deposed.signal })
+    } catch (error) {
+      if (!deposed.signal.aborted || head.signal?.aborted) throw error
+      const words = `node ${leader} does not lead any more, and has not answered`
+      throw new SkeinError('ERR_SKEIN_LINK_LOST', words, { node: leader }, { cause: error })
+    } finally {
+      cancel()
+      deposed.release()
+    }
+  }
+
+  /** Executes a verb on this manager, which must be the leader. @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
+  async carryOut<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
+    if (traitsOf(verb).stale === 'always') return await this.#handle(verb, params, head)
+    if (!this.#world.leading()) {
+      const leader = this.#world.leaderNode()
+      throw new SkeinError('ERR_SKEIN_NOT_LEADER', `this manager does not lead; ask ${leader ?? 'again later'}`, { leader })
+    }
+    const traits = traitsOf(verb)
+    if (traits.effect === 'read') {
+      await this.#world.linearizable(Math.min(head.deadlineMs, this.#world.leaderWaitMs))
+      if (traits.isList) await this.#listTurn()
+    } else this.#refuseWithoutQuorum(verb)
+    return await this.#handle(verb, params, head)
+  }
+
+  #handle<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
+    const whole = this.#handlers[verb] as (params: Params<V>, context: CallContext) => Promise<Result<V>>
+    const principal = head.principal ?? { role: 'manager', node: head.by }
+    const censor = this.#admit(verb, principal)
+    const handler: typeof whole = censor === undefined ? whole : (...call) => whole(...call).then(censor)
+    const sight = sightOf(principal, head.namespace, verb)
+    const audit = this.audit.entryOfChange(verb, params, { principal, namespace: sight.namespace })
+    const isClusterWide = sight.seesAll ?? (head.namespace === undefined && homeOf(principal) === undefined)
+    const context = { ...head, ...sight, principal, audit, isClusterWide }
+    const handle = (own: CallContext) =>
+      this.audit.before(verb, params, own)?.then(() => handler(params, own)) ?? handler(params, own)
+    if (sight.namespace === defaultNamespace || traitsOf(verb).stale === 'always') return handle(context)
+    return this.#handleInNamespace(verb, head, sight, (requestId) => handle({ ...context, requestId }))
+  }
+
+  /**
+   * Checks an access key again where the handler runs, because a follower may not know of a revocation yet.
+   * @returns What the key's answers must pass through. @throws {SkeinError} ERR_SKEIN_BAD_ACCESS_KEY
+   */
+  #admit<V extends AnyVerb>(verb: V, principal: Principal): ((answer: Result<V>) => Result<V>) | undefined {
+    if (principal.key === undefined) return undefined
+    const { store, clock } = this.#world
+    const refusal = refusalOfKey(store.view(), principal.key.id, clock.wallMs())
+    // A new leader may not have applied the key yet, for which the follower vouches.
+    if (refusal !== undefined && refusal.detail.reason !== 'unknown') throw refusal
+    return censorOf(verb, principal, () => store.view())
+  }
+
+  async #handleInNamespace<T>(
+    verb: Verb,
+    head: CallHead,
+    { namespace }: Sight,
+    handle: (requestId: string) => Promise<T>,
+  ): Promise<T> {
+    if (this.#world.store.view().namespace(namespace) === undefined) await this.#awaitNamespace(namespace)
+    try {
+      return await handle(requestIdIn(this.#world.store.view(), namespace, head.requestId))
+    } catch (error) {
+      // The handler knows the request under another id than its caller.
+      throw isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN') ? unknownOutcome(verb, head.requestId, error) : error
+    }
+  }
+
+  /** This manager's tables may lack a namespace that was just created. @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
+  async #awaitNamespace(namespace: string): Promise<void> {
+    await this.#world.linearizable(this.#world.leaderWaitMs)
+    findNamespace(this.#world.store.view(), namespace)
+  }
+
+  /** Serves one list per event loop turn. One Raft round can release hundreds of reads, which would delay heartbeats. */
+  async #listTurn(): Promise<void> {
+    this.#lists = this.#lists.then(() => setImmediate())
+    await this.#lists
+  }
+
+  stream<V extends StreamVerb>(
+    verb: V,
+    params: Params<V>,
+    signal: AbortSignal | undefined,
+    head: StreamHead = {},
+  ): AsyncIterable<Result<V>> {
+    const { leading, leaderNode, node } = this.#world
+    const leader = traitsOf(verb).servedBy === 'leader' && !leading() ? leaderNode() : undefined
+    if (leader === undefined || leader === node) return this.carryOutStream(verb, params, signal, head)
+    return this.#world.forwardStream(leader, verb, params, signal, head)
+  }
+
+  /** Like `stream`, for remote callers. A stream that another manager could continue ends after a few elections without a leader. */
+  streamWhileLed<V extends StreamVerb>(
+    verb: V,
+    params: Params<V>,
+    signal: AbortSignal | undefined,
+    head: StreamHead = {},
+  ): AsyncIterable<Result<V>> {
+    const { servedBy, cursor } = traitsOf(verb)
+    if (servedBy === 'leader' || cursor === undefined) return this.stream(verb, params, signal, head)
+    return whileLed(this.#absence, signal, (led) => this.carryOutStream(verb, params, led, head))
+  }
+
+  async *carryOutStream<V extends StreamVerb>(
+    verb: V,
+    params: Params<V>,
+    signal: AbortSignal | undefined,
+    head: StreamHead = {},
+  ): AsyncIterable<Result<V>> {
+    const handler = this.#handlers[verb] as (params: Params<V>, context: StreamContext) => AsyncIterable<Result<V>>
+    const { principal = { role: 'manager' } } = head
+    const sight = sightOf(principal, head.namespace, verb)
+    const { namespace } = sight
+    if (namespace !== defaultNamespace && this.#world.store.view().namespace(namespace) === undefined)
+      await this.#awaitNamespace(namespace)
+    const context = { ...sight, signal, principal }
+    const censor = this.#admit(verb, principal)
+    await this.audit.before(verb, params, context)
+    if (censor === undefined) return yield* handler(params, context)
+    for await (const item of handler(params, context)) yield censor(item)
+  }
+
+  /** A leader that has lost its majority refuses writes at once. Proposing them would leave their outcome unknown. */
+  #refuseWithoutQuorum(verb: Verb): void {
+    const { voters, reachable } = this.#world.quorum()
+    if (reachable > voters / 2) return
+    throw new SkeinError(
+      'ERR_SKEIN_NO_QUORUM',
+      `${verb} refused: only ${reachable} of ${voters} managers answer. Bring managers back`,
+      {
+        voters,
+        reachable,
+      },
+    )
+  }
+
+  /** Answers from this manager's own tables and marks the answer as stale. */
+  async #stale<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
+    // The wait for a leader may have used up the caller's deadline.
+    const answer = await this.#handle(verb, params, { ...head, deadlineMs: this.#world.leaderWaitMs })
+    return { ...(answer as object), stale: true } as Result<V>
+  }
+}
+
+/** True if an attempt left the outcome of a write unknown. Always false for a read. */
+function isOpen(verb: Verb, lastError: unknown): boolean {
+  return traitsOf(verb).effect === 'write' && retryClassOf(lastError) === 'unknown'
+}
+
+function outcomeUnknown(verb: Verb, { requestId }: CallHead, cause: unknown): SkeinError<'ERR_SKEIN_OUTCOME_UNKNOWN'> {
+  return unknownOutcome(verb, requestId, cause, 'the leader went away before it answered')
+}
+
+/** The error when no leader was found in time. Either too few managers are up, or this manager cannot reach the leader. */
+function withoutLeader(verb: Verb, { voters, reachable }: Status['quorum'], cause: unknown): SkeinError<'ERR_SKEIN_NO_QUORUM'> {
+  const needed = Math.floor(voters / 2) + 1
+  const why =
+    reachable < needed
+      ? `no leader; ${reachable} of ${voters} managers reachable, ${needed} needed. Bring managers back`
+      : `this manager knows no leader, though ${reachable} of ${voters} managers seem reachable: it may be cut off, or an election is in progress. Ask another manager, or try again`
+  return new SkeinError('ERR_SKEIN_NO_QUORUM', `${verb} refused: ${why}`, { voters, reachable }, { cause })
+}

@@ -1,0 +1,69 @@
+/** `services.ensure`. It writes through the verbs that create and replace, so images and rollouts behave as they do there. */
+
+import { nanoid } from 'nanoid'
+import { isOneOf, SkeinError } from '../../../base/errors.js'
+import { retry } from '../../../base/retry.js'
+import { planEnsure } from '../../../model/ensure.js'
+import { inNamespace } from '../../../model/namespace.js'
+import { newServiceSpec } from '../../../model/new-spec.js'
+import type { Service as ServiceRecord, ServiceSpec } from '../../../model/service.js'
+import type { Params } from '../../../protocol/contract/control.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import type { Op } from '../../../protocol/store/command.js'
+import type { View } from '../../../protocol/store/view.js'
+import type { CallContext, Handlers } from './handlers.js'
+import { presentService } from './present.js'
+import type { ControlWorld } from './world.js'
+import type { Writer } from './writer.js'
+
+type ServiceWrites = (submit: Writer['submit']) => Handlers<'services.create' | 'services.replace'>
+
+/** Identical callers need one retry. Each further retry means that a different spec was written meanwhile. */
+const retriesMax = 10
+
+export function ensureHandler(
+  world: Pick<ControlWorld, 'store' | 'linearizable'>,
+  submit: Writer['submit'],
+  writesOver: ServiceWrites,
+): Handlers<'services.ensure'> {
+  const attempt = async ({ spec, restrictedTo }: Params<'services.ensure'>, context: CallContext): Promise<Service> => {
+    await world.linearizable(context.deadlineMs)
+    const view = world.store.view()
+    const service = view.serviceByName(spec.name, context.namespace)
+    const plan = planEnsure(spec, service, service === undefined ? [] : earlierSpecs(view, service))
+    const noted: Op[] =
+      plan.type === 'leave'
+        ? []
+        : [{ op: 'service.ensured', name: spec.name, ensured: plan.ensured, ...inNamespace(context.namespace) }]
+    if (plan.type !== 'write') {
+      if (noted.length > 0 && !restrictedTo) await submit(noted, context)
+      return presentService(view, service as ServiceRecord)
+    }
+    if (restrictedTo) throw notConfirmed(spec.name, service, restrictedTo)
+    const writes = writesOver((ops, its) => submit([...ops, ...noted], its))
+    if (service === undefined) return await writes['services.create']({ spec: plan.spec }, context)
+    return await writes['services.replace']({ ref: service.id, spec: plan.spec, version: service.version }, context)
+  }
+  return {
+    'services.ensure': async (params, context) => {
+      const spec = newServiceSpec(params.spec)
+      // Each attempt is a different write. The remembered digest makes a repeated request harmless.
+      return await retry(
+        () => attempt({ ...params, spec }, { ...context, requestId: nanoid() }),
+        (error, retries) => {
+          if (retries === retriesMax || !isOneOf(error, ['ERR_SKEIN_ALREADY_EXISTS', 'ERR_SKEIN_VERSION_CONFLICT'])) throw error
+        },
+      )
+    },
+  }
+}
+
+function earlierSpecs(view: View, { id, previous, kept = [] }: ServiceRecord): readonly ServiceSpec[] {
+  return [...kept.map(({ specVersion }) => view.spec(id, specVersion)?.source), previous].filter((spec) => spec !== undefined)
+}
+
+function notConfirmed(name: string, service: ServiceRecord | undefined, role: string): SkeinError<'ERR_SKEIN_FORBIDDEN'> {
+  const fact = service === undefined ? 'does not exist' : 'has never had this spec'
+  const words = `service ${name} ${fact}, and a worker’s key can only confirm a service; call services.ensure on a manager first`
+  return new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role, verb: 'control.services.ensure' })
+}

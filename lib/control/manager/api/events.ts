@@ -1,0 +1,33 @@
+/** The verb that reads the cluster's history. */
+
+import type { EventKind, StoredEvent } from '../../../model/event.js'
+import type { ClusterEvent, eventVerbs } from '../../../protocol/contract/events.js'
+import { homeOf } from '../../../protocol/contract/principal.js'
+import type { View } from '../../../protocol/store/view.js'
+import type { Handlers } from './handlers.js'
+
+/** A worker's key may not list these objects, so it must not learn their names from events. */
+const operatorsKinds = new Set<EventKind>(['secret', 'config'])
+
+export function eventHandlers(view: () => View): Handlers<keyof typeof eventVerbs> {
+  return {
+    'events.list': async ({ after, sinceMs, restrictedTo }, context) => {
+      const { events } = view()
+      // Events about namespaces belong to `default`, but only a caller that reaches all namespaces may learn their names.
+      const isHidden = ({ kind }: StoredEvent): boolean =>
+        kind === 'namespace' ? homeOf(context.principal) !== undefined : restrictedTo !== undefined && operatorsKinds.has(kind)
+      const kept = context.seesAll ? [...events.values()] : events.valuesIn(context.namespace)
+      const found = kept.filter((event) => event.id > after && event.atMs >= sinceMs && !isHidden(event))
+      const items = found.map(presentEvent)
+      const tenant = view().namespace(context.namespace)
+      if (tenant === undefined) return { items, newest: events.newest }
+      return { items, newest: kept.at(-1)?.id ?? 0, namespace: { id: tenant.id, name: tenant.name } }
+    },
+  }
+}
+
+function presentEvent({ atMs, by, ...facts }: StoredEvent): ClusterEvent {
+  const { kind, name, action, detail } = facts
+  const text = `${kind} ${name} ${action}${by && ` by ${by}`}${detail && `: ${detail}`}`
+  return { ...facts, at: new Date(atMs), ...(by !== '' && { by }), text }
+}

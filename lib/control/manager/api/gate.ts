@@ -1,0 +1,122 @@
+/** The one way to a verb's handler, for links, local calls and streams alike: authorise, validate, route. */
+
+import { SkeinError } from '../../../base/errors.js'
+import { authorize, authorizeKey, authorizeNode, methodOf } from '../../../protocol/contract/authorize.js'
+import type { CallHead, StreamHead } from '../../../protocol/contract/call.js'
+import {
+  type AnyVerb,
+  type ControlCaller,
+  type Params,
+  type Result,
+  type StreamVerb,
+  traitsOf,
+  type Verb,
+} from '../../../protocol/contract/control.js'
+import { isOperator, type Principal } from '../../../protocol/contract/principal.js'
+import { readParams } from '../../../protocol/contract/read-params.js'
+import type { ControlServer } from './control-server.js'
+import { sightOf } from './sight.js'
+
+export interface GateWorld {
+  /** Undefined on a worker, and while a manager starts. */
+  server(): ControlServer | undefined
+  /** Passes a call on to a manager, whose gate checks it again. */
+  readonly relay: ControlCaller
+  /** Routes the calls of this process, which may switch between its own manager and the relay. */
+  readonly own: ControlCaller
+}
+
+/** Where a call comes from: this process, a link, or a manager that takes this peer for the leader. */
+export type Origin = 'process' | 'link' | 'forwarded'
+
+export class Gate {
+  readonly #world: GateWorld
+
+  constructor(world: GateWorld) {
+    this.#world = world
+  }
+
+  /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_FORBIDDEN, and the verb's own errors */
+  async call<V extends Verb>(
+    origin: Origin,
+    verb: V,
+    given: unknown,
+    asked: CallHead & { readonly principal: Principal },
+  ): Promise<Result<V>> {
+    try {
+      const params = admit(verb, given, asked.principal)
+      const head = placed(verb, asked)
+      const { server, relay, own } = this.#world
+      if (origin === 'process') return await own.call(verb, params, head)
+      const here = server()
+      if (here === undefined) return await relay.call(verb, params, head)
+      return await (origin === 'forwarded' ? here.carryOut(verb, params, head) : here.call(verb, params, head))
+    } catch (error) {
+      await this.#auditorOf(origin)?.failed(verb, given, asked, error)
+      throw error
+    }
+  }
+
+  /** Throws as `call` does, when the stream is first read. */
+  async *stream<V extends StreamVerb>(
+    origin: Origin,
+    verb: V,
+    given: unknown,
+    signal: AbortSignal | undefined,
+    head: StreamHead & { readonly principal: Principal },
+  ): AsyncGenerator<Result<V>> {
+    try {
+      const request = [verb, admit(verb, given, head.principal), signal, placed(verb, head)] as const
+      const { server, relay, own } = this.#world
+      if (origin === 'process') return yield* own.stream(...request)
+      const here = server()
+      if (here === undefined) return yield* relay.stream(...request)
+      yield* origin === 'forwarded' ? here.carryOutStream(...request) : here.streamWhileLed(...request)
+    } catch (error) {
+      await this.#auditorOf(origin)?.failed(verb, given, head, error)
+      throw error
+    }
+  }
+
+  /** The first manager that a call reaches records its refusal, also one that comes from the leader. */
+  #auditorOf(origin: Origin): ControlServer['audit'] | undefined {
+    return origin === 'forwarded' ? undefined : this.#world.server()?.audit
+  }
+
+  /** The caller for this process. A manager has an operator's rights, unless a call asks to count as its node's. */
+  callerAs(self: () => { readonly role: 'manager' | 'worker'; readonly node: string }): ControlCaller {
+    const principalOf = (by: string | undefined): Principal => {
+      const { role, node } = self()
+      return { role, node: role === 'worker' ? node : by, name: node }
+    }
+    const { stopping } = this.#world.own
+    return {
+      ...(stopping && { stopping }),
+      call: (verb, params, head) => this.call('process', verb, params, { ...head, principal: principalOf(head.by) }),
+      stream: (verb, params, signal, head) =>
+        this.stream('process', verb, params, signal, { ...head, principal: principalOf(undefined) }),
+    }
+  }
+}
+
+/** Returns the parameters with which the principal may call the verb. Pure. */
+function admit<V extends AnyVerb>(verb: V, given: unknown, principal: Principal): Params<V> {
+  const method = methodOf(verb)
+  // The role comes first, so that a caller without access learns nothing from the validation.
+  const scope = authorizeKey(principal, verb) ?? authorize(principal.role, method)
+  if (scope instanceof SkeinError) throw scope
+  const params = readParams(verb, given)
+  const { ref, restrictedTo }: { readonly ref?: string; readonly restrictedTo?: string } = params as object
+  const refusal = scope === 'own' ? authorizeNode(principal, method, ref) : undefined
+  if (refusal !== undefined) throw refusal
+  if (traitsOf(verb).access !== 'restricted' || isOperator(principal)) return params
+  // A worker that relays a client's call has already named the client's role.
+  return { ...params, restrictedTo: restrictedTo ?? principal.role }
+}
+
+/** Cuts the namespace to what the caller reaches, because a worker that relays the call does so with its own, wider rights. */
+function placed<Head extends StreamHead & { readonly principal: Principal }>(verb: AnyVerb, head: Head): Head {
+  if (head.namespace === undefined) return head
+  const { namespace, seesAll, node } = sightOf(head.principal, head.namespace, verb)
+  return seesAll || node !== undefined ? head : { ...head, namespace }
+}

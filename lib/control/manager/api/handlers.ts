@@ -1,0 +1,33 @@
+/** The type of a verb's handler. Each file of handlers names its noun's verbs, so a verb without a handler does not compile. */
+
+import type { AuditFacts } from '../../../model/audit.js'
+import type { Sight } from '../../../model/namespace.js'
+import type { DeployFence, StackWrite } from '../../../model/release.js'
+import type { AnyVerb, Params, Result, StreamVerb } from '../../../protocol/contract/control.js'
+import type { Principal } from '../../../protocol/contract/principal.js'
+
+/** What a handler knows about its call. `within(view, context)` has the objects that the call may see. */
+export interface CallContext extends Sight {
+  readonly principal: Principal
+  /** The cluster's admin calls, and names no single namespace. */
+  readonly isClusterWide?: boolean
+  /** Goes into each command of the call. */
+  readonly audit?: AuditFacts | undefined
+  /** Makes a retried write apply exactly once. */
+  readonly requestId: string
+  readonly deadlineMs: number
+  readonly signal?: AbortSignal
+  /** The call is a write of this deploy or removal. */
+  readonly deploy?: DeployFence | StackWrite | undefined
+}
+
+export interface StreamContext extends Sight {
+  readonly principal: Principal
+  readonly signal: AbortSignal | undefined
+}
+
+export type Handlers<Verbs extends AnyVerb> = {
+  readonly [V in Verbs]: V extends StreamVerb
+    ? (params: Params<V>, context: StreamContext) => AsyncIterable<Result<V>>
+    : (params: Params<V>, context: CallContext) => Promise<Result<V>>
+}

@@ -1,0 +1,91 @@
+/** The verbs about nodes. */
+
+import { SkeinError } from '../../../base/errors.js'
+import { levelOf } from '../../../model/level.js'
+import type { Node, nodeVerbs } from '../../../protocol/contract/nodes.js'
+import { findNode } from '../../../protocol/store/index.js'
+import { drainOps, refuseDrainOverBudget } from '../../orchestrator/index.js'
+import { checkDiallable, checkOthersLinked } from '../dials/guards.js'
+import { checkHosts } from '../engines/check-hosts.js'
+import { checkPromotable } from '../members/quorum-guard.js'
+import { retire } from '../members/retire.js'
+import { byName } from './filter.js'
+import type { CallContext, Handlers } from './handlers.js'
+import { type LiveFacts, presentNode, withOwnTasks } from './present.js'
+import type { ControlWorld } from './world.js'
+import type { Writer } from './writer.js'
+
+/** Longer node lists omit the health fields of workers, so that the largest allowed cluster still fits in one message. */
+const wholeLoadsMax = 5_000
+
+type NodeVerb = keyof typeof nodeVerbs
+
+export function nodeHandlers(world: ControlWorld, { submit, once }: Writer): Handlers<NodeVerb> {
+  const { clock, store, survey } = world
+  /** Asked once for each answer. */
+  const facts = (): LiveFacts => ({ ...world, isSilent: world.features().offers.unrecordedSilence() })
+  const view = () => store.view()
+  const shown = (ref: string, { principal }: CallContext): Node =>
+    withOwnTasks(presentNode(view(), findNode(view(), ref), facts()), principal)
+  const remove: Handlers<NodeVerb>['nodes.remove'] = async ({ ref, force }, context) =>
+    await once(context, async () => {
+      const record = findNode(view(), ref)
+      // Check first what `force` cannot override.
+      world.checkRemovable(record)
+      if (record.state !== 'down' && !force) {
+        const words = `node ${record.name} is ${record.state}: stop it first, or remove it by force; its tasks then move elsewhere`
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is not down' })
+      }
+      await checkOthersLinked(survey, view(), record)
+      const endMs = clock.now() + context.deadlineMs
+      // Use less than the caller's deadline, so that the caller receives the outcome.
+      await retire(world, record, { ...context, deadlineMs: Math.ceil(context.deadlineMs * 0.9) })
+      await submit([{ op: 'node.remove', id: record.id }], { ...context, deadlineMs: Math.max(1, endMs - clock.now()) })
+    })
+  return {
+    'nodes.list': async (_, { principal }) => {
+      const nodes = [...view().nodes()].sort(byName)
+      const live = facts()
+      const items = nodes.map((each) => withOwnTasks(presentNode(view(), each, live), principal))
+      const isLong = nodes.length > wholeLoadsMax
+      return { items: isLong ? items.map(withBusynessOnly) : items, version: view().version, stale: false }
+    },
+    'nodes.get': async ({ ref }, context) => shown(ref, context),
+    'nodes.availability': async ({ ref, availability, holdMs }, context) => {
+      const node = findNode(view(), ref)
+      const { id } = node
+      const isDrain = availability === 'drain'
+      // A node that drains itself is about to stop. Refusing would only make it stop without moving its tasks.
+      if (isDrain && context.principal.node === undefined) refuseDrainOverBudget(view(), node)
+      await submit(
+        [{ op: 'node.update', id, availability }, ...(isDrain ? drainOps(view(), node, context.principal.node, holdMs) : [])],
+        context,
+      )
+      return shown(id, context)
+    },
+    'nodes.label': async ({ ref, labels }, context) => {
+      const { id } = findNode(view(), ref)
+      await submit([{ op: 'node.update', id, labels }], context)
+      return shown(id, context)
+    },
+    'nodes.role': async ({ ref, role }, context) => {
+      const record = findNode(view(), ref)
+      if ((record.becoming ?? record.role) === role) return shown(record.id, context)
+      if (role === 'worker') world.checkDemotable(record)
+      else checkPromotable(record, levelOf(view().cluster))
+      await (role === 'worker' ? checkOthersLinked(survey, view(), record) : checkDiallable(survey, record))
+      await submit([{ op: 'node.desire', id: record.id, role }], context)
+      return shown(record.id, context)
+    },
+    'nodes.dials': (_, context) => survey.report(context),
+    'hosts.check': ({ ref }, context) => checkHosts(world, ref, context),
+    'nodes.remove': remove,
+    'nodes.leave': ({ ref }, context) => remove({ ref, force: true }, context),
+  }
+}
+
+function withBusynessOnly(node: Node): Node {
+  if (node.role === 'manager' || node.load === undefined) return node
+  const { cpu, memoryFreeBytes, lagMs } = node.load
+  return { ...node, load: { cpu, memoryFreeBytes, lagMs } }
+}

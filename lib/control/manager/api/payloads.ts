@@ -1,0 +1,105 @@
+/**
+ * The verbs about secrets and configs. A secret's value is encrypted before it reaches the store, and no verb returns it.
+ * Operators may read a config's data.
+ */
+
+import { timingSafeEqual } from 'node:crypto'
+import { checkLabels } from '../../../model/check-node.js'
+import type { Config as ConfigRecord } from '../../../model/config.js'
+import { inNamespace, type Sight } from '../../../model/namespace.js'
+import { checkedNote } from '../../../model/object-note.js'
+import { checkPayload, checkPayloadName, type PayloadKind } from '../../../model/payload.js'
+import type { Secret as SecretRecord } from '../../../model/secret.js'
+import type { Params } from '../../../protocol/contract/control.js'
+import type { Filter } from '../../../protocol/contract/objects.js'
+import type { Config, ConfigWithData, payloadVerbs, Secret } from '../../../protocol/contract/payloads.js'
+import { findConfig, findSecret } from '../../../protocol/store/index.js'
+import { within } from '../../../protocol/store/within.js'
+import { byName, fits } from './filter.js'
+import type { Handlers } from './handlers.js'
+import { idFrom } from './object-id.js'
+import { ownCopy } from './present.js'
+import type { ControlWorld } from './world.js'
+import type { Writer } from './writer.js'
+
+type PayloadVerb = keyof typeof payloadVerbs
+
+export function payloadHandlers(world: ControlWorld, { submit, once }: Writer): Handlers<PayloadVerb> {
+  const { store, sealSecret: seal, openSecret: open } = world
+  const view = () => store.view()
+  const secretOf = (ref: string, sight: Sight): SecretRecord => findSecret(within(view(), sight), ref)
+  const configOf = (ref: string, sight: Sight): ConfigRecord => findConfig(within(view(), sight), ref)
+  const list = <Row extends SecretRecord | ConfigRecord, Item>(
+    rows: Iterable<Row>,
+    filter: Filter,
+    present: (row: Row) => Item,
+  ) => {
+    const found = [...rows].filter((each) => fits(each, filter)).sort(byName)
+    return { items: found.map(present), version: view().version, stale: false }
+  }
+  return {
+    'secrets.create': async (params, context) => {
+      const id = idFrom(context.requestId)
+      const { data, ...head } = checked('secret', params)
+      await submit([{ op: 'secret.create', id, ...head, sealed: seal(id, data), ...inNamespace(context.namespace) }], context)
+      return presentSecret(secretOf(id, context))
+    },
+    'secrets.get': async ({ ref }, context) => presentSecret(secretOf(ref, context)),
+    'secrets.matches': async ({ ref, data }, context) => {
+      const value = open(secretOf(ref, context))
+      return value.length === data.length && timingSafeEqual(value, data)
+    },
+    'secrets.list': async ({ filter }, context) => list(within(view(), context).secrets(), filter, presentSecret),
+    'secrets.update': async ({ ref, labels }, context) => {
+      const { id } = secretOf(ref, context)
+      await submit([{ op: 'secret.update', id, labels }], context)
+      return presentSecret(secretOf(id, context))
+    },
+    'secrets.remove': async ({ ref }, context) =>
+      await once(context, () => submit([{ op: 'secret.remove', id: secretOf(ref, context).id }], context)),
+    'configs.create': async (params, context) => {
+      const id = idFrom(context.requestId)
+      await submit([{ op: 'config.create', id, ...checked('config', params), ...inNamespace(context.namespace) }], context)
+      return presentConfig(configOf(id, context))
+    },
+    'configs.get': async ({ ref }, context) => presentWhole(configOf(ref, context)),
+    'configs.list': async ({ filter }, context) => list(within(view(), context).configs(), filter, presentConfig),
+    'configs.update': async ({ ref, labels }, context) => {
+      const { id } = configOf(ref, context)
+      await submit([{ op: 'config.update', id, labels }], context)
+      return presentConfig(configOf(id, context))
+    },
+    'configs.remove': async ({ ref }, context) =>
+      await once(context, () => submit([{ op: 'config.remove', id: configOf(ref, context).id }], context)),
+  }
+}
+
+type NewPayload = Params<'secrets.create'>
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_TOO_LARGE */
+function checked(kind: PayloadKind, { name, labels, data, note }: NewPayload): NewPayload {
+  return { name: checkPayloadName(name), labels: checkLabels(labels), data: checkPayload(kind, data), ...checkedNote(note) }
+}
+
+/** Omits the value, even in encrypted form. */
+function presentSecret({ id, name, labels, version, createdAtMs, updatedAtMs, namespace, note }: SecretRecord): Secret {
+  return {
+    id,
+    name,
+    labels,
+    version,
+    createdAt: new Date(createdAtMs),
+    updatedAt: new Date(updatedAtMs),
+    ...inNamespace(namespace),
+    ...(note !== undefined && { note }),
+  }
+}
+
+function presentConfig({ id, name, labels, data, version, createdAtMs, updatedAtMs, namespace, note }: ConfigRecord): Config {
+  const dates = { createdAt: new Date(createdAtMs), updatedAt: new Date(updatedAtMs), ...inNamespace(namespace) }
+  return { id, name, labels, sizeBytes: data.length, version, ...dates, ...(note !== undefined && { note }) }
+}
+
+function presentWhole(config: ConfigRecord): ConfigWithData {
+  return { ...presentConfig(config), data: ownCopy(config.data) }
+}

@@ -1,0 +1,113 @@
+/** The verbs about rollouts, rollbacks and plans. */
+
+import type { Clock } from '../../../base/clock.js'
+import { SkeinError } from '../../../base/errors.js'
+import { setImmediate } from '../../../base/timers.js'
+import type { Sight } from '../../../model/namespace.js'
+import { newServiceSpec } from '../../../model/new-spec.js'
+import type { ServiceSpec } from '../../../model/service.js'
+import type { rolloutVerbs } from '../../../protocol/contract/rollouts.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { findNode, findService } from '../../../protocol/store/index.js'
+import { within } from '../../../protocol/store/within.js'
+import {
+  newTry,
+  promotionOps,
+  rebalancePlanOf,
+  refuseBusyRebalance,
+  refuseDrainOverBudget,
+  rehearse,
+  rehearseDrain,
+  requestedAbort,
+  requestedRollback,
+} from '../../orchestrator/index.js'
+import { prepareSpec } from '../engines/prepare-spec.js'
+import { refuseEndState } from './end-state.js'
+import type { CallContext, Handlers } from './handlers.js'
+import { presentService } from './present.js'
+import { presentVersions } from './present-rollout.js'
+import { withChanges } from './version-changes.js'
+import type { ControlWorld } from './world.js'
+import type { Writer } from './writer.js'
+
+type RolloutVerb = keyof typeof rolloutVerbs
+
+export function rolloutHandlers(world: ControlWorld, { submit, once }: Writer): Handlers<RolloutVerb> {
+  const { store, clock } = world
+  const view = () => store.view()
+  const find = (ref: string, sight: Sight) => findService(within(view(), sight), ref)
+  const shown = (ref: string, sight: Sight) => presentService(view(), find(ref, sight))
+  return {
+    'rollouts.rollback': async ({ ref, to }, context) => {
+      await once(context, () => submit([requestedRollback(view(), find(ref, context), to)], context))
+      return shown(ref, context)
+    },
+    'rollouts.steer': async ({ ref, action }, context) => {
+      const { id } = find(ref, context)
+      const steer: Op = { op: 'rollout.steer', id, action }
+      await submit(action === 'resume' ? [steer, ...newTry(view(), id)] : [steer], context)
+      return shown(id, context)
+    },
+    'rollouts.decide': async ({ ref, action }, context) => {
+      await once(context, async () => {
+        const service = find(ref, context)
+        const ops = action === 'abort' ? [requestedAbort(view(), service)] : promotionOps(service)
+        if (ops.length > 0) await submit(ops, context)
+      })
+      return shown(ref, context)
+    },
+    'rollouts.versions': async ({ ref, changes }, context) => {
+      const service = find(ref, context)
+      const items = presentVersions(view(), service)
+      return { items: changes ? withChanges(view(), service, items) : items }
+    },
+    'nodes.planDrain': async ({ ref }, context) => {
+      const node = findNode(view(), ref)
+      refuseDrainOverBudget(view(), node)
+      const options = { version: view().version, nowMs: store.time.peek(), missing: 'refuse' } as const
+      return { items: await inSlices(rehearseDrain(store.rows(), node, options), clock, context) }
+    },
+    'services.rebalance': async ({ ref }, context) => {
+      const service = find(ref, context)
+      const plan = rebalancePlanOf(view(), service, store.time.peek())
+      await once(context, async () => {
+        refuseBusyRebalance(view(), service)
+        if (plan.count > 0) await submit([{ op: 'rebalance.begin', id: service.id, isAutomatic: false }], context)
+      })
+      return plan
+    },
+    'services.planRebalance': async ({ ref }, context) => rebalancePlanOf(view(), find(ref, context), store.time.peek()),
+    'rollouts.plan': async ({ specs: given, missing, removed = [] }, context) => {
+      const specs: ServiceSpec[] = []
+      for (const spec of given) {
+        const was = view().serviceByName(spec.name, context.namespace)
+        const write = { service: was?.id ?? '', spec: newServiceSpec(spec, was?.spec), context }
+        specs.push((await prepareSpec(world, write)).spec)
+      }
+      const tenant = view().namespace(context.namespace)
+      if (tenant) refuseEndState(view(), tenant, { services: specs, removed })
+      const options = { version: view().version, nowMs: store.time.peek(), missing, namespace: context.namespace }
+      return { items: await inSlices(rehearse(store.rows(), specs, options), clock, context) }
+    },
+  }
+}
+
+/** How long a plan may block the event loop, which raft heartbeats also need. */
+const sliceMs = 8
+
+async function inSlices<T>(work: Generator<void, T>, clock: Clock, { deadlineMs, signal }: CallContext): Promise<T> {
+  const endMs = clock.now() + deadlineMs
+  for (let fromMs = clock.now(); ; ) {
+    const next = work.next()
+    if (next.done) return next.value
+    if (clock.now() - fromMs < sliceMs) continue
+    await setImmediate()
+    fromMs = clock.now()
+    if (signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', 'the plan was aborted by its caller', { what: 'plan' })
+    if (fromMs > endMs)
+      throw new SkeinError('ERR_SKEIN_TIMEOUT', 'the plan was not finished in time; allow more time', {
+        what: 'plan',
+        timeoutMs: deadlineMs,
+      })
+  }
+}

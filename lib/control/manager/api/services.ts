@@ -1,0 +1,196 @@
+/** The verbs about services. */
+
+import { SkeinError } from '../../../base/errors.js'
+import { setImmediate } from '../../../base/timers.js'
+import { refuseAccidentalProcess } from '../../../model/built-container.js'
+import { claimsOf, contest, yielding } from '../../../model/handover.js'
+import { levelOf } from '../../../model/level.js'
+import { defaultNamespace, inNamespace, namespaceOf, type Sight } from '../../../model/namespace.js'
+import { newServiceSpec } from '../../../model/new-spec.js'
+import { isOneOff } from '../../../model/one-off.js'
+import { scaledMode } from '../../../model/resolve-mode.js'
+import { hasEnded } from '../../../model/rollout.js'
+import type { Service as ServiceRecord, ServiceSpec } from '../../../model/service.js'
+import { stackLabel } from '../../../model/stack-label.js'
+import type { List } from '../../../protocol/contract/objects.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import type { serviceVerbs } from '../../../protocol/contract/services.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { findService, transact } from '../../../protocol/store/index.js'
+import { decide } from '../../../protocol/store/nouns/service/decide.js'
+import type { Store } from '../../../protocol/store/store.js'
+import type { View } from '../../../protocol/store/view.js'
+import { within } from '../../../protocol/store/within.js'
+import { newDeploy, newTry, preDeployJobOf, refuseUpdateOverBudget, wakeOps } from '../../orchestrator/index.js'
+import { prepareSpec } from '../engines/prepare-spec.js'
+import { byName, fits } from './filter.js'
+import type { CallContext, Handlers } from './handlers.js'
+import { idFrom } from './object-id.js'
+import { presentService } from './present.js'
+import { withRequests } from './present-rollout.js'
+import type { ControlWorld } from './world.js'
+import { stackOps, submissionOf, type Writer } from './writer.js'
+
+type ServiceVerb = Exclude<keyof typeof serviceVerbs, 'services.ensure'>
+
+export function serviceHandlers(world: ControlWorld, { submit, once }: Writer): Handlers<ServiceVerb> {
+  const { store, endpoints } = world
+  const hooks = () => world.features().offers
+  const view = () => store.view()
+  const list = <T>(items: readonly T[]): List<T> => ({ items, version: view().version, stale: false })
+  const find = (ref: string, sight: Sight): ServiceRecord => findService(within(view(), sight), ref)
+  const shown = (ref: string, sight: Sight): Service => presentService(view(), find(ref, sight))
+  return {
+    'services.create': async ({ spec: given }, context) => {
+      const id = idFrom(context.requestId)
+      await pauseIfLarge(given)
+      const { spec, ops } = await prepareSpec(world, { service: id, spec: newServiceSpec(given), context })
+      await pauseIfLarge(spec)
+      await submit(
+        [
+          { op: 'service.create', id, spec, ...inNamespace(context.namespace) },
+          ...hooks().opsAfterWrite(view(), context.namespace, id, spec),
+          ...ops,
+        ],
+        context,
+      )
+      return shown(id, context)
+    },
+    'services.get': async ({ ref }, context) => {
+      const record = find(ref, context)
+      return withRequests(presentService(view(), record, hooks().unrecordedSilence()), record, hooks().trafficOf(record.id))
+    },
+    'services.list': async ({ filter }, context) => {
+      const found = [...within(view(), context).services()].filter(({ spec }) => fits(spec, filter))
+      const isSilent = hooks().unrecordedSilence()
+      return list(found.sort((a, b) => byName(a.spec, b.spec)).map((each) => presentService(view(), each, isSilent)))
+    },
+    'services.replace': async ({ ref, spec: given, version, takeFrom = [], acceptMissingImage }, context) => {
+      await pauseIfLarge(given)
+      const record = find(ref, context)
+      checkName(record, given)
+      const write = { service: record.id, spec: newServiceSpec(given, record.spec), context: { ...context, acceptMissingImage } }
+      const { spec, ops } = await prepareSpec(world, write)
+      await pauseIfLarge(spec)
+      refuseAccidentalProcess(record.spec, spec)
+      refuseUpdateOverBudget(view(), record, spec)
+      const update: Op = { op: 'service.update', id: record.id, spec, ifVersion: version }
+      await submit(
+        [
+          ...releases(view(), takeFrom, record, spec),
+          update,
+          ...newDeploy(view(), record.id, spec),
+          ...hooks().opsAfterWrite(view(), context.namespace, record.id, spec),
+          ...ops,
+        ],
+        context,
+      )
+      return shown(record.id, context)
+    },
+    'services.restart': async ({ ref }, context) => {
+      const { id } = find(ref, context)
+      await submit([{ op: 'service.restart', id, tasks: 'all' }], context)
+      return shown(id, context)
+    },
+    'services.scale': async ({ ref, replicas }, context) => {
+      const { id } = find(ref, context)
+      await changeSpec(store, id, (spec) => ({ ...spec, mode: scaledMode(spec, replicas) }), context)
+      return shown(id, context)
+    },
+    'services.wake': async ({ ref, service }, context) => {
+      const ops = wakeOps(view().service(service), view().node(ref))
+      if (ops.length > 0) await submit(ops, { ...context, principal: { ...context.principal, name: '' } })
+      return null
+    },
+    'services.remove': async ({ ref }, context) =>
+      await once(context, () => {
+        const service = find(ref, context)
+        // A pre-deploy job goes in the same command, so that the service's secrets and networks are free at once.
+        const job = preDeployJobOf(view(), service)
+        const removals = (job ? [service, job] : [service]).map(({ id }) => removalOf(view(), id))
+        const stack = context.deploy || isOneOff(service.spec) ? undefined : service.spec.labels?.[stackLabel]
+        return submit([...removals, ...stackOps(view(), 'stack.shrunk', stack, context)], context)
+      }),
+    'services.endpoints': async ({ ref }, context) => {
+      const seen = within(view(), context)
+      // Any peer may announce any name, so a service of that name comes first. Announcements belong to `default`.
+      const isUnknown = context.namespace === defaultNamespace && (seen.serviceByName(ref) ?? seen.service(ref)) === undefined
+      const announced = isUnknown ? endpoints(ref).filter((each) => each.announced) : []
+      if (announced.length > 0) return list(announced)
+      // A service of another namespace may have this id as its name.
+      const { id } = find(ref, context)
+      return list(endpoints(id).filter((each) => !each.announced && each.service === id))
+    },
+  }
+}
+
+/** Takes from the holders what `spec` wants. A holder that has none of it stays as it is. */
+function releases(view: View, holders: readonly string[], taker: ServiceRecord, spec: ServiceSpec): readonly Op[] {
+  if (holders.length === 0) return []
+  if (levelOf(view.cluster) < 5)
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', 'takeFrom needs cluster level 5; see skein level show', { what: 'level' })
+  refuseRollout(view, taker, spec)
+  const wanted = claimsOf(spec)
+  const own = within(view, { namespace: namespaceOf(taker) })
+  return [...new Set(holders.map((ref) => findService(own, ref)))].flatMap(({ id, spec: held, specVersion, version }): Op[] => {
+    const isInTheWay = held.name !== spec.name && contest(claimsOf(held, view.spec(id, specVersion)?.ports), wanted)
+    return isInTheWay ? [{ op: 'service.update', id, spec: yielding(held, [wanted]), ifVersion: version }] : []
+  })
+}
+
+/** A rollback would restore the taker's earlier spec, and leave the routes and ports to nobody. */
+function refuseRollout(view: View, { id, rollout }: ServiceRecord, spec: ServiceSpec): void {
+  const [write] = decide(view, [{ op: 'service.update', id, spec }])
+  if (!(write?.op === 'service.write' && write.isNewSpec) && (rollout === undefined || hasEnded(rollout))) return
+  const words = `takeFrom: ${spec.name} would lose the routes and ports in a rollback; first roll out its tasks without them, and wait for the end`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'takeFrom' })
+}
+
+/** Marking this many slots for removal in one command blocks a manager for about 10 ms. */
+const slotsPerRemoval = 2_000
+
+function removalOf(view: View, id: string): Op {
+  const { steadyCount, unsteady } = view.census(id)
+  return {
+    op: steadyCount + unsteady.size > slotsPerRemoval && levelOf(view.cluster) >= 3 ? 'service.retire' : 'service.remove',
+    id,
+  }
+}
+
+/**
+ * A request with more environment variables than this yields to the event loop between its steps. Smaller requests are proposed
+ * in arrival order.
+ */
+const variablesPerTurn = 10_000
+
+/** Yields to the event loop if the spec is large. The spec may not have been validated yet. */
+async function pauseIfLarge({ task }: { readonly task?: Partial<ServiceSpec['task']> | null }): Promise<void> {
+  if (Object.keys(task?.env ?? {}).length <= variablesPerTurn) return
+  // Yield twice: the first `setImmediate` still runs in the loop iteration that read the message.
+  await setImmediate()
+  await setImmediate()
+}
+
+/** Changes the spec by compare-and-swap, and retries after a concurrent write. */
+async function changeSpec(
+  store: Store,
+  id: string,
+  change: (spec: ServiceSpec) => ServiceSpec,
+  context: CallContext,
+): Promise<void> {
+  await transact(
+    store,
+    ({ view, add }) => {
+      const { spec, version } = findService(view, id)
+      add({ op: 'service.update', id, spec: newServiceSpec(change(spec), spec), ifVersion: version })
+      for (const op of newTry(view, id)) add(op)
+    },
+    { ...submissionOf(context), retriesMax: 10 },
+  )
+}
+
+function checkName(record: ServiceRecord, spec: ServiceSpec): void {
+  if (spec.name === record.spec.name) return
+  const words = `name: a service keeps its name (${record.spec.name}); create another and remove this one`
+  throw new SkeinError('ERR_SKEIN_INVALID_SPEC', words, { path: 'name', got: spec.name })
+}

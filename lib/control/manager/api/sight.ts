@@ -1,0 +1,43 @@
+/** Decides in which namespace a call acts, and what it sees. Pure. */
+import { createHash } from 'node:crypto'
+import { SkeinError } from '../../../base/errors.js'
+import { allNamespaces, defaultNamespace, type Sight } from '../../../model/namespace.js'
+import { methodOf } from '../../../protocol/contract/authorize.js'
+import { type AnyVerb, traitsOf } from '../../../protocol/contract/control.js'
+import { homeOf, type Principal } from '../../../protocol/contract/principal.js'
+import type { View } from '../../../protocol/store/view.js'
+
+/**
+ * @param asked The namespace that the call names. Without one, it acts in the caller's own namespace or in `default`.
+ * @throws {SkeinError} ERR_SKEIN_FORBIDDEN, ERR_SKEIN_INVALID_OPTION
+ */
+export function sightOf(principal: Principal, asked: string | undefined, verb: AnyVerb): Sight {
+  const home = homeOf(principal)
+  const namespace = home ?? defaultNamespace
+  if (asked === undefined) return { namespace }
+  if (asked !== allNamespaces) {
+    refuseForeign(principal, asked, verb)
+    return { namespace: asked }
+  }
+  if (traitsOf(verb).effect === 'write') {
+    const words = `${verb}: "${allNamespaces}" serves only for reading; name the namespace to change`
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'namespace', got: asked })
+  }
+  if (home === undefined) return { namespace, seesAll: true }
+  return { namespace, node: principal.role === 'worker' ? principal.node : undefined }
+}
+
+/** The words do not depend on whether the namespace exists. @throws {SkeinError} ERR_SKEIN_FORBIDDEN */
+export function refuseForeign(principal: Principal, namespace: string, verb: AnyVerb): void {
+  const home = homeOf(principal)
+  if (home === undefined || home === namespace) return
+  const words = `this key reaches namespace ${home} only, and not ${namespace}; the cluster's admin can create an access key for that`
+  throw new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role: principal.role, verb: methodOf(verb) })
+}
+
+/** Callers choose their request ids. Under the same id, no namespace gets the outcome of another's request, or of a namesake's. */
+export function requestIdIn(view: Pick<View, 'namespace'>, namespace: string, requestId: string): string {
+  if (namespace === defaultNamespace) return requestId
+  const id = view.namespace(namespace)?.id
+  return createHash('sha256').update(`${namespace}/${id}/${requestId}`).digest('base64url').slice(0, 27)
+}

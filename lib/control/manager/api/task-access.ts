@@ -1,0 +1,46 @@
+/** The streams `tasks.exec` and `tasks.stats`: finds the task and passes the request to its node. */
+
+import { SkeinError } from '../../../base/errors.js'
+import { nodeLevelOf } from '../../../model/level.js'
+import type { Sight } from '../../../model/namespace.js'
+import { type Task, taskId } from '../../../model/task.js'
+import type { TaskAnswer, TaskRequest } from '../../../protocol/contract/peers/task-access.js'
+import { findTask } from '../../../protocol/store/index.js'
+import type { View } from '../../../protocol/store/view.js'
+import { within } from '../../../protocol/store/within.js'
+import type { StreamContext } from './handlers.js'
+import type { ControlWorld } from './world.js'
+
+export async function* accessTask(
+  { store, askTask }: ControlWorld,
+  { ref, request = { type: 'stats' } }: { readonly ref: string; readonly request?: TaskRequest },
+  { signal = new AbortController().signal, ...sight }: StreamContext,
+): AsyncGenerator<TaskAnswer> {
+  const view = store.view()
+  const task = runningTask(view, sight, ref)
+  const node = task.node === undefined ? undefined : view.node(task.node)
+  const refusal = (why: string, what: string): SkeinError =>
+    new SkeinError('ERR_SKEIN_PRECONDITION', `task ${ref}: ${why}`, { what })
+  if (node === undefined) throw refusal(`it has no node; see \`skein task why ${ref}\``, 'task is not running')
+  if (node.state === 'down') throw refusal(`its node ${node.name} is down`, 'task is not running')
+  if (askTask === undefined || nodeLevelOf(node) < 3)
+    throw refusal(`the release on its node ${node.name} has no ${request.type}; upgrade that node`, 'driver')
+  const hasSettings = request.type === 'exec' && (request.env ?? request.workingDir ?? request.user) !== undefined
+  if (hasSettings && nodeLevelOf(node) < 5)
+    throw refusal(
+      `the release on its node ${node.name} has no env, workingDir and user for a command; upgrade that node`,
+      'driver',
+    )
+  yield* askTask(node.id, taskId(task), request, signal)
+}
+
+/** A service's name stands for its first running task. */
+function runningTask(view: View, sight: Sight, ref: string): Task {
+  const service = view.serviceByName(ref, sight.namespace)
+  if (service === undefined) return findTask(within(view, sight), ref)
+  for (const task of view.tasksOfService(service.id))
+    if (task.observed === 'running' && task.desired === 'running' && view.node(task.node ?? '')?.state !== 'down') return task
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', `service ${ref} has no running task; see \`skein service ps ${ref}\``, {
+    what: 'task is not running',
+  })
+}

@@ -1,0 +1,33 @@
+/** The verb `tasks.addresses`: asks one node's proxy for addresses that lead to tasks. */
+
+import { nodeLevelOf } from '../../../model/level.js'
+import type { Params, Result } from '../../../protocol/contract/control.js'
+import { findNode } from '../../../protocol/store/index.js'
+import { within } from '../../../protocol/store/within.js'
+import { isInCatalog } from '../../dispatcher/index.js'
+import type { CallContext } from './handlers.js'
+import type { ControlWorld } from './world.js'
+
+export async function taskAddresses(
+  { store, proxies }: Pick<ControlWorld, 'store' | 'proxies'>,
+  params: Params<'tasks.addresses'>,
+  context: CallContext,
+): Promise<Result<'tasks.addresses'>> {
+  const view = store.view()
+  const node = findNode(view, params.node)
+  const seen = within(view, context)
+  // A task that has ended is no error here, and neither is a task of another namespace.
+  const tasks = [...new Set(params.tasks)].filter((id) => {
+    if (seen.service(id) !== undefined) return isInCatalog(view, id)
+    const task = seen.taskById(id)
+    return task?.observed === 'running' && isInCatalog(view, task.service, task)
+  })
+  if (tasks.length === 0) return { addresses: {} }
+  if (nodeLevelOf(node) < 5)
+    return { addresses: {}, obstacle: `the release on node ${node.name} gives tasks no addresses; upgrade that node` }
+  const { addresses = [], problem } = await proxies.ask(node, { type: 'addresses', tasks })
+  return {
+    addresses: Object.fromEntries(tasks.flatMap((id, at) => (addresses[at] ? [[id, addresses[at]]] : []))),
+    ...(problem !== undefined && { obstacle: `node ${node.name}: ${problem}` }),
+  }
+}

@@ -1,0 +1,216 @@
+/** The verbs about tasks. All are read-only. */
+
+import { isSkeinError } from '../../../base/errors.js'
+import type { Sight } from '../../../model/namespace.js'
+import { type Task as TaskRecord, taskId } from '../../../model/task.js'
+import type { Params, StreamVerb } from '../../../protocol/contract/control.js'
+import { homeOf, type Principal } from '../../../protocol/contract/principal.js'
+import type { Task, taskVerbs, Why } from '../../../protocol/contract/tasks.js'
+import { findNode, findService, findTask } from '../../../protocol/store/index.js'
+import type { View } from '../../../protocol/store/view.js'
+import { type NamespaceView, within } from '../../../protocol/store/within.js'
+import { describeTurn } from '../../../scheduler/index.js'
+import type { Handlers } from './handlers.js'
+import { bySlotNewestFirst, type LiveFacts, presentTask, serviceNameOf } from './present.js'
+import type { ControlWorld } from './world.js'
+
+/** Tasks in one page: some hundred KiB, and a few milliseconds of the manager's time. */
+export const pageTasks = 500
+
+export function taskHandlers(
+  world: ControlWorld,
+  silence: () => LiveFacts['isSilent'] = () => undefined,
+): Handlers<Exclude<keyof typeof taskVerbs, StreamVerb | 'tasks.addresses'>> {
+  const view = () => world.store.view()
+  const facts = (): ControlWorld => ({ ...world, isSilent: silence() })
+  return {
+    'tasks.list': async ({ after, ...filter }, context) => {
+      const [{ version }, now] = [view(), facts()]
+      const shown = (task: TaskRecord): Task => presentTask(view(), task, now)
+      if (after === undefined) {
+        const tasks = tasksFor(seenBy(view(), context), filter).map(shown).sort(bySlotNewestFirst)
+        return { items: tasks, version, stale: false }
+      }
+      const { tasks, next } = pageOfTasks(seenBy(view(), context), filter, after)
+      return {
+        items: tasks.map(shown),
+        version,
+        stale: false,
+        atMs: world.store.time.peek(),
+        ...(next !== undefined && { next }),
+      }
+    },
+    'tasks.get': async ({ ref }, context) => presentTask(view(), findTask(within(view(), context), ref), facts()),
+    'tasks.why': async ({ ref }, context) => why(view(), findTask(within(view(), context), ref), facts(), context.principal),
+  }
+}
+
+/** Nodes and specs belong to no namespace, or are reached only through a task. */
+type TaskView = NamespaceView & Pick<View, 'node' | 'nodeByName' | 'nodes' | 'spec'>
+
+function seenBy(view: View, sight: Sight): TaskView {
+  const { node, nodeByName, nodes, spec } = view
+  return { ...within(view, sight), node, nodeByName, nodes, spec }
+}
+
+type Filter = Omit<Params<'tasks.list'>, 'after'>
+
+/** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
+function tasksFor(view: TaskView, { service, node }: Filter): TaskRecord[] {
+  if (service !== undefined) {
+    const { id } = findService(view, service)
+    const at = node === undefined ? undefined : findNode(view, node).id
+    return [...view.tasksOfService(id)].filter((task) => at === undefined || task.node === at)
+  }
+  if (node !== undefined) return [...view.tasksOfNode(findNode(view, node).id)]
+  return [...view.tasks()]
+}
+
+/** The tasks of one service, by slot and generation. */
+interface Group {
+  readonly service: string
+  readonly name: string
+  /** The tasks in this slot and in all higher slots. */
+  readonly tasksFrom: (slot: number) => Iterable<TaskRecord>
+}
+
+/**
+ * Returns the page after a cursor. Tasks are ordered by service name, slot and newest attempt first. The cursor is a sort key,
+ * so it stays valid when tasks are removed. Pure.
+ * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS
+ */
+export function pageOfTasks(
+  view: TaskView,
+  filter: Filter,
+  after: string,
+  tasksMax = pageTasks,
+): { readonly tasks: readonly TaskRecord[]; readonly next: string | undefined } {
+  const from = readPlace(after)
+  const tasks: TaskRecord[] = []
+  let last: Group | undefined
+  for (const group of groupsFor(view, filter)) {
+    if (from !== undefined && byName(group, from) < 0) continue
+    const isBegun = from !== undefined && byName(group, from) === 0
+    for (const task of newestFirst(group.tasksFrom(isBegun ? from.slot : 1))) {
+      if (isBegun && (task.slot - from.slot || from.generation - task.generation) <= 0) continue
+      if (tasks.length === tasksMax) return { tasks, next: placeOf(last as Group, tasks.at(-1) as TaskRecord) }
+      tasks.push(task)
+      last = group
+    }
+  }
+  return { tasks, next: undefined }
+}
+
+/** Returns the groups sorted by name. A removed service has a group while any of its tasks remain. */
+function groupsFor(view: TaskView, filter: Filter): readonly Group[] {
+  const { service, node } = filter
+  if (service !== undefined) {
+    const id = serviceFor(view, service)
+    const at = node === undefined ? undefined : findNode(view, node).id
+    return [{ service: id, name: '', tasksFrom: (slot) => onNode(view.tasksOfService(id, slot), at) }]
+  }
+  return (node === undefined ? groupsOfAll(view) : groupsOfNode(view, findNode(view, node).id)).sort(byName)
+}
+
+/** Reads tasks lazily, so the cost of a page does not grow with the total number of tasks. */
+function groupsOfAll(view: TaskView): Group[] {
+  return [...view.servicesOfTasks()].flatMap((service) => {
+    const first = firstTask(view, service)
+    const tasksFrom = (slot: number): Iterable<TaskRecord> => view.tasksOfService(service, slot)
+    return first === undefined ? [] : [{ service, name: serviceNameOf(view, first), tasksFrom }]
+  })
+}
+
+function groupsOfNode(view: TaskView, node: string): Group[] {
+  const groups = new Map<string, TaskRecord[]>()
+  for (const task of view.tasksOfNode(node)) {
+    const tasks = groups.get(task.service)
+    if (tasks === undefined) groups.set(task.service, [task])
+    else tasks.push(task)
+  }
+  return [...groups].map(([service, tasks]) => ({
+    service,
+    name: serviceNameOf(view, tasks[0] as TaskRecord),
+    tasksFrom: (slot) => tasks.filter((task) => task.slot >= slot),
+  }))
+}
+
+function* onNode(tasks: Iterable<TaskRecord>, node: string | undefined): Generator<TaskRecord> {
+  for (const task of tasks) if (node === undefined || task.node === node) yield task
+}
+
+function firstTask(view: TaskView, service: string): TaskRecord | undefined {
+  for (const task of view.tasksOfService(service)) return task
+  return undefined
+}
+
+/** Resolves a service's id. Also finds a removed service by id or name while any of its tasks remain. */
+function serviceFor(view: TaskView, ref: string): string {
+  try {
+    return findService(view, ref).id
+  } catch (error) {
+    if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
+    const isIt = ({ service, name }: Group): boolean => service === ref || name === ref
+    const removed = groupsOfAll(view).find(isIt)
+    if (removed !== undefined) return removed.service
+    throw error
+  }
+}
+
+/** Reverses the generations within each slot. The store yields them oldest first. */
+function* newestFirst(tasks: Iterable<TaskRecord>): Generator<TaskRecord> {
+  let slot: TaskRecord[] = []
+  for (const task of tasks) {
+    if (slot[0] !== undefined && slot[0].slot !== task.slot) {
+      yield* slot.reverse()
+      slot = []
+    }
+    slot.push(task)
+  }
+  yield* slot.reverse()
+}
+
+interface Place {
+  readonly name: string
+  readonly service: string
+  readonly slot: number
+  readonly generation: number
+}
+
+function placeOf({ name }: Group, task: TaskRecord): string {
+  return `${name} ${taskId(task)}`
+}
+
+/** Parses a cursor. Undefined means the start of the list. */
+function readPlace(text: string): Place | undefined {
+  const parts = /^(.*) (\S+)\.(\d+)\.(\d+)$/.exec(text)
+  if (parts === null) return undefined
+  const [, name = '', service = '', slot, generation] = parts
+  return { name, service, slot: Number(slot), generation: Number(generation) }
+}
+
+function byName(a: Pick<Place, 'name' | 'service'>, b: Pick<Place, 'name' | 'service'>): number {
+  return compare(a.name, b.name) || compare(a.service, b.service)
+}
+
+function compare(a: string, b: string): number {
+  if (a === b) return 0
+  return a < b ? -1 : 1
+}
+
+function why(view: View, record: TaskRecord, world: ControlWorld, principal: Principal): Why {
+  const task = presentTask(view, record, world)
+  const history = [...view.tasksOfSlot(record.service, record.slot)]
+    .filter((other) => other.generation < record.generation)
+    .map((other) => presentTask(view, other, world))
+    .sort(bySlotNewestFirst)
+  const placement = record.observed === 'pending' ? world.placement(record) : undefined
+  const where = task.nodeName === undefined ? '' : ` on ${task.nodeName}`
+  const desired = task.desired === 'running' ? '' : ` (desired: ${task.desired})`
+  const reason = world.waitsFor(record) ?? (task.why === '' ? 'no reason recorded' : task.why)
+  const volumes = world.features().offers.dataNote(record, reason)
+  const turn = record.observed === 'pending' ? world.turn(record) : undefined
+  const line = turn === undefined ? '' : `; ${describeTurn(turn, homeOf(principal) === undefined)}`
+  const text = `${task.name} is ${task.observed}${where}${desired}: ${reason}${volumes}${line}`
+  return { task, text, ...(placement && { placement }), history }
+}

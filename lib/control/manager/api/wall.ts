@@ -1,0 +1,52 @@
+/** Refuses what a namespace may not use, before the leader asks any engine or registry about it. Pure. */
+
+import { checkEngineNetwork } from '../../../model/network.js'
+import { resolveServiceSpec } from '../../../model/resolve-service.js'
+import type { ServiceSpec } from '../../../model/service.js'
+import * as wall from '../../../model/wall.js'
+import type { CheckedChange, ClosedSetting } from '../../../protocol/contract/namespaces.js'
+import { homeOf } from '../../../protocol/contract/principal.js'
+import { objectionsOfOthers } from '../../../protocol/store/nouns/namespace/grants.js'
+import type { View } from '../../../protocol/store/view.js'
+import { refuseEndState } from './end-state.js'
+import type { CallContext } from './handlers.js'
+
+/** @throws {SkeinError} ERR_SKEIN_NOT_ALLOWED */
+export function refuseClosedSpec(view: View, namespace: string, spec: ServiceSpec): void {
+  wall.refuseObjections(namespace, `service ${spec.name}`, objectionsTo(view, namespace, spec))
+}
+
+/** @throws {SkeinError} ERR_SKEIN_NOT_ALLOWED */
+export function refuseClosedBuild(view: View, namespace: string, settings: { readonly image: string }): void {
+  const tenant = view.namespace(namespace)
+  if (tenant) wall.refuseObjections(namespace, `build of ${settings.image}`, wall.objectionsToBuild(tenant, settings))
+}
+
+function objectionsTo(view: View, namespace: string, given: unknown): readonly wall.Objection[] {
+  const tenant = view.namespace(namespace)
+  if (tenant === undefined) return []
+  const { spec, resolved } = resolveServiceSpec(given)
+  const was = view.serviceByName(spec.name, namespace)?.spec
+  return [...wall.objectionsToSpec(tenant, spec, resolved), ...wall.objectionsToCaller(tenant, spec, was)]
+}
+
+/** `namespaces.check`. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_OVER_QUOTA */
+export function checkChange(view: View, { namespace, principal }: CallContext, change: CheckedChange): readonly ClosedSetting[] {
+  const tenant = view.namespace(namespace)
+  const { services = [], networks = [], builds = [] } = change
+  const of = (kind: ClosedSetting['kind'], name: string, objections: readonly wall.Objection[]) =>
+    objections.map((objection) => ({ kind, name, ...objection }))
+  if (tenant === undefined) {
+    const seesAll = homeOf(principal) === undefined
+    return services.flatMap((spec) => of('service', spec.name, objectionsOfOthers(view, resolveServiceSpec(spec), { seesAll })))
+  }
+  const problems = [
+    ...services.flatMap((spec) => of('service', spec.name, objectionsTo(view, namespace, spec))),
+    ...networks.flatMap(({ name, engine }) =>
+      of('network', name, wall.objectionsToNetwork(tenant, engine && checkEngineNetwork(engine))),
+    ),
+    ...builds.flatMap((settings) => of('build', settings.image, wall.objectionsToBuild(tenant, settings))),
+  ]
+  if (problems.length === 0) refuseEndState(view, tenant, change)
+  return problems
+}

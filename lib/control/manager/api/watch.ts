@@ -1,0 +1,92 @@
+/** The `watch` stream, which any manager serves from its own tables. */
+
+import { assert } from '../../../base/assert.js'
+import { SkeinError } from '../../../base/errors.js'
+import type { KeyValue } from '../../../model/kv.js'
+import { defaultNamespace, namespaceRemoved } from '../../../model/namespace.js'
+import type { Network as NetworkRecord } from '../../../model/network.js'
+import type { Node as NodeRecord } from '../../../model/node.js'
+import type { Service as ServiceRecord } from '../../../model/service.js'
+import type { Task as TaskRecord } from '../../../model/task.js'
+import { authorizeKey } from '../../../protocol/contract/authorize.js'
+import type { Params } from '../../../protocol/contract/control.js'
+import type { Change, Kind } from '../../../protocol/contract/watch.js'
+import type { StoreChange } from '../../../protocol/store/changes.js'
+import type { StreamContext } from './handlers.js'
+import { presentKeyChange, presentNetwork, presentNode, presentService, presentTask, withOwnTasks } from './present.js'
+import type { ControlWorld } from './world.js'
+
+const allKinds: readonly Kind[] = ['service', 'task', 'node', 'network', 'kv']
+
+export async function* watch(
+  world: ControlWorld,
+  { kinds, prefix, since }: Params<'watch'>,
+  { signal, ...sight }: StreamContext,
+): AsyncGenerator<Change> {
+  const refusalFor = (kind: Kind) =>
+    authorizeKey(sight.principal, 'watch', kind === 'kv' ? 'coordinator' : 'viewer', `watch the kind ${kind}`)
+  const wanted = kinds ?? allKinds.filter((kind) => refusalFor(kind) === undefined)
+  for (const refusal of wanted.map(refusalFor)) if (refusal !== undefined) throw refusal
+  const changes = world.store.watch({
+    kinds: wanted,
+    prefix,
+    sight,
+    ...(since !== undefined && { since }),
+    ...(signal && { signal }),
+  })
+  const checkNamespace = guardOf(world, sight.namespace, since)
+  let isBegun = false
+  for await (const change of changes) {
+    // A snapshot brings no changes, so the store cannot end the watch if it lacks the namespace.
+    if (change.type === 'mark' || change.type === 'resync') checkNamespace()
+    // Without a leader, this manager cannot confirm that nothing changed. The first mark only gives the starting version.
+    if (isBegun && change.type === 'mark' && world.leaderNode() === undefined) continue
+    isBegun = true
+    const shown = presentChange(world, sight, change)
+    if (shown !== undefined) yield shown
+  }
+  // If the stream ended normally, the reader would assume that no more changes can come.
+  if (signal?.aborted) return
+  checkNamespace()
+  throw new SkeinError('ERR_SKEIN_STOPPED', 'this manager is stopping or was demoted; use another manager', { what: 'watch' })
+}
+
+/** Returns a function that throws once the namespace is removed or replaced. Tables behind `since` may still hold its predecessor. */
+function guardOf({ store }: ControlWorld, namespace: string, since = 0): () => void {
+  let first: string | undefined
+  const check = (): void => {
+    if (namespace === defaultNamespace || store.view().version < since) return
+    const id = store.view().namespace(namespace)?.id
+    first ??= id
+    if (id === undefined || id !== first) throw namespaceRemoved(namespace)
+  }
+  check()
+  return check
+}
+
+function presentChange(world: ControlWorld, sight: Pick<StreamContext, 'principal'>, change: StoreChange): Change | undefined {
+  if (change.type === 'mark' || change.type === 'resync') return change
+  if (change.kind === 'cluster') return undefined
+  const { kind, version } = change
+  const shown = (record: unknown) => presentRecord(world, sight, kind, record, change.atMs ?? world.clock.wallMs())
+  const was = change.was === undefined ? undefined : shown(change.was)
+  if (change.type === 'set') return { type: 'set', kind, version, object: shown(change.object), was }
+  assert(was !== undefined, 'a removed record was there')
+  return { type: 'removed', kind, version, was }
+}
+
+function presentRecord(world: ControlWorld, sight: Pick<StreamContext, 'principal'>, kind: Kind, record: unknown, atMs: number) {
+  const view = world.store.view()
+  switch (kind) {
+    case 'service':
+      return presentService(view, record as ServiceRecord)
+    case 'task':
+      return presentTask(view, record as TaskRecord, world)
+    case 'node':
+      return withOwnTasks(presentNode(view, record as NodeRecord, world), sight.principal)
+    case 'network':
+      return presentNetwork(view, record as NetworkRecord)
+    case 'kv':
+      return presentKeyChange(record as KeyValue, atMs)
+  }
+}

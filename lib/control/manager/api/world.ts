@@ -1,0 +1,81 @@
+/** The interface between the control verbs and the manager. */
+
+import type { Clock } from '../../../base/clock.js'
+import type { Logger } from '../../../base/logger.js'
+import type { Node as NodeRecord, NodeRole } from '../../../model/node.js'
+import type { Task as TaskRecord } from '../../../model/task.js'
+import type { CertificateAuthority } from '../../../protocol/contract/authority.js'
+import type { CallHead, StreamHead } from '../../../protocol/contract/call.js'
+import type { Params, Result, StreamVerb, Verb } from '../../../protocol/contract/control.js'
+import type { NodeLine } from '../../../protocol/contract/logs.js'
+import type { Endpoint } from '../../../protocol/contract/networks.js'
+import type { AskTask } from '../../../protocol/contract/peers/task-access.js'
+import type { Status } from '../../../protocol/contract/status.js'
+import type { Why } from '../../../protocol/contract/tasks.js'
+import type { Sealed } from '../../../protocol/store/backup-rule.js'
+import type { Store } from '../../../protocol/store/store.js'
+import type { Turn } from '../../../scheduler/index.js'
+import type { Survey } from '../dials/survey.js'
+import type { Engines } from '../engines/engines.js'
+import type { Features } from '../feature.js'
+import type { Proxies } from '../proxies.js'
+import type { LiveFacts } from './present.js'
+
+export interface ControlWorld extends LiveFacts {
+  /** Exists only once all features are built. */
+  features(): Features
+  readonly clock: Clock
+  readonly store: Store
+  readonly logger: Logger
+  readonly engines: Engines
+  readonly proxies: Proxies
+  readonly survey: Survey
+  /** How long a call waits for a leader before it fails. Covers several elections. */
+  readonly leaderWaitMs: number
+  status(): Status
+  readonly node: string
+  /** Valid on the leader. Every write asks, so this is much cheaper than `status`. */
+  quorum(): Pick<Status['quorum'], 'voters' | 'reachable'>
+  /** True while this manager leads and its keepers run. */
+  leading(): boolean
+  /** Aborts when this manager's current leadership ends. */
+  term(): AbortSignal
+  /** True once this manager has stopped taking part in Raft. */
+  isStopped(): boolean
+  /** Resolves when the leader may have changed, or after `waitMs`. */
+  leaderChange(waitMs: number, signal: AbortSignal | undefined): Promise<void>
+  /** Resolves when the tables include every write committed before the call. @throws ERR_SKEIN_NO_QUORUM, ERR_SKEIN_NOT_LEADER */
+  linearizable(deadlineMs: number): Promise<void>
+  /** Sends a call to another manager's control server. */
+  forward<V extends Verb>(node: string, verb: V, params: Params<V>, head: CallHead): Promise<Result<V>>
+  forwardStream<V extends StreamVerb>(
+    node: string,
+    verb: V,
+    params: Params<V>,
+    signal: AbortSignal | undefined,
+    head: StreamHead,
+  ): AsyncIterable<Result<V>>
+  invite(role: NodeRole): string
+  /** This manager's own address comes first. */
+  managerAddresses(): readonly string[]
+  rotateToken(role: NodeRole, requestId: string): Promise<void>
+  authority(o?: { readonly certificates?: boolean }): CertificateAuthority
+  rotateRoot(requestId: string): Promise<void>
+  /** Encrypts a secret's value so that only managers can read it. */
+  sealSecret(id: string, data: Uint8Array): Uint8Array
+  /** Decrypts a secret. @throws {SkeinError} ERR_SKEIN_CORRUPT */
+  openSecret(secret: Sealed): Uint8Array
+  /** Throws when removing this manager would risk the quorum. */
+  checkRemovable(node: NodeRecord): void
+  /** Throws when demoting this manager would risk the quorum. */
+  checkDemotable(node: NodeRecord): void
+  placement(task: TaskRecord): Why['placement']
+  /** A pending task's place among those that wait for room. */
+  turn(task: TaskRecord): Turn | undefined
+  /** Why a runnable task has not been started yet. Only the leader knows. */
+  waitsFor(task: TaskRecord): string | undefined
+  /** The addresses of a service's tasks, as reported by their nodes. */
+  endpoints(service: string): readonly Endpoint[]
+  readonly askTask?: AskTask | undefined
+  agentLogs(node: string, task: string, request: Params<'logs'>, signal: AbortSignal): AsyncIterable<NodeLine>
+}

@@ -1,0 +1,67 @@
+/** The handlers' write access to the store. */
+
+import { levelOf } from '../../../model/level.js'
+import { inNamespace } from '../../../model/namespace.js'
+import { fencesLevel } from '../../../model/release.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { refusalOf } from '../../../protocol/store/index.js'
+import type { Store } from '../../../protocol/store/store.js'
+import type { View } from '../../../protocol/store/view.js'
+import type { CallContext } from './handlers.js'
+
+export interface Writer {
+  /** Replicates the operations as one command and returns its version. */
+  submit(ops: readonly Op[], context: CallContext): Promise<number>
+  /** Runs `act` unless this request was already executed. A retried removal would otherwise fail to find its object. */
+  once(context: CallContext, act: () => Promise<unknown>): Promise<null>
+}
+
+export function writerOf(store: Store): Writer {
+  return {
+    submit: (ops, context) =>
+      store.submit(fenced(store.view(), ops, context), submissionOf(context)).then(({ version }) => version),
+    async once(context, act) {
+      const outcome = store.view().outcomeOf(context.requestId)
+      if (outcome?.ok === false) throw refusalOf(outcome)
+      if (outcome === undefined) await act()
+      return null
+    },
+  }
+}
+
+/** The log records the node that a caller acts as, and the caller's name for events. */
+export function submissionOf({ principal, requestId, deadlineMs, signal, audit }: CallContext) {
+  return { requestId, by: principal.node ?? 'client', who: principal.name, deadlineMs, signal, audit }
+}
+
+export function callerName(view: View, { principal: { name = '' } }: CallContext): string {
+  return view.node(name)?.name ?? name
+}
+
+/** A label may hold any text, but no deploy has a stack with a longer name. */
+const stackCharsMax = 256
+
+/** Informs the stack's fence of a write that has no place in line. Nothing below level 6. */
+export function stackOps(
+  view: View,
+  op: Extract<Op['op'], `stack.${string}`>,
+  stack: string | undefined,
+  context: CallContext,
+): readonly Op[] {
+  if (stack === undefined || stack.length > stackCharsMax || levelOf(view.cluster) < fencesLevel) return []
+  return [{ op, stack, ...inNamespace(context.namespace), by: callerName(view, context) }]
+}
+
+/** For a write that only repeats what the cluster has. An overtaken deploy may still find the stack equal to its files. */
+export function unfenced({ deploy: _, ...context }: CallContext): CallContext {
+  return context
+}
+
+function fenced(view: View, ops: readonly Op[], context: CallContext): readonly Op[] {
+  if (context.deploy === undefined) return ops
+  if (!('place' in context.deploy))
+    return [...stackOps(view, `stack.${context.deploy.kind}`, context.deploy.stack, context), ...ops]
+  const { stack, place, release, handover } = context.deploy
+  const of = { stack, ...inNamespace(context.namespace), ...(release !== undefined && { release }) }
+  return [{ op: 'deploy.write', ...of, ...(handover && { handover }), place, by: callerName(view, context) }, ...ops]
+}

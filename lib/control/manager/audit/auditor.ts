@@ -1,0 +1,74 @@
+/** A manager's part in the audit trail. Nothing is recorded below `auditLevel`. */
+import { nanoid } from 'nanoid'
+import { type AuditFacts, auditLevel } from '../../../model/audit.js'
+import { levelOf } from '../../../model/level.js'
+import type { StreamHead } from '../../../protocol/contract/call.js'
+import { type AnyVerb, traitsOf } from '../../../protocol/contract/control.js'
+import type { Principal } from '../../../protocol/contract/principal.js'
+import type { View } from '../../../protocol/store/view.js'
+import { auditingOf, describeCall, describeRefusal } from './describe.js'
+import { Refusals, type RefusalWorld } from './refusals.js'
+
+export interface AuditorWorld extends RefusalWorld {
+  view(): View
+}
+
+interface Caller {
+  readonly principal: Principal
+  readonly namespace: string
+  readonly signal?: AbortSignal | undefined
+  readonly deadlineMs?: number
+}
+
+export class Auditor {
+  readonly #world: AuditorWorld
+  readonly #refusals: Refusals
+
+  constructor(world: AuditorWorld) {
+    this.#world = world
+    this.#refusals = new Refusals(world)
+  }
+
+  /** The entry that the call's commands carry. A node that drains itself leaves an event, and no entry. */
+  entryOfChange(verb: AnyVerb, params: unknown, { principal, namespace }: Caller): AuditFacts | undefined {
+    if (auditingOf(verb, params) !== 'changes' || principal.node !== undefined) return undefined
+    const { auditedIn } = traitsOf(verb)
+    const where = auditedIn === undefined ? namespace : String((params as Record<string, unknown>)[auditedIn])
+    return describeCall(this.#world.view(), verb, params, principal, where)
+  }
+
+  /** Stores the entry of a verb that is `always` recorded. If that fails, the call must not begin. Undefined for other verbs. */
+  before(
+    verb: AnyVerb,
+    params: unknown,
+    { principal, namespace, signal, deadlineMs = 10_000 }: Caller,
+  ): Promise<unknown> | undefined {
+    if (auditingOf(verb, params) !== 'always' || !this.#isKept) return undefined
+    const entries = [describeCall(this.#world.view(), verb, params, principal, namespace)]
+    return this.#world.control.call('audit.report', { entries }, { requestId: nanoid(), deadlineMs, ...(signal && { signal }) })
+  }
+
+  /** Records a call's error, if it is a refusal. Never rejects. */
+  async failed(
+    verb: AnyVerb,
+    params: unknown,
+    head: StreamHead & { readonly principal: Principal },
+    error: unknown,
+  ): Promise<void> {
+    const facts = describeRefusal(this.#world.view(), verb, params, head, error)
+    if (facts !== undefined) await this.refused(facts)
+  }
+
+  /** Never rejects. */
+  async refused(facts: AuditFacts): Promise<void> {
+    if (this.#isKept) await this.#refusals.add(facts)
+  }
+
+  stop(): void {
+    this.#refusals.stop()
+  }
+
+  get #isKept(): boolean {
+    return levelOf(this.#world.view().cluster) >= auditLevel
+  }
+}

@@ -1,0 +1,113 @@
+/** Says what the audit trail holds of a call. It copies only the parameters that are named here, so no secret gets in. Pure. */
+
+import { SkeinError } from '../../../base/errors.js'
+import { retryClassOf } from '../../../base/retry.js'
+import type { AuditFacts } from '../../../model/audit.js'
+import { allNamespaces, defaultNamespace, inNamespace } from '../../../model/namespace.js'
+import type { StreamHead } from '../../../protocol/contract/call.js'
+import { type AnyVerb, traitsOf } from '../../../protocol/contract/control.js'
+import type { Auditing } from '../../../protocol/contract/define.js'
+import { homeOf, type Principal } from '../../../protocol/contract/principal.js'
+import type { View } from '../../../protocol/store/view.js'
+import { within } from '../../../protocol/store/within.js'
+
+/** The first of these parameters that a call has names its object. */
+const names = ['spec.name', 'ref', 'name', 'stack', 'service', 'task', 'registry', 'settings.image', 'image', 'queue']
+/** An exec shows only its program, because passwords are often typed as arguments. */
+const details = {
+  role: 'role',
+  replicas: 'replicas',
+  availability: 'availability',
+  action: 'action',
+  to: 'to',
+  'rollback to': 'rollbackTo',
+  node: 'node',
+  force: 'force',
+  paused: 'isPaused',
+  image: 'spec.task.image',
+  program: 'request.command.0',
+}
+const charsMax = 120
+
+/** @param params Must be valid. */
+export function auditingOf(verb: AnyVerb, params: unknown): Auditing {
+  const { audit, effect, access, keyRole } = traitsOf(verb)
+  if (audit !== undefined) return typeof audit === 'string' ? audit : audit.choose(params as never)
+  // Apps and agents write all the time, and would leave no room for what people do.
+  return effect === 'write' && access !== 'agents' && keyRole !== 'coordinator' ? 'changes' : 'refusals'
+}
+
+function isAudited(verb: AnyVerb): boolean {
+  return typeof traitsOf(verb).audit === 'object' || auditingOf(verb, undefined) !== 'refusals'
+}
+
+/** @param params Need not be valid. */
+export function describeCall(view: View, verb: AnyVerb, params: unknown, principal: Principal, namespace: string): AuditFacts {
+  const given = names.map((path) => textAt(params, path)).find((each) => each !== undefined) ?? ''
+  const seen = within(view, { namespace })
+  const named = seen.secret(given) ?? seen.config(given) ?? seen.network(given) ?? view.node(given)
+  const facts = Object.entries(details).flatMap(([word, path]) => {
+    const value = textAt(params, path)
+    return value === undefined || value === 'false' ? [] : `${word} ${value}`
+  })
+  return {
+    by: principal.name || principal.node || principal.role,
+    from: principal.from ?? '',
+    action: verb,
+    name: seen.service(given)?.spec.name ?? named?.name ?? given,
+    detail: facts
+      .join(', ')
+      .slice(0, 2 * charsMax)
+      .toWellFormed(),
+    ...inNamespace(namespace),
+  }
+}
+
+/**
+ * Undefined for an error that is no refusal, and for an operator's own mistakes in `default`. An error's message may quote what the
+ * caller sent, so the entry has only its code, and the setting or limit that it names.
+ */
+export function describeRefusal(
+  view: View,
+  verb: AnyVerb,
+  params: unknown,
+  { principal, namespace: asked }: StreamHead & { readonly principal: Principal },
+  error: unknown,
+): AuditFacts | undefined {
+  if (!(error instanceof SkeinError)) return undefined
+  const { code, detail } = error as SkeinError
+  const named = asked === allNamespaces ? undefined : asked
+  const namespace = homeOf(principal) ?? named ?? defaultNamespace
+  if (code !== 'ERR_SKEIN_FORBIDDEN') {
+    const isOpen = retryClassOf(error) !== undefined || notRefusals.has(code)
+    const isWatched = principal.key !== undefined || namespace !== defaultNamespace
+    if (isOpen || !isWatched || !isAudited(verb)) return undefined
+  }
+  const facts = describeCall(view, verb, params, principal, namespace)
+  const cause =
+    named !== undefined && named !== namespace ? `namespace ${named}` : (textAt(detail, 'path') ?? textAt(detail, 'what'))
+  return { ...facts, detail: [facts.detail, cause].filter(Boolean).join(', '), error: code }
+}
+
+/** The call may have happened, or its caller simply tries again. */
+const notRefusals = new Set<string>([
+  'ERR_SKEIN_ABORTED',
+  'ERR_SKEIN_BUSY',
+  'ERR_SKEIN_NO_QUORUM',
+  'ERR_SKEIN_OUTCOME_UNKNOWN',
+  'ERR_SKEIN_STOPPED',
+  'ERR_SKEIN_TIMEOUT',
+  'ERR_SKEIN_VERSION_CONFLICT',
+])
+
+/** A plain value as text; of a program, only the first word. A user and password before an `@`, as in a mistyped registry, are left out. */
+function textAt(root: unknown, path: string): string | undefined {
+  let value = root
+  for (const key of path.split('.'))
+    value = typeof value === 'object' && value !== null ? (value as Record<string, unknown>)[key] : undefined
+  if (typeof value !== 'string' && typeof value !== 'number' && typeof value !== 'boolean') return undefined
+  const text = String(value).slice(0, 1024)
+  const word = path === details.program ? (text.trim().split(/[\s=]/)[0] as string) : text
+  // Copy the characters, because a slice would keep the whole text alive.
+  return [...word.replace(/^[^/].*:.*@(?!sha256:)/s, '').toWellFormed()].slice(0, charsMax).join('')
+}

@@ -1,0 +1,87 @@
+/** Brings this manager's refusals to the audit trail. However many calls are refused, it has one small command under way. */
+import { nanoid } from 'nanoid'
+import type { Clock } from '../../../base/clock.js'
+import { type Deferred, deferred } from '../../../base/deferred.js'
+import { messageOf } from '../../../base/errors.js'
+import type { Logger } from '../../../base/logger.js'
+import { pause, settlesWithin } from '../../../base/pause.js'
+import type { AuditFacts } from '../../../model/audit.js'
+import { inNamespace } from '../../../model/namespace.js'
+import type { ControlCaller } from '../../../protocol/contract/control.js'
+
+export interface RefusalWorld {
+  readonly clock: Clock
+  readonly logger: Logger
+  readonly control: Pick<ControlCaller, 'call'>
+}
+
+/** The pause between two commands. A shorter one lets a flood of refusals take more of the leader's disk. */
+const roundMs = 50
+/** A refused call waits this long for its entry. Without a quorum, a longer wait would only delay the error. */
+const waitMs = 250
+const reportWithinMs = 30_000
+/** Different refusals of one caller in a round, and callers in a round. Any further refusals are only counted. */
+const entriesPerCaller = 10
+const callersMax = 50
+
+interface Round {
+  /** By caller, then by entry. */
+  readonly callers: Map<string, Map<string, AuditFacts>>
+  readonly recorded: Deferred<void>
+}
+
+export class Refusals {
+  readonly #world: RefusalWorld
+  readonly #stopping = new AbortController()
+  #next: Round | undefined
+  #isReporting = false
+
+  constructor(world: RefusalWorld) {
+    this.#world = world
+  }
+
+  /** Resolves when the entry is in the trail, or a moment later if that takes long. Never rejects. */
+  async add(facts: AuditFacts): Promise<void> {
+    if (this.#stopping.signal.aborted) return
+    this.#next ??= { callers: new Map(), recorded: deferred() }
+    const { callers, recorded } = this.#next
+    gather(callers, facts)
+    if (!this.#isReporting) void this.#report()
+    await settlesWithin(recorded.promise, this.#world.clock, waitMs)
+  }
+
+  stop(): void {
+    this.#stopping.abort()
+  }
+
+  async #report(): Promise<void> {
+    const { clock, control, logger } = this.#world
+    const { signal } = this.#stopping
+    this.#isReporting = true
+    for (let round = this.#next; round !== undefined; round = this.#next) {
+      this.#next = undefined
+      const entries = [...round.callers.values()].flatMap((own) => [...own.values()])
+      await control
+        .call('audit.report', { entries }, { requestId: nanoid(), deadlineMs: reportWithinMs, signal })
+        .catch((error: unknown) => {
+          if (!signal.aborted)
+            logger.warn({ entries, error: messageOf(error) }, 'refused calls could not be added to the audit trail')
+        })
+      round.recorded.resolve()
+      await pause(clock, roundMs, signal)
+    }
+    this.#isReporting = false
+  }
+}
+
+/** Counts equal refusals in one entry. Past a limit, it keeps only who was refused, and past the next only how often. */
+function gather(callers: Round['callers'], facts: AuditFacts): void {
+  const isCrowded = callers.size >= callersMax && !callers.has(facts.by)
+  const [by, from, where] = isCrowded ? ['other callers', '', undefined] : [facts.by, facts.from, inNamespace(facts.namespace)]
+  const own = callers.get(by) ?? new Map<string, AuditFacts>()
+  const isSummed = isCrowded || (own.size >= entriesPerCaller && !own.has(JSON.stringify(facts)))
+  const key = isSummed ? '' : JSON.stringify(facts)
+  const was = own.get(key)
+  const entry = isSummed ? { by, from, action: 'other calls', name: '', detail: '', error: facts.error ?? '', ...where } : facts
+  callers.set(by, own.set(key, was === undefined ? entry : { ...was, count: (was.count ?? 1) + 1 }))
+}

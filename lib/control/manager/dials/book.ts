@@ -1,0 +1,154 @@
+/**
+ * The results of dials, and which node is due for a turn. Pure.
+ *
+ * In its turn a node dials the hubs, which are the voters and a few spare managers. The leader dials each node that is no hub.
+ */
+import { isDeepStrictEqual } from 'node:util'
+import { type Dial, isFailed } from '../../../model/dials.js'
+import type { Node } from '../../../model/node.js'
+
+export type Site = Pick<Node, 'id' | 'address' | 'state' | 'version'>
+
+/** The shortest time between the turns of a node without trouble. It grows by a second for each node beyond 30. */
+const periodMs = 30_000
+/** After a failure the turns come this many times as often, so that a repair shows soon. */
+const haste = 3
+/** A new failure is tried again after this time, because a stalled host looks like a firewall. */
+const confirmMs = 3_000
+/** The turns that one call of `due` begins, apart from those of hubs. */
+const turnsMax = { first: 10, repeated: 2 }
+/** The dials of this many nodes with trouble are reported. */
+const troubledMax = 200
+
+export class DialBook {
+  readonly #dials = new Map<string, Dial>()
+  readonly #turns = new Map<string, { readonly stamp: string; dueMs: number }>()
+  #hubs: readonly string[] = []
+  #hubStamp = ''
+  #sites: ReadonlyMap<string, Site> = new Map()
+  /** The nodes whose dials are notable. */
+  #shown: ReadonlySet<string> = new Set()
+  #notable: readonly Dial[] | undefined
+
+  /** Forgets the results for nodes that are gone, and for addresses that have changed. */
+  follow(sites: readonly Site[], hubs: readonly Site[]): void {
+    this.#sites = new Map(sites.map((site) => [site.id, site]))
+    this.#hubs = hubs.map(({ id }) => id)
+    this.#hubStamp = hubs.map(({ id, address, state }) => `${id} ${address} ${state === 'down'}`).join()
+    for (const id of this.#turns.keys()) if (!this.#sites.has(id)) this.#turns.delete(id)
+    this.adopt([...this.#dials.values()])
+  }
+
+  /** Replaces all results. */
+  adopt(dials: readonly Dial[]): void {
+    this.#dials.clear()
+    this.#notable = undefined
+    for (const dial of dials) this.record(dial)
+  }
+
+  record(dial: Dial): void {
+    const { from, to, address } = dial
+    const isAsked = this.isHub(to) ? this.#sites.has(from) : this.isHub(from)
+    if (!isAsked || this.#sites.get(to)?.address !== address) return
+    const isNotable = dial.fault !== undefined || (this.#shown.has(from) && this.#shown.has(to))
+    if (isNotable && !isDeepStrictEqual(this.get(from, to), dial)) this.#notable = undefined
+    this.#dials.set(this.#keyOf(from, to), dial)
+  }
+
+  /** After an attempt without a result, a success is no longer known. A failure stays until a dial succeeds. */
+  doubt(from: string, to: string): void {
+    if (this.get(from, to)?.fault === undefined && this.#dials.delete(this.#keyOf(from, to))) this.#notable = undefined
+  }
+
+  get(from: string, to: string): Dial | undefined {
+    return this.#dials.get(this.#keyOf(from, to))
+  }
+
+  isHub(node: string): boolean {
+    return this.#hubs.includes(node)
+  }
+
+  /** See `DialReport.dials`. The same array is returned until something changes. */
+  get notable(): readonly Dial[] {
+    if (this.#notable !== undefined) return this.#notable
+    const all = [...this.#dials.values()].filter(({ from, to }) => !this.isHub(to) || this.#isUp(from))
+    const troubled = new Set(all.filter(isFailed).flatMap(({ from, to }) => [from, to]))
+    this.#shown = new Set([...this.#hubs, ...[...troubled].slice(0, troubledMax)])
+    this.#notable = all.filter(({ from, to }) => this.#shown.has(from) && this.#shown.has(to))
+    return this.#notable
+  }
+
+  /** A failed dial of this node, or else a good one. Undefined if its address is untried. */
+  dialOf(node: string): Dial | undefined {
+    if (!this.isHub(node)) return this.get('', node)
+    const dials = this.notable.filter(({ to, isInferred }) => to === node && !isInferred)
+    return dials.find(isFailed) ?? dials[0] ?? [...this.#dials.values()].find(({ to, isInferred }) => to === node && !isInferred)
+  }
+
+  isUndiallable(node: string): boolean {
+    return this.dialOf(node)?.fault !== undefined
+  }
+
+  /** The nodes that the leader has failed to dial, apart from hubs. */
+  undiallable(): string[] {
+    return [...this.#dials.values()].flatMap((dial) => (isFailed(dial) && !this.isHub(dial.to) ? dial.to : []))
+  }
+
+  untried(): readonly string[] {
+    return [...this.#sites.keys()].filter((id) => this.#isUp(id) && this.#resultsOf(id).some((dial) => !dial || dial.isInferred))
+  }
+
+  /** The failures among the dials of a node's turn. */
+  failures(node: string): number {
+    return this.#resultsOf(node).filter((dial) => dial?.fault !== undefined).length
+  }
+
+  /** Call once a second. A node is due at once when its record or a hub has changed; the latest records come first. */
+  due(nowMs: number): readonly string[] {
+    const ready = [...this.#sites.values()].filter(({ state }) => state === 'ready')
+    const dueMs = ({ id }: Site): number => this.#turns.get(id)?.dueMs ?? 0
+    const isNew = ({ id }: Site): boolean => this.#turns.get(id)?.stamp !== this.#stampOf(id)
+    const due = ready.filter((site) => dueMs(site) <= nowMs || (Number.isFinite(dueMs(site)) && isNew(site)))
+    const others = due.filter(({ id }) => !this.isHub(id))
+    const first = others.filter(isNew).sort((a, b) => b.version - a.version)
+    const repeated = others.filter((site) => !isNew(site)).sort((a, b) => dueMs(a) - dueMs(b))
+    const hubs = due.filter(({ id }) => this.isHub(id))
+    return [...hubs, ...first.slice(0, turnsMax.first), ...repeated.slice(0, turnsMax.repeated)].map(({ id }) => id)
+  }
+
+  /** Returns the function that ends the turn. */
+  beginTurn(node: string): (nowMs: number, outcome: 'whole' | 'partial') => void {
+    const turn = { stamp: this.#stampOf(node), dueMs: Number.POSITIVE_INFINITY }
+    const before = this.failures(node)
+    this.#turns.set(node, turn)
+    return (nowMs, outcome) => {
+      const failures = this.failures(node)
+      const restMs = Math.max(periodMs, 1_000 * (this.isHub(node) ? this.#hubs.length ** 2 / 2 : this.#sites.size))
+      turn.dueMs = nowMs + (failures > before ? confirmMs : failures > 0 || outcome === 'partial' ? restMs / haste : restMs)
+    }
+  }
+
+  /** Makes one node due, or all. */
+  hurry(node?: string): void {
+    if (node === undefined) this.#turns.clear()
+    else this.#turns.delete(node)
+  }
+
+  #resultsOf(node: string): readonly (Dial | undefined)[] {
+    const own = this.#hubs.filter((hub) => hub !== node && this.#isUp(hub)).map((hub) => this.get(node, hub))
+    return this.isHub(node) || this.#sites.get(node)?.address === '' ? own : [...own, this.dialOf(node)]
+  }
+
+  #isUp(node: string): boolean {
+    return this.#sites.get(node)?.state !== 'down'
+  }
+
+  #stampOf(node: string): string {
+    return `${this.#sites.get(node)?.version} ${this.#hubStamp}`
+  }
+
+  /** One leader's dial of a node replaces that of the leader before. */
+  #keyOf(from: string, to: string): string {
+    return this.isHub(to) ? `${from} ${to}` : to
+  }
+}

@@ -1,0 +1,27 @@
+/** Refuses the changes of role that failed dials make dangerous. Each refusal rests on a new dial, so a repair counts at once. */
+import { SkeinError } from '../../../base/errors.js'
+import { describeCut, dialRemedy } from '../../../model/dials.js'
+import type { Node } from '../../../model/node.js'
+import type { View } from '../../../protocol/store/view.js'
+import type { Survey } from './survey.js'
+
+/** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
+export async function checkDiallable(survey: Survey, node: Node): Promise<void> {
+  const last = survey.book.dialOf(node.id)
+  if (node.role === 'manager' || (last !== undefined && last.fault === undefined)) return
+  await survey.turn(node.id)
+  const fault = survey.book.dialOf(node.id)?.fault
+  if (fault === undefined) return
+  const words = `node ${node.name} cannot be dialled (${fault}), and the others dial a manager: ${dialRemedy([node])}`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node cannot be dialled' })
+}
+
+/** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
+export async function checkOthersLinked(survey: Survey, view: View, { id, name }: Node): Promise<void> {
+  await Promise.all([...new Set(survey.fatalCuts(id).flat())].map((each) => survey.turn(each)))
+  const cut = survey.fatalCuts(id)
+  if (cut.length === 0) return
+  const remedy = dialRemedy([...new Set(cut.flat())].flatMap((each) => view.node(each) ?? []))
+  const words = `without manager ${name} the quorum would be lost: ${describeCut(cut, (each) => view.node(each)?.name ?? each)}; ${remedy}`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'quorum' })
+}

@@ -1,0 +1,248 @@
+/** Has the nodes try each other's addresses. The leader runs the survey, and sends its results to the other hubs. */
+import * as v from 'valibot'
+import type { Clock } from '../../../base/clock.js'
+import { settlesWithin } from '../../../base/pause.js'
+import {
+  type Dial,
+  type DialReport,
+  describeCut,
+  dialLevel,
+  isFailed,
+  judgePairs,
+  type Pair,
+  spareVoters,
+} from '../../../model/dials.js'
+import { softwareOf } from '../../../model/level.js'
+import type { Node } from '../../../model/node.js'
+import type { LinkPool } from '../../../overlay/transport/index.js'
+import type { CallHead } from '../../../protocol/contract/call.js'
+import type { Params, Result, Verb } from '../../../protocol/contract/control.js'
+import {
+  type AskDial,
+  type DialAnswer,
+  type DialRequest,
+  dialAnswerMs,
+  dialAnswerSchema,
+} from '../../../protocol/contract/peers/dials.js'
+import type { Status } from '../../../protocol/contract/status.js'
+import type { Store } from '../../../protocol/store/index.js'
+import { DialBook } from './book.js'
+
+export interface SurveyWorld {
+  readonly node: string
+  readonly clock: Clock
+  readonly pool: Pick<LinkPool, 'link' | 'call' | 'observe'>
+  readonly askDial: AskDial
+  forward<V extends Verb>(node: string, verb: V, params: Params<V>, head: CallHead): Promise<Result<V>>
+  readonly store: Pick<Store, 'view' | 'onChange'>
+  leaderNode(): string | undefined
+  /** Node ids. */
+  voters(): readonly string[]
+  answering(): readonly string[]
+}
+
+const lookMs = 1_000
+const pingMs = 1_500
+/** Spare managers are hubs up to this number. Each hub costs every node a dial. */
+const hubsMax = 7
+/** Besides the hubs, a report tries this many nodes afresh. */
+const freshMax = 32
+/** The rest of a report's deadline is left for the caller's other checks. */
+const shareOfDeadline = 0.6
+
+export class Survey {
+  readonly #world: SurveyWorld
+  readonly #book = new DialBook()
+  #hubs: readonly Node[] = []
+  /** The voters that the book knows. Undefined once a node has changed. */
+  #followed: string | undefined
+  #shared: readonly Dial[] | undefined
+  #undo: (() => void)[] = []
+
+  constructor(world: SurveyWorld) {
+    this.#world = world
+  }
+
+  start(): void {
+    const { clock, store, pool } = this.#world
+    this.#undo = [
+      clock.every(lookMs, () => this.#look()),
+      store.onChange((changes) => {
+        if (changes.length === 0 || changes.some(({ kind }) => kind === 'node')) this.#followed = undefined
+      }),
+      // A restart need not change the record, and the new process knows no results.
+      pool.observe((event) => {
+        if (event.type === 'up' && (this.#book.isHub(event.node) || this.#book.failures(event.node) > 0))
+          this.#book.hurry(event.node)
+      }),
+    ]
+  }
+
+  stop(): void {
+    for (const undo of this.#undo.splice(0)) undo()
+  }
+
+  get book(): DialBook {
+    const voters = this.#world.voters()
+    if (this.#followed === voters.join()) return this.#book
+    this.#followed = voters.join()
+    const nodes = [...this.#world.store.view().nodes()]
+    const spares = nodes.filter(({ id, role, state }) => role === 'manager' && state !== 'down' && !voters.includes(id))
+    this.#hubs = [...nodes.filter(({ id }) => voters.includes(id)), ...spares].slice(0, Math.max(hubsMax, voters.length))
+    this.#book.follow(nodes, this.#hubs)
+    return this.#book
+  }
+
+  /** Takes the leader's results. */
+  adopt(dials: readonly Dial[]): void {
+    if (!this.#leads) this.book.adopt(dials)
+  }
+
+  quorum(): Status['quorum'] {
+    const [voters, answering] = [this.#world.voters(), this.#world.answering()]
+    // Every status asks, so this does not wait for the book to follow the records.
+    const { cut, unknown } = judgePairs(voters, this.#book.notable)
+    const mayLose = Math.max(0, spareVoters(voters.length, answering, cut))
+    return {
+      voters: voters.length,
+      reachable: answering.length,
+      mayLose,
+      ...(cut.length > 0 && { why: describeCut(cut, (id) => this.#world.store.view().node(id)?.name ?? id) }),
+      ...(mayLose > 0 && spareVoters(voters.length, answering, [...cut, ...unknown]) < mayLose && { unknown: true }),
+    }
+  }
+
+  /** The cut pairs, if they would cost the quorum once this node has lost its vote. */
+  fatalCuts(node: string): readonly Pair[] {
+    const { voters, answering } = this.#world
+    if (!answering().includes(node)) return []
+    const staying = answering().filter((id) => id !== node)
+    const { cut } = judgePairs(staying, this.book.notable)
+    return spareVoters(voters().length - 1, staying, cut) < 0 ? cut : []
+  }
+
+  /** Whether this manager's dial of the address failed while its node ran. A refusal there is then no sign of death. */
+  isClosed(address: string): boolean {
+    return this.#book.notable.some((dial) => dial.address === address && dial.from === this.#world.node && isFailed(dial))
+  }
+
+  /** Dials now. Beside a leader of an older release this manager does so itself, because that is when upgrades ask. */
+  async report(head: CallHead): Promise<DialReport> {
+    const { node: self, store, clock, leaderNode, forward, answering } = this.#world
+    const leader = leaderNode()
+    if (leader !== undefined && leader !== self && !this.#isOlder(leader)) return await forward(leader, 'nodes.dials', {}, head)
+    const { book } = this
+    const untried = new Set(book.untried())
+    const rank = ({ id }: Node): number => (book.isHub(id) ? 0 : book.failures(id) > 0 ? 1 : untried.has(id) ? 2 : 3)
+    const up = [...store.view().nodes()].filter(({ id, state }) => state === 'ready' || answering().includes(id))
+    const chosen = up.sort((a, b) => rank(a) - rank(b)).slice(0, this.#hubs.length + freshMax)
+    const late = new Set(chosen.map(({ id }) => id))
+    await settlesWithin(
+      Promise.all([...late].map((id) => this.turn(id).then(() => late.delete(id)))),
+      clock,
+      head.deadlineMs * shareOfDeadline,
+    )
+    const dials = this.book.notable.filter(({ from, fault }) => fault !== undefined || !late.has(from))
+    return { answering: answering(), dials, untried: [...new Set([...late, ...book.untried()])] }
+  }
+
+  /** Has the node dial the hubs, and dials the node unless it is a hub. Never rejects. */
+  async turn(id: string): Promise<void> {
+    const { node: self, store, clock } = this.#world
+    const [node, { book }] = [store.view().node(id), this]
+    if (node === undefined) return
+    const end = book.beginTurn(id)
+    const before = book.dialOf(id)?.fault
+    const hubs = this.#hubs.filter((hub) => hub.id !== id && (hub.state !== 'down' || this.#world.pool.link(hub.id)))
+    const areWhole = await Promise.all([
+      this.#isOlder(id) ? this.#inferLinks(id, hubs) : this.#try(id, hubs),
+      book.isHub(id) || node.address === '' || this.#try(self, [node]),
+    ])
+    if (book.dialOf(id)?.fault !== before) void this.#ask(id, [])
+    end(clock.now(), areWhole.includes(false) ? 'partial' : 'whole')
+  }
+
+  get #leads(): boolean {
+    return this.#world.leaderNode() === this.#world.node
+  }
+
+  #look(): void {
+    const leader = this.#world.leaderNode()
+    const { book } = this
+    if (!this.#leads && (leader === undefined || !this.#isOlder(leader))) {
+      book.hurry()
+      return
+    }
+    for (const id of book.due(this.#world.clock.now())) if (this.#leads || book.isHub(id)) void this.turn(id)
+    if (!this.#leads || this.#shared === book.notable) return
+    this.#shared = book.notable
+    for (const { id } of this.#hubs) void this.#ask(id, [])
+  }
+
+  /** Resolves with whether every dial has a result. A failure counts only if the same process was there before and after it. */
+  async #try(from: string, targets: readonly Node[]): Promise<boolean> {
+    const processOf = (id: string): string | undefined => this.#world.pool.link(id)?.instance
+    const before = targets.map(({ id }) => processOf(id))
+    const answer = await this.#ask(from, targets)
+    const results = targets.map(async ({ id: to, address }, at) => {
+      const result = answer?.[at] ?? undefined
+      const isKnown = result !== undefined && (!result.fault || ((await this.#answers(to)) && processOf(to) === before[at]))
+      if (isKnown) this.#book.record({ from, to, address, ...result })
+      else this.#book.doubt(from, to)
+      // The first link to a new node may have come up meanwhile.
+      if (!isKnown && processOf(to) !== before[at]) this.#book.hurry(this.#book.isHub(to) ? from : to)
+      return isKnown
+    })
+    return !(await Promise.all(results)).includes(false)
+  }
+
+  /** A voter of an older release dials nobody on request, but its status counts the voters to which it has a link. */
+  async #inferLinks(from: string, hubs: readonly Node[]): Promise<boolean> {
+    const { node: self, forward, voters, answering } = this.#world
+    if (!voters().includes(from)) return true
+    const head = { requestId: 'survey', deadlineMs: pingMs }
+    const status = await forward(from, 'status', {}, head).catch(() => undefined)
+    for (const { id: to, address } of hubs) {
+      const isLinked = to === self || (status?.quorum.reachable ?? 0) >= answering().length
+      if (status === undefined || !answering().includes(to)) this.#book.doubt(from, to)
+      else this.#book.record({ from, to, address, isInferred: true, ...(!isLinked && { fault: 'a link is missing' }) })
+    }
+    return status !== undefined
+  }
+
+  async #answers(node: string): Promise<boolean> {
+    const { pool } = this.#world
+    if (pool.link(node) === undefined) return (await this.#ask(node, [])) !== undefined
+    // Every release answers this method.
+    return await pool.call(node, 'join.managers', {}, { deadlineMs: pingMs }).then(Boolean, () => false)
+  }
+
+  /** Undefined without an answer. A node that has no link to this manager is asked through the others. */
+  async #ask(node: string, sites: readonly Node[]): Promise<DialAnswer | undefined> {
+    const { node: self, pool, askDial } = this.#world
+    if (this.#isOlder(node) || this.#undo.length === 0) return undefined
+    const request = { node, targets: sites.map(({ id, address }) => ({ id, address })), ...this.#resultsFor(node) }
+    const relays = this.#hubs.filter(({ id }) => pool.link(id) !== undefined && !this.#isOlder(id))
+    const answer =
+      node === self || pool.link(node) !== undefined
+        ? askDial(request)
+        : Promise.any(relays.map(({ id }) => pool.call(id, 'agent.dial', request, { deadlineMs: dialAnswerMs })))
+    return await answer.then((value) => v.parse(dialAnswerSchema, value)).catch(() => undefined)
+  }
+
+  #resultsFor(node: string): Pick<DialRequest, 'own' | 'dials'> {
+    if (!this.#leads) return {}
+    const dial = this.#book.dialOf(node)
+    const isDiallable = dial?.fault === undefined
+    return {
+      ...(dial && { own: { isDiallable, except: isDiallable ? [] : this.#book.undiallable() } }),
+      ...(this.#world.store.view().node(node)?.role === 'manager' && { dials: [...this.#book.notable] }),
+    }
+  }
+
+  #isOlder(id: string): boolean {
+    const { node: self, pool, store } = this.#world
+    const node = store.view().node(id)
+    return id !== self && (pool.link(id)?.version ?? (node && softwareOf(node)?.level) ?? dialLevel) < dialLevel
+  }
+}

@@ -1,0 +1,47 @@
+/** Has the nodes with an engine check their hosts, and records the findings for the list of problems. */
+
+import { messageOf } from '../../../base/errors.js'
+import { engineDriverOf } from '../../../model/driver-status.js'
+import { uncheckedHost, uncheckedWords } from '../../../model/host-problem.js'
+import { levelOf } from '../../../model/level.js'
+import type { CallHead } from '../../../protocol/contract/call.js'
+import type { HostReport } from '../../../protocol/contract/nodes.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { findNode } from '../../../protocol/store/queries.js'
+import type { ControlWorld } from '../api/world.js'
+
+/** The rest of a call's deadline is left for the answer. */
+const shareOfDeadline = 0.8
+const recordMs = 1_000
+
+export async function checkHosts(
+  { store, engines }: ControlWorld,
+  ref: string | undefined,
+  head: CallHead,
+): Promise<readonly HostReport[]> {
+  const view = store.view()
+  const nodes = (ref === undefined ? [...view.nodes()] : [findNode(view, ref)]).filter(
+    (node) => node.state === 'ready' && engineDriverOf(node) !== undefined,
+  )
+  nodes.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }))
+  const reports = await Promise.all(
+    nodes.map(async ({ id, name, description }) => {
+      const problems = await engines
+        .ask(id, 'checkHost', {}, head.deadlineMs * shareOfDeadline, head.signal)
+        .catch((error: unknown) => {
+          const isOlder = (description?.software?.level ?? 1) < 5
+          return uncheckedHost(isOlder ? 'its release has no such check' : messageOf(error), isOlder ? 'upgrade it' : 'ask again')
+        })
+      return { node: id, nodeName: name, problems }
+    }),
+  )
+  const ops = reports.flatMap(({ node, problems }): Op[] => {
+    const findings = problems.filter(({ text }) => !text.startsWith(uncheckedWords))
+    const isNews = findings.length > 0 || (problems.length === 0 && store.view().hostCheck(node) !== undefined)
+    return isNews ? [{ op: 'host.checked', node, findings }] : []
+  })
+  // The caller wants the reports, also if the cluster's level or quorum does not allow the record.
+  if (ops.length > 0 && levelOf(view.cluster) >= 5)
+    await store.submit(ops, { by: 'leader', deadlineMs: recordMs }).catch(() => undefined)
+  return reports
+}

@@ -1,0 +1,204 @@
+import * as v from 'valibot'
+import { abortable } from '../../../base/abort.js'
+import type { Clock } from '../../../base/clock.js'
+import { messageOf, SkeinError } from '../../../base/errors.js'
+import { meetsConstraints } from '../../../model/constraints.js'
+import { closedSocketWords, engineDriverOf } from '../../../model/driver-status.js'
+import { digestForm } from '../../../model/image.js'
+import { nodeLevelOf } from '../../../model/level.js'
+import { type InNamespace, namespacesLevel } from '../../../model/namespace.js'
+import type { Node } from '../../../model/node.js'
+import { offerSchema } from '../../../protocol/contract/peers/bulk.js'
+import { bytes, count } from '../../../protocol/contract/schemas.js'
+import type { View } from '../../../protocol/store/view.js'
+import type { EngineCalls, EngineMethod } from '../../../runtime/drivers/engine-store.js'
+
+export interface EngineRequest {
+  readonly method: EngineMethod
+  readonly params: object
+}
+
+export type SendToEngine = (node: string, request: EngineRequest, deadlineMs: number, signal: AbortSignal) => Promise<unknown>
+
+export interface Answered<M extends EngineMethod> {
+  readonly node: Node
+  readonly answer: EngineCalls[M][1]
+}
+
+const digest = v.pipe(v.string(), v.regex(digestForm))
+const words = v.string()
+const saved = v.object({ digest, blobs: v.array(v.object({ digest, sizeBytes: count })) })
+const size = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
+const top = v.object({ holds: v.picklist(['nothing', 'files', 'one-file']), mode: size, uid: size, gid: size })
+const sentence = v.pipe(
+  words,
+  v.transform((text) => text.slice(0, 1_000)),
+)
+const room = v.object({ sizeBytes: v.number(), freeBytes: v.number() })
+
+/** Workers are not trusted, and parts of their answers end up in specs. */
+const answers: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCalls[M][1]> } = {
+  findImage: v.object({
+    id: v.exactOptional(digest),
+    digest: v.exactOptional(digest),
+    isUnproven: v.exactOptional(v.boolean()),
+    volumes: v.exactOptional(v.array(words)),
+    createdAtMs: v.exactOptional(v.number()),
+  }),
+  checkHost: v.array(v.object({ check: v.picklist(['rights', 'firewall', 'names']), text: words, remedy: words })),
+  checkLogin: v.nullable(v.object({ type: v.picklist(['denied', 'unreachable']), why: words })),
+  askRegistry: v.union([
+    v.object({ type: v.literal('found'), digest }),
+    v.object({ type: v.picklist(['missing', 'denied', 'unreachable']), why: words }),
+  ]),
+  isInsecure: v.boolean(),
+  pruneImages: v.object({ isDone: v.boolean() }),
+  startBuild: v.null(),
+  feedBuild: v.boolean(),
+  readBuild: v.object({
+    lines: v.array(words),
+    next: v.number(),
+    end: v.exactOptional(
+      v.object({ digest: v.exactOptional(digest), failure: v.exactOptional(words), saved: v.exactOptional(saved) }),
+    ),
+  }),
+  readBuilt: bytes,
+  endBuild: v.null(),
+  listVolumes: v.array(
+    v.object({
+      name: words,
+      driver: words,
+      mountpoint: words,
+      labels: v.record(words, words),
+      isOnNodeDisk: v.boolean(),
+      identity: v.exactOptional(words),
+      isOurs: v.boolean(),
+    }),
+  ),
+  inspectData: v.array(
+    v.object({
+      state: v.picklist(['present', 'missing', 'unknown']),
+      mark: v.pipe(words, v.maxLength(256)),
+      isEmpty: v.boolean(),
+      isOurs: v.boolean(),
+      writers: v.array(v.pipe(words, v.maxLength(256))),
+    }),
+  ),
+  listSlotVolumes: v.array(v.object({ name: words, service: words, slot: v.number(), path: v.exactOptional(words) })),
+  removeVolume: v.null(),
+  lookAtData: v.array(v.object({ state: v.picklist(['missing', 'empty', 'data']), identity: words, top: v.exactOptional(top) })),
+  fetchImage: v.nullable(v.array(words)),
+  surveyData: v.object({
+    places: v.array(v.nullable(v.object({ usedBytes: size, disk: room }))),
+    engineDisk: room,
+    startBytes: v.exactOptional(v.number()),
+    stranger: v.exactOptional(v.pipe(words, v.maxLength(256))),
+  }),
+  checkCopy: v.nullable(sentence),
+  offerPass: offerSchema,
+  startPass: v.null(),
+  readPass: v.object({
+    doneBytes: size,
+    totalBytes: size,
+    changedBytes: v.exactOptional(size),
+    warning: v.exactOptional(sentence),
+    failure: v.exactOptional(v.object({ why: sentence, isFinal: v.boolean() })),
+  }),
+  offerUpload: offerSchema,
+  endData: v.null(),
+  discardData: v.null(),
+  measureData: v.object({
+    data: v.pipe(
+      v.array(
+        v.object({
+          source: v.pipe(words, v.maxLength(4_096)),
+          sizeBytes: v.exactOptional(size),
+          writers: v.array(words),
+          idleTasks: v.exactOptional(v.array(words)),
+        }),
+      ),
+      v.maxLength(10_000),
+    ),
+    fillers: v.array(words),
+  }),
+  noteCopy: v.null(),
+}
+
+/** The leader's access to the container engines of the nodes. */
+export class Engines {
+  readonly #view: () => View
+  readonly #clock: Clock
+  readonly #send: SendToEngine
+
+  constructor(view: () => View, clock: Clock, send: SendToEngine) {
+    this.#view = view
+    this.#clock = clock
+    this.#send = send
+  }
+
+  /**
+   * The ready nodes that may use an engine and meet the constraints, managers first.
+   * @param driver Leaves out the engines of other drivers.
+   * @param owner For a namespace, leaves out the releases that would answer as if `default` had asked.
+   */
+  nodes(constraints: readonly string[] = [], driver?: string, owner: InNamespace = {}): readonly Node[] {
+    const hasEngine = (node: Node): boolean => {
+      if (owner.namespace !== undefined && nodeLevelOf(node) < namespacesLevel) return false
+      const own = engineDriverOf(node)
+      if (own === undefined || own !== (driver ?? own)) return false
+      return !node.description?.driverStatus?.[own]?.trouble?.endsWith(closedSocketWords)
+    }
+    return [...this.#view().nodes()]
+      .filter((node) => node.state === 'ready' && hasEngine(node) && meetsConstraints(node, constraints))
+      .sort((a, b) => Number(b.role === 'manager') - Number(a.role === 'manager'))
+  }
+
+  /** @throws {SkeinError} Always ERR_SKEIN_PRECONDITION, because callers would take a link error for the loss of the leader. */
+  async ask<M extends EngineMethod>(
+    node: string,
+    method: M,
+    params: EngineCalls[M][0],
+    withinMs: number,
+    stop?: AbortSignal,
+  ): Promise<EngineCalls[M][1]> {
+    return await this.within(withinMs, async (overdue) => {
+      const signal = stop === undefined ? overdue : AbortSignal.any([overdue, stop])
+      try {
+        return v.parse(
+          answers[method],
+          await abortable(this.#send(node, { method, params }, Math.ceil(withinMs), signal), signal, method),
+        )
+      } catch (cause) {
+        const why = overdue.aborted ? 'no answer in time' : messageOf(cause)
+        const name = this.#view().node(node)?.name ?? node
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', `the engine of ${name}: ${why}`, { what: 'engine' }, { cause })
+      }
+    })
+  }
+
+  /** Asks the nodes at once, and leaves out those that fail. */
+  async askAll<M extends EngineMethod>(
+    nodes: readonly Node[],
+    method: M,
+    params: EngineCalls[M][0],
+    withinMs: number,
+    stop?: AbortSignal,
+  ): Promise<readonly Answered<M>[]> {
+    const asked = nodes.map(async (node) => ({ node, answer: await this.ask(node.id, method, params, withinMs, stop) }))
+    return (await Promise.allSettled(asked)).flatMap((each) => (each.status === 'fulfilled' ? [each.value] : []))
+  }
+
+  /** Runs `work` with a signal that aborts after `withinMs`. */
+  async within<T>(withinMs: number, work: (overdue: AbortSignal) => Promise<T>): Promise<T> {
+    const overdue = new AbortController()
+    const cancel = this.#clock.after(withinMs, () => overdue.abort())
+    try {
+      return await work(overdue.signal)
+    } finally {
+      cancel()
+    }
+  }
+}
+
+/** How long an engine may take to look something up. A hanging engine delays a deploy by this much. */
+export const lookUpMs = 4_000

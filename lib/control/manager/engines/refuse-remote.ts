@@ -1,0 +1,19 @@
+/** The leader's check of a spec that names a `remote` driver. */
+
+import { abilitiesOf, driverOf } from '../../../model/driver-abilities.js'
+import { remoteAbilitiesIn } from '../../../model/driver-status.js'
+import { inNamespace } from '../../../model/namespace.js'
+import { objectionsOfRemote } from '../../../model/remote-needs.js'
+import type { ServiceSpec } from '../../../model/service.js'
+import { invalid } from '../../../model/validate.js'
+import type { View } from '../../../protocol/store/view.js'
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
+export function refuseRemoteLacks(view: View, namespace: string, spec: ServiceSpec): void {
+  const driver = driverOf(spec.task)
+  const can = abilitiesOf(driver).isAssumed ? remoteAbilitiesIn(view.nodes(), driver) : undefined
+  if (can === undefined) return
+  const others = Array.from(view.servicesIn(namespace), (service) => service.spec)
+  const [first] = objectionsOfRemote(spec, can, others, inNamespace(namespace))
+  if (first !== undefined) throw invalid(first.path, first.why, undefined)
+}

@@ -1,0 +1,93 @@
+/** Builds a manager's features in their order, and collects their types. */
+
+import type { RaftRunner } from '../../raft/runner/index.js'
+import type { ControlServer } from './api/control-server.js'
+import type { FeatureHandlers } from './api/handler-table.js'
+import type { ControlWorld } from './api/world.js'
+import type { Writer } from './api/writer.js'
+import type { Features, Hooks, ManagerFeature } from './feature.js'
+import type { KeeperHealth } from './keepers/health.js'
+import type { ManagerOptions } from './options.js'
+
+/** What every feature gets of its manager. */
+export interface FeatureWorld
+  extends ControlWorld,
+    Pick<ManagerOptions, 'cluster' | 'dial' | 'membership' | 'pool' | 'random' | 'storage'> {
+  readonly raft: RaftRunner
+  readonly writer: Writer
+  readonly electionMs: number
+  /** Exists only once all features are built. */
+  control(): ControlServer
+  /** Node ids. */
+  managers(): readonly string[]
+  /** The raft ids of the voters, and of those that answer. */
+  voters(): { readonly all: readonly number[]; readonly answering: ReadonlySet<number> }
+  /** Undefined unless this manager leads. */
+  keepers(): readonly KeeperHealth[] | undefined
+  observeLeader(listener: (leader: string | undefined) => void): void
+  notLeader(): Error
+  /** Undefined for a secret that is missing or damaged. */
+  readSecret(id: string): Uint8Array | undefined
+}
+
+/** A list that has a handler for every verb, an ending for every topic of problems, and every hook. */
+export type CompleteFeatures<Offers extends Hooks = Hooks> = Features & {
+  readonly handlers: FeatureHandlers
+  readonly offers: Offers
+}
+
+export interface FeatureList<Verbs, Offers, Endings> {
+  readonly all: readonly ManagerFeature[]
+  readonly handlers: Verbs
+  readonly offers: Offers
+  readonly endings: Endings
+  /** A feature that asks for more than the features before it offer does not compile. */
+  readonly add: <V extends object, O extends object, E extends object>(
+    make: (world: FeatureWorld & Offers) => ManagerFeature<V, O, E>,
+  ) => FeatureList<Verbs & V, Offers & O, Endings & E>
+}
+
+/** @param supplies What the peer offers to the features. */
+export function featureList<Supplies>(world: FeatureWorld, supplies: Supplies): FeatureList<object, Supplies, object> {
+  return listOf(world, { all: [], handlers: {}, offers: supplies, endings: {} })
+}
+
+function listOf<V, O, E>(world: FeatureWorld, list: Omit<FeatureList<V, O, E>, 'add'>): FeatureList<V, O, E> {
+  return {
+    ...list,
+    add(make) {
+      const feature = make({ ...world, ...list.offers })
+      return listOf(world, {
+        all: [...list.all, feature],
+        handlers: merged(list.handlers, feature.handlers),
+        offers: merged(list.offers, feature.offers),
+        endings: merged(list.endings, feature.problems?.endings),
+      })
+    },
+  }
+}
+
+/** A part that a feature leaves out has the type `object`, which promises no member. */
+function merged<A, B>(earlier: A, part: B | undefined): A & B {
+  return { ...earlier, ...(part as B) }
+}
+
+/** Lets handlers reach an object that lives for one term, such as a keeper. */
+export function termSlot<T>({ leading, term, notLeader }: FeatureWorld) {
+  let held: { readonly value: T; readonly term: AbortSignal } | undefined
+  const peek = (): T | undefined => (leading() && held?.term === term() ? held.value : undefined)
+  return {
+    hold(value: T): T {
+      held = { value, term: term() }
+      return value
+    },
+    /** Undefined unless this manager leads. */
+    peek,
+    /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
+    get(): T {
+      const value = peek()
+      if (value === undefined) throw notLeader()
+      return value
+    },
+  }
+}

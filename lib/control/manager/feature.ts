@@ -1,0 +1,82 @@
+/** What a feature adds to a manager. `features/manager-list` names the features; the core imports none of them. */
+
+import type { Node } from '../../model/node.js'
+import type { ServiceSpec } from '../../model/service.js'
+import type { Task } from '../../model/task.js'
+import type { AnyVerb } from '../../protocol/contract/control.js'
+import type { RouteCertificate } from '../../protocol/contract/routes.js'
+import type { Op } from '../../protocol/store/command.js'
+import type { View } from '../../protocol/store/view.js'
+import type { Reconciler, TrafficOf } from '../orchestrator/index.js'
+import type { CallContext, Handlers } from './api/handlers.js'
+import type { Keeper } from './keepers/leadership.js'
+import type { Ending } from './problem-answer.js'
+import type { Finder, Found, ProblemId, Topic } from './problem-facts.js'
+
+export interface ManagerFeature<Verbs = object, Offers = object, Endings = object> {
+  readonly handlers?: Verbs
+  /** Each makes a keeper anew for every term in which this manager leads. */
+  readonly keepers?: readonly ((term: Term) => Keeper)[]
+  readonly problems?: { readonly finders: readonly Finder[]; readonly endings: Endings }
+  /** Becomes a part of the world of later features, and of `Manager.offers`. The core reads only its `Hooks`. */
+  readonly offers?: Offers
+  /** For work that followers do too. */
+  start?(): void
+  stop?(): void | Promise<void>
+  /** Throws to refuse a spec. All checks come before any `prepareSpec`. */
+  checkSpec?(write: SpecWrite): void
+  /** Undefined if there is nothing to do. The features prepare at the same time, so only one of them may return a spec. */
+  prepareSpec?(write: SpecWrite): Promise<Partial<PreparedSpec>> | undefined
+}
+
+/** What the core, or an earlier feature, asks of a feature. The list compiles only if each hook is offered. */
+export interface Hooks {
+  /** The requests of a service's canary; known on the leader. */
+  readonly trafficOf: TrafficOf
+  routeCertificates(): readonly RouteCertificate[]
+  /** What `task why` adds to `reason` about the task's data. */
+  dataNote(task: Task, reason: string): string
+  /** The operations that follow a write of a service, in its command. */
+  opsAfterWrite(view: View, namespace: string, service: string, spec: ServiceSpec): readonly Op[]
+  /** Returns a test for the nodes that do not answer although no leader can record that. Undefined while there is a leader. */
+  unrecordedSilence(): ((node: Node) => boolean) | undefined
+  openProblem(id: ProblemId): Found | undefined
+}
+
+/** All features of one manager. */
+export interface Features {
+  readonly all: readonly ManagerFeature[]
+  readonly offers: Hooks
+  readonly endings: Record<Topic, Ending>
+}
+
+/** What a keeper gets of the term that it is made for. */
+export interface Term {
+  readonly reconciler: Pick<Reconciler, 'why'>
+  /** Resolves once a majority has confirmed, after this call, that this manager still leads in this term. */
+  confirm(): Promise<void>
+  /** Lets the planners run, because something outside the tables has changed. */
+  replan(): void
+}
+
+/** A spec that is about to be stored. */
+export interface SpecWrite {
+  readonly service: string
+  readonly spec: ServiceSpec
+  readonly context: CallContext & { readonly acceptMissingImage?: boolean | undefined }
+}
+
+export interface PreparedSpec {
+  readonly spec: ServiceSpec
+  /** Operations to submit with the spec. */
+  readonly ops: readonly Op[]
+}
+
+/** Keeps the exact types of the handlers, offers and endings, by which the list proves that none is missing. */
+export function managerFeature<
+  Verbs extends Partial<Handlers<AnyVerb>> = object,
+  Offers extends object = object,
+  Endings extends Partial<Record<Topic, Ending>> = object,
+>(feature: ManagerFeature<Verbs, Offers, Endings>): ManagerFeature<Verbs, Offers, Endings> {
+  return feature
+}

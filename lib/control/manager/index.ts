@@ -1,0 +1,13 @@
+/**
+ * manager: what a manager runs; most of it only while it leads.
+ *
+ * May import: everything below it except drivers. Must never know: how the process started, how tasks run.
+ * @module
+ */
+export { ControlServer } from './api/control-server.js'
+export type { ControlWorld } from './api/world.js'
+export { certificateFacts } from './joining/join-server.js'
+export { Manager } from './manager.js'
+export type { Founding, ManagerOptions } from './options.js'
+export { writeFirstLog } from './replica/first-log.js'
+export { tablesOfLog } from './replica/tables-of-log.js'

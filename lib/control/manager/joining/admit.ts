@@ -1,0 +1,32 @@
+/** Decides which authenticated peers may link to a manager. Pure. */
+import { SkeinError } from '../../../base/errors.js'
+import { isRefused } from '../../../model/cluster.js'
+import { refuseOldManager } from '../../../model/level.js'
+import { type Identity, outdatedClient } from '../../../protocol/security/index.js'
+import type { View } from '../../../protocol/store/view.js'
+
+/** Returns the reason to refuse the link, if there is one. */
+export function admit(view: View, { node, role, key }: Identity, version: number): SkeinError | undefined {
+  if (role === 'manager') {
+    const tooOld = refuseOldManager(view.cluster, version)
+    if (tooOld !== undefined) return tooOld
+  }
+  if (view.cluster !== undefined && isRefused(view.cluster, node)) {
+    const words = `node ${node} was removed from this cluster; join again with an empty directory`
+    return new SkeinError('ERR_SKEIN_REMOVED', words, { node })
+  }
+  if (role === 'worker' && view.node(node)?.role === 'manager' && !isOnRecord(view, node, key)) {
+    const words = `certificate (wrong-role): node ${node} is a manager, and this key is from before; start it again to show its own`
+    return new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', words, { reason: 'wrong-role' })
+  }
+  // A retired root's key may be compromised. Accept its certificates only for keys in the node's record.
+  if (role !== 'returning' || isOnRecord(view, node, key)) return undefined
+  if (node === '') return outdatedClient()
+  const words = 'certificate (retired-root): its root is retired; its key is not on record; join again with an empty directory'
+  return new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', words, { reason: 'retired-root' })
+}
+
+export function isOnRecord(view: View, node: string, key: string): boolean {
+  const { certificate } = view.node(node) ?? {}
+  return certificate !== undefined && (certificate.key === key || certificate.before === key)
+}

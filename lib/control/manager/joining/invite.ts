@@ -1,0 +1,30 @@
+/** Builds join strings. The inviting manager's own address comes first. */
+
+import { SkeinError } from '../../../base/errors.js'
+import type { NodeRole } from '../../../model/node.js'
+import type { ManagerAddress } from '../../../protocol/contract/peers/session.js'
+import { digestOf, formatJoinString, issuingRoot, tokenSecret } from '../../../protocol/security/index.js'
+import type { View } from '../../../protocol/store/view.js'
+import type { ManagerOptions } from '../options.js'
+
+export function joinStringFor(
+  role: NodeRole,
+  { cluster }: View,
+  managers: readonly ManagerAddress[],
+  self: Pick<ManagerOptions, 'node' | 'dataKey'>,
+): string {
+  if (cluster === undefined)
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', 'the cluster is still being founded; try again', { what: 'founding' })
+  return formatJoinString({
+    token: {
+      role,
+      root: digestOf(issuingRoot(cluster.access).certificate),
+      secret: tokenSecret(cluster.access, { cluster: cluster.id, dataKey: self.dataKey }, role),
+    },
+    addresses: addressesFor(managers, self.node),
+  })
+}
+
+export function addressesFor(managers: readonly ManagerAddress[], self: string): readonly string[] {
+  return managers.toSorted((a, b) => Number(b.node === self) - Number(a.node === self)).map(({ address }) => address)
+}

@@ -1,0 +1,407 @@
+import { isSkeinError, SkeinError } from '../../../base/errors.js'
+import { below, type Random } from '../../../base/random.js'
+import type { Access, NodeCertificate } from '../../../model/access.js'
+import { type Cluster, isRefused, refusedNodes } from '../../../model/cluster.js'
+import { type Keyring, rotationDueInMs } from '../../../model/keyring.js'
+import type { Node, NodeRole } from '../../../model/node.js'
+import { withRestored } from '../../../model/restored-node.js'
+import type { CertificateAuthority } from '../../../protocol/contract/authority.js'
+import type {
+  CredentialAnswer,
+  CredentialRequest,
+  JoinAnswer,
+  JoinApi,
+  JoinRequest,
+  KeyRequest,
+  RenewAnswer,
+  TrustUpdate,
+} from '../../../protocol/contract/peers/join.js'
+import type { ManagerAddress } from '../../../protocol/contract/peers/session.js'
+import {
+  type AuthorityWorld,
+  addRoot,
+  type CertifiedRole,
+  checkPossession,
+  checkPublicKey,
+  checkSecret,
+  digestOf,
+  fingerprint,
+  type Identity,
+  issueFrom,
+  issuingRoot,
+  lifetimes,
+  openKeyring,
+  readCertificate,
+  retireRoots,
+  rotateToken,
+  rotationStep,
+  type Subject,
+  type TokenRole,
+  toPem,
+  trustOf,
+  withNextKeyring,
+} from '../../../protocol/security/index.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { broughtLabelsBytesMax, labelsBytes } from '../../../protocol/store/labels.js'
+import type { Store } from '../../../protocol/store/store.js'
+
+/** Largest raft id: still an exact number in every encoding. */
+const raftIdBound = 2 ** 48 - 1
+
+export interface JoinWorld {
+  readonly store: Store
+  readonly random: Random
+  /** Decrypts the secret parts of the cluster record. */
+  readonly dataKey: Uint8Array
+  wallMs(): number
+  managers(): readonly ManagerAddress[]
+  /** Resolves when the tables include every write committed before the call. */
+  confirm(): Promise<void>
+  /** True if this Raft id is or was in the configuration. Ids are never reused. */
+  raftIdTaken(id: number): boolean
+  /** Removes a dead manager that the joining node replaces. @throws {SkeinError} ERR_SKEIN_PRECONDITION (retry later) */
+  replaceLost?(request: JoinRequest): Promise<void>
+}
+
+/** Admits nodes and issues certificates. Any manager can certify clients. Only the leader can change the replicated state. */
+export class JoinServer implements JoinApi {
+  readonly #world: JoinWorld
+  /** Cached per version of the tables, because every subscribed member needs this list. */
+  #called: { readonly at: number; readonly nodes: readonly string[] } | undefined
+  /** Caches the decrypted datagram keys. */
+  #opened: { readonly sealed: Keyring; readonly ring: Keyring } | undefined
+
+  constructor(world: JoinWorld) {
+    this.#world = world
+  }
+
+  async join(request: JoinRequest, binding: Uint8Array): Promise<JoinAnswer> {
+    const { id, role } = request
+    await this.#refuseSecret(role, request.secret)
+    checkProof('join', id, request, binding)
+    this.#refuseRemoved(id)
+    if (role === 'manager' && request.address === '') {
+      const words = 'listen: the others dial a manager; give it an address to listen on, or join as a worker'
+      throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'listen', got: 'none' })
+    }
+    const known = this.#world.store.view().node(id)
+    if (known !== undefined) this.#refuseOtherKey(known, request.publicKey)
+    else await this.#world.replaceLost?.(request)
+    const { publicKey, address } = request
+    // Create the record and register its key in one command, so that no other caller can claim the node id in between.
+    const create = known === undefined ? [this.#recordOf(request)] : renamed(known, request)
+    let certificate: Uint8Array
+    try {
+      certificate = await this.#certify(known ?? request, { publicKey, keyBefore: undefined }, address, create)
+    } catch (error) {
+      // An earlier attempt by the same node committed while this attempt was in progress.
+      if (known === undefined && this.#world.store.view().node(id) !== undefined) return await this.join(request, binding)
+      throw withWayToName(error, this.#world.store.view().nodeByName(request.name), id)
+    }
+    const record = this.#node(id)
+    return {
+      certificate,
+      ...this.#trustNow(),
+      name: record.name,
+      role: record.role,
+      raftId: record.raftId,
+      dataKey: this.#dataKeyFor(record.role),
+      managers: this.#world.managers(),
+    }
+  }
+
+  async renew(
+    { node, role: was, key: keyBefore }: Pick<Identity, 'node' | 'role' | 'key'>,
+    request: KeyRequest,
+    binding: Uint8Array,
+  ): Promise<RenewAnswer> {
+    checkProof('renew', node, request, binding)
+    this.#refuseRemoved(node)
+    const known = this.#node(node)
+    refuseOldKey(known, keyBefore)
+    // Managers must be dialable. A promoted node that restarted without an address stays a worker until it has one.
+    const raftId = known.becoming === 'manager' && known.address !== '' ? this.#newRaftId() : undefined
+    // Commit the Raft id together with the certificate. If the answer is lost, a retry finds the same id in the record.
+    const record: Node = raftId === undefined ? known : { ...known, role: 'manager', raftId }
+    const become = raftId === undefined ? [] : [{ op: 'node.become', id: node, role: 'manager', raftId } as const]
+    const certificate = await this.#certify(record, { publicKey: request.publicKey, keyBefore }, record.address, become)
+    const { role } = record
+    return { certificate, ...this.#trustNow(), role, raftId: record.raftId, dataKey: this.#dataKeyFor(role), was }
+  }
+
+  /**
+   * Called when a node links with `key`. If that is its latest key, the previous key is revoked. Otherwise a promoted worker's
+   * old key could be renewed into a manager certificate. Never rejects.
+   */
+  async seen({ node, key }: Pick<Identity, 'node' | 'key'>): Promise<void> {
+    const { certificate } = this.#world.store.view().node(node) ?? {}
+    if (certificate?.before === undefined || certificate.key !== key) return
+    await this.#world.store.submit([{ op: 'node.seen', id: node, key }], { by: 'leader' }).catch(() => undefined) // retried on the next link
+  }
+
+  /**
+   * Throws if the token's secret is wrong. An unknown secret may be new, so this manager catches up and checks again.
+   * @returns the cluster record against which the token was verified
+   */
+  async #refuseSecret(role: TokenRole, secret: string): Promise<Cluster> {
+    const look = (cluster: Cluster): SkeinError<'ERR_SKEIN_BAD_JOIN_SECRET'> | undefined =>
+      checkSecret(cluster.access, this.#authority(), role, secret)
+    if (look(this.#cluster())?.detail.part === 'secret') await this.#world.confirm()
+    const cluster = this.#cluster()
+    const wrong = look(cluster)
+    if (wrong !== undefined) throw wrong
+    return cluster
+  }
+
+  /** Issues a client certificate for the token's role, or else the calling peer's role. A known token needs no quorum. */
+  async credential(caller: Pick<Identity, 'role'>, request: CredentialRequest, binding: Uint8Array): Promise<CredentialAnswer> {
+    const { token } = request
+    if (token === undefined && caller.role === 'newcomer')
+      throw new SkeinError('ERR_SKEIN_FORBIDDEN', 'a newcomer needs a join token', { role: caller.role, verb: 'join.credential' })
+    // Issue from the record that verified the token. A root created meanwhile to lock out that token must not sign for it.
+    const { id, access } = token === undefined ? this.#cluster() : await this.#refuseSecret(token.role, token.secret)
+    checkProof('credential', request.id, request, binding)
+    const role: CertifiedRole = (token?.role ?? caller.role) === 'manager' ? 'operator' : 'app'
+    const certificate = this.#issue(access, { cluster: id, role, id: request.id }, request.publicKey, lifetimes.clientMs)
+    return { certificate, role, trust: trustOf(id, access) }
+  }
+
+  /**
+   * Issues this manager a temporary, unrecorded certificate, valid for 12 h or until `untilMs` if that is later. With an invalid
+   * certificate it cannot link, yet renewal needs the other managers, whose certificates may have expired too. Returns undefined
+   * before the cluster record exists.
+   */
+  stopgap(node: string, publicKey: Uint8Array, untilMs: number): Uint8Array | undefined {
+    const { cluster } = this.#world.store.view()
+    if (cluster === undefined) return undefined
+    const lifeMs = Math.max(lifetimes.stopgapMs, untilMs - this.#world.wallMs())
+    return this.#issue(cluster.access, { cluster: cluster.id, role: 'manager', id: node }, publicKey, lifeMs)
+  }
+
+  /**
+   * Trust data for one caller. The datagram keys are included for members only.
+   * @throws {SkeinError} ERR_SKEIN_PRECONDITION while the cluster is being founded
+   */
+  trust(to: 'member' | 'stranger'): TrustUpdate {
+    const cluster = this.#cluster()
+    const { id, access, demotedNodes, version } = cluster
+    const keyring = to === 'member' ? this.#keyring(access) : undefined
+    return {
+      trust: trustOf(id, access),
+      removed: refusedNodes(cluster),
+      demoted: demotedNodes,
+      called: this.#calledNodes(),
+      keyring,
+      version,
+    }
+  }
+
+  /** Yields the full trust data at once and again after every change. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
+  async *trustUpdates(to: 'member' | 'stranger', signal: AbortSignal): AsyncGenerator<TrustUpdate> {
+    const { store } = this.#world
+    const since = store.view().version
+    let news = this.trust(to)
+    yield news
+    for await (const _ of store.watch({ kinds: ['cluster'], since, signal })) {
+      // Send one update per version of the cluster record. Compare first, because an update may be large to build.
+      if (this.#cluster().version === news.version) continue
+      news = this.trust(to)
+      yield news
+    }
+  }
+
+  /** Milliseconds until the datagram keys must be rotated. Zero if rotation is due or no keys exist yet. */
+  get rotationDueInMs(): number {
+    const { access, removedNodes } = this.#cluster()
+    return access.keyring === undefined ? 0 : rotationDueInMs(access.keyring, this.#world.wallMs(), removedNodes.length)
+  }
+
+  /** Rotates the datagram keys, or creates the first keys. */
+  async rotateKeyring(): Promise<void> {
+    await this.#changeAccess((access) => withNextKeyring(access, this.#authority(), this.#cluster().removedNodes.length))
+  }
+
+  /** Describes the root certificates for `ca.show`. */
+  describe({ certificates = false } = {}): CertificateAuthority {
+    const { access } = this.#cluster()
+    const step = rotationStep(access, this.#world.store.view().nodes())
+    const roots = access.roots.map(({ certificate, state }) => ({
+      digest: digestOf(certificate),
+      state,
+      notAfter: new Date(readCertificate(certificate).notAfterMs),
+      ...(certificates && { certificate: toPem(certificate) }),
+    }))
+    return { roots, waitingFor: step.type === 'waiting' ? step.nodes : [] }
+  }
+
+  /** Replaces the token's secret. The old secret is refused from now on. */
+  async rotateToken(role: NodeRole, requestId?: string): Promise<void> {
+    await this.#changeAccess((access) => rotateToken(access, this.#authority(), role, this.#world.random), requestId)
+  }
+
+  /**
+   * Adds a new issuing root and replaces the manager token. The new token is not returned, so a caller with stolen credentials
+   * locks itself out.
+   * @throws {SkeinError} ERR_SKEIN_PRECONDITION while a rotation is under way
+   */
+  async rotateRoot(requestId?: string): Promise<void> {
+    await this.#changeAccess((access) => addRoot(access, this.#authority(), this.#world.random), requestId)
+  }
+
+  /** Retires the roots that no live node needs. */
+  async stepRotation(): Promise<void> {
+    const { access } = this.#cluster()
+    if (rotationStep(access, this.#world.store.view().nodes()).type === 'retire') await this.#changeAccess(retireRoots)
+  }
+
+  async #changeAccess(change: (access: Access) => Access | Promise<Access>, requestId?: string): Promise<void> {
+    const { access, version } = this.#cluster()
+    const ops = [{ op: 'cluster.access', access: await change(access), ifVersion: version }] as const
+    await this.#world.store.submit(ops, { by: 'leader', ...(requestId !== undefined && { requestId }) })
+  }
+
+  /** Lists nodes being promoted and current managers. A node that crashed before the answer may not know it is a manager. */
+  #calledNodes(): readonly string[] {
+    const view = this.#world.store.view()
+    if (this.#called?.at !== view.version) {
+      const nodes = [...view.nodes()].flatMap(({ id, role, becoming }) =>
+        role === 'manager' || becoming === 'manager' ? [id] : [],
+      )
+      this.#called = { at: view.version, nodes }
+    }
+    return this.#called.nodes
+  }
+
+  #keyring(access: Access): Keyring | undefined {
+    if (this.#opened?.sealed !== access.keyring)
+      this.#opened = access.keyring && { sealed: access.keyring, ring: openKeyring(access.keyring, this.#authority()) }
+    return this.#opened?.ring
+  }
+
+  #recordOf(request: JoinRequest): Op {
+    const { id, role, name, address, isEphemeral } = request
+    const raftId = role === 'manager' ? this.#newRaftId() : undefined
+    refuseManyLabels({}, request.labels)
+    const isOwnAvailability = role === 'worker' && request.availability !== 'active'
+    const { labels, availability } = withRestored(request, this.#world.store.view().nodeByName(name))
+    const its = { ...(isEphemeral && { isEphemeral }), ...(isOwnAvailability && { isOwnAvailability }) }
+    return { op: 'node.create', id, role, raftId, name, address, availability, labels, ...its }
+  }
+
+  /** Includes the version, so that a delayed answer cannot overwrite newer trust data. */
+  #trustNow(): Pick<JoinAnswer, 'trust' | 'version'> {
+    const { id, access, version } = this.#cluster()
+    return { trust: trustOf(id, access), version }
+  }
+
+  async #certify(
+    { id, role, address: was, isEphemeral }: Pick<Node, 'id' | 'role' | 'address' | 'isEphemeral'>,
+    { publicKey, keyBefore }: { readonly publicKey: Uint8Array; readonly keyBefore: string | undefined },
+    address: string,
+    before: readonly Op[] = [],
+  ): Promise<Uint8Array> {
+    const { access, id: cluster } = this.#cluster()
+    const certificate = this.#issue(
+      access,
+      { cluster, role, id },
+      publicKey,
+      isEphemeral ? lifetimes.ephemeralMs : lifetimes.nodeMs,
+    )
+    const facts = certificateFacts(certificate, access)
+    const moved = address === was ? [] : [{ op: 'node.update', id, address } as const]
+    await this.#world.store.submit([...before, ...moved, { op: 'node.certify', id, ...facts, before: keyBefore }], { by: id })
+    return certificate
+  }
+
+  #issue(access: Access, subject: Subject, publicKey: Uint8Array, lifeMs: number): Uint8Array {
+    return issueFrom(access, this.#authority(), subject, checkPublicKey(publicKey), lifeMs)
+  }
+
+  #authority(): AuthorityWorld {
+    return { cluster: this.#cluster().id, dataKey: this.#world.dataKey, nowMs: this.#world.wallMs() }
+  }
+
+  #cluster(): Cluster {
+    const { cluster } = this.#world.store.view()
+    if (cluster !== undefined) return cluster
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', 'the cluster is still being founded; try again', { what: 'founding' })
+  }
+
+  #node(id: string): Node {
+    const record = this.#world.store.view().node(id)
+    if (record !== undefined) return record
+    throw new SkeinError('ERR_SKEIN_REMOVED', `node ${id} is not of this cluster, or was removed from it`, { node: id })
+  }
+
+  #dataKeyFor(role: NodeRole): Uint8Array | undefined {
+    return role === 'manager' ? this.#world.dataKey : undefined
+  }
+
+  #refuseRemoved(node: string): void {
+    if (!isRefused(this.#cluster(), node)) return
+    throw new SkeinError('ERR_SKEIN_REMOVED', `node ${node} was removed from this cluster; join with an empty directory`, {
+      node,
+    })
+  }
+
+  /** A join token does not prove a node's identity. Only the node's key does. */
+  #refuseOtherKey({ id, certificate }: Node, publicKey: Uint8Array): void {
+    if (certificate?.key === fingerprint(publicKey)) return
+    const words = `node id ${id} belongs to another key; join with an empty directory`
+    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'node', name: id })
+  }
+
+  #newRaftId(): number {
+    for (;;) {
+      const id = 1 + below(this.#world.random, raftIdBound)
+      if (!this.#world.raftIdTaken(id)) return id
+    }
+  }
+}
+
+/** Handles a node that exited before it received its join answer and was restarted under another name. */
+function renamed({ id, name, labels: were }: Node, { name: requested, labels }: JoinRequest): Op[] {
+  if (name === requested) return []
+  refuseManyLabels(were, labels)
+  return [{ op: 'node.update', id, name: requested, labels }]
+}
+
+/** @throws {SkeinError} ERR_SKEIN_TOO_LARGE */
+function refuseManyLabels(were: Node['labels'], brought: Node['labels']): void {
+  const size = labelsBytes({ ...were, ...brought })
+  if (size <= broughtLabelsBytesMax || size <= labelsBytes(were)) return
+  const words = `labels: ${size} bytes together, at most ${broughtLabelsBytesMax} of a node that joins; join with fewer, and let an operator set the others`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'labels', size, limit: broughtLabelsBytesMax })
+}
+
+/** @throws {SkeinError} ERR_SKEIN_FORBIDDEN */
+function refuseOldKey({ id, name, certificate }: Node, key: string): void {
+  if (certificate === undefined || certificate.key === key || certificate.before === key) return
+  const words = `join.renew: node ${name} (${id}) has another key since; if this is an old copy of its directory, join again with an empty one`
+  throw new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role: 'returning', verb: 'join.renew' })
+}
+
+/** The certificate fields that are stored in a node's record. */
+export function certificateFacts(certificate: Uint8Array, access: Access): NodeCertificate {
+  const { fingerprint: key, notAfterMs } = readCertificate(certificate)
+  return { key, root: digestOf(issuingRoot(access).certificate), notAfterMs }
+}
+
+function checkProof(
+  purpose: 'join' | 'renew' | 'credential',
+  id: string,
+  { publicKey, proof }: KeyRequest,
+  binding: Uint8Array,
+): void {
+  if (checkPossession({ purpose, id, publicKey, binding }, proof)) return
+  const words = `join.${purpose}: the proof that this key is the caller’s does not hold for this link`
+  throw new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role: 'newcomer', verb: `join.${purpose}` })
+}
+
+/** A host that was installed anew finds its name taken by its own earlier node. */
+function withWayToName(error: unknown, holder: Node | undefined, id: string): unknown {
+  if (holder === undefined || holder.id === id || !isSkeinError(error, 'ERR_SKEIN_ALREADY_EXISTS')) return error
+  const command = `skein node rm ${holder.state === 'down' ? '' : '--force '}${holder.name}`
+  const words = `${error.message}. If this host was installed anew, run \`${command}\` on a manager, and start this peer again`
+  return new SkeinError(error.code, words, error.detail)
+}

@@ -1,0 +1,142 @@
+/** The links of access keys to one manager: admits them, ends them with their keys, and reports their use. */
+import { nanoid } from 'nanoid'
+import type { Clock } from '../../../base/clock.js'
+import { SkeinError } from '../../../base/errors.js'
+import { parseHostPort } from '../../../base/host-port.js'
+import { holderOf, hourOf, idOfKey, type KeyAnchor, type KeyHolder, labelOfKey } from '../../../model/access-key.js'
+import { inNamespace, namespaceOf } from '../../../model/namespace.js'
+import type { LinkPool } from '../../../overlay/transport/index.js'
+import { chainToAnchor, type KeyDesk, serverNameOfPin, trustOf } from '../../../protocol/security/index.js'
+import { refusalOfKey, unknownKey } from '../../../protocol/store/nouns/access-key/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import type { ControlServer } from '../api/control-server.js'
+
+export interface KeyLinksWorld {
+  readonly clock: Clock
+  readonly pool: Pick<LinkPool, 'linksOfRole'>
+  readonly control: Pick<ControlServer, 'call' | 'audit'>
+  view(): View
+  /** Decrypts an anchor's private key. */
+  open(anchor: KeyAnchor): Uint8Array
+}
+
+type Refusal = SkeinError<'ERR_SKEIN_BAD_ACCESS_KEY'>
+
+/** A revoked key must lose its streams within a second, and a follower learns of the revocation up to a heartbeat late. */
+const lookEveryMs = 250
+/** A failed report of use is repeated after this time. */
+const reportMs = 10_000
+
+export class KeyLinks implements KeyDesk {
+  readonly #world: KeyLinksWorld
+  /** By anchor, for one version of the roots. */
+  readonly #chains = new Map<string, { readonly version: number; readonly chain: readonly Uint8Array[] }>()
+  readonly #used = new Set<string>()
+  /** Reported in this manager's present hour. The record has the leader's hour, which may differ. */
+  #reported = { hourMs: 0, ids: new Set<string>() }
+  #isReporting = false
+  #reportFromMs = 0
+  #cancelLooks: (() => void) | undefined
+  #isStopped = false
+
+  constructor(world: KeyLinksWorld) {
+    this.#world = world
+  }
+
+  chainFor(serverName: string): readonly Uint8Array[] | undefined {
+    const view = this.#world.view()
+    const anchor = [...view.keyAnchors()].find(({ id }) => serverNameOfPin(id) === serverName)
+    if (anchor === undefined || view.cluster === undefined) return undefined
+    const { id, access, version } = view.cluster
+    const known = this.#chains.get(anchor.id)
+    if (known?.version === version) return known.chain
+    const chain = chainToAnchor(anchor, this.#world.open(anchor), trustOf(id, access).roots)
+    this.#chains.set(anchor.id, { version, chain })
+    return chain
+  }
+
+  namespaceOf(fingerprint: string): string | undefined {
+    return this.holder(fingerprint)?.namespace
+  }
+
+  /** The key with this fingerprint, even if it has expired or was revoked. */
+  holder(fingerprint: string): KeyHolder | undefined {
+    const [view, id] = [this.#world.view(), idOfKey(fingerprint)]
+    const key = view.accessKey(id)
+    if (key === undefined) return view.revokedKey(id)
+    return key.fingerprint === fingerprint ? holderOf(key) : undefined
+  }
+
+  refusal(fingerprint: string): Refusal | undefined {
+    const { view, clock } = this.#world
+    const key = this.holder(fingerprint)
+    return key === undefined ? unknownKey() : refusalOfKey(view(), key.id, clock.wallMs())
+  }
+
+  /** Like `refusal`, for a new link. A link that is admitted is watched from then on. */
+  admit(fingerprint: string, remote: string): SkeinError | undefined {
+    if (this.#isStopped) return new SkeinError('ERR_SKEIN_STOPPED', 'this manager is stopping', { what: 'manager' })
+    const refusal = this.refusal(fingerprint)
+    if (refusal !== undefined) {
+      this.#audit(fingerprint, remote, refusal)
+      return refusal
+    }
+    this.#cancelLooks ??= this.#world.clock.every(lookEveryMs, () => this.#look())
+    this.#noteUse(fingerprint)
+    void this.#report()
+    return undefined
+  }
+
+  /** Closes the links. A peer that goes on as a worker has no records by which to end them. */
+  stop(): void {
+    this.#isStopped = true
+    this.#cancelLooks?.()
+    for (const link of this.#world.pool.linksOfRole('key')) link.close('the peer is no longer a manager')
+  }
+
+  /** An unknown key has no name and no namespace, and anybody can make any number of them. */
+  #audit(fingerprint: string, remote: string, { code, detail }: Refusal): void {
+    const key = this.holder(fingerprint)
+    if (key === undefined) return
+    const from = parseHostPort(remote)?.host ?? remote
+    const facts = { by: labelOfKey(key), from, action: 'connect', name: '', detail: detail.reason, error: code }
+    // A later namespace of the same name must not learn of its predecessor's keys.
+    const view = this.#world.view()
+    const isFormer =
+      (view.revokedKey(key.id)?.revokedAtMs ?? Number.POSITIVE_INFINITY) <= (view.namespace(namespaceOf(key))?.createdAtMs ?? 0)
+    void this.#world.control.audit.refused({ ...facts, ...(!isFormer && inNamespace(key.namespace)) })
+  }
+
+  #look(): void {
+    for (const link of this.#world.pool.linksOfRole('key')) {
+      const refusal = this.refusal(link.identity.key)
+      if (refusal === undefined) this.#noteUse(link.identity.key)
+      else link.close(refusal.message.split(';')[0] as string)
+    }
+    void this.#report()
+  }
+
+  #noteUse(fingerprint: string): void {
+    const [id, hourMs] = [idOfKey(fingerprint), hourOf(this.#world.clock.wallMs())]
+    if (this.#reported.hourMs !== hourMs) this.#reported = { hourMs, ids: new Set() }
+    if (this.#reported.ids.has(id) || this.#world.view().accessKey(id)?.usedAtMs === hourMs) return
+    this.#reported.ids.add(id)
+    this.#used.add(id)
+  }
+
+  /** Never rejects. */
+  async #report(): Promise<void> {
+    const { clock, control } = this.#world
+    if (this.#isReporting || this.#used.size === 0 || clock.now() < this.#reportFromMs) return
+    const ids = [...this.#used]
+    this.#isReporting = true
+    try {
+      await control.call('access.used', { ids }, { requestId: nanoid(), deadlineMs: reportMs })
+      for (const id of ids) this.#used.delete(id)
+    } catch {
+      this.#reportFromMs = clock.now() + reportMs // the ids stay for the next attempt
+    } finally {
+      this.#isReporting = false
+    }
+  }
+}

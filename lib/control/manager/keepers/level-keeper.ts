@@ -1,0 +1,28 @@
+import { findLevel, levelOf } from '../../../model/level.js'
+import { type KeeperWorld, keeper } from './keeper.js'
+import type { Keeper } from './leadership.js'
+import { levelOp } from './level-op.js'
+
+/** Raises the cluster's feature level once all managers support the next level, unless an operator has put it on hold. */
+export function levelKeeper(world: KeeperWorld, expect?: number): Keeper {
+  const { store, clock, logger } = world
+  return keeper(world, {
+    name: 'level',
+    wakeOn: ['node', 'cluster'],
+    async round({ view }) {
+      const { cluster } = view
+      const finding = cluster && findLevel(cluster, view.nodes())
+      if (finding?.type !== 'rise') return
+      const { level } = finding
+      const managers = [...view.nodes()].filter(({ role }) => role === 'manager')
+      const founders = managers.filter(({ createdAtMs }) => createdAtMs === cluster?.createdAtMs)
+      const isEphemeral = (founders.length > 0 ? founders : managers).some((each) => each.isEphemeral === true)
+      const op = levelOp(level, { from: levelOf(cluster), wallMs: clock.wallMs(), expect, isEphemeral })
+      await store.submit([op], { by: 'leader' })
+      logger.info(
+        { level },
+        'all managers understand the next level: new commands may be used, and older releases may not manage',
+      )
+    },
+  })
+}

@@ -1,0 +1,132 @@
+import { defaultClusterSettings } from '../../model/cluster.js'
+import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
+import { Dispatcher } from '../dispatcher/index.js'
+import { Reconciler } from '../orchestrator/index.js'
+import type { Term } from './feature.js'
+import type { FeatureWorld } from './feature-list.js'
+import type { JoinServer } from './joining/join-server.js'
+import { ephemeralKeeper } from './keepers/ephemeral-keeper.js'
+import { EventRecorder } from './keepers/event-recorder.js'
+import { KeeperGroup } from './keepers/group.js'
+import { keyringKeeper } from './keepers/keyring-keeper.js'
+import type { Keeper } from './keepers/leadership.js'
+import { levelKeeper } from './keepers/level-keeper.js'
+import { PortWatch } from './keepers/port-watch.js'
+import { rootKeeper } from './keepers/root-keeper.js'
+import { roleKeeper } from './members/role-keeper.js'
+import { VoterKeeper } from './members/voter-keeper.js'
+import type { ManagerOptions } from './options.js'
+import { secretOpener } from './replica/secret-opener.js'
+
+export interface TermWorld extends FeatureWorld, Pick<Term, 'confirm'> {
+  readonly options: ManagerOptions
+  readonly join: JoinServer
+  /** Nodes whose last link was refused or reset. */
+  readonly dead: ReadonlySet<string>
+  knownManagers(): readonly ManagerAddress[]
+  /** See `voterFloor`. */
+  floor(): number | undefined
+  /** Stops the peer with the error, so that another manager takes over. */
+  fail(error: unknown): void
+}
+
+/** All that a manager runs during one term as leader: the dispatcher, the reconciler, and the keepers of the core and the features. */
+export class LeaderTerm {
+  readonly dispatcher: Dispatcher
+  readonly reconciler: Reconciler
+  readonly group: KeeperGroup
+  readonly #world: TermWorld
+  #replan: (() => void) | undefined
+
+  constructor(world: TermWorld, term: number) {
+    const { options, join, confirm } = world
+    this.#world = world
+    this.dispatcher = dispatcherOf(world)
+    this.reconciler = this.#newReconciler()
+    const shared: Term = { confirm, reconciler: this.reconciler, replan: () => this.#replan?.() }
+    const voters = new VoterKeeper({ ...world, votersWanted: options.votersWanted })
+    this.group = new KeeperGroup(world, [
+      () => roleKeeper({ ...world, votes: options.votersWanted === undefined ? 'all' : 'chosen', voters }),
+      () => new PortWatch(world).loop,
+      () => new EventRecorder({ ...world, term }).loop,
+      () => levelKeeper(world, options.expect),
+      () => rootKeeper(world, join),
+      () => keyringKeeper(world, join),
+      () => ephemeralKeeper({ ...world, silence: (node) => this.dispatcher.silentMs(node) }),
+      ...world.features().all.flatMap(({ keepers = [] }) => keepers.map((make) => () => make(shared))),
+    ])
+  }
+
+  /** In the order of their start. A leader is useless without the first two, so an error of theirs stops the peer. */
+  keepers(): readonly Keeper[] {
+    const { fail } = this.#world
+    return [
+      { name: 'dispatcher', start: () => void this.#startDispatcher().catch(fail), stop: () => this.dispatcher.stop() },
+      { name: 'reconciler', start: () => void this.#runReconciler().catch(fail), stop: () => this.reconciler.stop() },
+      this.group,
+    ]
+  }
+
+  async #startDispatcher(): Promise<void> {
+    const { pool, join, dead } = this.#world
+    this.dispatcher.start()
+    for (const { identity } of pool.links) void join.seen(identity)
+    // The evidence may be old. Report it as a reset, so that the dispatcher checks the node again.
+    for (const node of dead) this.dispatcher.linkDown(node, 'reset')
+  }
+
+  async #runReconciler(): Promise<void> {
+    this.reconciler.start()
+    const error = await this.reconciler.ended
+    if (error !== undefined) throw error
+  }
+
+  #newReconciler(): Reconciler {
+    const { store, clock, logger, features } = this.#world
+    return new Reconciler({
+      view: () => store.view(),
+      time: store.time,
+      onChange: (listener) => this.#onPlannedChange(listener),
+      traffic: features().offers.trafficOf,
+      submit: (ops) => store.submit(ops, { by: 'leader' }),
+      clock,
+      silence: Object.assign((node: string) => this.dispatcher.silentMs(node), {
+        isUnheard: (node: string) => this.dispatcher.isUnheard(node),
+      }),
+      caughtUp: () => store.barrier(),
+      logger: (message) => logger.warn({}, message),
+    })
+  }
+
+  /** Follows everything that planners read. Key writes are no part of that, and may happen a thousand times a second. */
+  #onPlannedChange(listener: () => void): () => void {
+    const { store } = this.#world
+    const undo = [
+      store.onChange((changes) => {
+        if (changes.length === 0 || changes.some(({ kind }) => kind !== 'kv')) listener()
+      }),
+      store.onWrite(['stackFence', 'transfer', 'spare', 'volume'], listener),
+    ]
+    this.#replan = listener
+    return () => {
+      for (const each of undo) each()
+    }
+  }
+}
+
+function dispatcherOf({ store, options, survey, confirm, knownManagers }: TermWorld): Dispatcher {
+  const { clock, random, membership, rows, watchEndpoints } = options
+  return new Dispatcher({
+    store,
+    clock,
+    random,
+    settings: () => store.view().cluster?.settings ?? defaultClusterSettings,
+    managers: knownManagers,
+    membership,
+    rows,
+    watchEndpoints,
+    openSecret: secretOpener(store, options),
+    dial: (address) => (survey.isClosed(address) ? Promise.resolve('silent') : options.dial(address)),
+    confirm,
+  })
+}

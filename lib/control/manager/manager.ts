@@ -1,0 +1,541 @@
+import { type Deferred, deferred } from '../../base/deferred.js'
+import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
+import { pause } from '../../base/pause.js'
+import { levelOf } from '../../model/level.js'
+import type { NodeRole } from '../../model/node.js'
+import { isTerminal, type Task as TaskRecord } from '../../model/task.js'
+import type { ManagerAddress, SessionApi } from '../../protocol/contract/peers/session.js'
+import type { Status } from '../../protocol/contract/status.js'
+import type { Why } from '../../protocol/contract/tasks.js'
+import { type Identity, openSecret, sealSecret } from '../../protocol/security/index.js'
+import type { Store } from '../../protocol/store/index.js'
+import type { RaftRunner } from '../../raft/runner/index.js'
+import { describeReason, summaryOf } from '../../scheduler/index.js'
+import { isCurrent, parkedText, slotEnd } from '../orchestrator/index.js'
+import { ControlServer } from './api/control-server.js'
+import { writerOf } from './api/writer.js'
+import { Survey } from './dials/survey.js'
+import { Engines } from './engines/engines.js'
+import type { Hooks } from './feature.js'
+import type { CompleteFeatures, FeatureWorld } from './feature-list.js'
+import { admit, isOnRecord } from './joining/admit.js'
+import { foundingOps } from './joining/founding-ops.js'
+import { addressesFor, joinStringFor } from './joining/invite.js'
+import { JoinServer } from './joining/join-server.js'
+import { KeyLinks } from './joining/key-links.js'
+import { type Keeper, Leadership } from './keepers/leadership.js'
+import { LeaderTerm } from './leader-term.js'
+import { type DepartureWorld, giveUpVote, handOver, leaveForGood } from './members/departure.js'
+import { knownManagers } from './members/known-managers.js'
+import { checkDemotable, checkRemovable, type QuorumView } from './members/quorum-guard.js'
+import { replaceLost } from './members/replace-lost.js'
+import { voterFloor } from './members/votes.js'
+import type { Founding, ManagerOptions } from './options.js'
+import { Proxies } from './proxies.js'
+import { FirstElection } from './replica/first-election.js'
+import { Mesh } from './replica/mesh.js'
+import type { RaftLinks } from './replica/raft-links.js'
+import { openReplica, type Replica } from './replica/replica.js'
+import { secretOpener } from './replica/secret-opener.js'
+
+/** How many election timeouts a call waits for a leader. This allows for one or two split votes. */
+const leaderWaitElections = 5
+/** After this many election timeouts without a leader, a manager checks whether the other managers know one. */
+const cutOffElections = 2
+/** The delay before retrying the write of a new cluster's initial records. */
+const foundAgainMs = 500
+/** The deadline for catching up during a join. It is shorter than the time that joining nodes and clients wait. */
+const confirmMs = 2_000
+
+type FeaturesOf<Offers extends Hooks> = (world: FeatureWorld) => CompleteFeatures<Offers>
+
+/** A manager always runs Raft and the replicated tables. It runs the keepers only while it leads. */
+export class Manager<Offers extends Hooks = Hooks> {
+  readonly control: ControlServer
+  readonly store: Store
+  readonly raft: RaftRunner
+  readonly links: RaftLinks
+  readonly keyLinks: KeyLinks
+  readonly survey: Survey
+  /** What the features offer to the peer. */
+  readonly offers: Offers
+  readonly #o: ManagerOptions
+  readonly #leadership: Leadership
+  readonly #join: JoinServer
+  readonly #mesh: Mesh
+  readonly #firstElection: FirstElection
+  readonly #world: FeatureWorld & DepartureWorld
+  readonly #features: CompleteFeatures<Offers>
+  #founding: Founding | undefined
+  /** The last term in which this manager led. */
+  #led: LeaderTerm | undefined
+  /** Aborts when this manager's leadership ends. Dependants, such as local sessions, then look for the next leader. */
+  #term = new AbortController()
+  #changed: Deferred<void> = deferred()
+  #leaderlessSinceMs: number | undefined
+  readonly #leaderListeners: ((leader: string | undefined, term: number) => void)[] = []
+  #isStopped = false
+  #hasFailed = false
+  /** Nodes whose last link was refused or reset, which suggests a dead process. Passed to the dispatcher of each new term. */
+  readonly #dead = new Set<string>()
+  readonly #failed: Deferred<unknown> = deferred<unknown>()
+  #managersKnown: { readonly version: number; readonly known: readonly ManagerAddress[] } | undefined
+  #undo: (() => void)[] = []
+  #stopLearning: () => void = () => undefined
+
+  private constructor(options: ManagerOptions, { store, raft, links }: Replica, featuresOf: FeaturesOf<Offers>) {
+    this.#o = options
+    this.store = store
+    this.raft = raft
+    this.links = links
+    this.#founding = options.founding
+    this.#leadership = new Leadership(
+      (term) => this.#keepers(term),
+      (error) => options.logger.error({ error: messageOf(error) }, 'a keeper failed'),
+      (term) => this.#notifyLeader(options.node, term),
+    )
+    const { node, clock, pool, managers: known } = options
+    this.#mesh = new Mesh({ node, clock, pool, links, view: () => store.view(), known })
+    const { tickMs } = options
+    this.#firstElection = new FirstElection({ clock, tickMs, raft, reachable: () => this.#reachable() })
+    this.survey = new Survey({
+      ...options,
+      store,
+      leaderNode: () => this.leaderNode(),
+      voters: () => this.voters(),
+      answering: () => this.voters([...this.#reachable()]),
+    })
+    this.#world = this.#newWorld()
+    this.#features = featuresOf(this.#world)
+    this.offers = this.#features.offers
+    this.control = new ControlServer(this.#world, this.#features.handlers)
+    this.keyLinks = new KeyLinks({ clock, pool, control: this.control, view: () => store.view(), open: this.#world.openSecret })
+    const isLinked = (id: string): boolean => id === node || pool.link(id) !== undefined
+    this.#join = new JoinServer({
+      store,
+      random: options.random,
+      dataKey: options.dataKey,
+      wallMs: () => options.clock.wallMs(),
+      managers: () => this.managers(),
+      confirm: () => this.confirm(confirmMs),
+      raftIdTaken: (id) => this.raft.status().conf.voters.includes(id) || links.nodeOf(id) !== undefined,
+      replaceLost: (request) => replaceLost({ ...this.#world, isLinked }, request),
+    })
+  }
+
+  /** @throws {SkeinError} ERR_SKEIN_CORRUPT, ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE */
+  static async open<Offers extends Hooks>(options: ManagerOptions, featuresOf: FeaturesOf<Offers>): Promise<Manager<Offers>> {
+    return new Manager(options, await openReplica(options), featuresOf)
+  }
+
+  /** Starts Raft and the links to the other managers. Does not wait for an election. */
+  start(): void {
+    this.#mesh.learn()
+    for (const { raftId, id } of this.#founding?.members ?? []) this.links.learn(raftId, id)
+    this.#stopLearning = this.store.onChange((changes) => {
+      // No changes at all means that a snapshot replaced everything.
+      if (changes.length === 0 || changes.some(({ kind }) => kind === 'node')) this.#mesh.learn()
+    })
+    this.#undo.push(
+      this.store.onChange((changes) => {
+        for (const change of changes) if (change.kind === 'node' && change.type === 'removed') this.#dead.delete(change.was.id)
+      }),
+      this.raft.observe((event) => {
+        if (event.type === 'role') this.#roleChanged(event.role, event.term)
+        if (event.type === 'role' && event.role !== 'leader') this.#notifyLeader(this.leaderNode(), event.term)
+        this.#notifyChange()
+      }),
+      this.#o.pool.observe((event) => {
+        if (event.type === 'up') {
+          this.#dead.delete(event.node)
+          this.#led?.dispatcher.linkUp(event.node)
+          if (this.leading) void this.#join.seen(event.identity)
+        }
+        if (event.type === 'down' || event.type === 'missed') {
+          if (event.evidence === 'refused' || event.evidence === 'reset') this.#dead.add(event.node)
+          const raftId = this.store.view().node(event.node)?.raftId
+          if (raftId !== undefined) this.raft.reportUnreachable(raftId, event.evidence === 'refused' ? 'dead' : 'lost')
+          this.#led?.dispatcher.linkDown(event.node, event.evidence)
+        }
+        this.#notifyChange()
+      }),
+    )
+    for (const part of [this.raft.ended, this.store.ended]) {
+      void part.then((error) => {
+        if (error === undefined) return
+        this.#hasFailed = true
+        this.#firstElection.stop()
+        void this.#endLeadership() // the other managers will elect a new leader
+        this.#failed.resolve(error)
+      })
+    }
+    for (const feature of this.#features.all) feature.start?.()
+    this.survey.start()
+    this.raft.start()
+    this.#firstElection.look()
+  }
+
+  /** Calls `listener` when the leader changes or is lost. This manager is reported as leader only once its keepers run. */
+  observeLeader(listener: (leader: string | undefined, term: number) => void): void {
+    this.#leaderListeners.push(listener)
+  }
+
+  /**
+   * Stops the keepers, transfers leadership if possible, then closes Raft and the store.
+   * @param next `never` if this manager will not return, so that it also leaves the cluster.
+   */
+  async stop(next: 'comes back' | 'never' = 'comes back'): Promise<void> {
+    for (const undo of this.#undo.splice(0)) undo()
+    this.#firstElection.stop()
+    this.survey.stop()
+    this.control.audit.stop()
+    await Promise.all(this.#features.all.map((feature) => feature.stop?.()))
+    await this.#endLeadership()
+    if (next === 'never') await leaveForGood(this.#world)
+    else await giveUpVote(this.#world, this.#hasFailed ? undefined : this.#floor())
+    this.#stopLearning()
+    this.keyLinks.stop()
+    this.#mesh.stop()
+    this.#isStopped = true
+    await this.raft.stop()
+    await this.store.close()
+  }
+
+  #floor(): number | undefined {
+    return voterFloor(this.#o.expect ?? this.store.view().cluster?.expect, this.#o.votersWanted)
+  }
+
+  /** Transfers leadership if possible, and continues as a follower. Never rejects. */
+  handOver(): Promise<void> {
+    return handOver(this.#world)
+  }
+
+  /** Notifies listeners that this manager no longer leads, before another manager can take over. */
+  async #endLeadership(): Promise<void> {
+    const wasLeading = this.#leadership.term !== undefined
+    this.#endTerm()
+    const ended = this.#leadership.stop()
+    if (wasLeading) this.#notifyLeader(undefined, this.raft.status().term)
+    await ended
+  }
+
+  /** Releases the links to other managers. Called after `stop` on a peer that continues as a worker. */
+  release(): void {
+    this.#mesh.release()
+  }
+
+  /** Resolves with the error when this manager can no longer do its work: its disk failed, or a planner did. */
+  get failed(): Promise<unknown> {
+    return this.#failed.promise
+  }
+
+  get node(): string {
+    return this.#o.node
+  }
+
+  get leading(): boolean {
+    return this.#leadership.term !== undefined && this.raft.leadership().role === 'leader'
+  }
+
+  /** Aborts when this manager's present leadership ends. */
+  get term(): AbortSignal {
+    return this.#term.signal
+  }
+
+  /** The leader, if it is reachable. Raft reports a dead leader until the election timeout, but its link drops at once. */
+  leaderNode(): string | undefined {
+    if (this.#isStopped) return undefined
+    const { leader } = this.raft.leadership()
+    if (leader === this.#o.raftId) return this.#o.node
+    const node = leader === 0 ? undefined : this.links.nodeOf(leader)
+    return node !== undefined && this.#o.pool.link(node) !== undefined ? node : undefined
+  }
+
+  managers(): readonly ManagerAddress[] {
+    const view = this.store.view()
+    // Cached per version of the tables. Every worker registration needs this list, and building it scans all nodes.
+    if (this.#managersKnown?.version !== view.version) {
+      const known = knownManagers(this.#o.node, [...view.nodes()], this.#o.managers)
+      this.#managersKnown = { version: view.version, known }
+    }
+    return this.#managersKnown.known
+  }
+
+  /** The node ids of the voters, with '' for a voter whose node is not known here. */
+  voters(raftIds = this.raft.status().conf.voters): readonly string[] {
+    return raftIds.map((id) => (id === this.#o.raftId ? this.#o.node : (this.links.nodeOf(id) ?? '')))
+  }
+
+  /** The dispatcher while this manager leads. @throws {SkeinError} ERR_SKEIN_NOT_LEADER with the leader's address */
+  sessions(): SessionApi {
+    if (this.leading && this.#led !== undefined) return this.#led.dispatcher
+    throw this.#notLeader()
+  }
+
+  /** The join server while this manager leads. @throws {SkeinError} ERR_SKEIN_NOT_LEADER with the leader's address */
+  joining(): JoinServer {
+    if (this.leading) return this.#join
+    throw this.#notLeader()
+  }
+
+  /** The parts of the join server that work on any manager, even without quorum. */
+  get desk(): Pick<JoinServer, 'credential' | 'stopgap' | 'trust' | 'trustUpdates'> {
+    return this.#join
+  }
+
+  /**
+   * Resolves when the tables include every write committed before the call.
+   * @throws {SkeinError} ERR_SKEIN_NO_QUORUM, ERR_SKEIN_TIMEOUT
+   */
+  async confirm(deadlineMs: number): Promise<void> {
+    await this.raft.read({ deadlineMs })
+  }
+
+  /** True if this is the key of the node's latest certificate, or the key that requested that certificate. */
+  isOnRecord(node: string, key: string): boolean {
+    return isOnRecord(this.store.view(), node, key)
+  }
+
+  /** Returns the reason, if any, to refuse a link from this authenticated peer at the agreed wire version. */
+  admit(identity: Identity, version: number): SkeinError | undefined {
+    return admit(this.store.view(), identity, version)
+  }
+
+  /** Resolves when leadership, membership or links may have changed, or after `waitMs`. */
+  async waitForChange(waitMs: number, signal?: AbortSignal): Promise<void> {
+    const wait = deferred()
+    const cancel = this.#o.clock.after(waitMs, () => wait.resolve())
+    const onAbort = (): void => wait.resolve()
+    signal?.addEventListener('abort', onAbort, { once: true })
+    try {
+      await Promise.race([this.#changed.promise, wait.promise])
+    } finally {
+      cancel()
+      signal?.removeEventListener('abort', onAbort)
+    }
+  }
+
+  /** True if this manager reaches a majority but has had no leader for longer than most elections take. */
+  get isCutOff(): boolean {
+    const sinceMs = this.#leaderlessSinceMs
+    const { clock, electionTicks, tickMs } = this.#o
+    if (sinceMs === undefined || clock.now() - sinceMs < cutOffElections * electionTicks * tickMs) return false
+    const { voters, reachable } = this.status().quorum
+    return reachable > voters / 2
+  }
+
+  /** Waits for a leader that can be asked (it may be this manager); undefined when none came within `waitMs`. */
+  async leaderWithin(waitMs: number, signal?: AbortSignal): Promise<string | undefined> {
+    await this.#waitUntil(() => this.leaderNode() !== undefined, waitMs, signal)
+    return this.leaderNode()
+  }
+
+  /** Waits up to `waitMs` until workers can be served, either by this manager's keepers or by a reachable leader. */
+  servingWithin(waitMs: number, signal?: AbortSignal): Promise<void> {
+    return this.#waitUntil(() => this.leading || ![undefined, this.#o.node].includes(this.leaderNode()), waitMs, signal)
+  }
+
+  async #waitUntil(isMet: () => boolean, waitMs: number, signal: AbortSignal | undefined): Promise<void> {
+    const { clock } = this.#o
+    const endMs = clock.now() + waitMs
+    while (!isMet() && clock.now() < endMs && signal?.aborted !== true) await this.waitForChange(endMs - clock.now(), signal)
+  }
+
+  status(): Status {
+    const { term, leader, commitIndex, appliedIndex, role } = this.raft.status()
+    const node = this.store.view().node(this.#o.node)
+    const leaderNode = this.leaderNode()
+    return {
+      cluster: this.#o.cluster,
+      node: this.#o.node,
+      name: node?.name ?? this.#o.node,
+      role: 'manager',
+      leading: role === 'leader' && !this.#isStopped,
+      term,
+      leader: leaderNode,
+      leaderName: leaderNode === undefined ? undefined : (this.store.view().node(leaderNode)?.name ?? leaderNode),
+      commitIndex,
+      appliedIndex,
+      quorum: this.survey.quorum(),
+      stale: leader === 0 || this.#isStopped,
+      level: levelOf(this.store.view().cluster),
+    }
+  }
+
+  #notLeader(): SkeinError<'ERR_SKEIN_NOT_LEADER'> {
+    const leader = this.leaderNode()
+    const address = leader === undefined ? undefined : this.managers().find(({ node }) => node === leader)?.address
+    return new SkeinError('ERR_SKEIN_NOT_LEADER', `this manager does not lead; ask ${leader ?? 'again in a moment'}`, {
+      leader,
+      ...(address !== undefined && { address }),
+    })
+  }
+
+  #quorumView(): QuorumView {
+    const { node: leader, votersWanted } = this.#o
+    return { leader, conf: this.raft.status().conf, reachable: this.#reachable(), votersWanted }
+  }
+
+  /** The reachable voters. The leader counts those that responded recently, and a follower those with a live link. */
+  #reachable(): ReadonlySet<number> {
+    const { conf, quorum, role, id } = this.raft.status()
+    if (role === 'leader') return new Set(quorum.answering)
+    const answering = conf.voters.filter((voter) => {
+      if (voter === id) return true
+      const node = this.links.nodeOf(voter)
+      return node !== undefined && this.#o.pool.link(node) !== undefined
+    })
+    return new Set(answering)
+  }
+
+  #roleChanged(role: string, term: number): void {
+    if (role !== 'leader') {
+      this.#endTerm()
+      this.#leadership.lost()
+      return
+    }
+    void this.#begin(term, this.#term.signal)
+  }
+
+  /** Writes a new cluster's initial records, then starts the keepers. A slow disk may need several attempts. Never rejects. */
+  async #begin(term: number, signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      try {
+        await this.#found()
+        if (!signal.aborted) this.#leadership.gained(term)
+        return
+      } catch (error) {
+        this.#o.logger.error({ error: messageOf(error) }, 'the first records could not be written')
+        // A retry cannot fix invalid records. Fail, so that callers do not wait for a cluster that cannot start.
+        if (isSkeinError(error, 'ERR_SKEIN_INVALID_SPEC')) return this.#failed.resolve(error)
+        await pause(this.#o.clock, foundAgainMs, signal)
+      }
+    }
+  }
+
+  #endTerm(): void {
+    this.#term.abort()
+    this.#term = new AbortController()
+  }
+
+  /** Writes the first records of a new cluster, once. */
+  async #found(): Promise<void> {
+    if (this.#founding === undefined || this.store.view().cluster !== undefined) return
+    const { cluster, clock, expect } = this.#o
+    await this.store.submit(foundingOps(cluster, this.#founding, { wallMs: clock.wallMs(), expect }), {
+      by: 'leader',
+      requestId: `found-${cluster}`,
+    })
+    this.#founding = undefined
+  }
+
+  #keepers(term: number): readonly Keeper[] {
+    this.#led = new LeaderTerm(
+      {
+        ...this.#world,
+        options: this.#o,
+        join: this.#join,
+        dead: this.#dead,
+        knownManagers: () => this.managers(),
+        floor: () => this.#floor(),
+        confirm: () => this.#confirm(term),
+        fail: this.#failed.resolve,
+      },
+      term,
+    )
+    return [...this.#led.keepers(), { name: 'notify', start: () => this.#notifyChange(), stop: async () => this.#notifyChange() }]
+  }
+
+  /** Resolves once a majority has confirmed, after this call, that this manager still leads in `term`. */
+  async #confirm(term: number): Promise<void> {
+    // Renewals and heartbeats depend on this read, so an app's reads must not crowd it out.
+    await this.raft.read({ isUrgent: true })
+    if (this.#leadership.term !== term) throw this.#notLeader()
+  }
+
+  #notifyLeader(leader: string | undefined, term: number): void {
+    for (const listener of this.#leaderListeners) listener(leader, term)
+  }
+
+  #notifyChange(): void {
+    this.#leaderlessSinceMs = this.leaderNode() === undefined ? (this.#leaderlessSinceMs ?? this.#o.clock.now()) : undefined
+    this.#firstElection.look()
+    this.#changed.resolve()
+    this.#changed = deferred()
+  }
+
+  #newWorld(): FeatureWorld & DepartureWorld {
+    const [o, { store, raft }] = [this.#o, this]
+    return {
+      ...o,
+      store,
+      raft,
+      links: this.links,
+      writer: writerOf(store),
+      engines: new Engines(() => store.view(), o.clock, o.sendToEngine),
+      proxies: new Proxies(() => store.view(), o.clock, o.askProxy),
+      survey: this.survey,
+      features: () => this.#features,
+      control: () => this.control,
+      keepers: () => (this.leading ? this.#led?.group.healths() : undefined),
+      managers: () => this.managers().map((each) => each.node),
+      voters: () => ({ all: raft.status().conf.voters, answering: this.#reachable() }),
+      observeLeader: (listener) => this.observeLeader(listener),
+      readSecret: secretOpener(store, o),
+      notLeader: () => this.#notLeader(),
+      leaderWaitMs: leaderWaitElections * o.electionTicks * o.tickMs,
+      electionMs: o.electionTicks * o.tickMs,
+      status: () => this.status(),
+      quorum: () => this.raft.quorum(),
+      leading: () => this.leading,
+      term: () => this.term,
+      isStopped: () => this.#isStopped,
+      leaderNode: () => this.leaderNode(),
+      leaderChange: (waitMs, signal) => this.waitForChange(waitMs, signal),
+      linearizable: (deadlineMs) => this.raft.read({ deadlineMs }),
+      invite: (role) => this.invite(role),
+      managerAddresses: () => addressesFor(this.managers(), o.node),
+      rotateToken: (role, requestId) => this.#join.rotateToken(role, requestId),
+      authority: (o) => this.#join.describe(o),
+      rotateRoot: (requestId) => this.#join.rotateRoot(requestId),
+      sealSecret: (id, data) => sealSecret(id, data, o),
+      openSecret: (secret) => openSecret(secret, o),
+      checkRemovable: (node) => checkRemovable(node, this.#quorumView()),
+      checkDemotable: (node) => checkDemotable(node, this.#quorumView()),
+      placement: (task) => this.#placement(task),
+      turn: (task) => this.#led?.reconciler.why(task.handle)?.turn,
+      waitsFor: ({ handle }) => this.#led?.reconciler.waitsFor(handle),
+      agentLogs: (node, task, request, signal) =>
+        node === o.node ? o.localLogs(task, request, signal) : o.remoteLogs(node, task, request, signal),
+      raftRole: (raftId) => {
+        const { conf, leader } = this.raft.status()
+        if (raftId === leader) return 'leader'
+        if (conf.voters.includes(raftId)) return 'voter'
+        return conf.learners.includes(raftId) ? 'learner' : undefined
+      },
+      pendingWhy: (task) => {
+        const report = this.#led?.reconciler.why(task.handle)
+        return report === undefined ? parkedText(this.store.view(), task) : summaryOf(report)
+      },
+      current: isCurrent,
+      slotEnd: (view, task) => {
+        const end = isTerminal(task.observed) ? slotEnd(view, task.service, task.slot) : undefined
+        return end?.task.handle === task.handle ? end.kind : undefined
+      },
+    }
+  }
+
+  #placement(task: TaskRecord): Why['placement'] {
+    const report = this.#led?.reconciler.why(task.handle)
+    if (report === undefined) return undefined
+    return {
+      evaluated: report.evaluated,
+      reasons: report.reasons.map((reason) => ({ nodes: reason.nodes, reason: describeReason(reason) })),
+    }
+  }
+
+  /** The join string for the next machine, with every manager's address. */
+  invite(role: NodeRole): string {
+    return joinStringFor(role, this.store.view(), this.managers(), this.#o)
+  }
+}

@@ -1,0 +1,197 @@
+/** A manager's graceful shutdown: transferring leadership and giving up its vote or, if it cannot return, leaving Raft. */
+
+import { isOneOf, isSkeinError, messageOf } from '../../../base/errors.js'
+import { makeId } from '../../../base/ids.js'
+import { pause } from '../../../base/pause.js'
+import { softwareOf } from '../../../model/level.js'
+import type { LinkPool } from '../../../overlay/transport/index.js'
+import type { CallHead } from '../../../protocol/contract/call.js'
+import type { Params } from '../../../protocol/contract/control.js'
+import type { Store } from '../../../protocol/store/store.js'
+import type { RaftRunner } from '../../../raft/runner/index.js'
+import type { Membership } from '../../dispatcher/index.js'
+import type { FeatureWorld } from '../feature-list.js'
+import type { RaftLinks } from '../replica/raft-links.js'
+import { isCaughtUp, type WantedMember } from './roles.js'
+import { planSuccession, type SuccessionView, successorOf } from './succession.js'
+
+export interface DepartureWorld extends Pick<FeatureWorld, 'clock' | 'logger' | 'node' | 'random'> {
+  readonly raft: Pick<RaftRunner, 'status' | 'transferLeadership' | 'changeConf'>
+  readonly links: Pick<RaftLinks, 'nodeOf'>
+  readonly pool: Pick<LinkPool, 'link' | 'observe'>
+  readonly membership: Pick<Membership, 'member' | 'observe'> | undefined
+  readonly store: Pick<Store, 'view' | 'submit'>
+  /** The leader, if it is reachable. */
+  leaderNode(): string | undefined
+  forward(node: string, verb: 'nodes.remove', params: Params<'nodes.remove'>, head: CallHead): Promise<unknown>
+}
+
+/** Long enough for a learner to catch up, an election and a removal. A supervisor would kill a much slower shutdown. */
+const leaveWithinMs = 6_000
+const lookAgainMs = 50
+
+/** If this manager leads, transfers leadership so that a planned stop costs no election timeout. Never rejects. */
+export async function handOver(world: DepartureWorld): Promise<void> {
+  const { raft, logger } = world
+  const tried = new Set<number>()
+  for (;;) {
+    const view = viewOf(world)
+    const to = view && successorOf({ ...view, staying: view.staying.filter(({ raftId }) => !tried.has(raftId)) })
+    if (to === undefined) return
+    tried.add(to)
+    try {
+      await unlessGone(world, to, raft.transferLeadership(to))
+    } catch (error) {
+      logger.debug({ to, error: messageOf(error) }, 'leadership was not handed over')
+    }
+  }
+}
+
+/**
+ * Hands leadership over, then stays until the leader has taken this manager's vote. The change needs a majority of the present
+ * voters, so managers that stop together must not leave before it. Never rejects.
+ * @param floor See `voterFloor`.
+ */
+export async function giveUpVote(world: DepartureWorld, floor: number | undefined): Promise<void> {
+  const { clock } = world
+  const endMs = clock.now() + leaveWithinMs
+  for (;;) {
+    // Another stopping leader may hand over to this manager.
+    await handOver(world)
+    if (floor === undefined || clock.now() >= endMs || !mayLoseVote(world, floor)) return
+    await promoteSpare(world, endMs)
+    await pause(clock, lookAgainMs)
+  }
+}
+
+/** If this manager leads and all other voters are stopping too, gives a vote to a manager that stays. Never rejects. */
+async function promoteSpare(world: DepartureWorld, endMs: number): Promise<void> {
+  const view = viewOf(world)
+  if (view === undefined || successorOf(view) !== undefined) return
+  const spare = view.staying.find(({ raftId }) => view.conf.learners.includes(raftId) && isCaughtUp(view, raftId))
+  if (spare === undefined) return
+  try {
+    await world.raft.changeConf({ changes: [{ type: 'v', nodeId: spare.raftId }] }, { deadlineMs: endMs - world.clock.now() })
+  } catch (error) {
+    world.logger.debug({ error: messageOf(error) }, 'no other manager votes yet')
+  }
+}
+
+/** Leaders of earlier releases take no votes. */
+const votesLevel = 5
+
+function mayLoseVote(world: DepartureWorld, floor: number): boolean {
+  const { raft, links, pool, store } = world
+  const { id: self, conf } = raft.status()
+  const staying = stayingManagers(world).map(({ raftId }) => raftId)
+  const linked = conf.voters.filter((id) => id === self || pool.link(links.nodeOf(id) ?? '') !== undefined)
+  const leader = store.view().node(world.leaderNode() ?? '')
+  return (
+    conf.voters.includes(self) &&
+    new Set([...conf.voters, ...staying]).size > floor &&
+    staying.length > 0 &&
+    linked.length * 2 > conf.voters.length &&
+    ((leader && softwareOf(leader)?.level) ?? votesLevel) >= votesLevel
+  )
+}
+
+/** Removes this manager from Raft and from the cluster's records. Does nothing on the last manager. Never rejects. */
+export async function leaveForGood(world: DepartureWorld): Promise<void> {
+  const { clock, logger, node, random, pool } = world
+  const endMs = clock.now() + leaveWithinMs
+  const requestId = makeId(random)
+  let refusal: unknown
+  let isRemoved = false
+  // The removal usually closes the link before the answer arrives. A refused reconnect then confirms the removal.
+  const undo = pool.observe((event) => {
+    if (event.type === 'missed' && isSkeinError(event.error, 'ERR_SKEIN_REMOVED')) isRemoved = true
+  })
+  while (!isRemoved && clock.now() < endMs && stayingManagers(world).length > 0) {
+    await installSuccessor(world, endMs)
+    const leader = world.leaderNode()
+    if (leader !== undefined && leader !== node) {
+      try {
+        const head = { requestId, deadlineMs: Math.max(1, endMs - clock.now()) }
+        await world.forward(leader, 'nodes.remove', { ref: node, force: true }, head)
+        isRemoved = true
+      } catch (error) {
+        isRemoved ||= isOneOf(error, ['ERR_SKEIN_REMOVED', 'ERR_SKEIN_NOT_FOUND'])
+        refusal = error
+      }
+    }
+    if (!isRemoved) await pause(clock, lookAgainMs)
+  }
+  undo()
+  if (!isRemoved && refusal !== undefined && stayingManagers(world).length > 0)
+    logger.warn({ error: messageOf(refusal) }, `this manager is stopping but could not leave the cluster: ${messageOf(refusal)}`)
+}
+
+/** If this manager leads, makes another manager a voter if necessary and transfers leadership. Gives up at `endMs`. */
+async function installSuccessor(world: DepartureWorld, endMs: number): Promise<void> {
+  const { clock, raft, logger } = world
+  while (clock.now() < endMs) {
+    const view = viewOf(world)
+    if (view === undefined || view.staying.length === 0) return
+    const step = planSuccession(view)
+    try {
+      await recordStopped(world, endMs)
+      if (step?.type === 'hand-over') return await handOver(world)
+      if (step !== undefined) await raft.changeConf({ changes: [step.change] }, { deadlineMs: endMs - clock.now() })
+    } catch (error) {
+      logger.debug({ step, error: messageOf(error) }, 'no other manager votes yet')
+    }
+    await pause(clock, lookAgainMs)
+  }
+}
+
+/**
+ * Marks this node as down. Its `leave` call is lost if the previous leader stopped too. Without the mark, managers that stop
+ * together would pass leadership back and forth.
+ */
+async function recordStopped({ store, node: id, clock }: DepartureWorld, endMs: number): Promise<void> {
+  if (store.view().node(id)?.state === 'down') return
+  const ops = [{ op: 'node.status', id, state: 'down', message: 'stopped' }] as const
+  await store.submit(ops, { by: 'leader', deadlineMs: Math.max(1, endMs - clock.now()) })
+}
+
+/** Undefined when this manager does not lead. */
+function viewOf(world: DepartureWorld): SuccessionView | undefined {
+  const { id: self, role, conf, commitIndex, progress, quorum } = world.raft.status()
+  if (role !== 'leader') return undefined
+  return { self, conf, commitIndex, progress, answering: new Set(quorum.answering), staying: stayingManagers(world) }
+}
+
+/**
+ * The other managers that are not stopping. A stopping peer is normally recorded as `down`. If the leader stops too, only the
+ * membership protocol shows that the peer left.
+ */
+function stayingManagers({ node, store, pool, membership }: DepartureWorld): readonly WantedMember[] {
+  return [...store.view().nodes()].flatMap(({ id, role, state, raftId }) => {
+    const isHere = state !== 'down' && pool.link(id) !== undefined && membership?.member(id)?.state !== 'left'
+    const stays = role === 'manager' && id !== node && isHere
+    return stays && raftId !== undefined ? [{ node: id, raftId }] : []
+  })
+}
+
+/** Waits for `done`, but rejects if the member `to` leaves or loses its link first. */
+async function unlessGone({ links, pool, membership }: DepartureWorld, to: number, done: Promise<void>): Promise<void> {
+  const undo: (() => void)[] = []
+  const gone = new Promise<never>((_, reject) => {
+    const end = (): void => reject(new Error('it stopped as well'))
+    undo.push(
+      pool.observe((event) => {
+        if (event.type === 'down' && event.node === links.nodeOf(to)) end()
+      }),
+    )
+    const look = (): void => {
+      if (membership?.member(links.nodeOf(to) ?? '')?.state === 'left') end()
+    }
+    if (membership !== undefined) undo.push(membership.observe(look))
+    look()
+  })
+  try {
+    await Promise.race([done, gone])
+  } finally {
+    for (const act of undo) act()
+  }
+}

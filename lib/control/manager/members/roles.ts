@@ -1,0 +1,86 @@
+import type { ConfChangeSingle, ConfState } from '../../../raft/core/state.js'
+
+/** The fields of a manager's record that matter for Raft membership. */
+export interface WantedMember {
+  readonly raftId: number
+  readonly node: string
+}
+
+/** One follower as the leader sees it. */
+export interface MemberProgress {
+  readonly match: number
+  readonly recentActive: boolean
+}
+
+export interface RolesView {
+  readonly self: number
+  readonly conf: ConfState
+  readonly commitIndex: number
+  /** Managers that should be Raft members. */
+  readonly wanted: readonly WantedMember[]
+  /** Managers that are being demoted. */
+  readonly leaving: readonly WantedMember[]
+  /** `all`: every manager votes once it has caught up. `chosen`: `VoterKeeper` picks the voters. */
+  readonly votes: 'all' | 'chosen'
+  /** Learners that must not get a vote now. */
+  readonly absent?: ReadonlySet<number> | undefined
+  readonly progress: ReadonlyMap<number, MemberProgress>
+  /** Voters that answer now, the leader among them. */
+  readonly answering: ReadonlySet<number>
+}
+
+export type RolesStep =
+  | { readonly type: 'change'; readonly change: ConfChangeSingle }
+  /** This leader is being demoted. Another leader has to remove it from Raft. */
+  | { readonly type: 'hand-over'; readonly to: number }
+  /** The member has left Raft. Its record, and then its certificate, may now change to worker. */
+  | { readonly type: 'release'; readonly member: WantedMember }
+
+/** A learner this close to the commit index has caught up: one batch away. */
+const caughtUpWithin = 64
+
+/**
+ * Plans the next single change that moves the Raft configuration towards the managers' records. Returns undefined if they match
+ * or the next step must wait.
+ * - A new manager is a learner until it has caught up, so an unreachable node never costs the quorum (thesis §4.2.1).
+ * - Removals come before additions, but no member is removed while that would cost the quorum.
+ * - A demoted manager leaves Raft before it loses its certificate. Otherwise it would be a voter that cannot answer.
+ */
+export function planRoles(view: RolesView): RolesStep | undefined {
+  const { self, conf, wanted, leaving, votes, answering } = view
+  if (conf.votersOutgoing.length > 0 || conf.learnersNext.length > 0) return undefined // a joint change is under way
+  const members = new Set([...conf.voters, ...conf.learners])
+  const released = leaving.find(({ raftId }) => !members.has(raftId))
+  if (released !== undefined) return { type: 'release', member: released }
+  const wantedIds = new Set(wanted.map(({ raftId }) => raftId))
+  const mayGo = (id: number): boolean => conf.learners.includes(id) || mayRemoveVoter(conf, answering, id)
+  const gone = [...conf.learners, ...conf.voters].find((id) => !wantedIds.has(id) && id !== self && mayGo(id))
+  if (gone !== undefined) return { type: 'change', change: { type: 'r', nodeId: gone } }
+  const candidates = votes === 'all' ? conf.learners.filter((id) => wantedIds.has(id) && view.absent?.has(id) !== true) : []
+  const ready = candidates.find((id) => view.progress.get(id)?.recentActive === true && isCaughtUp(view, id))
+  if (ready !== undefined) return { type: 'change', change: { type: 'v', nodeId: ready } }
+  const missing = wanted.find(({ raftId }) => !members.has(raftId))
+  if (missing !== undefined) return { type: 'change', change: { type: 'l', nodeId: missing.raftId } }
+  return leaving.some(({ raftId }) => raftId === self) ? planHandOver(view, wantedIds) : undefined
+}
+
+/** Transfers leadership to the remaining voter with the longest log, once the quorum no longer needs this leader. */
+function planHandOver({ self, conf, answering, progress }: RolesView, staying: ReadonlySet<number>): RolesStep | undefined {
+  if (!mayRemoveVoter(conf, answering, self)) return undefined
+  const heirs = conf.voters.filter((id) => id !== self && staying.has(id) && answering.has(id))
+  const matchOf = (id: number): number => progress.get(id)?.match ?? 0
+  const [to] = heirs.sort((a, b) => matchOf(b) - matchOf(a))
+  return to === undefined ? undefined : { type: 'hand-over', to }
+}
+
+export function isCaughtUp({ progress, commitIndex }: Pick<RolesView, 'progress' | 'commitIndex'>, id: number): boolean {
+  const match = progress.get(id)?.match ?? 0
+  return match > 0 && match + caughtUpWithin >= commitIndex
+}
+
+/** May this voter go without risking the quorum? `reachable` are voters that answer now, the leader among them. */
+export function mayRemoveVoter(conf: ConfState, reachable: ReadonlySet<number>, raftId: number): boolean {
+  const left = conf.voters.filter((id) => id !== raftId)
+  const answering = left.filter((id) => reachable.has(id)).length
+  return left.length > 0 && answering > left.length / 2
+}

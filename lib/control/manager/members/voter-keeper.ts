@@ -1,0 +1,131 @@
+import type { Clock } from '../../../base/clock.js'
+import {
+  diedNodeMessage,
+  keptNodeMessage,
+  lateDeath,
+  leftNodeMessage,
+  type Node,
+  stoppedNodeMessage,
+} from '../../../model/node.js'
+import type { Store } from '../../../protocol/store/store.js'
+import {
+  type AutopilotView,
+  Health,
+  planAutopilot,
+  type ResolvedAutopilotOptions,
+  resolveAutopilotOptions,
+} from '../../../raft/autopilot/index.js'
+import type { RaftRunner } from '../../../raft/runner/index.js'
+import { shownMs } from '../keepers/ephemeral-keeper.js'
+import { isCaughtUp, type RolesStep } from './roles.js'
+import { type Attendee, planVotes, type VotesStep } from './votes.js'
+
+export interface VoterKeeperWorld {
+  readonly clock: Clock
+  readonly store: Pick<Store, 'view' | 'time'>
+  readonly raft: Pick<RaftRunner, 'status' | 'heardAtMs'>
+  /** The option `managers`. */
+  readonly votersWanted: number | undefined
+  readonly electionMs: number
+  /** See `voterFloor`. */
+  floor(): number | undefined
+}
+
+export interface VoterFinding {
+  readonly step: VotesStep | undefined
+  /** Managers that must not get a vote now, by Raft id. */
+  readonly absent: ReadonlySet<number>
+  /** The delay until the next look. */
+  readonly againMs: number
+}
+
+export type ManagerRecord = Node & { readonly raftId: number }
+
+/** In election timeouts: how long a spare must be caught up before it votes, and a voter silent before it counts as lost. */
+const stableElections = 2
+const deadElections = 30
+
+/** Follows the managers' presence during one term, and proposes to `roleKeeper` which of them vote. */
+export class VoterKeeper {
+  readonly #world: VoterKeeperWorld
+  readonly #options: ResolvedAutopilotOptions
+  readonly #health: Health
+  /** By Raft id: when this leader first looked at the manager. */
+  readonly #knownSinceMs = new Map<number, number>()
+  /** By Raft id of a new manager: the manager that it replaced. */
+  readonly #replaced = new Map<number, number>()
+
+  constructor(world: VoterKeeperWorld) {
+    this.#world = world
+    const { votersWanted: voters = 1, electionMs } = world
+    const times = { stableMs: stableElections * electionMs, deadMs: deadElections * electionMs }
+    this.#options = resolveAutopilotOptions({ voters, ...times }, electionMs)
+    this.#health = new Health({ lagEntriesMax: this.#options.lagEntriesMax, lateMs: electionMs })
+  }
+
+  /** Undefined if votes do not depend on presence, so that an idle leader needs no timer. */
+  look(records: readonly ManagerRecord[]): VoterFinding | undefined {
+    const { clock, raft, votersWanted, electionMs } = this.#world
+    const floor = this.#world.floor()
+    const isFixed = floor === undefined && votersWanted === undefined && !records.some(({ isEphemeral }) => isEphemeral)
+    if (isFixed || records.length < 2) return undefined
+    const status = raft.status()
+    const health = this.#health.look({ ...status, self: status.id, heardAtMs: (id) => raft.heardAtMs(id) }, clock.now())
+    const managers = this.#attendees(records, health, status)
+    const absent = new Set(managers.filter((each) => each.isStopping || !each.isAnswering).map(({ raftId }) => raftId))
+    const step =
+      planVotes({ conf: status.conf, managers, floor, hasSpares: votersWanted !== undefined }) ?? this.#planSpares(health, absent)
+    if (step?.type === 'remove' && step.successor !== undefined) this.#replaced.set(step.successor, step.member.raftId)
+    return { step, absent, againMs: Math.max(1, Math.floor(electionMs / 4)) }
+  }
+
+  /** Keeps the number of voters that `managers` asks for. A lost voter becomes a spare. */
+  #planSpares(health: AutopilotView, absent: ReadonlySet<number>): RolesStep | undefined {
+    if (this.#world.votersWanted === undefined) return undefined
+    const learners = health.conf.learners.filter((id) => !absent.has(id))
+    const { step } = planAutopilot({ ...health, conf: { ...health.conf, learners } }, this.#world.clock.now(), this.#options)
+    return step && { type: 'change', change: { type: step.act === 'promote' ? 'v' : 'l', nodeId: step.id } }
+  }
+
+  #attendees(
+    records: readonly ManagerRecord[],
+    health: AutopilotView,
+    status: ReturnType<RaftRunner['status']>,
+  ): readonly Attendee[] {
+    const { clock, store, raft, electionMs } = this.#world
+    const [nowMs, storeMs] = [clock.now(), store.time.now()]
+    const seen = records.map((record) => {
+      const { id: node, raftId, state, message, createdAtMs } = record
+      if (!this.#knownSinceMs.has(raftId)) this.#knownSinceMs.set(raftId, nowMs)
+      const heardMs = raft.heardAtMs(raftId) ?? Number.NEGATIVE_INFINITY
+      const isSelf = raftId === status.id
+      // Leaves out the time during which this leader was stalled.
+      const silentMs = nowMs - (health.members.get(raftId)?.heardAtMs ?? nowMs)
+      const hasStopped = state === 'down' && [stoppedNodeMessage, keptNodeMessage, leftNodeMessage].includes(message)
+      const hasDied = state === 'down' && (message === diedNodeMessage || message === lateDeath.message)
+      // The record tells of the time before this term.
+      const downMs = state === 'down' && silentMs > electionMs ? storeMs - record.stateAtMs : 0
+      return {
+        node,
+        raftId,
+        isEphemeral: record.isEphemeral === true,
+        isAnswering: isSelf || nowMs - heardMs <= electionMs || status.quorum.answering.includes(raftId),
+        isCaughtUp: isSelf || isCaughtUp(status, raftId),
+        isStopping: !isSelf && hasStopped,
+        hasDied,
+        // A manager that this leader has not had time to hear is not gone, whatever its record says.
+        isOverdue: silentMs > electionMs,
+        absentMs: Math.max(silentMs, downMs),
+        joinedAgoMs: storeMs - createdAtMs,
+        heardAgoMs: Math.max(downMs, nowMs - Math.max(heardMs, this.#knownSinceMs.get(raftId) ?? nowMs)),
+      }
+    })
+    const live = seen.filter((each) => each.isAnswering && each.isCaughtUp && !each.isStopping)
+    return seen.map(({ absentMs, heardAgoMs, isOverdue, joinedAgoMs: _, ...manager }) => {
+      const isFree = (id: number): boolean => (this.#replaced.get(id) ?? manager.raftId) === manager.raftId
+      const successors = live.filter(({ raftId, joinedAgoMs }) => isOverdue && joinedAgoMs < heardAgoMs && isFree(raftId))
+      const silence = absentMs >= shownMs ? 'day' : absentMs >= this.#options.deadMs ? 'long' : 'short'
+      return { ...manager, silence, successors: successors.map(({ raftId }) => raftId) }
+    })
+  }
+}

@@ -1,0 +1,98 @@
+/** Decides which absent managers lose their vote, and which are removed. Pure. */
+import type { ConfState } from '../../../raft/core/state.js'
+import { mayRemoveVoter, type RolesStep, type WantedMember } from './roles.js'
+
+/** Fewer voters tolerate no failure, so an absent voter that may return is worth more than a smaller quorum. */
+const votersMin = 3
+
+/** One manager as the leader sees it. */
+export interface Attendee extends WantedMember {
+  readonly isEphemeral: boolean
+  /** It sent a message within an election timeout. */
+  readonly isAnswering: boolean
+  readonly isCaughtUp: boolean
+  /** It announced an orderly stop, and has not started again. */
+  readonly isStopping: boolean
+  /** Its host refuses connections to its port. */
+  readonly hasDied: boolean
+  /** `long`: for the time after which a voter counts as lost. `day`: for so long that an ephemeral node is forgotten. */
+  readonly silence: 'short' | 'long' | 'day'
+  /** Live managers that joined after its last message and have replaced no other manager, by Raft id. */
+  readonly successors: readonly number[]
+}
+
+export interface VotesView {
+  readonly conf: ConfState
+  /** Includes the leader. */
+  readonly managers: readonly Attendee[]
+  /** See `voterFloor`. */
+  readonly floor: number | undefined
+  /** The option `managers` is set, so managers beyond that number are spares. */
+  readonly hasSpares: boolean
+}
+
+export type VotesStep =
+  | RolesStep
+  /** Deletes the record of a manager that has no vote and cannot return. `successor` is the Raft id that replaces it. */
+  | { readonly type: 'remove'; readonly member: WantedMember; readonly successor: number | undefined }
+
+/** The number of voters above which absent managers lose their vote. Undefined if the cluster was founded without `expect`. */
+export function voterFloor(expect: number | undefined, managers: number | undefined): number | undefined {
+  return expect === undefined ? undefined : (managers ?? Math.max(expect, votersMin))
+}
+
+/**
+ * Plans one step. Every change adds or removes a single voter (thesis §4.1), and leaves a majority that answers.
+ * A manager is removed only after it has lost its vote, because a demotion can be undone and a removal cannot.
+ */
+export function planVotes(view: VotesView): VotesStep | undefined {
+  const { conf, managers } = view
+  if (conf.votersOutgoing.length > 0 || conf.learnersNext.length > 0) return undefined
+  const voters = managers.filter(({ raftId }) => conf.voters.includes(raftId))
+  const answering = new Set(voters.filter(({ isAnswering }) => isAnswering).map(({ raftId }) => raftId))
+  const mayGo = ({ raftId }: Attendee): boolean => mayRemoveVoter(conf, answering, raftId)
+  const demoted = dispensable(view, voters, mayGo).find(mayGo)
+  if (demoted !== undefined) return { type: 'change', change: { type: 'l', nodeId: demoted.raftId } }
+  const spare = standIn(view, voters)
+  if (spare !== undefined) return { type: 'change', change: { type: 'v', nodeId: spare.raftId } }
+  const isFull = answering.size >= (view.floor ?? conf.voters.length)
+  const forgotten = managers.find((each) => !voters.includes(each) && isForgotten(each, isFull))
+  return forgotten && { type: 'remove', member: forgotten, successor: forgotten.successors[0] }
+}
+
+/** The voters that may lose their vote, the least useful first. */
+function dispensable(
+  { conf, floor, hasSpares }: VotesView,
+  voters: readonly Attendee[],
+  mayGo: (voter: Attendee) => boolean,
+): readonly Attendee[] {
+  const stuck = voters.filter((each) => each.isStopping && each.isAnswering && !mayGo(each))
+  if (floor !== undefined && conf.voters.length > floor) {
+    // If the quorum needs a voter that is about to stop, a silent voter goes first, however short its silence.
+    const silent = stuck.length > 0 ? voters.filter(({ isAnswering }) => !isAnswering) : []
+    return [...voters.filter(isGone), ...voters.filter(({ isStopping }) => isStopping), ...silent]
+  }
+  const lost = voters.filter((each) => each.isEphemeral && isGone(each))
+  // Two voters that can never return would end a cluster of three. Here the floor protects nothing.
+  if (stuck.some(({ isEphemeral }) => isEphemeral)) return lost
+  if (floor !== undefined || hasSpares) return []
+  return lost.filter(({ successors }) => successors.some((id) => conf.voters.includes(id)))
+}
+
+/** A spare that takes the vote of an absent voter, which can then be demoted. */
+function standIn({ conf, managers, floor, hasSpares }: VotesView, voters: readonly Attendee[]): Attendee | undefined {
+  if (!hasSpares || floor !== conf.voters.length || !voters.some((each) => each.isStopping || isGone(each))) return undefined
+  return managers.find((each) => conf.learners.includes(each.raftId) && each.isAnswering && each.isCaughtUp && !each.isStopping)
+}
+
+/** A crashed manager with a directory gets the full time, because its supervisor is likely to restart it. */
+function isGone({ isAnswering, isStopping, isEphemeral, hasDied, silence }: Attendee): boolean {
+  return !isAnswering && (silence !== 'short' || isStopping || (isEphemeral && hasDied))
+}
+
+/** A silent manager that nobody replaced may only be paused or cut off, so it can still return. */
+function isForgotten(manager: Attendee, isFull: boolean): boolean {
+  const { isEphemeral, successors, hasDied, isStopping, silence } = manager
+  if (!isEphemeral || !isGone(manager)) return false
+  return successors.length > 0 || silence === 'day' || (isFull && silence === 'long' && (hasDied || isStopping))
+}

@@ -1,0 +1,83 @@
+import type { Clock } from '../../base/clock.js'
+import type { Logger } from '../../base/logger.js'
+import type { Random } from '../../base/random.js'
+import type { Storage } from '../../base/storage/index.js'
+import type { Access } from '../../model/access.js'
+import type { Availability } from '../../model/node.js'
+import type { LinkPool } from '../../overlay/transport/index.js'
+import type { Params } from '../../protocol/contract/control.js'
+import type { NodeLine } from '../../protocol/contract/logs.js'
+import type { Endpoints } from '../../protocol/contract/networks.js'
+import type { NodeLoad } from '../../protocol/contract/nodes.js'
+import type { AskDial } from '../../protocol/contract/peers/dials.js'
+import type { AskProxy } from '../../protocol/contract/peers/proxy.js'
+import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
+import type { Rows, TaskRow } from '../../protocol/contract/peers/worker-rows.js'
+import type { RaftRunnerOptions } from '../../raft/runner/index.js'
+import type { DispatcherWorld, Membership } from '../dispatcher/index.js'
+import type { ControlWorld } from './api/world.js'
+import type { SendToEngine } from './engines/engines.js'
+
+/** The initial records of a new cluster, written by its first leader. All founders hold identical data. */
+export interface Founding {
+  readonly access: Access
+  readonly members: readonly FoundingMember[]
+}
+
+export interface FoundingMember {
+  readonly id: string
+  readonly raftId: number
+  /** DER. */
+  readonly certificate: Uint8Array
+  readonly name: string
+  readonly address: string
+  readonly availability: Availability
+  readonly labels: Readonly<Record<string, string>>
+  /** The member has no data directory. */
+  readonly isEphemeral?: boolean
+}
+
+export interface ManagerOptions extends Pick<ControlWorld, 'endpoints' | 'forward' | 'forwardStream'> {
+  readonly node: string
+  readonly cluster: string
+  readonly raftId: number
+  /** Encrypts the log and snapshots, and separately the secret values inside them. */
+  readonly dataKey: Uint8Array
+  /** Set only on a cluster's founders, until the initial records are written. */
+  readonly founding: Founding | undefined
+  /** The directory of the Raft log. Undefined keeps the log in memory. */
+  readonly raftDir: string | undefined
+  /** The disk that holds `raftDir`, for simulations. */
+  readonly raftFiles?: RaftRunnerOptions['files']
+  /** The store notes there how far the log was applied, and the manager that it has reported a lost quorum. */
+  readonly storage: Storage
+  readonly pool: LinkPool
+  /** The managers learned when joining. Used until the local tables list any. */
+  readonly managers: readonly ManagerAddress[]
+  readonly clock: Clock
+  readonly random: Random
+  readonly tickMs: number
+  readonly electionTicks: number
+  /** The desired number of voters while this manager leads. Undefined means that all managers vote. */
+  readonly votersWanted: number | undefined
+  /** The option `expect`. While this manager leads, it overrides the number in the cluster's record. */
+  readonly expect?: number | undefined
+  readonly logger: Logger
+  /** Liveness according to SWIM. If undefined, only sessions and links are used. */
+  readonly membership: Membership | undefined
+  /** The task states that workers gossip to all managers, in addition to their session reports. */
+  readonly rows: Rows<TaskRow>
+  readonly watchEndpoints?: Endpoints['watch']
+  /** A node's reported load. Undefined without a recent report. */
+  load(node: string): NodeLoad | undefined
+  /** Reads the logs of a task on this peer. */
+  localLogs(task: string, request: Params<'logs'>, signal: AbortSignal): AsyncIterable<NodeLine>
+  /** Connects to an address and hangs up; never rejects. */
+  readonly dial: NonNullable<DispatcherWorld['dial']>
+  readonly sendToEngine: SendToEngine
+  /** Reads the logs of a task on another node. */
+  readonly remoteLogs: ControlWorld['agentLogs']
+  readonly askDial: AskDial
+  readonly askProxy: AskProxy
+  readonly askTask?: ControlWorld['askTask']
+}

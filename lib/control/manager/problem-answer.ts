@@ -1,0 +1,61 @@
+/** What it means that a finder no longer finds a problem. Absence alone is no evidence. Pure. */
+
+import { isEphemeralWorker, type Node } from '../../model/node.js'
+import type { Service } from '../../model/service.js'
+import type { Service as Shown } from '../../protocol/contract/service-state.js'
+import { presentService } from './api/present.js'
+import { type Facts, nodeProblemId } from './problem-facts.js'
+
+export type End = { readonly is: 'recovered' } | { readonly is: 'closed'; readonly reason: string }
+/** `cause` is the id of the problem that keeps skein from knowing. */
+export type Answer = End | { readonly is: 'unknown'; readonly why: string; readonly cause?: string | undefined }
+
+/**
+ * Judges a problem that was listed, and is not found now. A new leader has only the webhook's notice, so an ending gets no more.
+ * @param subject The problem's id after its topic.
+ */
+export type Ending = (facts: Facts, subject: string, sinceMs: number) => Answer
+
+export const recovered: Answer = { is: 'recovered' }
+/** A problem that stays unknown for this long is closed. It covers a night without visitors. */
+export const unknownMsMax = 86_400_000
+
+export function closed(reason: string): Answer {
+  return { is: 'closed', reason }
+}
+
+export function unknown(why: string, cause?: string): Answer {
+  return { is: 'unknown', why, cause }
+}
+
+/** Splits at the first slash. */
+export function headOf(id: string): readonly [head: string, rest: string] {
+  const [head = ''] = id.split('/', 1)
+  return [head, id.slice(head.length + 1)]
+}
+
+/** A drained worker was stopped on purpose, and an ephemeral one is not expected back. */
+export function isRetired(node: Node): boolean {
+  return node.state === 'down' && node.role !== 'manager' && (node.availability === 'drain' || isEphemeralWorker(node))
+}
+
+/** Calls `judge` only for a node that answers. */
+export function askNode({ view, isSilent }: Facts, id: string, judge: (node: Node) => Answer): Answer {
+  const node = view.node(id)
+  if (node === undefined) return closed('the node was removed')
+  if (isRetired(node))
+    return closed(`${node.name} is down, and ${node.availability === 'drain' ? 'drained' : 'not expected back'}`)
+  return node.state === 'ready' && !isSilent(node) ? judge(node) : unknown(`${node.name} does not answer`, nodeProblemId(id))
+}
+
+/** Calls `judge` only for a service that exists and is not switched off. A sleeping service still has to serve. */
+export function askService({ view }: Facts, id: string, judge: (shown: Shown, service: Service) => Answer): Answer {
+  const service = view.service(id)
+  if (service === undefined) return closed('the service was removed')
+  const shown = presentService(view, service)
+  return isSwitchedOff(shown) ? closed('the service was scaled to 0') : judge(shown, service)
+}
+
+export function isSwitchedOff({ desired, asleep, job }: Shown): boolean {
+  return desired === 0 && !asleep && job === undefined
+}

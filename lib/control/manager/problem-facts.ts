@@ -1,0 +1,122 @@
+/** What the finders of problems read, and what they return. */
+
+import type { Dial } from '../../model/dials.js'
+import type { Node } from '../../model/node.js'
+import { isTerminal, type Task, taskId } from '../../model/task.js'
+import type { ReportedLoad } from '../../protocol/contract/nodes.js'
+import type { Problem } from '../../protocol/contract/problems.js'
+import type { RouteCertificate } from '../../protocol/contract/routes.js'
+import type { View } from '../../protocol/store/view.js'
+import type { KeeperHealth } from './keepers/health.js'
+
+export interface Facts {
+  readonly view: View
+  /** On the leader's time, like the times of records. */
+  readonly nowMs: number
+  /** For duties, schedules and certificates, which follow the wall clock. */
+  readonly wallMs: number
+  /** The id of the manager that looks. */
+  readonly self: string
+  readonly quorum: { readonly voters: number; readonly reachable: number }
+  /** Set while this manager has no leader with a majority. */
+  readonly leaderlessSinceMs: number | undefined
+  /** True if the node does not answer this manager, whatever its record says. */
+  isSilent(node: Node): boolean
+  load(node: string): ReportedLoad | undefined
+  /** A failed dial of the node, or else a good one. Undefined if its address is untried. */
+  dialOf(node: string): Dial | undefined
+  /** Why a task has no node, or has not been started. Only the leader knows. */
+  waitsFor(task: Task): string | undefined
+  /** A service's requests in the last 10 to 20 s. */
+  requestsOf(service: string): { readonly requests: number; readonly errors: number }
+  /** How a service's last requests ended, however long ago. Undefined if this manager has seen none. */
+  lastRequestsOf(service: string): LastRequests | undefined
+  listeningOf(service: string): Listening
+  /** The connected workers of a queue, by its key. Only the leader knows. */
+  workersOf(queue: string): number | undefined
+  readonly certificates: readonly (RouteCertificate & { readonly pem?: string | undefined })[]
+  /** Undefined unless this manager leads. */
+  readonly keepers: readonly Pick<KeeperHealth, 'name' | 'isWell' | 'lastingError'>[] | undefined
+  /** Why the last delivery to the webhook failed. */
+  readonly webhookFailure: string | undefined
+}
+
+/** The counts come from rates, so they are not whole numbers. */
+export interface LastRequests {
+  /** The latest series of failures, and the successes between them. */
+  readonly failed: number
+  readonly served: number
+  /** The successes after the last failure. */
+  readonly servedSince: number
+  /** Whether successes came in the same report as the last failure. Their order is not known. */
+  readonly isMixed: boolean
+  /** When the last request ended, on the wall clock. */
+  readonly atMs: number
+}
+
+/** What was last learnt of a service's tasks. The times are on the wall clock. */
+export type Listening = { readonly atMs: number } & (
+  | { readonly state: 'accepted' | 'unknown' }
+  | { readonly state: 'refused'; readonly why: string; readonly sinceMs: number }
+)
+
+export type Finder = (facts: Facts) => Iterable<Found>
+
+/** The first word of a problem's id. Each topic needs an ending in a feature's `problems`. */
+export type Topic =
+  | Exclude<Problem['kind'], 'unreachable'>
+  | 'dial'
+  | 'ports'
+  | 'reach'
+  | 'listener'
+  | 'blobs'
+  | 'disk'
+  | 'volumeBytes'
+  | 'namespace'
+  | 'purge'
+  | 'keeper'
+export type ProblemId = Topic | `${Topic}/${string}`
+
+/** A problem before it is folded into its cause. */
+export interface Found extends Omit<Problem, 'since' | 'stale' | 'affects' | 'namespace'> {
+  readonly id: ProblemId
+  /** The namespace, also `default`. Absent for a problem of the cluster itself. */
+  readonly scope?: string
+  /** Absent if no record shows the beginning. */
+  readonly sinceMs?: number | undefined
+  /** The problem is listed only once it has lasted this long. */
+  readonly graceMs?: number
+  /** The problem comes and goes, so a recovery counts only once it has been absent this long. */
+  readonly relapseMs?: number
+  /** The ids of problems that explain this one. If one of them is listed, this problem becomes a part of it. */
+  readonly causes?: readonly string[]
+  /** What the cause's entry says about this problem. Default: the title. */
+  readonly asEffect?: string
+  /** The problem is listed only as the cause of another. */
+  readonly isOnlyCause?: boolean
+  /** The manager observes it directly, so it is true without a quorum too. */
+  readonly isLive?: boolean
+}
+
+export function nodeProblemId(node: string): ProblemId {
+  return `node/${node}`
+}
+
+export function tasksProblemId(service: string): ProblemId {
+  return `tasks/${service}`
+}
+
+/** A rejected task has never run, so it has no lines. */
+export function crashOf(task: Task | undefined): Pick<Found, 'crash'> {
+  if (task === undefined || !isTerminal(task.observed) || task.observed === 'rejected') return {}
+  return { crash: { service: task.service, task: taskId(task), at: new Date(task.observedAtMs) } }
+}
+
+/** Joins the parts that are not empty. */
+export function joined(...parts: readonly (string | false | undefined)[]): string {
+  return parts.filter(Boolean).join('; ')
+}
+
+export function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`
+}

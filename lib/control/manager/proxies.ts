@@ -1,0 +1,60 @@
+import * as v from 'valibot'
+import { abortable } from '../../base/abort.js'
+import type { Clock } from '../../base/clock.js'
+import { messageOf } from '../../base/errors.js'
+import type { Node } from '../../model/node.js'
+import type { AskProxy, ProxyAnswer, ProxyRequest } from '../../protocol/contract/peers/proxy.js'
+import type { View } from '../../protocol/store/view.js'
+
+/** `isUnknown`: the node gave no answer, and `problem` says why. */
+export type NodeAnswer = ProxyAnswer & { readonly node: Node; readonly isUnknown?: true }
+
+/** Two rounds of questions fit into a call's default deadline. */
+const answerMs = 4_000
+const words = v.pipe(v.string(), v.maxLength(4_096))
+const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
+const requestCount = v.object({ requests: count, errors: count, unanswered: v.optional(count) })
+const canaryReport = v.object({ service: words, period: words, counter: words, canary: requestCount, old: requestCount })
+const answerSchema = v.object({
+  canaries: v.optional(v.array(canaryReport)),
+  idleMs: v.optional(v.array(count)),
+  problem: v.optional(words),
+  addresses: v.optional(v.array(words)),
+})
+
+/** The leader's access to the proxies of the nodes. A failed request is returned as the node's `problem`. */
+export class Proxies {
+  readonly #view: () => View
+  readonly #clock: Clock
+  readonly #send: AskProxy
+
+  constructor(view: () => View, clock: Clock, send: AskProxy) {
+    this.#view = view
+    this.#clock = clock
+    this.#send = send
+  }
+
+  async ask(node: Node, request: ProxyRequest): Promise<NodeAnswer> {
+    if (node.state === 'down') return { node, problem: 'it is down' }
+    const overdue = new AbortController()
+    const { signal } = overdue
+    const cancel = this.#clock.after(answerMs, () => overdue.abort())
+    try {
+      return { ...v.parse(answerSchema, await abortable(this.#send(node.id, request, signal), signal, request.type)), node }
+    } catch (error) {
+      return { node, problem: signal.aborted ? 'it did not answer in time' : messageOf(error), isUnknown: true }
+    } finally {
+      cancel()
+    }
+  }
+
+  askAll(request: ProxyRequest): Promise<readonly NodeAnswer[]> {
+    return Promise.all([...this.#view().nodes()].map((node) => this.ask(node, request)))
+  }
+}
+
+/** The first few problems, each with its node. */
+export function listProblems(answers: readonly NodeAnswer[]): string {
+  const all = answers.filter(({ problem }) => problem).map(({ node, problem }) => `node ${node.name}: ${problem}`)
+  return [...all.slice(0, 3), ...(all.length > 3 ? [`and ${all.length - 3} more`] : [])].join('; ')
+}

@@ -1,0 +1,76 @@
+/** A manager's replica: Raft, the store, and the encryption layer between them. */
+import { SkeinError } from '../../../base/errors.js'
+import { LogSealing, RecordSealer, sealedExtraBytes } from '../../../protocol/security/index.js'
+import { commandBytesMax, Store } from '../../../protocol/store/index.js'
+import { RaftRunner } from '../../../raft/runner/index.js'
+import type { ManagerOptions } from '../options.js'
+import { RaftLinks } from './raft-links.js'
+import { SealedMachine } from './sealed-machine.js'
+
+export interface Replica {
+  readonly store: Store
+  readonly raft: RaftRunner
+  readonly links: RaftLinks
+}
+
+export type ReplicaOptions = Pick<
+  ManagerOptions,
+  | 'cluster'
+  | 'dataKey'
+  | 'raftId'
+  | 'founding'
+  | 'storage'
+  | 'pool'
+  | 'clock'
+  | 'random'
+  | 'tickMs'
+  | 'electionTicks'
+  | 'raftDir'
+  | 'raftFiles'
+>
+
+/** @throws {SkeinError} ERR_SKEIN_CORRUPT, ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE */
+export async function openReplica(options: ReplicaOptions): Promise<Replica> {
+  const { cluster, dataKey, raftId, founding, storage, pool, clock, random, tickMs, electionTicks } = options
+  const sealing = { cluster, dataKey }
+  const log = new LogSealing(sealing)
+  const links = new RaftLinks(raftId, pool)
+  // The store proposes through the runner, and the runner applies to the store. Late binding breaks this cycle.
+  const late: { raft?: RaftRunner } = {}
+  const store = await Store.open({
+    storage,
+    clock,
+    random,
+    propose: (command, o) => {
+      if (late.raft === undefined) throw new SkeinError('ERR_SKEIN_STOPPED', 'raft is not open yet', { what: 'raft' })
+      return late.raft.propose(log.seal(command), o)
+    },
+  })
+  const raft = await RaftRunner.open({
+    id: raftId,
+    clusterId: cluster,
+    dir: options.raftDir,
+    ...(options.raftFiles && { files: options.raftFiles }),
+    ...(founding && {
+      bootstrap: {
+        voters: founding.members.map((each) => each.raftId),
+        votersOutgoing: [],
+        learners: [],
+        learnersNext: [],
+        autoLeave: false,
+      },
+    }),
+    stateMachine: new SealedMachine(store, log, new RecordSealer('snapshots', sealing)),
+    transport: links,
+    clock,
+    random,
+    tickMs,
+    electionTicks,
+    // A start replays the log in cold code, so snapshots come early. Under full load, that would cost a fifth of the writes.
+    snapshotEveryEntries: 25_000,
+    snapshotEarlyEntries: 1_000,
+    maxEntryBytes: commandBytesMax + sealedExtraBytes,
+  })
+  late.raft = raft
+  return { store, raft, links }
+}

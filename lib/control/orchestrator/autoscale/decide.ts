@@ -1,0 +1,169 @@
+/** Turns recommendations into a count: at once upwards, and downwards only after `downAfterMs`. Pure. */
+import { type Autoscale, type Autoscaled, autoscaleDefaults, type ScalingObstacle } from '../../../model/autoscale.js'
+import type { Resources } from '../../../model/resources.js'
+import { type Backlog, type Load, type Recommendation, recommend } from './recommend.js'
+
+/** One service as the tables show it. */
+export interface Scalable {
+  readonly name: string
+  readonly autoscale: Autoscale
+  readonly count: Autoscaled
+  readonly reserve: Resources
+  readonly backlog?: Backlog | undefined
+  readonly running: number
+  readonly isGrowing: boolean
+  /** For how long the service has had its count. */
+  readonly countAgeMs?: number
+  /** A task has started moments ago, and may use the processor for that. */
+  readonly hasYoungTask: boolean
+  /** The fewest replicas while the service is awake. */
+  readonly least: number
+  /** How many of the present replicas may not go now. It reads every task, so it is called only to shrink. */
+  needed?(): number
+  /** The only slot tries a version that does not serve, and a second slot could run the last good version. */
+  readonly lacksStandIn?: boolean
+  /** A version has yet to prove itself, which needs a replica. */
+  readonly isOnTrial: boolean
+  /** Why a node could not wake the service. */
+  readonly whySleepless: string | undefined
+  /** Undefined if the namespace has room for that many replicas. */
+  overQuota(replicas: number): string | undefined
+}
+
+/** What a leader remembers of a service between two decisions. A new leader has none, and so waits before it shrinks. */
+export interface History {
+  /** The recommendations of the last `downAfterMs` that no later one has reached: the highest first. 0 allows sleep. */
+  readonly peaks: readonly Peak[]
+  readonly replicas: number
+  readonly cpuHighSinceMs: number | undefined
+  readonly jobsEnded?: number | undefined
+  /** The obstacle that was found last, and since when. */
+  readonly found: { readonly text: string | undefined; readonly sinceMs: number }
+}
+
+interface Peak extends Pick<Recommendation, 'replicas' | 'reason'> {
+  readonly atMs: number
+}
+
+export interface Decision {
+  readonly replicas: number
+  readonly reason: string
+  readonly obstacle: ScalingObstacle | undefined
+  /** The service sleeps if the proxies confirm that it has been idle for `downAfterMs`. */
+  readonly maySleep: boolean
+  readonly history: History
+}
+
+/** Beside a young task, the processor must be busy for this long. A shorter time takes a program's start for load. */
+const startupMs = 6_000
+/** An obstacle is recorded, and withdrawn, after this long. A shorter time would write an event for every start of a task. */
+const obstacleMs = 10_000
+
+const standIn: Recommendation = {
+  target: 'requestsPerSecond',
+  replicas: 2,
+  reason: 'clients wait, so the last good version starts beside the new one',
+}
+
+/** @param nowMs Any monotonic time. */
+export function decideCount(service: Scalable, load: Load, was: History | undefined, nowMs: number): Decision {
+  const { autoscale, count, least } = service
+  const { replicas } = count
+  const before = historyAt(was, count, nowMs)
+  if (replicas === 0) return decideAsleep(service, before)
+  const all = [
+    ...recommend({ ...service, replicas }, load),
+    ...(service.lacksStandIn && load.requestsPerSecond > 0 ? [standIn] : []),
+  ]
+  const isCpuHigh = all.some((each) => each.target === 'cpu' && each.replicas > replicas)
+  const cpuHighSinceMs = isCpuHigh ? (before.cpuHighSinceMs ?? nowMs) : undefined
+  const isStartup = service.hasYoungTask && cpuHighSinceMs !== undefined && nowMs - cpuHighSinceMs < startupMs
+  const believed = all.map((each) => (each.target === 'cpu' && isStartup ? { ...each, replicas } : each))
+  const missing = all.find((each) => each.missing !== undefined)?.missing
+  const highest = believed.reduce<Pick<Recommendation, 'replicas' | 'reason'>>(
+    (best, each) => (each.replicas > best.replicas || best.reason === '' ? each : best),
+    { replicas: 0, reason: '' },
+  )
+  // An idle task still uses some processor and memory. Work in a gauge needs a replica, although no request comes.
+  const { jobs = 0, ended: jobsEnded } = service.backlog ?? {}
+  const hasJobs = jobs > 0 || jobsEnded !== (before.jobsEnded ?? jobsEnded)
+  const isQuiet = highest.replicas <= 1 && missing === undefined && !hasJobs && !(load.metric && load.metric.total > 0)
+  const latest = { replicas: isQuiet ? 0 : Math.max(1, highest.replicas), reason: highest.reason, atMs: nowMs }
+  const { downAfterMs = autoscaleDefaults.downAfterMs } = autoscale
+  const peaks = [...before.peaks.filter((peak) => peak.replicas > latest.replicas && nowMs - peak.atMs < downAfterMs), latest]
+  const peak = peaks[0] as Peak
+  const wanted = latest.replicas > replicas ? latest.replicas : Math.min(replicas, peak.replicas)
+  const needed = Math.max(least, wanted) < replicas ? Math.min(replicas, service.needed?.() ?? 0) : 0
+  const bounded = Math.min(autoscale.max, Math.max(least, wanted, needed))
+  const { most, quota } = withinQuota(service, bounded)
+  const found = quota ?? obstacleOf(service, missing, latest.replicas)
+  const text = found?.text
+  const history = {
+    ...before,
+    peaks,
+    jobsEnded,
+    cpuHighSinceMs,
+    found: text === before.found.text ? before.found : { text, sinceMs: nowMs },
+  }
+  return {
+    replicas: most,
+    reason: reasonFor(service, { wanted, bounded, latest, peak }),
+    obstacle: quota !== undefined || nowMs - history.found.sinceMs >= obstacleMs ? found : count.obstacle,
+    maySleep: autoscale.min === 0 && peak.replicas === 0 && !service.isOnTrial && service.whySleepless === undefined,
+    history,
+  }
+}
+
+/** The present count is the first recommendation of a new leader, and of a service that was woken. */
+function historyAt(was: History | undefined, { replicas, obstacle }: Autoscaled, nowMs: number): History {
+  if (was !== undefined && was.replicas > 0)
+    return replicas === was.replicas ? was : { ...was, replicas, cpuHighSinceMs: undefined }
+  const [peaks, found] = [[{ replicas, reason: '', atMs: nowMs }], { text: obstacle?.text, sinceMs: nowMs }]
+  return { peaks, replicas, found, cpuHighSinceMs: undefined }
+}
+
+function decideAsleep({ isOnTrial, whySleepless, autoscale, backlog }: Scalable, history: History): Decision {
+  const byJob = (backlog?.jobs ?? 0) > 0 ? `woken by a job in queue ${autoscale.queue?.name}` : ''
+  const reason = whySleepless ?? (isOnTrial ? 'woken to prove a new version' : byJob)
+  return { replicas: reason === '' ? 0 : 1, reason, obstacle: undefined, maySleep: false, history }
+}
+
+/** The most replicas up to `wanted` that the namespace has room for. */
+function withinQuota({ name, count, overQuota }: Scalable, wanted: number): { most: number; quota?: ScalingObstacle } {
+  if (wanted <= count.replicas || overQuota(wanted) === undefined) return { most: wanted }
+  let [fits, exceeds] = [count.replicas, wanted]
+  while (exceeds - fits > 1) {
+    const middle = Math.floor((fits + exceeds) / 2)
+    if (overQuota(middle) === undefined) fits = middle
+    else exceeds = middle
+  }
+  return { most: fits, quota: { kind: 'quota', text: `${name} cannot grow beyond ${fits} replicas: ${overQuota(exceeds)}` } }
+}
+
+function obstacleOf(service: Scalable, missing: string | undefined, wanted: number): ScalingObstacle | undefined {
+  const { name, autoscale, running, whySleepless } = service
+  // A slow start is no obstacle while its clients still wait.
+  const isOverdue = (service.countAgeMs ?? 0) + obstacleMs >= (autoscale.wakeTimeoutMs ?? autoscaleDefaults.wakeTimeoutMs)
+  if (autoscale.min === 0 && running === 0 && isOverdue)
+    return { kind: 'wake', text: `${name} is awake, but no task has become ready for its clients; see skein service ps ${name}` }
+  if (missing !== undefined) return { kind: 'figures', text: `${missing}, so ${name} does not shrink` }
+  if (wanted > autoscale.max)
+    return {
+      kind: 'max',
+      text: `the load needs more than the ${autoscale.max} replicas of max; raise it with skein service autoscale ${name} --max N`,
+    }
+  return autoscale.min === 0 && whySleepless !== undefined
+    ? { kind: 'sleep', text: `${name} cannot sleep: ${whySleepless}` }
+    : undefined
+}
+
+function reasonFor(
+  { autoscale, count, least }: Scalable,
+  { wanted, bounded, latest, peak }: { wanted: number; bounded: number; latest: Peak; peak: Peak },
+): string {
+  if (bounded > count.replicas) return bounded > wanted ? `availability.minRunning needs ${least} replicas` : latest.reason
+  const seconds = (autoscale.downAfterMs ?? autoscaleDefaults.downAfterMs) / 1_000
+  return peak.reason === ''
+    ? 'one replica serves a service without a target'
+    : `${peak.reason}; no more were needed for ${seconds} s`
+}

@@ -1,0 +1,51 @@
+/** A slot with data that goes without an operator's scale is parked: it keeps its data, and returns first. Pure. */
+
+import { isDeepStrictEqual } from 'node:util'
+import type { ParkedSlot } from '../../../model/autoscale.js'
+import { levelOf } from '../../../model/level.js'
+import type { ResolvedServiceSpec, Service } from '../../../model/service.js'
+import type { Task } from '../../../model/task.js'
+import { dataOf } from '../../../model/volume.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { lastRunOf } from '../../../protocol/store/nouns/volume/queries.js'
+import type { Course } from '../rollout/course.js'
+import { slotsOf } from '../slots.js'
+import type { Place } from '../update.js'
+
+export function hasSlotData({ id, imageVolumesVersion }: Service, spec: ResolvedServiceSpec): boolean {
+  return imageVolumesVersion !== undefined || dataOf(spec, id, 1).length > 0
+}
+
+/**
+ * Keeps the record of the slots up to date. Those that stayed longest return first.
+ * @param surplus The tasks that this plan removes, after these operations.
+ */
+export function parkingOps({ view, service, spec }: Course, surplus: readonly Task[]): readonly Op[] {
+  const { id, parked = [] } = service
+  const parks = surplus.length > 0 && !spec.mode.isGlobal && isUnasked(service) && hasSlotData(service, spec)
+  if ((!parks && parked.length === 0) || levelOf(view.cluster) < 6) return []
+  const withNode = (slot: number): readonly ParkedSlot[] => {
+    const { node: on = '', specVersion = 0 } = lastRunOf(view, id, slot) ?? {}
+    const node = view.node(on)
+    return node === undefined ? [] : [{ slot, nodeName: node.name, specVersion }]
+  }
+  const going = new Set(surplus.map(({ slot }) => slot))
+  const idle = [...(parks ? [...going].flatMap(withNode) : []), ...parked.filter(({ slot }) => !lastRunOf(view, id, slot))]
+  const live = [...slotsOf(view, id)].flatMap(({ number }) => (going.has(number) ? [] : withNode(number)))
+  const slots = idle.length === 0 ? [] : [...live, ...idle]
+  return isDeepStrictEqual(slots, parked) ? [] : [{ op: 'service.parked', id, slots }]
+}
+
+/** True unless an operator has named the present count. A rollback and the end of autoscaling change it as a side effect. */
+function isUnasked({ autoscaled, previous, rollout, updatedAtMs }: Service): boolean {
+  return (
+    (autoscaled ?? previous?.autoscale) !== undefined || (rollout?.rollback !== undefined && rollout.startedAtMs >= updatedAtMs)
+  )
+}
+
+/** The numbers of the parked slots that are not among `places`, in the order of their return. */
+export function parkedBeside({ parked }: Service, places: readonly Place[]): readonly number[] {
+  if (parked === undefined) return []
+  const taken = new Set(places.map(({ slot }) => slot.number))
+  return parked.map(({ slot }) => slot).filter((slot) => !taken.has(slot))
+}

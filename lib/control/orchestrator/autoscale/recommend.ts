@@ -1,0 +1,140 @@
+/**
+ * How many replicas the present load asks for. Pure.
+ * Source: the algorithm of Kubernetes' HorizontalPodAutoscaler.
+ */
+import { type Autoscale, type AutoscaleQueue, autoscaleDefaults } from '../../../model/autoscale.js'
+import type { Resources } from '../../../model/resources.js'
+import type { Sum, UsageRow } from '../../../model/usage.js'
+
+/** The fresh figures of one service. */
+export interface Load extends Pick<UsageRow, 'cpus' | 'memoryBytes' | 'metric' | 'metricFault'> {
+  readonly requestsPerSecond: number
+  /** The name of a node whose requests are not known. */
+  readonly silentNode?: string | undefined
+}
+
+/** The queue of `autoscale.queue`. */
+export interface Backlog {
+  /** Waiting and active jobs. */
+  readonly jobs: number
+  /** Changes with every attempt that ends. It reveals the jobs that came and went between two decisions. */
+  readonly ended: number
+  readonly concurrencyMax: number | undefined
+}
+
+export interface Situation {
+  readonly backlog?: Backlog | undefined
+  readonly autoscale: Autoscale
+  readonly reserve: Resources
+  readonly replicas: number
+  /** The tasks that run, including the surge of a rollout. The other replicas start, and count as idle. */
+  readonly running: number
+  /** The service has just grown, and the figures may still be rising. */
+  readonly isGrowing: boolean
+}
+
+export interface Recommendation {
+  readonly target: 'requestsPerSecond' | 'cpu' | 'memory' | 'metric' | 'queue'
+  /** Not yet within `min` and `max`. */
+  readonly replicas: number
+  /** The figure and its target. */
+  readonly reason: string
+  /** Set if the figure is incomplete. `replicas` is then at least the present count. */
+  readonly missing?: string
+}
+
+/** A load within this part of its target changes nothing. With less, the count follows noise. With more, it reacts late. */
+const tolerance = 0.1
+
+/** One recommendation for each target. */
+export function recommend(situation: Situation, load: Load): readonly Recommendation[] {
+  const { autoscale, reserve, replicas } = situation
+  const { requestsPerSecond, cpu, memory, metric } = autoscale
+  const found: Recommendation[] = []
+  if (requestsPerSecond !== undefined) found.push(byRequests(situation, load, requestsPerSecond))
+  if (autoscale.queue !== undefined && situation.backlog !== undefined)
+    found.push(byJobs(replicas, situation.backlog, autoscale.queue))
+  if (cpu !== undefined) {
+    const sum = inPercent(load.cpus, reserve.cpuNanos / 1e9)
+    found.push(byTasks(situation, sum, { target: 'cpu', words: 'CPU', value: cpu, unit: '%' }))
+  }
+  if (memory !== undefined) {
+    const sum = inPercent(load.memoryBytes, reserve.memoryBytes)
+    // The surge of a rollout shares the other loads, but brings memory of its own.
+    const own = sum && sum.tasks > replicas ? { total: (sum.total * replicas) / sum.tasks, tasks: sum.tasks } : sum
+    found.push(byTasks(situation, own, { target: 'memory', words: 'memory', value: memory, unit: '%' }))
+  }
+  if (metric !== undefined) {
+    const goal = {
+      target: 'metric',
+      words: `the metric ${metric.name}`,
+      value: metric.target,
+      unit: '',
+      fault: load.metricFault,
+    } as const
+    found.push(byTasks(situation, load.metric, goal))
+  }
+  return found
+}
+
+/** Requests are the demand itself, so their count needs no pace, and no tolerance while a surge is still being measured. */
+function byRequests({ replicas, isGrowing }: Situation, { requestsPerSecond, silentNode }: Load, target: number): Recommendation {
+  const needed = requestsPerSecond / target
+  const wanted = isGrowing && needed > replicas ? roundedUp(needed) : beyondTolerance(needed, replicas)
+  const reason = `${shown(requestsPerSecond)} requests a second, target ${shown(target)} for each replica`
+  if (silentNode === undefined) return { target: 'requestsPerSecond', replicas: wanted, reason }
+  const missing = `node ${silentNode} does not report its requests`
+  return { target: 'requestsPerSecond', replicas: Math.max(wanted, replicas), reason, missing }
+}
+
+/** Replicas beyond the queue's limit of concurrency would get no job. */
+function byJobs(replicas: number, { jobs, concurrencyMax = jobs }: Backlog, queue: AutoscaleQueue): Recommendation {
+  const { name, target = autoscaleDefaults.queueTarget } = queue
+  const reason = `${jobs} ${jobs === 1 ? 'job' : 'jobs'} in queue ${name}, target ${shown(target)} for each replica`
+  return { target: 'queue', replicas: Math.min(beyondTolerance(jobs / target, replicas), concurrencyMax, jobs), reason }
+}
+
+interface Goal extends Pick<Recommendation, 'target'> {
+  readonly words: string
+  readonly value: number
+  readonly unit: string
+  readonly fault?: string | undefined
+}
+
+/** Tasks without a figure count as idle for growth, and forbid shrinking. */
+function byTasks(
+  { replicas, running }: Situation,
+  sum: Sum | undefined,
+  { target, words, value, unit, fault }: Goal,
+): Recommendation {
+  const { total = 0, tasks = 0 } = sum ?? {}
+  // These figures depend on the count, so the new replicas must run before the service doubles again.
+  const most = Math.max(replicas, 2 * running, running + 4)
+  const wanted = Math.min(beyondTolerance(total / value, replicas), most)
+  const mean = shown(total / Math.max(1, target === 'memory' ? Math.min(tasks, replicas) : tasks))
+  const reason = `${words} at ${mean}${unit} in ${tasks === 1 ? '1 task' : `${tasks} tasks`}, target ${shown(value)}${unit}`
+  if (tasks > 0 && tasks >= running) return { target, replicas: wanted, reason }
+  const held = { target, replicas: Math.max(wanted, replicas), reason }
+  if (running === 0) return held
+  return {
+    ...held,
+    missing: `${words} is reported by ${tasks === 0 ? 'no task' : 'only some tasks'}${fault ? `: ${fault}` : ''}`,
+  }
+}
+
+function inPercent(sum: Sum | undefined, reserved: number): Sum | undefined {
+  return sum && { total: (100 * sum.total) / reserved, tasks: sum.tasks }
+}
+
+function beyondTolerance(needed: number, replicas: number): number {
+  return Math.abs(needed - replicas) <= tolerance * replicas + 1e-9 ? replicas : roundedUp(needed)
+}
+
+/** An error of floating point must not cost a replica. */
+function roundedUp(needed: number): number {
+  return Math.max(0, Math.ceil(needed - 1e-9))
+}
+
+function shown(value: number): string {
+  return String(value >= 100 ? Math.round(value) : Number(value.toPrecision(3)))
+}

@@ -1,0 +1,111 @@
+/** Reads a service with `autoscale` from the tables, and builds the operations that change its count. Pure. */
+
+import { isSkeinError, SkeinError } from '../../../base/errors.js'
+import { leastAwake, type ScalingObstacle } from '../../../model/autoscale.js'
+import { keyIn } from '../../../model/lease.js'
+import { nodeLevelOf } from '../../../model/level.js'
+import type { Node } from '../../../model/node.js'
+import { hasEnded, isProven, lastGood } from '../../../model/rollout.js'
+import type { Service } from '../../../model/service.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { admitService } from '../../../protocol/store/nouns/namespace/admit.js'
+import { backlogOf } from '../../../protocol/store/nouns/queue/queries.js'
+import { startsLeft } from '../../../protocol/store/nouns/queue/rate.js'
+import { withReplicas } from '../../../protocol/store/nouns/service/autoscale.js'
+import type { View } from '../../../protocol/store/view.js'
+import { policyOf } from '../rollout/policy.js'
+import { judgeStops } from '../stops/judge.js'
+import { Standings, standing } from '../stops/standing.js'
+import { isNodeAway, isServing } from '../task-facts.js'
+import type { Scalable } from './decide.js'
+import { hasSlotData } from './parking.js'
+import type { Backlog } from './recommend.js'
+
+/** A task counts as young for this long after it began to run. */
+const youngMs = 15_000
+/** A new version gets this long to serve by itself. With less, sound updates would start a second replica. */
+const ordinaryStartMs = 2_000
+/** For this long after growth, a rising rate of requests counts as the same surge. */
+export const surgeMs = 10_000
+
+/** @param nowMs The leader's time. @param whySleepless See `whyNoWaking`. */
+export function scalableOf(view: View, service: Service, nowMs: number, whySleepless: string | undefined): Scalable | undefined {
+  const { id, spec, autoscaled: count, rollout } = service
+  const [{ autoscale, name }, resolved] = [spec, view.spec(id, service.specVersion)]
+  if (autoscale === undefined || count === undefined || resolved === undefined) return undefined
+  let running = 0
+  for (const [node, tasks] of view.runningOfService(id)) if (!isNodeAway(view.node(node))) running += tasks
+  const { cohorts, unsteady } = view.census(id)
+  const isRolling = rollout !== undefined && !hasEnded(rollout)
+  const { order, minRunning } = policyOf(service, resolved)
+  // A stop-first update could stop no task of a service that has shrunk to its budget.
+  const spare = isRolling && order === 'stop-first' && minRunning > 0 ? minRunning + 1 : 0
+  return {
+    name,
+    autoscale,
+    count,
+    reserve: resolved.task.reserve,
+    backlog: autoscale.queue && backlogIn(view, keyIn(service.namespace, autoscale.queue.name), nowMs),
+    running,
+    countAgeMs: nowMs - count.atMs,
+    isGrowing: count.hasGrown === true && nowMs - count.atMs < surgeMs,
+    hasYoungTask:
+      unsteady.size > 0 ||
+      [...cohorts.values()].some(({ steadySince }) => [...steadySince.keys()].some((sinceMs) => nowMs - sinceMs < youngMs)),
+    least: Math.max(leastAwake(spec), spare),
+    needed() {
+      const bySlot = new Map([...view.tasksOfService(id)].filter(isServing).map((task) => [task.slot, task]))
+      const { spared } = judgeStops(new Standings(view, service, nowMs), [...bySlot.values()], 'remove')
+      // A stop-first trial needs a slot of its own, or it would take the place of the last good task.
+      return Math.max(1, spared.length) + Number(isRolling && order === 'stop-first')
+    },
+    lacksStandIn:
+      isRolling && count.replicas === 1 && autoscale.max > 1 && lacksStandIn(new Standings(view, service, nowMs), nowMs),
+    isOnTrial: isRolling || !isProven(service),
+    whySleepless,
+    overQuota(replicas) {
+      try {
+        admitService(view, { id, spec, resolved: withReplicas(resolved, replicas), isRescue: false })
+        return undefined
+      } catch (error) {
+        if (!(error instanceof SkeinError)) throw error
+        // The refusal's own text has the present use, and so would differ at every count.
+        if (!isSkeinError(error, 'ERR_SKEIN_OVER_QUOTA')) return error.message
+        return `namespace ${service.namespace} has reached its quota ${error.detail.quota}, which the cluster's admin can raise`
+      }
+    },
+  }
+}
+
+/** A second slot would have other data than the first, so it could not stand in for it. */
+function lacksStandIn(standings: Standings, nowMs: number): boolean {
+  const { view, service, spec } = standings
+  if (service.rollout?.rollback !== undefined || lastGood(service.kept) === undefined || hasSlotData(service, spec)) return false
+  const tasks = [...view.tasksOfService(service.id)]
+  const isSlow = tasks.some((task) => task.specVersion === service.specVersion && nowMs - task.createdAtMs >= ordinaryStartMs)
+  return isSlow && tasks.every((task) => standings.of(task) < standing.onTrial)
+}
+
+function backlogIn({ queues }: View, key: string, nowMs: number): Backlog {
+  const [record, jobs] = [queues.record(key), backlogOf(queues, key)]
+  const { completed = 0, failed = 0, settings } = record ?? {}
+  const withinRate = record === undefined ? jobs : queues.index(key).count('active') + Math.max(1, startsLeft(record, nowMs))
+  return { jobs, ended: completed + failed, concurrencyMax: Math.min(settings?.concurrencyMax ?? jobs, withinRate) }
+}
+
+/** The proxy of an earlier release would answer 503 for a sleeping service. */
+export function whyNoWaking(view: View): string | undefined {
+  for (const node of view.nodes())
+    if (node.state !== 'down' && nodeLevelOf(node, 5) < 5)
+      return `node ${node.name} runs an earlier release, which wakes no service; upgrade it`
+  return undefined
+}
+
+export function countOp({ id, version, autoscaled }: Service, to: number, reason: string, obstacle?: ScalingObstacle): Op {
+  return { op: 'service.autoscaled', id, version, from: autoscaled?.replicas ?? 0, to, reason, ...(obstacle && { obstacle }) }
+}
+
+/** Empty unless the service sleeps. @param node Where the client waits. */
+export function wakeOps(service: Service | undefined, node: Node | undefined): readonly Op[] {
+  return service?.autoscaled?.replicas === 0 ? [countOp(service, 1, `woken by a client at node ${node?.name}`)] : []
+}

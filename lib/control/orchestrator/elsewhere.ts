@@ -1,0 +1,37 @@
+/** A rejected task is tried on every suitable node before its restart policy may end the slot. Pure. */
+
+import type { ResolvedServiceSpec, Service } from '../../model/service.js'
+import type { Task } from '../../model/task.js'
+import type { View } from '../../protocol/store/view.js'
+import { couldRun, homesFor, speaksAgainstNode } from '../../scheduler/index.js'
+import { ViewCache } from './view-cache.js'
+
+/**
+ * Decides when to try a rejected task on another node. Returns `later` if `last` went to a node already known to reject it,
+ * because the untried nodes had no room. Returns undefined if every suitable node has been tried.
+ */
+export function nextNode(view: View, service: Service, spec: ResolvedServiceSpec, last: Task): 'now' | 'later' | undefined {
+  if (last.observed !== 'rejected' || last.node === undefined || last.pinnedNode !== undefined) return undefined
+  if (homesFor(view, last).length > 0) return undefined
+  const tried = triedNodes(view, service.id, last.specVersion)
+  const firstMs = tried.get(last.node)
+  for (const node of view.nodes()) {
+    if (tried.has(node.id) || !couldRun(node, spec) || spec.task.localImage?.ids[node.name] === '') continue
+    return firstMs !== undefined && firstMs < last.createdAtMs ? 'later' : 'now'
+  }
+  return undefined
+}
+
+const cache = new ViewCache<ReadonlyMap<string, number>>()
+
+/** The nodes that rejected this version or on which it failed early, each with the time of its first failure. */
+function triedNodes(view: View, service: string, specVersion: number): ReadonlyMap<string, number> {
+  return cache.get(view, `${service} ${specVersion}`, () => {
+    const nodes = new Map<string, number>()
+    for (const task of view.census(service).failures) {
+      if (task.specVersion !== specVersion || task.node === undefined || !speaksAgainstNode(task)) continue
+      nodes.set(task.node, Math.min(task.observedAtMs, nodes.get(task.node) ?? Number.POSITIVE_INFINITY))
+    }
+    return nodes
+  })
+}

@@ -1,0 +1,104 @@
+/**
+ * Evicts tasks from a node that no longer meets their constraints or has too few resources for their reservations. The tasks are
+ * marked rejected, and the restart policy moves them. Self-fencing tasks are shut down instead.
+ * Source: SwarmKit's constraint enforcer. Here the choice of tasks is deterministic, and a changed service moves by rolling
+ * update.
+ */
+
+import type { TaskObservation } from '../../model/command.js'
+import { type GenericNeeds, scarceKindOf } from '../../model/generic.js'
+import type { Node } from '../../model/node.js'
+import { addResources, fits, noResources, type Resources, subtractResources } from '../../model/resources.js'
+import { displacedMessage, isTerminal, type Task } from '../../model/task.js'
+import type { Op } from '../../protocol/store/command.js'
+import type { View } from '../../protocol/store/view.js'
+import { maySuit, type SpecReader, specReader } from '../../scheduler/index.js'
+import { fencesItself } from './fencing.js'
+import { nothing, type PlanStep } from './plan.js'
+import { isMeantToRun, isServing, movesWithinBudget } from './task-facts.js'
+
+/** Plans every ready and active node, one per step. */
+export function* planEnforcement(view: View): Generator<PlanStep, void> {
+  const specOf = specReader(view)
+  for (const node of [...view.nodes()]) {
+    if (node.state !== 'ready' || node.availability !== 'active') continue
+    if (isInOrder(view, node, specOf)) {
+      yield nothing
+      continue
+    }
+    const out = displaced(view, node, specOf)
+    // A self-fencing task must never run twice, so its replacement waits until the node reports that the task has stopped.
+    const stopped = out.filter((task) => fencesItself(view, task)).map(({ handle }) => handle)
+    const updates = out.filter((task) => !fencesItself(view, task)).map(rejection)
+    const ops: Op[] = []
+    if (updates.length > 0) ops.push({ op: 'tasks.observe', updates })
+    if (stopped.length > 0) ops.push({ op: 'tasks.desire', tasks: stopped, desired: 'shutdown' })
+    yield { ops, wakeAtMs: undefined }
+  }
+}
+
+/** True if no task has to leave the node. This is the usual case, and counts suffice to establish it. */
+function isInOrder(view: View, node: Node, specOf: SpecReader): boolean {
+  let cpuNanos = 0
+  let memoryBytes = 0
+  const generic: [GenericNeeds, number][] = []
+  for (const share of view.sharesOfNode(node.id)) {
+    if (share.meantToRun > 0 && !maySuit(view, node, share, specOf)) return false
+    const reserve = specOf(share)?.task.reserve
+    if (reserve === undefined) continue
+    if (reserve.generic !== undefined) generic.push([reserve.generic, share.meantToRun])
+    cpuNanos += reserve.cpuNanos * share.meantToRun
+    memoryBytes += reserve.memoryBytes * share.meantToRun
+  }
+  if (generic.length > 0 && scarceKindOf(node.description?.generic, generic) !== undefined) return false
+  return node.description === undefined || fits({ cpuNanos, memoryBytes }, node.description.resources)
+}
+
+function displaced(view: View, node: Node, specOf: SpecReader): readonly Task[] {
+  const tasks = [...view.tasksOfNode(node.id)].filter((task) => isMeantToRun(task) && !isTerminal(task.observed))
+  // The service's planner moves these, replacement first.
+  const isSpared = (task: Task): boolean => isServing(task) && movesWithinBudget(view, task)
+  const out = new Set(tasks.filter((task) => !maySuit(view, node, task, specOf) && !isSpared(task)))
+  const rest = tasks.filter((task) => !out.has(task))
+  for (const task of tooMany(node, rest, specOf)) out.add(task)
+  const left = rest.filter((task) => !out.has(task))
+  return [...out, ...beyondGeneric(node, left, specOf)]
+}
+
+/** The tasks whose generic resources the node no longer declares. The oldest tasks stay. */
+function beyondGeneric(node: Node, tasks: readonly Task[], specOf: SpecReader): readonly Task[] {
+  const kept: (readonly [GenericNeeds, number])[] = []
+  return tasks
+    .toSorted((a, b) => a.handle - b.handle)
+    .filter((task) => {
+      const needs = specOf(task)?.task.reserve.generic
+      if (needs === undefined) return false
+      const isBeyond = scarceKindOf(node.description?.generic, [...kept, [needs, 1]]) !== undefined
+      if (!isBeyond) kept.push([needs, 1])
+      return isBeyond
+    })
+}
+
+function rejection({ handle }: Task): TaskObservation {
+  return { task: handle, state: 'rejected', message: displacedMessage }
+}
+
+/** Picks tasks that reserve an overcommitted resource, newest first, until the remaining tasks fit. */
+function tooMany(node: Node, tasks: readonly Task[], specOf: SpecReader): Task[] {
+  const capacity = node.description?.resources
+  if (capacity === undefined) return []
+  const reserveOf = (task: Task): Resources => specOf(task)?.task.reserve ?? noResources
+  let reserved = tasks.map(reserveOf).reduce(addResources, noResources)
+  const out: Task[] = []
+  for (const task of [...tasks].sort((a, b) => b.handle - a.handle)) {
+    if (fits(reserved, capacity)) break
+    const reserve = reserveOf(task)
+    const helps =
+      (reserve.cpuNanos > 0 && reserved.cpuNanos > capacity.cpuNanos) ||
+      (reserve.memoryBytes > 0 && reserved.memoryBytes > capacity.memoryBytes)
+    if (!helps) continue
+    reserved = subtractResources(reserved, reserve)
+    out.push(task)
+  }
+  return out
+}

@@ -1,0 +1,122 @@
+/** Turns the decisions about a service's slots into changes to their tasks. Pure. */
+
+import { earlier } from '../../base/clock.js'
+import { isTerminal, type Task, wasDisplaced } from '../../model/task.js'
+import type { View } from '../../protocol/store/view.js'
+import { fencedUntilMs, type Silence } from './fencing.js'
+import { delayAfterQuarantineMs, isQuarantined } from './node-death.js'
+import { TaskChanges } from './plan.js'
+import { startsAtMs } from './restart.js'
+import type { Course } from './rollout/course.js'
+import type { Moves } from './rollout/exchange.js'
+import { versionFor } from './rollout/next-version.js'
+import type { Occupancy, Slot } from './slots.js'
+import { isAway, isMeantToRun, mustLeave } from './task-facts.js'
+import type { Place } from './update.js'
+
+export class SlotFiller {
+  readonly changes = new TaskChanges()
+  wakeAtMs: number | undefined
+  readonly #course: Course
+  readonly #silence: Silence
+  readonly #replaced: ReadonlySet<Task>
+
+  constructor(course: Course, silence: Silence, { begun, stopped, replaced }: Moves) {
+    this.#course = course
+    this.#silence = silence
+    this.#replaced = new Set(replaced)
+    const desired = course.policy.order === 'start-first' ? 'running' : 'ready'
+    for (const { place, specVersion } of begun)
+      this.changes.create(place.slot.number, desired, undefined, place.node, specVersion)
+    for (const task of stopped) this.changes.shutdown(task)
+  }
+
+  /** Stops the tasks that the slot no longer needs, and creates or starts the task that it needs next. */
+  fill(place: Place): void {
+    const { slot, occupancy } = place
+    const { view, nowMs } = this.#course
+    const keeps = occupancy.state === 'filled' && !this.#replaced.has(occupancy.task) ? occupancy.task : undefined
+    this.#stopOthers(place, keeps)
+    const specVersion = versionFor(this.#course, slot)
+    if (occupancy.state === 'ended' || specVersion === undefined) return
+    if (occupancy.state === 'empty' && occupancy.createAfterMs !== undefined) {
+      this.wakeAtMs = earlier(this.wakeAtMs, occupancy.createAfterMs)
+    } else if (keeps === undefined) {
+      this.#create(place, occupancy.state === 'empty' ? occupancy.startAfterMs : undefined, specVersion)
+    } else if (keeps.desired === 'ready') {
+      // Ignore a delay from an earlier spec version. A user who updates or restarts the service expects an attempt now.
+      const startAfterMs = keeps.specVersion === specVersion ? keeps.startAfterMs : undefined
+      const releasedMs = startAfterMs === undefined ? undefined : startAfterQuarantine(view, slot, keeps, nowMs)
+      if (releasedMs !== undefined) {
+        this.changes.shutdown(keeps)
+        this.#create(place, releasedMs, specVersion)
+        return
+      }
+      const predecessors = slot.tasks.filter(({ generation }) => generation < keeps.generation)
+      const delayedUntilMs = hasOvercomeRejection(view, keeps, predecessors.at(-1)) ? undefined : startAfterMs
+      if (this.#mayStart(predecessors, delayedUntilMs, keeps.createdAtMs)) this.changes.run(keeps)
+    }
+  }
+
+  #create({ slot, node }: Place, startAfterMs: number | undefined, specVersion: number): void {
+    const desired = this.#mayStart(slot.tasks, startAfterMs, this.#course.nowMs) ? 'running' : 'ready'
+    this.changes.create(slot.number, desired, startAfterMs, node, specVersion)
+  }
+
+  #stopOthers({ slot, occupancy, successor }: Place, keeps: Task | undefined): void {
+    const { view, freshness } = this.#course
+    const isWanted = (task: Task): boolean => freshness.isCurrent(task) || task.specVersion === versionFor(this.#course, slot)
+    const stays = occupancy.state === 'ended' ? occupancy.last : keeps
+    for (const task of slot.tasks) {
+      if (task === keeps || task === successor || !isMeantToRun(task)) continue
+      if (stays !== undefined && task.generation > stays.generation) this.#abandon(task, stays)
+      else if (!(isAway(view, task) && mayComeBack(occupancy, task) && isWanted(task))) this.changes.shutdown(task)
+    }
+  }
+
+  /**
+   * A successor from an update or a failed move stays in the slot's history, for its logs. Any other replacement has merely
+   * become unnecessary, for example because the original task's node has returned, and is removed.
+   */
+  #abandon(task: Task, stays: Task): void {
+    const { view, service } = this.#course
+    const isOfUpdate = service.rollout !== undefined && task.node !== undefined && task.specVersion !== stays.specVersion
+    if (isOfUpdate || (isTerminal(task.observed) && mustLeave(view, stays))) this.changes.shutdown(task)
+    else this.changes.remove(task)
+  }
+
+  /** If the answer is no, the planner is woken when it may change. */
+  #mayStart(predecessors: readonly Task[], startAfterMs: number | undefined, createdAtMs: number): boolean {
+    if (predecessors.length === 0 && startAfterMs === undefined) return true
+    const { view, nowMs } = this.#course
+    const atMs = Math.max(
+      startsAtMs(view, predecessors, startAfterMs, createdAtMs),
+      fencedUntilMs(view, predecessors, this.#silence, nowMs),
+    )
+    if (atMs > nowMs) this.wakeAtMs = earlier(this.wakeAtMs, atMs)
+    return atMs <= nowMs
+  }
+}
+
+/** The delay after a rejection only paces the attempts to prepare. Once one has worked, for example a pull, its task starts. */
+function hasOvercomeRejection(view: View, task: Task, before: Task | undefined): boolean {
+  if (task.observed !== 'ready' || before?.observed !== 'rejected' || wasDisplaced(before)) return false
+  const restart = view.spec(task.service, task.specVersion)?.restart
+  return restart !== undefined && !isQuarantined(task, restart)
+}
+
+/** A start time cannot be changed, so a quarantine ends early by replacing the waiting task. Returns the replacement's start time. */
+export function startAfterQuarantine(view: View, slot: Slot, task: Task, nowMs: number): number | undefined {
+  const restart = view.spec(task.service, task.specVersion)?.restart
+  const delayMs = restart && delayAfterQuarantineMs(view, slot.tasks, task, restart)
+  return delayMs === undefined || nowMs + delayMs >= (task.startAfterMs ?? 0) ? undefined : nowMs + delayMs
+}
+
+/**
+ * A task on a down node keeps its desired state until a replacement runs or the slot is finished.
+ * If no replacement is allowed, the task keeps that state indefinitely.
+ */
+function mayComeBack(occupancy: Occupancy, task: Task): boolean {
+  if (occupancy.state === 'ended') return occupancy.last === task || occupancy.verdict.kind === 'exhausted'
+  return occupancy.state === 'empty' || (occupancy.state === 'filled' && occupancy.task.observed !== 'running')
+}

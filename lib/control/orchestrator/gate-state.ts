@@ -1,0 +1,16 @@
+/** Whether a version's first task may start. `gate` and the pre-deploy job decide it. */
+import type { Task } from '../../model/task.js'
+import type { Op } from '../../protocol/store/command.js'
+
+export type Gate =
+  | { readonly state: 'open' }
+  /** `isStuck`: nothing under way will open the gate. The planner must emit `ops`, which move the pre-deploy task along. */
+  | {
+      readonly state: 'wait'
+      readonly reason: string
+      readonly isStuck?: boolean
+      readonly ops?: readonly Op[]
+      /** The name of a service whose canary an operator must promote first. */
+      readonly canaryOf?: string
+    }
+  | { readonly state: 'failed'; readonly reason: string; readonly task?: Task }

@@ -1,0 +1,143 @@
+/**
+ * The gate holds back a version's first task until the service's dependencies are ready and its pre-deploy task has succeeded.
+ * Once the version has a task, the gate stays open: restarts and scaling never wait for another service. Pure.
+ */
+
+import { openCanaryOf } from '../../model/canary.js'
+import { isFailing, isUnready, reportedDeadlineMs } from '../../model/health.js'
+import { type Dependency, resolveDependency } from '../../model/order.js'
+import { hasEnded, isProven, isUnderWay } from '../../model/rollout.js'
+import type { ResolvedServiceSpec, Service } from '../../model/service.js'
+import type { Task } from '../../model/task.js'
+import { waitsForData } from '../../model/volume.js'
+import type { View } from '../../protocol/store/view.js'
+import type { Gate } from './gate-state.js'
+import { desiredOf, isIdle } from './global.js'
+import { preDeployGate } from './jobs/pre-deploy.js'
+import { outcomeOf, type Run, runOf } from './jobs/run.js'
+import { isSameProgram } from './program.js'
+import { unreadyTasksOf } from './task-facts.js'
+
+/** The gates of the services that were already looked at, by id. */
+type Seen = Map<string, Gate>
+
+const open: Gate = { state: 'open' }
+const goals = { service_started: 'start', service_healthy: 'be healthy', service_completed_successfully: 'complete' } as const
+/** Bounds the recursion. A failure further up a chain is not passed on, so the service keeps waiting. */
+const servicesAheadMax = 64
+
+export function gateOf(view: View, service: Service, spec: ResolvedServiceSpec, seen: Seen = new Map()): Gate {
+  const { dependsOn = [], preDeploy } = service.spec
+  if (dependsOn.length === 0 && preDeploy === undefined) return open
+  // A rollback restores a version that has passed the gate before.
+  if (service.rollout?.rollback !== undefined) return open
+  if (desiredOf(view, spec) === 0 || hasPassed(view, service, spec)) return open
+  const gates = dependsOn.map(resolveDependency).map((dependency) => {
+    const gate = dependencyGate(view, service, dependency, seen)
+    // An optional dependency that exists is waited for, because every new task is briefly without a node.
+    const isLost = gate.state === 'failed' || view.serviceByName(dependency.service, service.namespace) === undefined
+    return isLost && !dependency.required ? open : gate
+  })
+  return (
+    gates.find(({ state }) => state === 'failed') ?? gates.find(({ state }) => state === 'wait') ?? preDeployGate(view, service)
+  )
+}
+
+function hasPassed(view: View, service: Service, spec: ResolvedServiceSpec): boolean {
+  // A sleeping service has no task that would show it.
+  if (service.spec.autoscale?.min === 0 && isProven(service)) return true
+  const isCurrent = (specVersion: number): boolean => isSameProgram(view, service, spec, specVersion)
+  const { cohorts, newByVersion, eventful } = view.census(service.id)
+  if ([...cohorts.keys(), ...newByVersion.keys()].some(isCurrent)) return true
+  for (const slot of eventful) {
+    for (const task of view.tasksOfSlot(service.id, slot)) if (isCurrent(task.specVersion)) return true
+  }
+  return false
+}
+
+function dependencyGate(view: View, waiting: Service, { service: name, condition }: Required<Dependency>, seen: Seen): Gate {
+  const other = view.serviceByName(name, waiting.namespace)
+  if (other === undefined) return { state: 'wait', reason: `waits for ${name}, which does not exist`, isStuck: true }
+  // A proven version has worked with the tasks that run, and does not need their update.
+  const isUpdated = other.rollout !== undefined && !hasEnded(other.rollout)
+  if (isUpdated && isProven(waiting) && view.runningOfService(other.id).size > 0) return open
+  const run = runOf(view, other)
+  if (run === undefined) return { state: 'wait', reason: `waits for the first run of ${name}`, isStuck: true }
+  const [task] = run.failed
+  if (task !== undefined) return { state: 'failed', reason: `its dependency ${name} failed: ${task.message}`, task }
+  if (run.overdue !== undefined) return { state: 'failed', reason: `its dependency ${name} failed: ${run.overdue.why}` }
+  if (wasRolledBackDuring(other, waiting)) return { state: 'failed', reason: `its dependency ${name} was rolled back` }
+  if (condition === 'service_completed_successfully' && run.spec.restart.when === 'any') {
+    return { state: 'failed', reason: `its dependency ${name} always restarts and never completes; make ${name} a job` }
+  }
+  const reason = `waits for ${name} to ${goals[condition]}`
+  const held = waitingForData(view, other)
+  if (held !== undefined) return { state: 'wait', reason: `${reason}, and ${name} ${held.message}`, isStuck: true }
+  const canaryOf = canaryAhead(view, run, seen)
+  if (canaryOf !== undefined) return { state: 'wait', reason: `waits for the promotion of ${canaryOf}`, canaryOf }
+  // The dependency's new version may still be rolled back. Its own deadline ends this wait.
+  if (isUnderWay(other.rollout) && !isIdle(view, other.id, run.spec)) return { state: 'wait', reason }
+  if (meets(run, condition)) return open
+  const ahead = gateAhead(view, run, seen)
+  if (ahead.state === 'failed') return { ...ahead, reason: `its dependency ${name} cannot start: ${ahead.reason}` }
+  // No node ends a task that is not ready, so only the waiting service's deadline ends this wait.
+  const [unready] = unreadyTasksOf(view, other.id)
+  if (unready !== undefined)
+    return { state: 'wait', reason: `${reason}, and ${name}.${unready.slot} is ${unready.message}`, isStuck: true }
+  return { state: 'wait', reason, isStuck: isHopeless(ahead) || isTroubled(view, run) }
+}
+
+/** The service whose manual canary holds this dependency back: the dependency itself, or one that it waits for. */
+function canaryAhead(view: View, run: Run, seen: Seen): string | undefined {
+  const { service } = run
+  const canary = openCanaryOf(service)
+  if (canary?.stage === 'watching' && canary.promote === 'manual' && isUnderWay(service.rollout)) return service.spec.name
+  const ahead = gateAhead(view, run, seen)
+  return ahead.state === 'wait' ? ahead.canaryOf : undefined
+}
+
+/** A condition must hold for every slot of the dependency's current version, as in Compose. */
+function meets(run: Run, condition: Required<Dependency>['condition']): boolean {
+  if (condition === 'service_completed_successfully') return outcomeOf(run).state === 'succeeded'
+  const isUp = (task: Task): boolean => {
+    if (condition === 'service_healthy') return task.observed === 'running' && !isFailing(task)
+    // A task with a health check stays `starting` until it is healthy, and with a ready check until it is ready.
+    return task.observed === 'running' || (task.observed === 'starting' && (reportedDeadlineMs(task) > 0 || isUnready(task)))
+  }
+  return run.waiting.length === 0 && run.active.every(({ occupancy }) => occupancy.state === 'filled' && isUp(occupancy.task))
+}
+
+/** The waiting version may rely on the version of its dependency that has just failed. */
+function wasRolledBackDuring({ rollout }: Service, { rollout: waiting }: Service): boolean {
+  return rollout?.rollback?.failure !== undefined && waiting?.phase === 'updating' && rollout.phaseAtMs >= waiting.phaseAtMs
+}
+
+/** Such a task has no deadline, so only an operator ends its wait. */
+function waitingForData(view: View, { id }: Service): Task | undefined {
+  for (const slot of view.census(id).unsteady) {
+    for (const task of view.tasksOfSlot(id, slot)) if (task.observed === 'preparing' && waitsForData(task.message)) return task
+  }
+  return undefined
+}
+
+/** True if the dependency is paused, lacks a node, or may keep failing without end. */
+function isTroubled(view: View, { service, spec }: Run): boolean {
+  const { failures, pendingCount } = view.census(service.id)
+  if (service.rollout?.phase === 'paused' || pendingCount > 0) return true
+  return spec.restart.attemptsMax === 0 && [...failures].some(({ specVersion }) => specVersion === service.specVersion)
+}
+
+/** The dependency's own gate, so that a failure reaches all services that wait behind it. */
+function gateAhead(view: View, { service, spec }: Run, seen: Seen): Gate {
+  const known = seen.get(service.id)
+  if (known !== undefined || seen.size >= servicesAheadMax) return known ?? open
+  // Two concurrent writes can close a cycle that neither of them saw.
+  seen.set(service.id, { state: 'failed', reason: 'the dependencies form a cycle' })
+  const gate = gateOf(view, service, spec, seen)
+  seen.set(service.id, gate)
+  return gate
+}
+
+function isHopeless(gate: Gate): boolean {
+  return gate.state === 'failed' || (gate.state === 'wait' && gate.isStuck === true)
+}

@@ -1,0 +1,82 @@
+/**
+ * A global service has one slot for each node that suits it. The slot's tasks are pinned to that node and never move. Pure.
+ * Source: SwarmKit's global orchestrator. Here global slots have numbers, so restarts and rollouts treat all slots alike.
+ */
+
+import { meetsConstraints } from '../../model/constraints.js'
+import type { Node } from '../../model/node.js'
+import type { ResolvedServiceSpec } from '../../model/service.js'
+import type { Task } from '../../model/task.js'
+import type { View } from '../../protocol/store/view.js'
+import { breaks, rulesForStaying } from '../../scheduler/index.js'
+import { isLingering } from './task-facts.js'
+import type { Place } from './update.js'
+
+export interface GlobalPlaces {
+  /** One slot for each node that should have a task now, by number. Suspended slots are left out, and so left alone. */
+  readonly places: readonly Place[]
+  /** Tasks to remove. */
+  readonly surplus: readonly Task[]
+}
+
+/** @param all Every slot of the service that has tasks. */
+export function globalPlaces(view: View, spec: ResolvedServiceSpec, all: readonly Place[]): GlobalPlaces {
+  const unserved = new Set(nodesFor(view, spec))
+  const suitsNoNode = unserved.size === 0
+  const places: Place[] = []
+  const surplus: Task[] = []
+  for (const place of all) {
+    const node = place.slot.tasks.at(-1)?.pinnedNode ?? ''
+    if (unserved.delete(node)) {
+      places.push({ ...place, node })
+      continue
+    }
+    // A mistyped constraint must not stop the service everywhere.
+    const stays = keepsSlot(view, view.node(node), place) || (suitsNoNode && place.occupancy.state === 'filled')
+    surplus.push(...place.slot.tasks.filter((task) => task.desired !== 'remove' && (!stays || task.node === undefined)))
+  }
+  const taken = new Set(all.map(({ slot }) => slot.number))
+  let number = 1
+  for (const node of unserved) {
+    while (taken.has(number)) number++
+    places.push({ slot: { number: number++, tasks: [] }, occupancy: { state: 'vacant' }, node })
+  }
+  return { places: places.sort((a, b) => a.slot.number - b.slot.number), surplus }
+}
+
+/** The number of slots that should have a task of this spec now, in any mode. */
+export function desiredOf(view: View, spec: ResolvedServiceSpec): number {
+  return spec.mode.isGlobal ? nodesFor(view, spec).length : spec.mode.replicas
+}
+
+/** True if the service asks for no task now. A global service whose constraints exclude the nodes of its tasks still does. */
+export function isIdle(view: View, service: string, spec: ResolvedServiceSpec): boolean {
+  if (desiredOf(view, spec) > 0) return false
+  return !spec.mode.isGlobal || ![...view.runningOfService(service).keys()].some((node) => isInService(view.node(node)))
+}
+
+/** True for a global task whose node takes no tasks now. Its slot is neither restarted nor updated until the node does. */
+export function isSuspended(view: View, { pinnedNode, desired }: Task): boolean {
+  return pinnedNode !== undefined && desired !== 'remove' && !isInService(view.node(pinnedNode))
+}
+
+/** Resources and ports do not count here. A node that lacks them gets a pending task, which gives the reason. */
+function nodesFor(view: View, spec: ResolvedServiceSpec): readonly string[] {
+  const { task, placement } = spec
+  const rules = rulesForStaying(view, spec)
+  return [...view.nodes()]
+    .filter((node) => isInService(node) && node.description?.drivers.includes(task.driver))
+    .filter((node) => meetsConstraints(node, placement.constraints) && !rules.some((rule) => breaks(rule, node.id)))
+    .map(({ id }) => id)
+}
+
+function isInService(node: Node | undefined): boolean {
+  return node?.availability === 'active' && node.state !== 'down'
+}
+
+/** A paused or down node keeps its slot. A drained node keeps a lingering task, and finished work, which must not run again. */
+function keepsSlot(view: View, node: Node | undefined, { occupancy }: Place): boolean {
+  if (node === undefined || isInService(node)) return false
+  if (occupancy.state === 'filled' && isLingering(view, occupancy.task)) return true
+  return node.availability !== 'drain' || (occupancy.state === 'ended' && occupancy.verdict.kind === 'finished')
+}

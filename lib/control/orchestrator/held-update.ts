@@ -1,0 +1,27 @@
+/** Explains why a running task is not updated when no node can take the new version. Pure. */
+import { isTerminal, notReplacedWords, type Task } from '../../model/task.js'
+import type { View } from '../../protocol/store/view.js'
+import { obstacleFor, summaryOf } from '../../scheduler/index.js'
+import { freshnessOf } from './update.js'
+import { ViewCache } from './view-cache.js'
+
+/** Returns a human-readable reason, or undefined if the task is current or can be replaced. */
+export function heldUpdate(view: View, task: Task): string | undefined {
+  if (isTerminal(task.observed) || task.desired !== 'running' || task.node === undefined) return undefined
+  const freshness = freshnessOf(view, task.service)
+  if (freshness === undefined || freshness.isCurrent(task) || freshness.canReplace(task)) return undefined
+  const obstacle = obstacleOf(view, task.service)
+  const rule = task.specVersion === view.service(task.service)?.specVersion ? freshness.brokenRule(task) : undefined
+  const follows = rule && `cannot ${rule.kind === 'with' ? 'follow' : 'move away from'} ${rule.service}`
+  return obstacle && `${follows ?? notReplacedWords}: ${obstacle}`
+}
+
+const cache = new ViewCache<string | undefined>()
+
+function obstacleOf(view: View, id: string): string | undefined {
+  return cache.get(view, id, () => {
+    const service = view.service(id)
+    const report = service && obstacleFor(view, service)
+    return report && summaryOf(report)
+  })
+}

@@ -1,0 +1,87 @@
+/** Plans the tasks of a job's current run: at most `parallel` slots at once, each until it succeeds or runs out of attempts. Pure. */
+
+import { earlier } from '../../../base/clock.js'
+import type { Service } from '../../../model/service.js'
+import type { Task } from '../../../model/task.js'
+import type { View } from '../../../protocol/store/view.js'
+import { fencedUntilMs, type Silence } from '../fencing.js'
+import { startAfterQuarantine } from '../fill.js'
+import { gateOf } from '../gate.js'
+import { inSteps, nothing, type PlanStep, TaskChanges } from '../plan.js'
+import { startsAtMs } from '../restart.js'
+import { isAway, isMeantToRun, isOver, nodeIsGone } from '../task-facts.js'
+import type { Place } from '../update.js'
+import { nextPlaces, type Run, readRun, settledRunOf } from './run.js'
+
+/** The last step carries all operations, as in `planService`. */
+export function* planJob(view: View, job: Service, nowMs: number, silence: Silence): Generator<PlanStep, void> {
+  if (settledRunOf(view, job) !== undefined) return yield nothing
+  const changes = new TaskChanges()
+  const run = yield* readRun(view, job, nowMs)
+  if (run === undefined || run.overdue !== undefined) {
+    // The run has reached its deadline, or the job got its schedule during a run.
+    for (const task of view.tasksOfService(job.id)) if (isMeantToRun(task)) changes.shutdown(task)
+    return yield { ops: changes.ops(job.id, job.specVersion), wakeAtMs: undefined }
+  }
+  for (const task of run.surplus) changes.remove(task)
+  yield* inSteps([...run.succeeded, ...run.failed], (last) => closeSlot(view, last, changes))
+  // Discard the plan if the job was changed or removed meanwhile. That change triggers another pass.
+  if (view.service(job.id) !== job) return
+  for (const { slot } of run.waiting) for (const task of slot.tasks) if (isMeantToRun(task)) changes.shutdown(task)
+  let wakeAtMs: number | undefined
+  for (const place of run.active) stopReplaced(view, place, changes)
+  for (const place of [...run.active, ...beginning(view, run)]) {
+    wakeAtMs = earlier(wakeAtMs, advance(view, place, changes, nowMs, silence))
+  }
+  yield { ops: changes.ops(job.id, run.service.specVersion), wakeAtMs }
+}
+
+/** The slots that begin with this plan. Two runs never overlap, so the tasks of an earlier run must end first. */
+function beginning(view: View, run: Run): readonly Place[] {
+  const places = nextPlaces(run)
+  const mayStillRun = (task: Task): boolean => task.node !== undefined && !isOver(task) && !nodeIsGone(view, task)
+  if (places.length === 0 || run.waiting.some(({ slot }) => slot.tasks.some(mayStillRun))) return []
+  if (gateOf(view, run.service, run.spec).state !== 'open') return []
+  return places.map((place) => (place.occupancy.state === 'filled' ? { ...place, occupancy: { state: 'vacant' } } : place))
+}
+
+/** A replacement is dropped if the original task turns out to have finished while its node was unreachable. */
+function closeSlot(view: View, last: Task, changes: TaskChanges): void {
+  for (const task of view.tasksOfSlot(last.service, last.slot)) {
+    if (!isMeantToRun(task)) continue
+    if (task.generation > last.generation) changes.remove(task)
+    else changes.shutdown(task)
+  }
+}
+
+/** A task on a down node may still finish the work, so it is stopped only once its replacement runs. */
+function stopReplaced(view: View, { slot, occupancy }: Place, changes: TaskChanges): void {
+  const present = occupancy.state === 'filled' ? occupancy.task : undefined
+  for (const task of slot.tasks) {
+    if (task === present || !isMeantToRun(task)) continue
+    if (present !== undefined && task.generation > present.generation) changes.remove(task)
+    else if (!isAway(view, task) || present?.observed === 'running') changes.shutdown(task)
+  }
+}
+
+/** Creates or starts the slot's task. Returns when to look again. */
+function advance(view: View, place: Place, changes: TaskChanges, nowMs: number, silence: Silence): number | undefined {
+  const { slot, occupancy, node } = place
+  const waiting = occupancy.state === 'filled' ? occupancy.task : undefined
+  const retry = occupancy.state === 'empty' ? occupancy : undefined
+  if (waiting?.desired === 'running') return undefined
+  if (retry?.createAfterMs !== undefined) return retry.createAfterMs
+  const releasedMs = waiting && startAfterQuarantine(view, slot, waiting, nowMs)
+  if (waiting !== undefined && releasedMs !== undefined) changes.shutdown(waiting)
+  const present = releasedMs === undefined ? waiting : undefined
+  const others = slot.tasks.filter((task) => task !== present)
+  const startAfterMs = releasedMs ?? (present ?? retry)?.startAfterMs
+  const startMs = Math.max(
+    startsAtMs(view, others, startAfterMs, present?.createdAtMs ?? nowMs),
+    fencedUntilMs(view, others, silence, nowMs),
+  )
+  const isDue = startMs <= nowMs
+  if (present === undefined) changes.create(slot.number, isDue ? 'running' : 'ready', startAfterMs, node, waiting?.specVersion)
+  else if (isDue) changes.run(present)
+  return isDue ? undefined : startMs
+}

@@ -1,0 +1,52 @@
+/** Records runs, starts the scheduled runs that are due, and removes one-off jobs that are no longer needed. Pure. */
+import { levelOf } from '../../../model/level.js'
+import { isOneOff, oneOffLabel, preDeployLabels } from '../../../model/one-off.js'
+import type { Service } from '../../../model/service.js'
+import type { View } from '../../../protocol/store/view.js'
+import { nothing, type PlanStep } from '../plan.js'
+import { isAwaited, overdueStep } from './pre-deploy.js'
+import { outcomeOf, readRun, runOf } from './run.js'
+import { historyStep } from './run-history.js'
+import { type Instant, scheduleStep } from './schedule.js'
+
+/** The output of a one-off job that its caller did not remove can be read for this long after its end. */
+export const oneOffKeptMs = 10 * 60_000
+
+export function* planJobRuns(view: View, instant: Instant): Generator<PlanStep, void> {
+  for (const { id } of [...view.services()].filter(({ spec }) => spec.mode?.job !== undefined)) {
+    const job = view.service(id)
+    if (job === undefined) continue
+    const { mode, labels = {} } = job.spec
+    const parent = labels[preDeployLabels.service]
+    // A one-off job is gone soon after its only run, so it needs a record only for a deadline.
+    const hasHistory = levelOf(view.cluster) >= 5 && (!isOneOff(job.spec) || mode?.deadlineMs !== undefined)
+    const run = hasHistory || mode?.schedule !== undefined ? yield* readRun(view, job, instant.nowMs) : undefined
+    if (view.service(id) !== job) continue
+    if (hasHistory) yield historyStep(job, run, instant.nowMs)
+    if (mode?.schedule !== undefined) yield scheduleStep(view, job, run, instant)
+    else if (parent !== undefined) yield preDeployStep(view, job, view.service(parent), instant.nowMs)
+    else if (labels[oneOffLabel] !== undefined) yield expiryStep(view, job, instant.nowMs)
+  }
+}
+
+/** A failed job stays while its service is at the same version, because the service would otherwise start the job again. */
+function preDeployStep(view: View, job: Service, parent: Service | undefined, nowMs: number): PlanStep {
+  if (parent === undefined) return removal(job)
+  const overdue = overdueStep(view, job, nowMs)
+  if (overdue !== undefined) return overdue
+  if (isAwaited(job, parent)) return parent.preDeployedVersion === parent.specVersion ? removal(job) : nothing
+  // The service has moved on, so a command that has not started must not start.
+  return runOf(view, job)?.failed.length ? expiryStep(view, job, nowMs) : removal(job)
+}
+
+function expiryStep(view: View, job: Service, nowMs: number): PlanStep {
+  const run = runOf(view, job)
+  const outcome = run && outcomeOf(run)
+  if (outcome === undefined || outcome.state === 'running') return nothing
+  const dueMs = outcome.endedAtMs + oneOffKeptMs
+  return dueMs <= nowMs ? removal(job) : { ops: [], wakeAtMs: dueMs }
+}
+
+function removal({ id }: Service): PlanStep {
+  return { ops: [{ op: 'service.remove', id }], wakeAtMs: undefined }
+}

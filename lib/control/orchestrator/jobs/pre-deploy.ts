@@ -1,0 +1,90 @@
+/** A service's pre-deploy command runs as a job of its own, so that its task is never mistaken for a replica. Pure. */
+
+import { createHash } from 'node:crypto'
+import { messageOf } from '../../../base/errors.js'
+import { inNamespace } from '../../../model/namespace.js'
+import { oneOffSpec, preDeployLabels } from '../../../model/one-off.js'
+import type { PreDeploy } from '../../../model/order.js'
+import type { Service } from '../../../model/service.js'
+import { specFields } from '../../../model/spec-fields.js'
+import { isTerminal, rank } from '../../../model/task.js'
+import { resolveIn } from '../../../protocol/store/nouns/service/ops.js'
+import type { View } from '../../../protocol/store/view.js'
+import type { Gate } from '../gate-state.js'
+import type { PlanStep } from '../plan.js'
+import { isMeantToRun } from '../task-facts.js'
+import { runOf } from './run.js'
+
+const timeoutDefaultMs = specFields.preDeploy.fields.timeoutMs.default
+/** Leaves room for the suffix within a name's 63 characters. */
+const stemLengthMax = 52
+
+/** The pre-deploy job of this or an earlier version of the service. */
+export function preDeployJobOf(view: View, service: Service): Service | undefined {
+  const job = view.serviceByName(jobNameOf(service), service.namespace)
+  return job?.spec.labels?.[preDeployLabels.service] === service.id ? job : undefined
+}
+
+/** True if the job runs the command of the service's current version. */
+export function isAwaited(job: Service, service: Service): boolean {
+  return job.id === jobIdOf(service)
+}
+
+/** Closed until the command has succeeded for the current version. */
+export function preDeployGate(view: View, service: Service): Gate {
+  const { id, specVersion, preDeployedVersion, spec } = service
+  if (spec.preDeploy === undefined || preDeployedVersion === specVersion) return { state: 'open' }
+  const reason = `waits for its pre-deploy task ${jobNameOf(service)}`
+  const job = preDeployJobOf(view, service)
+  if (job === undefined) return creation(view, service, spec.preDeploy, reason)
+  const run = runOf(view, job)
+  const failed = run?.failed[0]
+  if (!isAwaited(job, service)) {
+    // An earlier version's command may be a migration. It is neither interrupted nor run beside the next one.
+    return { state: 'wait', reason, ops: failed ? [{ op: 'service.remove', id: job.id }] : [] }
+  }
+  if (failed) return { state: 'failed', reason: `the pre-deploy task failed: ${failed.message}`, task: failed }
+  if (run?.succeeded.length) return { state: 'wait', reason, ops: [{ op: 'service.preDeployed', id, specVersion }] }
+  const isStuck = view.census(job.id).pendingCount > 0
+  return { state: 'wait', reason: isStuck ? `${reason}, which has no node yet` : reason, isStuck }
+}
+
+/** Fails the job's task when its time is over. Undefined if no task has started and still runs. */
+export function overdueStep(view: View, job: Service, nowMs: number): PlanStep | undefined {
+  const task = [...view.tasksOfService(job.id)].findLast(isMeantToRun)
+  if (task === undefined || rank(task.observed) < rank('starting') || isTerminal(task.observed)) return undefined
+  const timeoutMs = Number(job.spec.labels?.[preDeployLabels.timeoutMs]) || timeoutDefaultMs
+  if (nowMs < task.observedAtMs + timeoutMs) return { ops: [], wakeAtMs: task.observedAtMs + timeoutMs }
+  const message = `did not end within ${timeoutMs} ms (preDeploy.timeoutMs)`
+  return { ops: [{ op: 'tasks.observe', updates: [{ task: task.handle, state: 'failed', message }] }], wakeAtMs: undefined }
+}
+
+/** Checks everything that the store would refuse, because a refused plan holds up all other services. */
+function creation(view: View, service: Service, { command, env, timeoutMs = timeoutDefaultMs }: PreDeploy, reason: string): Gate {
+  const [id, name] = [jobIdOf(service), jobNameOf(service)]
+  const namesake = view.serviceByName(name, service.namespace)
+  if (namesake !== undefined && namesake.spec.labels?.[preDeployLabels.service] === undefined) {
+    return { state: 'failed', reason: `the pre-deploy task needs the name ${name}; remove the service of that name` }
+  }
+  // A removed service's job still has the name, or a removed job's task still has the id.
+  if (namesake !== undefined || [...view.tasksOfService(id)].length > 0) return { state: 'wait', reason, isStuck: true }
+  const labels = { [preDeployLabels.service]: service.id, [preDeployLabels.timeoutMs]: String(timeoutMs) }
+  try {
+    const { spec } = resolveIn(view, service.namespace, { ...oneOffSpec(service, command, env), name, labels })
+    return { state: 'wait', reason, ops: [{ op: 'service.create', id, spec, ...inNamespace(service.namespace) }] }
+  } catch (error) {
+    return { state: 'failed', reason: `the pre-deploy task cannot be created: ${messageOf(error)}` }
+  }
+}
+
+function jobNameOf({ id, spec: { name } }: Service): string {
+  return `${name.length <= stemLengthMax ? name : id}-pre-deploy`
+}
+
+/** Derived, so that every leader finds the same job. */
+function jobIdOf({ id, specVersion, spec }: Service): string {
+  return createHash('sha256')
+    .update(JSON.stringify([id, specVersion, spec.preDeploy]))
+    .digest('hex')
+    .slice(0, 12)
+}

@@ -1,0 +1,148 @@
+/**
+ * Reads the current run of a job from its tasks. Each completion is one slot. A new task template or a restart begins a new run
+ * in the same slots, so the slots' history is the history of runs. Pure.
+ */
+import type { RunRecord } from '../../../model/job-run.js'
+import type { ResolvedServiceSpec, Service } from '../../../model/service.js'
+import type { Task } from '../../../model/task.js'
+import type { Census } from '../../../protocol/store/nouns/task/census.js'
+import type { View } from '../../../protocol/store/view.js'
+import { globalPlaces } from '../global.js'
+import { inSteps, type PlanStep } from '../plan.js'
+import { isSameProgram } from '../program.js'
+import { occupancyOf, slotsOf } from '../slots.js'
+import { isLingering, isMeantToRun } from '../task-facts.js'
+import type { Place } from '../update.js'
+
+/** The version of a service that its slots follow. */
+export interface RunVersion {
+  readonly service: Service
+  readonly spec: ResolvedServiceSpec
+}
+
+export interface Run extends RunVersion {
+  /** Slots that have not begun this run. Slots that never had a task are listed only as far as they could start at once. */
+  readonly waiting: readonly Place[]
+  /** Slots whose task is on its way, runs, or will be retried. */
+  readonly active: readonly Place[]
+  /** The final tasks of the slots that have ended. */
+  readonly succeeded: readonly Task[]
+  readonly failed: readonly Task[]
+  /** Tasks of slots that the job no longer has. */
+  readonly surplus: readonly Task[]
+  /** Set once the run has reached its deadline. Its unfinished slots then count as waiting, and none begins. */
+  readonly overdue?: RunRecord
+}
+
+export type RunOutcome =
+  | { readonly state: 'running' }
+  | { readonly state: 'succeeded'; readonly endedAtMs: number }
+  | { readonly state: 'failed'; readonly endedAtMs: number; readonly why: string; readonly exitCode: number }
+
+/**
+ * A scheduled job follows the version with which its last run began, so an update takes effect at the next run. Every other
+ * service follows its current version. Undefined before a scheduled job's first run.
+ */
+export function runVersionOf(view: View, service: Service): RunVersion | undefined {
+  const specVersion = service.spec.mode?.schedule === undefined ? service.specVersion : (service.restartedVersion ?? 0)
+  const spec = view.spec(service.id, specVersion)
+  return spec && { service: specVersion === service.specVersion ? service : { ...service, specVersion }, spec }
+}
+
+/** The record of the run that this version follows, if that run has reached its deadline. */
+export function overdueOf({ runs, specVersion }: Service): RunRecord | undefined {
+  const last = runs?.at(-1)
+  return last?.state === 'timed-out' && last.specVersion === specVersion ? last : undefined
+}
+
+const settledRuns = new WeakMap<Census, { readonly job: Service; readonly revision: number; readonly run: Run }>()
+
+/** A run that has succeeded and needs no more planning. It is not read again until the job or one of its tasks changes. */
+export function settledRunOf(view: View, job: Service): Run | undefined {
+  const census = view.census(job.id)
+  const known = settledRuns.get(census)
+  return known?.job === job && known.revision === census.revision ? known.run : undefined
+}
+
+export function runOf(view: View, job: Service): Run | undefined {
+  const steps = readRun(view, job, 0)
+  for (let step = steps.next(); ; step = steps.next()) if (step.done) return step.value
+}
+
+/** Reads in steps, so that a large job does not block the event loop. @param nowMs Affects only when retries start. */
+export function* readRun(view: View, job: Service, nowMs: number): Generator<PlanStep, Run | undefined> {
+  const settled = settledRunOf(view, job)
+  if (settled !== undefined) return settled
+  const version = runVersionOf(view, job)
+  if (version === undefined) return undefined
+  const { service, spec } = version
+  const census = view.census(job.id)
+  const { revision } = census
+  const all: Place[] = []
+  yield* inSteps(slotsOf(view, job.id), (slot) => all.push({ slot, occupancy: occupancyOf(view, slot, service, spec, nowMs) }))
+  const run = sortedRun(view, version, all)
+  if (isSettled(run, all)) settledRuns.set(census, { job, revision, run })
+  return run
+}
+
+/** A global run or a failed run is never settled, because it also depends on the nodes. */
+function isSettled({ spec: { mode }, succeeded, surplus }: Run, all: readonly Place[]): boolean {
+  if (mode.isGlobal || all.length === 0 || succeeded.length < mode.replicas || surplus.length > 0) return false
+  return !all.some(({ slot }) => slot.tasks.some(isMeantToRun))
+}
+
+function sortedRun(view: View, version: RunVersion, all: readonly Place[]): Run {
+  const { spec } = version
+  const { places, surplus } = spec.mode.isGlobal ? globalPlaces(view, spec, all) : numberedPlaces(spec, all)
+  // A global job's slot on a drained node is not among the places, but its task may still finish.
+  const isFinishing = ({ occupancy }: Place): boolean => occupancy.state === 'filled' && isLingering(view, occupancy.task)
+  const finishing = spec.mode.isGlobal && spec.mode.job ? all.filter(isFinishing) : []
+  const run = { waiting: [] as Place[], active: finishing, succeeded: [] as Task[], failed: [] as Task[] }
+  for (const place of places) {
+    const { occupancy } = place
+    if (occupancy.state === 'ended') run[occupancy.verdict.kind === 'finished' ? 'succeeded' : 'failed'].push(occupancy.last)
+    else run[hasBegun(view, version, place) ? 'active' : 'waiting'].push(place)
+  }
+  const overdue = overdueOf(version.service)
+  if (overdue !== undefined) return { ...version, ...run, waiting: [...run.waiting, ...run.active], active: [], surplus, overdue }
+  // A node that joins between two scheduled runs waits for the next run.
+  const isClosed = spec.mode.isGlobal && spec.mode.schedule && run.active.length === 0 && run.waiting.length < places.length
+  return { ...version, ...run, ...(isClosed && { waiting: [] }), surplus }
+}
+
+/** A run ends when no slot is active and no further slot will begin. */
+export function outcomeOf(run: Run): RunOutcome {
+  const { service, active, succeeded, failed, overdue } = run
+  if (overdue !== undefined) return { state: 'failed', endedAtMs: overdue.endedAtMs ?? 0, why: overdue.why ?? '', exitCode: 1 }
+  if (active.length > 0 || nextPlaces(run).length > 0) return { state: 'running' }
+  const endedAtMs = [...succeeded, ...failed].reduce((latest, task) => Math.max(latest, task.observedAtMs), service.updatedAtMs)
+  const [task] = failed
+  if (task === undefined) return { state: 'succeeded', endedAtMs }
+  return { state: 'failed', endedAtMs, why: task.message, exitCode: task.exitCode || 1 }
+}
+
+/** The slots that may begin now. After a slot has failed for good, the job cannot succeed, so only a global job continues. */
+export function nextPlaces({ spec: { mode }, waiting, active, failed, overdue }: Run): readonly Place[] {
+  if (overdue !== undefined || (failed.length > 0 && !mode.isGlobal)) return []
+  return waiting.slice(0, Math.max(0, (mode.job?.parallel ?? mode.replicas) - active.length))
+}
+
+function hasBegun(view: View, { service, spec }: RunVersion, { occupancy }: Place): boolean {
+  if (occupancy.state === 'vacant') return false
+  const task = occupancy.state === 'filled' ? occupancy.task : occupancy.last
+  if (task.specVersion === service.specVersion) return true
+  // Work under way continues through a change of placement or restart policy.
+  const isUnderWay = occupancy.state === 'filled' && task.node !== undefined && task.desired === 'running'
+  return isUnderWay && isSameProgram(view, service, spec, task.specVersion)
+}
+
+function numberedPlaces({ mode }: ResolvedServiceSpec, all: readonly Place[]): ReturnType<typeof globalPlaces> {
+  const places = all.filter(({ slot }) => slot.number <= mode.replicas)
+  const surplus = all.slice(places.length).flatMap(({ slot }) => slot.tasks.filter(({ desired }) => desired !== 'remove'))
+  const taken = new Set(places.map(({ slot }) => slot.number))
+  const placesMax = Math.min(mode.replicas, places.length + (mode.job?.parallel ?? mode.replicas))
+  for (let number = 1; places.length < placesMax; number++) {
+    if (!taken.has(number)) places.push({ slot: { number, tasks: [] }, occupancy: { state: 'vacant' } })
+  }
+  return { places, surplus }
+}

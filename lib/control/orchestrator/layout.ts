@@ -1,0 +1,80 @@
+/** Decides which slots a service has: one per replica, or one per suitable node. Pure. */
+
+import { levelOf } from '../../model/level.js'
+import type { Task } from '../../model/task.js'
+import { parkedBeside } from './autoscale/parking.js'
+import { globalPlaces } from './global.js'
+import { inSteps, nothing, type PlanStep } from './plan.js'
+import type { Course } from './rollout/course.js'
+import { placeOf } from './rollout/place.js'
+import { noneResting, type Resting, surveyOf } from './rollout/resting.js'
+import { keptOf } from './shrink.js'
+import { occupancyOf, slotAt, slotsOf } from './slots.js'
+import type { Place } from './update.js'
+
+export interface Layout {
+  /** The slots that are not in `resting`, by number. New slots are vacant. */
+  readonly places: readonly Place[]
+  readonly resting: Resting
+  /** The tasks of slots that the service no longer has. */
+  readonly surplus: readonly Task[]
+  /** Set while a scale-down has not yet chosen its slots. */
+  readonly undecidedUntilMs?: number | undefined
+}
+
+/** Reads only the slots in which something happens, unless the number of slots has to change. */
+export function* layoutOf(course: Course): Generator<PlanStep, Layout> {
+  const { view, service, spec } = course
+  if (spec.mode.isGlobal || course.canary !== undefined) return yield* wholeLayoutOf(course)
+  const { resting, restless } = surveyOf(course)
+  // Updates below level 3 derive their progress from all slots.
+  if (levelOf(view.cluster) < 3 && restless.length + resting.outdatedCount > 0) return yield* wholeLayoutOf(course)
+  const places: Place[] = []
+  yield* inSteps(restless, (number) => {
+    const place = placeOf(course, slotAt(view, service.id, number))
+    if (place.occupancy.state !== 'vacant') places.push(place)
+  })
+  const count = resting.count + resting.newCount + places.length
+  return count === spec.mode.replicas ? { places, resting, surplus: [] } : yield* wholeLayoutOf(course)
+}
+
+/** Reads every slot. It leads to the same plan as `layoutOf`. */
+export function* wholeLayoutOf(course: Course): Generator<PlanStep, Layout> {
+  const { view, service, spec, nowMs } = course
+  const hasExchanges = levelOf(view.cluster) >= 3
+  const all: Place[] = []
+  yield* inSteps(slotsOf(view, service.id), (slot) =>
+    all.push(hasExchanges ? placeOf(course, slot) : { slot, occupancy: occupancyOf(view, slot, service, spec, nowMs) }),
+  )
+  if (spec.mode.isGlobal) return { ...globalPlaces(view, spec, all), resting: noneResting }
+  const taken = all.filter(({ occupancy }) => occupancy.state !== 'vacant')
+  yield nothing
+  const { places: kept, undecidedUntilMs } = yield* keptOf(course, taken)
+  yield nothing
+  const surplus: Task[] = []
+  if (kept.length < taken.length) {
+    const stays = new Set(kept)
+    yield* inSteps(taken, (place) => {
+      if (!stays.has(place)) surplus.push(...place.slot.tasks.filter(({ desired }) => desired !== 'remove'))
+    })
+  }
+  const places: Place[] = []
+  yield* inSteps(withNewPlaces(course, kept, all), (place) => places.push(place))
+  return { places, resting: noneResting, surplus, undecidedUntilMs }
+}
+
+/** Yields the kept slots and as many free slots as are missing, by number: parked slots, and then the lowest. `all` is sorted. */
+function* withNewPlaces({ service, spec }: Course, places: readonly Place[], all: readonly Place[]): Generator<Place> {
+  if (places.length >= spec.mode.replicas) return yield* places
+  // There are too few slots, so every occupied slot is kept.
+  const returning = new Set(parkedBeside(service, places).slice(0, spec.mode.replicas - places.length))
+  let missing = spec.mode.replicas - places.length - returning.size
+  let at = 0
+  for (let number = 1; missing > 0 || returning.size > 0 || at < all.length; number++) {
+    const known = all[at]?.slot.number === number ? all[at++] : undefined
+    const isTaken = known !== undefined && known.occupancy.state !== 'vacant'
+    if (isTaken) yield known
+    else if (returning.delete(number) || missing-- > 0)
+      yield known ?? { slot: { number, tasks: [] }, occupancy: { state: 'vacant' } }
+  }
+}

@@ -1,0 +1,62 @@
+/** Lets a deploy retry failed slots even if the spec is unchanged. Pure. */
+
+import { levelOf } from '../../model/level.js'
+import { isScaledOrRelabelled, type Service, type ServiceSpec } from '../../model/service.js'
+import type { Op } from '../../protocol/store/command.js'
+import type { View } from '../../protocol/store/view.js'
+import { preDeployGate } from './jobs/pre-deploy.js'
+import { overdueOf } from './jobs/run.js'
+import { isQuarantined } from './node-death.js'
+import { countsAsAttempt } from './restart.js'
+import { slotEnd } from './slot-end.js'
+import type { Slot } from './slots.js'
+
+/**
+ * The operations that a deploy, update or scale appends to its command. They reset the restart attempts and start slots that are
+ * exhausted or in a restart delay. Empty if no attempt was used, so that a deploy without changes writes nothing.
+ * @param service Service id.
+ */
+export function newTry(view: View, service: string): readonly Op[] {
+  const record = view.service(service)
+  // Managers at level 1 lack this operation. There, only a changed spec resets the attempts.
+  if (record === undefined || levelOf(view.cluster) < 2) return []
+  const ops: Op[] = hasUsed(view, record) ? [{ op: 'service.restart', id: service, tasks: 'failed' }] : []
+  const { phase, isDismissed } = record.rollout ?? {}
+  return phase === 'rolled-back' && !isDismissed ? [...ops, { op: 'rollout.steer', id: service, action: 'dismiss' }] : ops
+}
+
+/**
+ * Like `newTry`, but a deploy or update also continues a rollout that a failure has paused. A change of only labels or replicas
+ * does not.
+ * @param spec The spec that is written. Default: the current spec again.
+ */
+export function newDeploy(view: View, service: string, spec?: ServiceSpec): readonly Op[] {
+  const was = view.service(service)
+  if (was === undefined || isScaledOrRelabelled(was.spec, spec ?? was.spec)) return newTry(view, service)
+  const { phase, isPausedByRequest } = was.rollout ?? {}
+  const resume: Op = { op: 'rollout.steer', id: service, action: 'resume' }
+  return [...newTry(view, service), ...(phase === 'paused' && !isPausedByRequest ? [resume] : [])]
+}
+
+function hasUsed(view: View, record: Service): boolean {
+  const restart = view.spec(record.id, record.specVersion)?.restart
+  if (preDeployGate(view, record).state === 'failed') return true
+  if (record.spec.mode?.schedule === undefined && overdueOf(record) !== undefined) return true
+  let slot = 0
+  for (const task of view.tasksOfService(record.id)) {
+    if (restart !== undefined && isQuarantined(task, restart)) return true
+    // A service may have very many tasks. Examine only slots with a task that can have used a restart attempt.
+    const mayBeUsed =
+      task.observed === 'failed' || task.observed === 'rejected' || (task.observed === 'complete' && restart?.when === 'any')
+    if (!mayBeUsed || task.slot === slot) continue
+    slot = task.slot
+    if (hasUsedAttempts(view, record, { number: slot, tasks: [...view.tasksOfSlot(record.id, slot)] })) return true
+  }
+  return false
+}
+
+function hasUsedAttempts(view: View, { id, specVersion }: Service, { number, tasks }: Slot): boolean {
+  const ofVersion = tasks.filter((task) => task.specVersion === specVersion && task.desired !== 'remove')
+  if (ofVersion.some((task) => task.observed !== 'complete' && countsAsAttempt(tasks, task))) return true
+  return slotEnd(view, id, number)?.kind === 'exhausted'
+}

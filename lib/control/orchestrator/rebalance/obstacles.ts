@@ -1,0 +1,62 @@
+/** Decides whether a service's tasks may be moved at all, and at what pace. Pure. */
+
+import { claimsOfTask } from '../../../model/port.js'
+import { hasEnded } from '../../../model/rollout.js'
+import type { ResolvedServiceSpec, Service } from '../../../model/service.js'
+import { sharesOf } from '../../../protocol/store/nouns/task/census.js'
+import type { View } from '../../../protocol/store/view.js'
+import { hasSlotData } from '../autoscale/parking.js'
+import { movesAllowed, type Policy, policyOf } from '../rollout/policy.js'
+import { Freshness } from '../update.js'
+
+export interface Obstacle {
+  /** `pinned` lasts while the spec does. `restless` ends by itself, and so does `rollout` unless it is paused. */
+  readonly kind: 'pinned' | 'rollout' | 'restless' | 'budget'
+  readonly why: string
+}
+
+export interface Pace {
+  readonly policy: Policy
+  /** The most moves at once. */
+  readonly width: number
+}
+
+/** A wave is one command, and is kept in the service's record. More moves would make both large. */
+const waveMax = 250
+
+/** A replacement on another node collides with nothing, so it starts first unless the spec forbids that. */
+export function paceOf(view: View, service: Service, spec: ResolvedServiceSpec): Pace {
+  const order = spec.task.selfFenceAfterMs === undefined ? (service.spec.update?.order ?? 'start-first') : 'stop-first'
+  const policy = { ...policyOf(service, spec), order }
+  let serving = 0
+  for (const { node, steady } of sharesOf(view.census(service.id))) if (view.node(node)?.state !== 'down') serving += steady.size
+  const counts = { total: spec.mode.replicas, serving, down: 0, doubled: 0, settling: 0, done: 0 }
+  return { policy, width: Math.min(waveMax, movesAllowed(policy, counts)) }
+}
+
+export function obstacleOf(view: View, service: Service, spec: ResolvedServiceSpec): Obstacle | undefined {
+  const pin = pinOf(service, spec)
+  if (pin !== undefined) return { kind: 'pinned', why: pin }
+  const shares = [...sharesOf(view.census(service.id))].filter(({ node }) => view.node(node)?.state !== 'down')
+  if (shares.length === 0) return undefined
+  if (service.rollout !== undefined && !hasEnded(service.rollout)) return { kind: 'rollout', why: 'its rollout has not ended' }
+  const freshness = new Freshness(view, service, spec)
+  const isRestless = shares.some(
+    (share) =>
+      share.holding > share.steady.size || view.node(share.node)?.availability === 'drain' || !freshness.isCurrent(share),
+  )
+  if (isRestless) return { kind: 'restless', why: 'some of its tasks are starting, stopping or failing' }
+  const { policy, width } = paceOf(view, service, spec)
+  if (width > 0) return undefined
+  return { kind: 'budget', why: `its tasks stop first, and availability.minRunning ${policy.minRunning} lets none stop` }
+}
+
+function pinOf(service: Service, spec: ResolvedServiceSpec): string | undefined {
+  const { mode, task, placement } = spec
+  if (mode.job !== undefined) return 'the tasks of a job never move'
+  if (mode.isGlobal) return 'the tasks of a global service never move'
+  const writes = task.mounts?.some((mount) => mount.type !== 'tmpfs' && mount.readOnly !== true && mount.shared !== true)
+  if (writes || hasSlotData(service, spec)) return 'its tasks have data on their nodes'
+  if (claimsOfTask(task).length > 0) return 'its tasks hold ports of their nodes'
+  return placement.strategy === 'binpack' && placement.spread.length === 0 ? 'its strategy is binpack' : undefined
+}

@@ -1,0 +1,111 @@
+/**
+ * Moves running tasks in waves until their service is even. Each wave is planned anew from the tables, so a new leader simply goes
+ * on. The first failed move ends the rebalance, and its task stays where it is. Pure.
+ */
+
+import { earlier } from '../../../base/clock.js'
+import { SkeinError } from '../../../base/errors.js'
+import { type RebalancePlan, type RebalanceRecord, underWay } from '../../../model/rebalance.js'
+import type { ResolvedServiceSpec, Service } from '../../../model/service.js'
+import type { Op } from '../../../protocol/store/command.js'
+import type { View } from '../../../protocol/store/view.js'
+import { Mover } from '../../../scheduler/index.js'
+import { nothing, type PlanStep } from '../plan.js'
+import { Standings } from '../stops/standing.js'
+import { obstacleOf, paceOf } from './obstacles.js'
+import { settleMs, unsettledNodes } from './settling.js'
+import { waveOf } from './wave.js'
+
+/** After a rebalance has stopped, the policy waits this long. A shorter time disturbs a service with a broken node more often. */
+const retryAfterMs = 10 * 60_000
+/** More moves are too many to read. */
+const listedMax = 1_000
+
+interface Pass {
+  readonly view: View
+  readonly nowMs: number
+  readonly mover: Mover
+  unsettled(): ReadonlyMap<string, number>
+}
+
+/** Must follow the placement of pending tasks, which have the first claim to free room. */
+export function* planRebalances(view: View, nowMs: number): Generator<PlanStep, void> {
+  let unsettled: ReadonlyMap<string, number> | undefined
+  const pass: Pass = { view, nowMs, mover: new Mover(view, nowMs), unsettled: () => (unsettled ??= unsettledNodes(view, nowMs)) }
+  const concerned = [...view.services()].filter(
+    ({ spec, rebalance }) => spec.placement?.rebalance || rebalance?.state === 'moving',
+  )
+  for (const { id } of concerned) {
+    const service = view.service(id)
+    const spec = service && view.spec(id, service.specVersion)
+    if (service === undefined || spec === undefined) continue
+    yield service.rebalance?.state === 'moving' ? advance(pass, service, spec, service.rebalance) : byPolicy(pass, service, spec)
+  }
+}
+
+function byPolicy({ view, nowMs, mover, unsettled }: Pass, service: Service, spec: ResolvedServiceSpec): PlanStep {
+  const { id, updatedAtMs, autoscaled, rebalance } = service
+  const retryAtMs = rebalance?.state === 'stopped' ? rebalance.atMs + retryAfterMs : 0
+  const calmAtMs = Math.max(Math.max(updatedAtMs, autoscaled?.atMs ?? 0) + settleMs, retryAtMs)
+  if (nowMs < calmAtMs) return { ops: [], wakeAtMs: calmAtMs }
+  if (obstacleOf(view, service, spec) !== undefined) return nothing
+  const { count } = mover.movesFor(service, spec, { most: 0, closed: new Set(unsettled().keys()) })
+  const wakeAtMs = [...unsettled().values()].reduce<number | undefined>(earlier, undefined)
+  return { ops: count > 0 ? [{ op: 'rebalance.begin', id, isAutomatic: true }] : [], wakeAtMs }
+}
+
+function advance(pass: Pass, service: Service, spec: ResolvedServiceSpec, record: RebalanceRecord): PlanStep {
+  const { view, nowMs, mover } = pass
+  const { id, specVersion } = service
+  const { policy, width } = paceOf(view, service, spec)
+  const wave = waveOf(view, record, policy, nowMs)
+  const removals: Op[] = wave.overdue.length > 0 ? [{ op: 'tasks.desire', tasks: wave.overdue, desired: 'remove' }] : []
+  if (!wave.isOver) return { ops: removals, wakeAtMs: wave.wakeAtMs }
+  const moved = record.moved + wave.moved
+  const end = (reason?: string): PlanStep => ({
+    ops: [...removals, { op: 'rebalance.end', id, moved, ...(reason !== undefined && { reason }) }],
+    wakeAtMs: undefined,
+  })
+  const desired = policy.order === 'start-first' ? 'running' : 'ready'
+  const step = (moves: readonly { readonly task: number; readonly node: string }[]): PlanStep => ({
+    ops: [{ op: 'rebalance.step', id, specVersion, moved, moves, desired }],
+    wakeAtMs: undefined,
+  })
+  if (wave.failure !== undefined) return end(wave.failure)
+  if (record.isAutomatic && !spec.placement.rebalance) return end('placement.rebalance was switched off')
+  const obstacle = obstacleOf(view, service, spec)
+  if (obstacle !== undefined && obstacle.kind !== 'restless') return end(obstacle.why)
+  if (obstacle !== undefined) {
+    // The time to come to rest counts from the end of the wave.
+    if (record.moves.length > 0) return step([])
+    const untilMs = record.atMs + policy.progressDeadlineMs
+    return nowMs < untilMs ? { ops: [], wakeAtMs: untilMs } : end(obstacle.why)
+  }
+  const closed = new Set(record.isAutomatic ? pass.unsettled().keys() : [])
+  const { worthOf } = new Standings(view, service, nowMs)
+  const { moves } = mover.movesFor(service, spec, { most: width, closed, worthOf })
+  return moves.length === 0 ? end() : step(moves.map(({ task, node }) => ({ task: task.handle, node })))
+}
+
+/** What a requested rebalance would do now. */
+export function rebalancePlanOf(view: View, service: Service, nowMs: number): RebalancePlan {
+  const spec = view.spec(service.id, service.specVersion) as ResolvedServiceSpec
+  const { name } = spec
+  const { order } = paceOf(view, service, spec).policy
+  const why = service.rebalance?.state === 'moving' ? underWay : obstacleOf(view, service, spec)?.why
+  if (why !== undefined) return { name, count: 0, moves: [], order, why }
+  const { worthOf } = new Standings(view, service, nowMs)
+  const { count, moves } = new Mover(view, nowMs).movesFor(service, spec, { most: listedMax, worthOf })
+  const nameOf = (node = ''): string => view.node(node)?.name ?? node
+  const listed = moves.map(({ task, node }) => ({ task: `${name}.${task.slot}`, from: nameOf(task.node), to: nameOf(node) }))
+  return { name, count, moves: listed, order }
+}
+
+/** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the tasks could move, but not now */
+export function refuseBusyRebalance(view: View, service: Service): void {
+  const obstacle = obstacleOf(view, service, view.spec(service.id, service.specVersion) as ResolvedServiceSpec)
+  if (obstacle === undefined || obstacle.kind === 'pinned' || service.rebalance?.state === 'moving') return
+  const remedy = obstacle.kind === 'budget' ? 'lower it, or add replicas' : 'try again afterwards'
+  const words = `service ${service.spec.name} cannot be rebalanced: ${obstacle.why}; ${remedy}`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rebalance' })
+}

@@ -1,0 +1,49 @@
+/** Reads what has become of the moves of a wave. The service's own planner carries them out, as exchanges. Pure. */
+
+import { earlier } from '../../../base/clock.js'
+import { isFailing } from '../../../model/health.js'
+import type { RebalanceRecord } from '../../../model/rebalance.js'
+import { isTerminal, type Task } from '../../../model/task.js'
+import type { View } from '../../../protocol/store/view.js'
+import { nodeIsLost } from '../../../scheduler/index.js'
+import { silentPreparingMs } from '../rollout/failure.js'
+import { type Policy, timeToHealthMs } from '../rollout/policy.js'
+import { isMeantToRun, isServing, nodeIsGone } from '../task-facts.js'
+
+export interface Wave {
+  isOver: boolean
+  moved: number
+  /** Why the first move that failed did so. */
+  failure: string | undefined
+  /** Successors that have missed their deadline, and whose predecessors still run. */
+  readonly overdue: number[]
+  wakeAtMs: number | undefined
+}
+
+export function waveOf(view: View, { moves }: RebalanceRecord, policy: Policy, nowMs: number): Wave {
+  const wave: Wave = { isOver: true, moved: 0, failure: undefined, overdue: [], wakeAtMs: undefined }
+  for (const move of moves) {
+    const [from, to] = [view.task(move.from), view.task(move.to)]
+    const isScaledAway = [from, to].every((task) => task === undefined || task.desired === 'remove')
+    if (isScaledAway) continue
+    const where = to === undefined ? 'a replacement' : `the replacement on ${view.node(to.node ?? '')?.name ?? 'a removed node'}`
+    if (to === undefined || isTerminal(to.observed)) wave.failure ??= `${where} has ended${to ? `: ${to.message}` : ''}`
+    else if (nodeIsLost(view, to) || !isMeantToRun(to)) wave.failure ??= `${where} has lost its node`
+    else if (isServing(to) && !isFailing(to)) {
+      if (from === undefined || isTerminal(from.observed) || nodeIsGone(view, from)) wave.moved++
+      else wave.isOver = false
+    } else if (nowMs < deadlineOf(to, policy)) {
+      wave.isOver = false
+      wave.wakeAtMs = earlier(wave.wakeAtMs, deadlineOf(to, policy))
+    } else {
+      wave.failure ??= `${where} did not get ready in time: ${to.message}`
+      if (from !== undefined && isServing(from)) wave.overdue.push(to.handle)
+    }
+  }
+  return wave
+}
+
+function deadlineOf(task: Task, policy: Policy): number {
+  const hasStarted = task.observed === 'starting' || task.observed === 'running'
+  return task.observedAtMs + (hasStarted ? timeToHealthMs(policy, task) : Math.max(policy.progressDeadlineMs, silentPreparingMs))
+}

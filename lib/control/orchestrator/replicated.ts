@@ -1,0 +1,149 @@
+/**
+ * Plans replicated and global services. One pure function handles scaling, restarts, lost nodes, rollouts and drains, because
+ * they all act on the same slots.
+ * Source: SwarmKit's replicated orchestrator.
+ */
+
+import { earlier } from '../../base/clock.js'
+import { openCanaryOf } from '../../model/canary.js'
+import { levelOf } from '../../model/level.js'
+import { isUnderWay } from '../../model/rollout.js'
+import type { Service } from '../../model/service.js'
+import type { Task } from '../../model/task.js'
+import { portWaitOf } from '../../protocol/store/nouns/service/port-wait.js'
+import type { View } from '../../protocol/store/view.js'
+import { parkingOps } from './autoscale/parking.js'
+import { noSilence, type Silence } from './fencing.js'
+import { SlotFiller } from './fill.js'
+import { gateOf } from './gate.js'
+import { planJob } from './jobs/plan-job.js'
+import { type Layout, layoutOf } from './layout.js'
+import { inSteps, leftoversOf, type PlanStep } from './plan.js'
+import { canariesOf } from './rollout/canary-tasks.js'
+import { canaryVerdict, type Traffic, type TrafficOf } from './rollout/canary-verdict.js'
+import type { Course } from './rollout/course.js'
+import { planDrains, strandedOps } from './rollout/drain.js'
+import { type Moves, nextMoves, noMoves } from './rollout/exchange.js'
+import { planProof } from './rollout/proof.js'
+import { Tally } from './rollout/tally.js'
+import { noVerdict, type RolloutVerdict, verdictOn } from './rollout/verdict.js'
+import { Standings } from './stops/standing.js'
+import { Freshness, nextReplacements } from './update.js'
+
+/** Plans each service in turn, then ends overdue drains and removes the tasks of services that are gone. */
+export function* planServices(
+  view: View,
+  nowMs: number,
+  silence: Silence = noSilence,
+  traffic?: TrafficOf,
+): Generator<PlanStep, void> {
+  // Copy the ids first. The view may change between steps, and no service may be planned twice.
+  for (const id of Array.from(view.services(), (service) => service.id)) {
+    const service = view.service(id)
+    if (service !== undefined) yield* planService(view, service, nowMs, silence, layoutOf, traffic?.(id))
+  }
+  yield* planDrains(view, nowMs)
+  for (const some of leftoversOf(view)) {
+    const tasks = some.filter(({ desired }) => desired !== 'remove').map(({ handle }) => handle)
+    yield { ops: tasks.length > 0 ? [{ op: 'tasks.desire', tasks, desired: 'remove' }] : [], wakeAtMs: undefined }
+  }
+}
+
+/**
+ * Plans one service. The last step carries all operations. Earlier steps only read, so that a large service does not block the
+ * event loop. A task that changes between steps is treated as if it had changed just after the plan.
+ */
+export function* planService(
+  view: View,
+  service: Service,
+  nowMs: number,
+  silence: Silence,
+  readLayout = layoutOf,
+  traffic?: Traffic,
+): Generator<PlanStep, void> {
+  const spec = view.spec(service.id, service.specVersion)
+  if (spec === undefined) return
+  if (spec.mode.job !== undefined) return yield* planJob(view, service, nowMs, silence)
+  const gate = gateOf(view, service, spec)
+  const standings = new Standings(view, service, nowMs)
+  const course: Course = {
+    view,
+    service,
+    spec,
+    nowMs,
+    gate,
+    canary: openCanaryOf(service),
+    port: portWaitOf(view, service),
+    policy: standings.policy,
+    standings,
+    freshness: new Freshness(view, service, spec),
+  }
+  const layout = yield* readLayout(course)
+  const {
+    moves,
+    verdict,
+    surplus = [],
+  } = levelOf(view.cluster) < 3 ? steerWithoutRecord(course, layout) : yield* steer(course, layout, silence, traffic)
+  const filler = new SlotFiller(course, silence, moves)
+  for (const task of [...layout.surplus, ...surplus]) filler.changes.remove(task)
+  yield* inSteps(layout.places, (place) => filler.fill(place))
+  // Discard the plan if the service was changed or removed meanwhile. That change triggers another pass.
+  if (view.service(service.id) !== service) return
+  if (verdict.isHalted) return yield verdict
+  const gateOps = (gate.state === 'wait' && service.rollout?.phase !== 'paused' && gate.ops) || []
+  yield {
+    ops: [
+      ...verdict.ops,
+      ...gateOps,
+      ...parkingOps(course, layout.surplus),
+      ...strandedOps(view, moves.stranded),
+      ...filler.changes.ops(service.id, service.specVersion),
+    ],
+    wakeAtMs: [verdict.wakeAtMs, filler.wakeAtMs, layout.undecidedUntilMs].reduce(earlier),
+  }
+}
+
+interface Steering {
+  readonly moves: Moves
+  readonly verdict: RolloutVerdict
+  readonly surplus?: readonly Task[] | undefined
+}
+
+function* steer(
+  course: Course,
+  { places, resting, undecidedUntilMs }: Layout,
+  silence: Silence,
+  traffic: Traffic | undefined,
+): Generator<PlanStep, Steering> {
+  const tally = new Tally(course, resting)
+  yield* inSteps(places, (place) => tally.add(place))
+  const { canary } = course
+  const canaries = canary && (yield* canariesOf(course, canary, places, tally))
+  // Replace nothing while a scale-down is undecided, because the slot might be removed.
+  const usual = tally.waitsUntil(undecidedUntilMs ?? 0) ? noMoves : nextMoves(course, tally, resting)
+  const moves = canaries
+    ? { ...usual, begun: [...usual.begun, ...canaries.begun], stopped: [...usual.stopped, ...canaries.stopped] }
+    : usual
+  const verdict = isUnderWay(course.service.rollout)
+    ? verdictOn(
+        course,
+        tally,
+        moves,
+        silence,
+        canaries && canaryVerdict(course, canary, { ...canaries, begun: moves.begun }, tally, traffic),
+      )
+    : { ...planProof(course, tally, silence), isHalted: false }
+  return { moves, surplus: canaries?.surplus, verdict: { ...verdict, wakeAtMs: earlier(verdict.wakeAtMs, tally.wakeAtMs) } }
+}
+
+/** Below level 3 an older manager may lead next, so an update must proceed as that release would do it. */
+function steerWithoutRecord({ view, service, spec, nowMs }: Course, layout: Layout): Steering {
+  if (layout.undecidedUntilMs !== undefined) return { moves: noMoves, verdict: noVerdict }
+  const places = layout.places.filter(({ occupancy }) => occupancy.state !== 'vacant')
+  const kept =
+    spec.placement.maxPerNode > 0
+      ? new Set(places.flatMap(({ occupancy }) => (occupancy.state === 'filled' ? [occupancy.task] : [])))
+      : undefined
+  const { tasks, wakeAtMs } = nextReplacements(places, new Freshness(view, service, spec, kept), nowMs)
+  return { moves: { ...noMoves, replaced: tasks }, verdict: { ...noVerdict, wakeAtMs } }
+}

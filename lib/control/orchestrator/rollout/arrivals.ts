@@ -1,0 +1,50 @@
+/** A moved task without checks counts as running before it listens. Its predecessor serves on until it has accepted a connection. Pure. */
+
+import { effectiveHealth } from '../../../model/health.js'
+import { levelOf } from '../../../model/level.js'
+import type { TaskPort } from '../../../model/port.js'
+import { restoresGood } from '../../../model/rollout.js'
+import type { Service } from '../../../model/service.js'
+import type { Task } from '../../../model/task.js'
+import type { Op } from '../../../protocol/store/command.js'
+import type { View } from '../../../protocol/store/index.js'
+import { portWaitOf, routedIn } from '../../../protocol/store/nouns/service/port-wait.js'
+import { ableTasks } from '../slots.js'
+import { isServing } from '../task-facts.js'
+import { isCurrent } from '../update.js'
+
+/** The ports on which the successor has yet to accept. Empty unless it has the program of the task that it relieves. */
+export function awaitedPortsOf(view: View, service: Service, task: Task, successor: Task): readonly TaskPort[] {
+  if (levelOf(view.cluster) < 6 || service.spec.update?.skipPortCheck || service.arrived?.includes(successor.handle)) return []
+  if (task.specVersion !== successor.specVersion && !isCurrent(view, task)) return []
+  // A version that has never accepted has no clients to lose.
+  if (isCurrent(view, successor) && portWaitOf(view, service) !== undefined && !restoresGood(service)) return []
+  const spec = view.spec(service.id, successor.specVersion)
+  return spec?.task.ready || effectiveHealth(spec?.task.health, undefined) ? [] : routedIn(spec)
+}
+
+export interface Arrival {
+  readonly task: Task
+  readonly ports: readonly TaskPort[]
+}
+
+/** The moved tasks that the leader has to probe. */
+export function arrivalsOf(view: View, service: Service): readonly Arrival[] {
+  if (service.spec.routes === undefined) return []
+  return [...view.census(service.id).eventful].flatMap((slot) => {
+    const [first, task] = servingIn(view, service, slot)
+    const ports = first && task ? awaitedPortsOf(view, service, first, task) : []
+    return task === undefined || ports.length === 0 ? [] : { task, ports }
+  })
+}
+
+/** Adds these tasks to the record, and drops those that have taken over. */
+export function arrivalOps(view: View, service: Service, accepting: readonly Task[]): readonly Op[] {
+  if (accepting.length === 0) return []
+  const waiting = service.arrived?.filter((handle) => servingIn(view, service, view.task(handle)?.slot ?? 0).length > 1) ?? []
+  return [{ op: 'service.arrived', id: service.id, tasks: [...waiting, ...accepting.map(({ handle }) => handle)] }]
+}
+
+function servingIn(view: View, { id }: Service, slot: number): readonly Task[] {
+  return ableTasks(view, [...view.tasksOfSlot(id, slot)]).filter(isServing)
+}

@@ -1,0 +1,106 @@
+/** Decides whether a canary waits, fails or is promoted. Pure. */
+
+import { type OpenCanary, periodOf, promotionAtMs, type VersionCounts } from '../../../model/canary.js'
+import { trafficDoubt, trafficFault, trafficText } from '../../../model/canary-traffic.js'
+import { isFailing, isUnready } from '../../../model/health.js'
+import { trialFromMs } from '../../../model/rollout.js'
+import type { Task } from '../../../model/task.js'
+import { isMeantToRun, isOver, isServing, nodeIsGone } from '../task-facts.js'
+import type { Canaries } from './canary-tasks.js'
+import { type Course, hasCanariesBeside } from './course.js'
+import { type Failure, nameOf } from './failure.js'
+import type { Tally } from './tally.js'
+
+/** The sum of what the proxies have counted. It lives in the leader's memory, and the planner runs again when it changes. */
+export interface Traffic extends VersionCounts {
+  readonly period: string
+  /** The leader's time when it asked the proxies. */
+  readonly askedAtMs: number
+}
+
+/** Takes a service id. Undefined until the proxies have been asked. */
+export type TrafficOf = (service: string) => Traffic | undefined
+
+export type CanaryVerdict =
+  | { readonly type: 'failed'; readonly failure: Failure }
+  | { readonly type: 'watching'; readonly sinceMs: number }
+  | { readonly type: 'promoted'; readonly reason: string }
+  | { readonly type: 'waits'; readonly reason: string }
+  /** Nothing under way will give this slot a ready canary, so the rollout's deadline runs. */
+  | { readonly type: 'stuck'; readonly task: Task | undefined }
+  /** The evidence does not suffice. The rollout's deadline runs until it does. */
+  | { readonly type: 'doubted'; readonly failure: Failure }
+
+export function canaryVerdict(
+  course: Course,
+  canary: OpenCanary,
+  canaries: Canaries,
+  tally: Tally,
+  counted: Traffic | undefined,
+): CanaryVerdict {
+  const { service, spec, policy } = course
+  const traffic = counted?.period === periodOf(service) ? counted : undefined
+  const tasks = canaries.slots.flatMap(({ task }) => task ?? [])
+  const fault = traffic && trafficFault(traffic, canary.maxErrorRate)
+  if (fault !== undefined) return { type: 'failed', failure: { reason: fault, task: tasks[0] } }
+  // A policy that tolerates failures would let a crash loop go on for ever.
+  for (const [slot, { reason, task }] of tally.failures)
+    if (tally.failedAgain.has(slot))
+      return { type: 'failed', failure: { task, reason: `${reason}; the canary has failed twice` } }
+  const missing = canaries.slots.filter(({ task }) => task === undefined || !isServing(task) || isFailing(task))
+  const [first] = missing
+  const promotion = `waits for skein rollout promote ${spec.name}, or skein rollout abort ${spec.name}`
+  if (first !== undefined) {
+    const { task } = first
+    // An operator who has seen the canaries ready decides, also if a database is away meanwhile.
+    if (canary.stage === 'watching' && canary.promote === 'manual')
+      return {
+        type: 'waits',
+        reason: `${promotion}; ${task && isUnready(task) ? `${nameOf(course, task)} is ${task.message}` : 'a canary does not serve'}`,
+      }
+    // With stop-first, the next canary waits until the last has passed its trial.
+    const isMoving =
+      missing.some((each) => isUnderWayIn(course, each, tally)) ||
+      (!hasCanariesBeside(course) && tally.settling > 0) ||
+      canaries.begun.some(({ specVersion }) => specVersion === service.specVersion)
+    return isMoving ? { type: 'waits', reason: startsText(canaries) } : { type: 'stuck', task }
+  }
+  if (course.port !== undefined && tasks.length > 0) return { type: 'waits', reason: course.port.why ?? startsText(canaries) }
+  const earliestMs = trialFromMs(service, service.rollout?.startedAtMs ?? 0)
+  const sinceMs = tasks.reduce((latest, { observedAtMs }) => Math.max(latest, observedAtMs), earliestMs)
+  const isOnTrial = tally.waitsUntil(sinceMs + policy.monitorMs)
+  if (canary.stage === 'starting')
+    return isOnTrial ? { type: 'waits', reason: startsText(canaries) } : { type: 'watching', sinceMs }
+  const atMs = promotionAtMs(service, canary)
+  if (atMs === undefined) return { type: 'waits', reason: promotion }
+  const after = `${Number(canary.promote) / 1000} s`
+  const waits = { type: 'waits', reason: `watches the canary for ${after}` } as const
+  if (tally.waitsUntil(atMs) || isOnTrial) return waits
+  if (tasks.length === 0)
+    return {
+      type: 'doubted',
+      failure: { reason: `no slot is left for a canary; add a replica, or run skein rollout promote ${spec.name}` },
+    }
+  if (spec.routes === undefined)
+    return { type: 'promoted', reason: `promoted after ${after}; without a route, no requests are counted` }
+  // A new leader has no counts at first, and must not take that for a canary without errors.
+  if (traffic === undefined || traffic.askedAtMs < atMs) return waits
+  const doubt = trafficDoubt(traffic, canary.maxErrorRate)
+  if (doubt !== undefined) return { type: 'doubted', failure: { reason: doubt, task: tasks[0] } }
+  return { type: 'promoted', reason: `promoted after ${after}; ${trafficText(traffic)}` }
+}
+
+/** True if the slot will get a ready canary or a failure without further help. */
+function isUnderWayIn(course: Course, { place, task }: Canaries['slots'][number], tally: Tally): boolean {
+  if (place.slot.tasks.some((other) => !isMeantToRun(other) && !isOver(other) && !nodeIsGone(course.view, other))) return true
+  if (task === undefined) return hasCanariesBeside(course)
+  if (tally.isUnplaced(task)) return false
+  if (isServing(task)) return !isUnready(task)
+  return (
+    task.node === undefined || (task.observed !== task.desired && (hasCanariesBeside(course) || !tally.failed.has(task.slot)))
+  )
+}
+
+function startsText({ slots: { length } }: Canaries): string {
+  return `starts ${length === 1 ? '1 canary' : `${length} canaries`}`
+}

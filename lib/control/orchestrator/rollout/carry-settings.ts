@@ -1,0 +1,83 @@
+/** Copies single settings from later specs into the spec of an earlier version. Pure. */
+import { isDeepStrictEqual } from 'node:util'
+import type { LastingChange } from '../../../model/rollout.js'
+import type { ServiceSpec } from '../../../model/service.js'
+import { fieldOf, type Item, itemsOf } from '../../../model/spec-settings.js'
+
+export interface Carried extends LastingChange {
+  /** The spec that has the setting's value. */
+  readonly from: ServiceSpec
+}
+
+/** For each list whose items lead to a port of the task, the option that names that port. */
+const targetOptions: Readonly<Record<string, string>> = { routes: 'port', ports: 'target' }
+
+/** @param changes Oldest first. */
+export function carrySettings(source: ServiceSpec, changes: readonly Carried[]): ServiceSpec {
+  let spec = source
+  for (const from of new Set(changes.map((change) => change.from))) {
+    const own = changes.filter((change) => change.from === from)
+    const targets = earlierTargets(spec, from, changes)
+    for (const field of new Set(own.map(({ path: [field = ''] }) => field))) {
+      const paths = own.flatMap(({ path }) => (path[0] === field ? [path.slice(1)] : []))
+      const needsWhole = (field === 'backup' || field === 'preDeploy') && spec[field] === undefined
+      const isWhole = needsWhole || paths.some((path) => path.length === 0)
+      spec = withKey(spec, field, isWhole ? fieldOf(from, field) : mergedField({ spec, from, targets }, field, paths))
+    }
+  }
+  return spec
+}
+
+interface Merge {
+  readonly spec: ServiceSpec
+  readonly from: ServiceSpec
+  readonly targets: ReadonlyMap<unknown, unknown>
+}
+
+function mergedField({ spec, from, targets }: Merge, field: string, paths: readonly (readonly string[])[]): unknown {
+  const [items, later] = [itemsOf(spec, field), itemsOf(from, field)]
+  const target = targetOptions[field]
+  for (const [key = '', option] of paths) {
+    const [old, item] = [items.get(key), later.get(key)] as readonly (Item | undefined)[]
+    if (item === undefined) items.delete(key)
+    else if (option !== undefined && old !== undefined) items.set(key, withKey(old, option, item[option]))
+    else items.set(key, target && targets.has(item[target]) ? withKey(item, target, targets.get(item[target])) : item)
+  }
+  const entries = field === 'ports' ? inOrderOf(spec, items) : [...items]
+  // Keep the user's spelling where possible, so that the next deploy finds no difference.
+  const same = [spec, from].find((each) =>
+    field === 'ports' ? isDeepStrictEqual([...itemsOf(each, field)], entries) : isDeepStrictEqual(itemsOf(each, field), items),
+  )
+  if (same !== undefined) return fieldOf(same, field)
+  if (items.size === 0) return undefined
+  return target || field === 'dependsOn' ? entries.map(([, item]) => item) : Object.fromEntries(entries)
+}
+
+/** A port that is published under another number keeps its place, because the first port is the default of routes and checks. */
+function inOrderOf(spec: ServiceSpec, ports: ReadonlyMap<string, unknown>): readonly (readonly [string, unknown])[] {
+  const old = [...itemsOf(spec, 'ports')]
+  const places = new Map<unknown, number>(old.map(([key, port], index) => [ports.has(key) ? key : (port as Item).target, index]))
+  const placeOf = ([key, port]: [string, unknown]): number => places.get(key) ?? places.get((port as Item).target) ?? old.length
+  return [...ports].sort((a, b) => placeOf(a) - placeOf(b))
+}
+
+/** Maps each port to which a later version has moved the task to the port on which `spec` listens. */
+function earlierTargets(spec: ServiceSpec, from: ServiceSpec, changes: readonly Carried[]): ReadonlyMap<unknown, unknown> {
+  const pairs = Object.entries(targetOptions).flatMap(([field, option]) => {
+    const apart = new Set(changes.flatMap(({ path, madeVersion }) => (madeVersion && path[0] === field ? [path[1]] : [])))
+    const targetsOf = (each: ServiceSpec) =>
+      new Set([...itemsOf(each, field)].flatMap(([key, item]) => (apart.has(key) ? [] : [(item as Item)[option]])))
+    const [before, after] = [targetsOf(spec), targetsOf(from)]
+    const [gone, come] = [[...before].filter((each) => !after.has(each)), [...after].filter((each) => !before.has(each))]
+    // A route that was pointed at another port of the earlier version shows no move.
+    const known = new Set([...itemsOf(spec, 'ports').values()].flatMap((port) => [(port as Item).name, (port as Item).target]))
+    const moves = gone.length === come.length ? come.map((each, index) => [each, gone[index]] as const) : []
+    return moves.filter(([each]) => !known.has(each))
+  })
+  return new Map(pairs)
+}
+
+/** Undefined removes the key. */
+function withKey<T extends object>(object: T, key: string, value: unknown): T {
+  return Object.fromEntries(Object.entries({ ...object, [key]: value }).filter(([, each]) => each !== undefined)) as T
+}

@@ -1,0 +1,43 @@
+/** What all rules of one plan know about a service. Pure. */
+
+import type { OpenCanary } from '../../../model/canary.js'
+import type { ResolvedServiceSpec, Service } from '../../../model/service.js'
+import type { PortWait } from '../../../protocol/store/nouns/service/port-wait.js'
+import type { View } from '../../../protocol/store/view.js'
+import type { Gate } from '../gate-state.js'
+import type { Standings } from '../stops/standing.js'
+import type { Freshness } from '../update.js'
+import type { Policy } from './policy.js'
+
+export interface Course {
+  readonly view: View
+  readonly service: Service
+  readonly spec: ResolvedServiceSpec
+  readonly nowMs: number
+  readonly policy: Policy
+  readonly freshness: Freshness
+  readonly standings: Standings
+  readonly gate: Gate
+  /** Set while a canary holds the rollout back. */
+  readonly canary?: OpenCanary | undefined
+  /** Set until the version's routed ports have accepted a connection. Its running tasks prove nothing meanwhile. */
+  readonly port?: PortWait | undefined
+}
+
+/**
+ * With start-first, canaries run beside the old tasks of their slots. The usual rules then see only the old tasks, and treat them as
+ * during a pause, while `canary-tasks` keeps the canaries. With stop-first, the usual rules update the canaries' slots.
+ */
+export function hasCanariesBeside({ canary, policy }: Course): boolean {
+  return canary !== undefined && policy.order === 'start-first'
+}
+
+/** True while no further slot may get the current version. */
+export function isHeld(course: Course): boolean {
+  return isStopped(course) || hasCanariesBeside(course)
+}
+
+/** True while no task of the current version may be added, not even a canary. */
+export function isStopped({ service, gate }: Course): boolean {
+  return service.rollout?.phase === 'paused' || gate.state !== 'open'
+}

@@ -1,0 +1,114 @@
+/** Begins and ends paced drains, and refuses what a service's budget can never allow. `exchange` moves the tasks. Pure. */
+import { isDeepStrictEqual } from 'node:util'
+import { SkeinError } from '../../../base/errors.js'
+import { levelOf } from '../../../model/level.js'
+import type { Node } from '../../../model/node.js'
+import { resolveServiceSpec } from '../../../model/resolve-service.js'
+import { defaultDrainTimeoutMs, stoppedNamesMax } from '../../../model/rollout.js'
+import type { Service, ServiceSpec } from '../../../model/service.js'
+import type { Task } from '../../../model/task.js'
+import { invalid } from '../../../model/validate.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { homesOfTask } from '../../../protocol/store/nouns/volume/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import { roomFor } from '../../../scheduler/index.js'
+import type { PlanStep } from '../plan.js'
+import { isLingering, isNodeAway, isOfGlobalService, isServing } from '../task-facts.js'
+import { policyOf } from './policy.js'
+
+/**
+ * The operations that follow the `node.update` of a drain.
+ * @param by The requesting node, if a node drains itself. It may not prolong an operator's drain.
+ * @param holdMs How long tasks run that no other node can take.
+ */
+export function drainOps(view: View, node: Node, by: string | undefined, holdMs: number | undefined): readonly Op[] {
+  if (levelOf(view.cluster) < 3) return []
+  if (node.availability === 'drain' && (holdMs === undefined || by !== undefined)) return []
+  return [{ op: 'node.drain', id: node.id, timeoutMs: holdMs ?? defaultDrainTimeoutMs, isHolding: holdMs !== undefined }]
+}
+
+/** Ends the drains whose time is over. Their nodes then count as lost, and the next plan stops the tasks that are left. */
+export function* planDrains(view: View, nowMs: number): Generator<PlanStep, void> {
+  for (const { id, drain } of [...view.nodes()]) {
+    if (drain === undefined || drain.isExpired || ![...view.sharesOfNode(id)].some(({ meantToRun }) => meantToRun > 0)) continue
+    const { untilMs } = drain
+    if (nowMs < untilMs) {
+      yield { ops: [], wakeAtMs: untilMs }
+      continue
+    }
+    const left = [...view.tasksOfNode(id)].filter(
+      (task) => isServing(task) && isLingering(view, task) && !isOfGlobalService(view, task),
+    )
+    yield { ops: [{ op: 'node.drained', id, untilMs, stopped: namesOf(view, left), isExpired: true }], wakeAtMs: undefined }
+  }
+}
+
+/** Records on their nodes the tasks that a drain stops because no other node can take them. */
+export function strandedOps(view: View, tasks: readonly Task[]): readonly Op[] {
+  return [...new Set(tasks.map(({ node }) => node ?? ''))].flatMap((id): Op[] => {
+    const drain = view.node(id)?.drain
+    const stopped = namesOf(
+      view,
+      tasks.filter(({ node }) => node === id),
+    )
+    return drain === undefined ? [] : [{ op: 'node.drained', id, untilMs: drain.untilMs, stopped, isExpired: false }]
+  })
+}
+
+function namesOf(view: View, tasks: readonly Task[]): readonly string[] {
+  return tasks
+    .slice(0, stoppedNamesMax)
+    .map(
+      ({ namespace, service, specVersion, slot }) =>
+        `${namespace === undefined ? '' : `${namespace}/`}${view.spec(service, specVersion)?.name}.${slot}`,
+    )
+}
+
+/** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the drain would have to break the budget of a service */
+export function refuseDrainOverBudget(view: View, node: Node): void {
+  if (node.state === 'down' || node.availability === 'drain') return
+  for (const service of view.services()) {
+    const { name, availability } = service.spec
+    if (availability === undefined || !view.runningOfService(service.id).has(node.id)) continue
+    const least = leastRunningInDrain(view, service, node)
+    if (least >= availability.minRunning) continue
+    const words = `node ${node.name} cannot be drained: service ${name} has availability.minRunning ${availability.minRunning}, but only ${least} would keep running; lower it to at most ${least}, add replicas, or make room on other nodes`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'availability.minRunning' })
+  }
+}
+
+/** The fewest tasks that run during the gentlest possible drain. Tasks on other drained nodes need room too. */
+function leastRunningInDrain(view: View, service: Service, drained: Node): number {
+  const spec = view.spec(service.id, service.specVersion)
+  let [running, leaving] = [0, 0]
+  for (const [id, count] of view.runningOfService(service.id)) {
+    if (isNodeAway(view.node(id))) continue
+    running += count
+    if (id === drained.id || view.node(id)?.availability === 'drain') leaving += count
+  }
+  if (spec === undefined || spec.mode.isGlobal) return running - leaving
+  const bound = [...view.tasksOfNode(drained.id)].filter(
+    (task) => task.service === service.id && isServing(task) && homesOfTask(view, task).length > 0,
+  )
+  // The services that it runs with leave the node too.
+  const anywhere = { ...spec, placement: { ...spec.placement, with: [] } }
+  const room = roomFor(view, service.id, anywhere, leaving, { closed: drained.id })
+  const stranded = leaving - Math.min(leaving - bound.length, room)
+  const { replicas } = spec.mode
+  // Slots that are down for a moment only delay a stop-first move, so judge that by the replicas.
+  if (stranded === 0) return policyOf(service, spec).order === 'stop-first' ? replicas - 1 : replicas
+  return Math.min(running, replicas) - stranded
+}
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC if the update must stop running tasks first and the budget allows none to stop */
+export function refuseUpdateOverBudget(view: View, was: Service, spec: ServiceSpec): void {
+  const minRunning = spec.availability?.minRunning ?? 0
+  if (minRunning === 0 || view.runningOfService(was.id).size === 0 || isDeepStrictEqual(was.spec.task, spec.task)) return
+  const { resolved } = resolveServiceSpec(spec, undefined, was.namespace)
+  // The autoscaler adds the replica that a stop-first update needs.
+  const replicas = spec.autoscale?.max ?? resolved.mode.replicas
+  if (minRunning !== replicas) return
+  if (policyOf({ spec }, resolved).order === 'start-first') return
+  const words = `lets none of the ${replicas} tasks stop, so a stop-first update cannot begin; expected at most ${replicas - 1}, or update.order start-first`
+  throw invalid('availability.minRunning', words, minRunning)
+}

@@ -1,0 +1,50 @@
+// Reads a slot that may hold two live tasks. Pure.
+
+import type { Task } from '../../../model/task.js'
+import { hasRoomFor } from '../../../scheduler/index.js'
+import { ableTasks, occupancyOf, type Slot } from '../slots.js'
+import { standing } from '../stops/standing.js'
+import { isServing, mustLeave } from '../task-facts.js'
+import type { Place } from '../update.js'
+import { type Course, hasCanariesBeside, isHeld } from './course.js'
+import { versionFor, versionForMove } from './next-version.js'
+
+/** Reads a slot. In an exchange, the slot is filled by its running task, the incumbent, and also has a `successor`. */
+export function placeOf(course: Course, whole: Slot): Place {
+  const { view, service, nowMs, canary } = course
+  const slot =
+    canary && hasCanariesBeside(course)
+      ? { ...whole, tasks: whole.tasks.filter((task) => task.specVersion < canary.fromVersion) }
+      : whole
+  const specVersion = versionFor(course, slot) ?? service.specVersion
+  const isCurrent = specVersion === service.specVersion
+  const spec = isCurrent ? course.spec : (view.spec(service.id, specVersion) ?? course.spec)
+  const place = { slot, occupancy: occupancyOf(view, slot, isCurrent ? service : { ...service, specVersion }, spec, nowMs) }
+  const able = slot.tasks.length < 2 ? [] : ableTasks(view, slot.tasks)
+  const [incumbent, successor] = [able.find(isServing), able.at(-1)]
+  if (incumbent === undefined || successor === undefined || incumbent === successor) return place
+  const occupancy = { state: 'filled', task: incumbent } as const
+  if (movesBeforeUpdate(course, incumbent, successor)) return { slot, occupancy }
+  if (isSuccessorWanted(course, incumbent, successor)) return { slot, occupancy, successor }
+  // After a restart, a superseded canary can be the older task of its slot. The good task stays all the same.
+  const isFormerCanary = incumbent.specVersion > successor.specVersion && !course.freshness.isCurrent(incumbent)
+  if (isFormerCanary && course.standings.of(successor) === standing.good) return place
+  // A task whose node has returned gives way to its running replacement, but never to a version that is being rolled back.
+  return course.freshness.isCurrent(successor) || successor.specVersion === incumbent.specVersion ? place : { slot, occupancy }
+}
+
+/** A drain has a deadline, so a good task does not wait for an unproven successor that may never serve. It moves as it is. */
+function movesBeforeUpdate(course: Course, incumbent: Task, successor: Task): boolean {
+  const { view, service, standings } = course
+  if (service.rollout?.done !== 0 || !mustLeave(view, incumbent)) return false
+  if (successor.specVersion === versionForMove(course, incumbent) || standings.of(successor) >= standing.onTrial) return false
+  const own = view.spec(service.id, incumbent.specVersion)
+  return own !== undefined && standings.of(incumbent) === standing.good && hasRoomFor(view, service, own, () => true)
+}
+
+function isSuccessorWanted(course: Course, incumbent: Task, successor: Task): boolean {
+  const { view, freshness } = course
+  if (course.service.rebalance?.moves.some(({ to }) => to === successor.handle)) return true
+  if (mustLeave(view, incumbent) && successor.specVersion === versionForMove(course, incumbent)) return true
+  return !freshness.isCurrent(incumbent) && freshness.isCurrent(successor) && (!isHeld(course) || isServing(successor))
+}

@@ -1,0 +1,105 @@
+/** The policy of a rollout with its defaults, and the limits that follow from it. Pure. */
+
+import { testMonitorMs } from '../../../base/test-settings.js'
+import { healthDeadlineMs, reportedDeadlineMs } from '../../../model/health.js'
+import { defaultMonitorMs, lastGood } from '../../../model/rollout.js'
+import type { UpdatePolicy } from '../../../model/rollout-policy.js'
+import type { ResolvedServiceSpec, Service } from '../../../model/service.js'
+import { specFields } from '../../../model/spec-fields.js'
+import type { Task } from '../../../model/task.js'
+import { defaultOrder } from '../../../model/update-order.js'
+
+export interface Policy extends Required<Omit<UpdatePolicy, 'parallelism' | 'skipPortCheck' | 'canary'>> {
+  /** Undefined: one slot first, then as many as are done. Infinity: all. */
+  readonly parallelism: number | undefined
+  readonly minRunning: number
+  /** The spec sets `progressDeadlineMs`, so no health check extends it. */
+  readonly isDeadlineGiven: boolean
+}
+
+/** A shorter time fails programs that start slowly. A longer time leaves a stop-first slot down for longer. */
+const defaultProgressDeadlineMs = 60_000
+/** The part of the slots that may be interrupted at once by default. More is quicker, but takes more capacity away. */
+const defaultInterruptedPart = 0.1
+
+/** The rollback policy applies until a rollback has ended, and the update policy at all other times. */
+export function policyOf(
+  { spec: given, rollout, kept, imageVolumesVersion = 0 }: Pick<Service, 'spec' | 'rollout' | 'kept' | 'imageVolumesVersion'>,
+  { task }: ResolvedServiceSpec,
+): Policy {
+  const { update = {} } = given
+  const rollback = rollout?.phase === 'rolled-back' ? undefined : rollout?.rollback
+  const own: UpdatePolicy = rollback === undefined ? update : (rollback.policy ?? given.rollback ?? {})
+  const rows = specFields[rollback === undefined ? 'update' : 'rollback'].fields
+  const givenDeadlineMs = own.progressDeadlineMs ?? update.progressDeadlineMs
+  // A start-first successor would begin with an empty volume at its image's VOLUME.
+  const usualOrder = imageVolumesVersion >= (lastGood(kept)?.specVersion ?? 1) ? 'stop-first' : defaultOrder(task)
+  return {
+    parallelism: own.parallelism === 0 ? Number.POSITIVE_INFINITY : own.parallelism,
+    delayMs: own.delayMs ?? rows.delayMs.default,
+    order: task.selfFenceAfterMs === undefined ? (own.order ?? update.order ?? usualOrder) : 'stop-first',
+    onFailure: own.onFailure ?? rows.onFailure.default,
+    monitorMs: own.monitorMs ?? update.monitorMs ?? testMonitorMs ?? defaultMonitorMs,
+    maxFailureRatio: own.maxFailureRatio ?? rows.maxFailureRatio.default,
+    progressDeadlineMs: givenDeadlineMs ?? Math.max(defaultProgressDeadlineMs, healthDeadlineMs(task.health)),
+    isDeadlineGiven: givenDeadlineMs !== undefined,
+    minRunning: given.availability?.minRunning ?? 0,
+  }
+}
+
+/** The time that a starting task has to get healthy. */
+export function timeToHealthMs({ progressDeadlineMs, isDeadlineGiven }: Policy, task: Task): number {
+  return isDeadlineGiven ? progressDeadlineMs : Math.max(progressDeadlineMs, reportedDeadlineMs(task))
+}
+
+/** Counts over the slots of a service. */
+export interface Counts {
+  readonly total: number
+  /** Slots with a running task of any version. */
+  readonly serving: number
+  /** Slots that should run and do not. Slots that have failed, or that never found a node, are left out. */
+  readonly down: number
+  /** Slots that run and have a second task, which starts or stops. */
+  readonly doubled: number
+  /** Slots whose new task has not yet run for `settleMs`. */
+  readonly settling: number
+  readonly done: number
+}
+
+/** How long a new task runs before its slot makes way for the next. A fixed parallelism does not wait for `monitorMs`. */
+export function settleMs({ parallelism, monitorMs, delayMs }: Policy): number {
+  return parallelism === undefined ? Math.max(monitorMs, delayMs) : delayMs
+}
+
+/** How long an old task stays beside its running successor: for the whole monitoring, where that does not slow the rollout. */
+export function overlapMs({ parallelism, monitorMs }: Policy, total: number): number {
+  return parallelism === undefined || parallelism >= total ? monitorMs : 0
+}
+
+/** The most slots that are interrupted, or moved, at once. */
+function widthOf({ parallelism }: Policy, total: number): number {
+  return parallelism ?? Math.max(1, Math.floor(total * defaultInterruptedPart))
+}
+
+/** How many running tasks may be stopped now although no successor runs. Updates, drains and moves share this budget. */
+export function stopsAllowed(policy: Policy, { total, serving, down }: Counts): number {
+  return Math.max(0, Math.min(widthOf(policy, total) - down, serving - policy.minRunning))
+}
+
+/** How many more slots may begin their update now. */
+export function updatesAllowed(policy: Policy, counts: Counts): number {
+  const { down, doubled, settling, done } = counts
+  const paced = (policy.parallelism ?? Math.max(1, done)) - down - doubled - settling
+  return Math.max(0, policy.order === 'start-first' ? paced : Math.min(paced, movesAllowed(policy, counts)))
+}
+
+/** How many more tasks may begin to leave their node now. A move keeps the version, so nothing has to be monitored. */
+export function movesAllowed(policy: Policy, counts: Counts): number {
+  const most = policy.order === 'start-first' ? widthOf(policy, counts.total) : stopsAllowed(policy, counts)
+  return Math.max(0, most - counts.doubled)
+}
+
+/** True if so many slots have failed that `onFailure` applies. */
+export function hasTooManyFailures({ onFailure, maxFailureRatio }: Policy, failed: number, total: number): boolean {
+  return onFailure !== 'continue' && failed > 0 && failed / Math.max(total, failed) > maxFailureRatio
+}

@@ -1,0 +1,71 @@
+/** Chooses the tasks whose routed ports the leader probes, and judges their answers. Pure. */
+
+import { isFailing } from '../../../model/health.js'
+import type { TaskPort } from '../../../model/port.js'
+import type { Service } from '../../../model/service.js'
+import { type Task, taskId } from '../../../model/task.js'
+import type { Op } from '../../../protocol/store/command.js'
+import type { View } from '../../../protocol/store/index.js'
+import { portWaitOf, routedPortsOf } from '../../../protocol/store/nouns/service/port-wait.js'
+import { isServing } from '../task-facts.js'
+import { isCurrent } from '../update.js'
+import { nameOf } from './failure.js'
+import { policyOf } from './policy.js'
+
+/** A refusal is recorded from this age on. With less, every ordinary start would cost a write and show a complaint. */
+const quietMs = 3_000
+/** One task that accepts is enough. The tasks take turns, so that a few broken nodes fail no version. */
+const tasksPerRound = 4
+/** The pause grows with the task's age. A version that has failed may still begin to listen. */
+const pauseMs = { least: 50, most: 1_000, afterFailure: 5_000 }
+
+export interface PortProbe {
+  readonly service: Service
+  readonly tasks: readonly Task[]
+  readonly ports: readonly TaskPort[]
+  /** For how long the version has run. */
+  readonly ageMs: number
+  /** The time until the next round. */
+  readonly pauseMs: number
+}
+
+/** Undefined while the version has no task that could accept. */
+export function portProbeOf(view: View, service: Service, nowMs: number, round: number): PortProbe | undefined {
+  const all = [...view.tasksOfService(service.id)].filter(
+    (task) => isServing(task) && !isFailing(task) && isCurrent(view, task) && view.node(task.node ?? '')?.state === 'ready',
+  )
+  if (all.length === 0) return undefined
+  const oldestMs = all.reduce((oldest, { observedAtMs }) => Math.min(oldest, observedAtMs), nowMs)
+  const ageMs = nowMs - Math.max(oldestMs, service.rollout?.phaseAtMs ?? 0)
+  const from = (round % Math.ceil(all.length / tasksPerRound)) * tasksPerRound
+  const mostMs = portWaitOf(view, service)?.hasFailed ? pauseMs.afterFailure : pauseMs.most
+  return {
+    service,
+    tasks: all.slice(from, from + tasksPerRound),
+    ports: routedPortsOf(view, service),
+    ageMs,
+    pauseMs: Math.min(mostMs, Math.max(pauseMs.least, ageMs / 4)),
+  }
+}
+
+/**
+ * Only a refusal after the deadline fails the version, so a time without a leader fails none.
+ * @param problems For each task of the probe, why a port did not accept.
+ */
+export function opsAfterProbe(view: View, probe: PortProbe, problems: readonly (string | undefined)[]): readonly Op[] {
+  const { service, tasks, ageMs } = probe
+  const { id, specVersion, rollout } = service
+  const [spec, known] = [view.spec(id, specVersion), portWaitOf(view, service)]
+  const accepting = tasks.find((_, at) => problems[at] === undefined)
+  const task = accepting ?? tasks[0]
+  if (task === undefined || spec === undefined) return []
+  const op = { op: 'service.probed', id, specVersion, task: taskId(task) } as const
+  if (accepting !== undefined) return [{ ...op, state: 'accepted', why: '' }]
+  const [name, { progressDeadlineMs }] = [nameOf({ view, spec }, task), policyOf(service, spec)]
+  if (ageMs >= progressDeadlineMs && !known?.hasFailed && rollout?.phase !== 'paused') {
+    const limit = `${progressDeadlineMs / 1000} s (${rollout?.rollback ? 'rollback' : 'update'}.progressDeadlineMs)`
+    return [{ ...op, state: 'failed', why: `${name} accepted no connection within ${limit}: ${problems[0]}` }]
+  }
+  if (ageMs < quietMs || known?.why !== undefined) return []
+  return [{ ...op, state: 'waiting', why: `waits for ${name} to accept a connection: ${problems[0]}` }]
+}

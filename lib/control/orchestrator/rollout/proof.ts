@@ -1,0 +1,31 @@
+/** Decides whether a service's current version has proved itself. Pure. */
+import { levelOf } from '../../../model/level.js'
+import { hasEnded, isProven } from '../../../model/rollout.js'
+import type { Silence } from '../fencing.js'
+import { nothing, type PlanStep } from '../plan.js'
+import type { Course } from './course.js'
+import type { Tally } from './tally.js'
+
+/** `unconfirmed`: a task seems to have run for `monitorMs`, but its node may have died meanwhile. */
+export type Proof = 'none' | 'unconfirmed' | 'confirmed'
+
+/** A node's first contact with a leader may change no table, so the planner looks again after this time. */
+export const confirmAfterMs = 250
+
+export function proofOf({ view, service, port }: Course, { done }: Tally, { isUnheard }: Silence): Proof {
+  if (done === 0 || port !== undefined) return 'none'
+  const witnesses = [...view.runningOfService(service.id).keys()].filter((id) => view.node(id)?.state !== 'down')
+  // Without running tasks, the slots are done because their tasks have completed.
+  const isConfirmed = witnesses.length === 0 || witnesses.some((id) => view.node(id)?.state === 'ready' && !isUnheard?.(id))
+  return isConfirmed ? 'confirmed' : 'unconfirmed'
+}
+
+/** Records the proof of a version that no rollout watches, so that it outlives the tasks: a scale to zero, a restart, a restore. */
+export function planProof(course: Course, tally: Tally, silence: Silence): PlanStep {
+  const { view, service, nowMs } = course
+  const { id, specVersion, rollout } = service
+  if (levelOf(view.cluster) < 5 || isProven(service) || (rollout !== undefined && !hasEnded(rollout))) return nothing
+  const proof = proofOf(course, tally, silence)
+  if (proof === 'confirmed') return { ops: [{ op: 'service.proved', id, specVersion }], wakeAtMs: undefined }
+  return proof === 'none' ? nothing : { ops: [], wakeAtMs: nowMs + confirmAfterMs }
+}

@@ -1,0 +1,251 @@
+/**
+ * Makes the plan of a change by rehearsing it on a copy of the tables. The real planners, scheduler and store do the work; only
+ * the workers and the time are simulated. Pure.
+ */
+
+import { isDeepStrictEqual } from 'node:util'
+import { earlier } from '../../../base/clock.js'
+import { digestsOfFiles } from '../../../model/blob.js'
+import { openCanaryOf } from '../../../model/canary.js'
+import { changedFields } from '../../../model/changed-fields.js'
+import type { TaskObservation } from '../../../model/command.js'
+import { secretsOfRoutes } from '../../../model/http-route.js'
+import { inNamespace } from '../../../model/namespace.js'
+import type { Node } from '../../../model/node.js'
+import type { Service, ServiceSpec } from '../../../model/service.js'
+import type { DrainedService, ServicePlan } from '../../../model/service-plan.js'
+import { isTerminal, rank, type Task, type TaskState } from '../../../model/task.js'
+import { applyCommand } from '../../../protocol/store/apply.js'
+import type { Change } from '../../../protocol/store/changes.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { blobKey } from '../../../protocol/store/nouns/blob/rows.js'
+import { decide } from '../../../protocol/store/nouns/service/decide.js'
+import { portWaitOf } from '../../../protocol/store/nouns/service/port-wait.js'
+import type { Row } from '../../../protocol/store/rows.js'
+import { refusalOf } from '../../../protocol/store/store.js'
+import { Tables } from '../../../protocol/store/tables.js'
+import { type PlacementReport, placementSteps } from '../../../scheduler/index.js'
+import { chunksOf } from '../chunks.js'
+import { newDeploy } from '../new-try.js'
+import { planService } from '../replicated.js'
+import { isMeantToRun, nodeIsGone } from '../task-facts.js'
+import { arrivalOps, arrivalsOf } from './arrivals.js'
+import { drainOps, refuseUpdateOverBudget } from './drain.js'
+import { promotionOps } from './rollback.js'
+import { StepLog } from './step-log.js'
+import { unplacedOf } from './unplaced.js'
+
+export interface RehearsalOptions {
+  /** The raft index of the rows. */
+  readonly version: number
+  readonly nowMs: number
+  /** The namespace of the specs. Default: `default`. */
+  readonly namespace?: string
+  /** What to do about secrets, configs and networks that do not exist. */
+  readonly missing: 'refuse' | 'assume'
+}
+
+/**
+ * Plans each validated spec on the result of the earlier specs. Yields wherever the caller may pause.
+ * @throws {SkeinError} what the real change would be refused with, except for quotas
+ */
+export function* rehearse(
+  rows: Iterable<Row>,
+  specs: readonly ServiceSpec[],
+  options: RehearsalOptions,
+): Generator<void, readonly ServicePlan[]> {
+  const stage = new Stage(options)
+  for (const row of rows) yield stage.copy(row)
+  const plans: ServicePlan[] = []
+  for (const spec of specs) {
+    stage.assumeFilesOf(spec)
+    if (options.missing === 'assume') stage.assumeNeedsOf(spec)
+    plans.push(yield* stage.play(spec))
+  }
+  return plans
+}
+
+/** Plans the drain of a node, one service after the other. Yields wherever the caller may pause. */
+export function* rehearseDrain(
+  rows: Iterable<Row>,
+  node: Node,
+  options: RehearsalOptions,
+): Generator<void, readonly DrainedService[]> {
+  const stage = new Stage(options)
+  for (const row of rows) yield stage.copy(row)
+  return yield* stage.drain(node)
+}
+
+const most = Number.MAX_SAFE_INTEGER
+const unbounded = { tasks: most, services: most, specBytes: most, routes: most, ports: most }
+
+class Stage {
+  readonly #tables = new Tables()
+  readonly #namespace: string | undefined
+  #nowMs: number
+  #ids = 0
+
+  constructor({ version, nowMs, namespace }: RehearsalOptions) {
+    this.#namespace = namespace
+    this.#tables.version = version
+    this.#nowMs = nowMs
+  }
+
+  copy(row: Row): void {
+    if (row.kind !== 'kv' && row.kind !== 'tenantKey' && row.kind !== 'request' && row.kind !== 'audit') this.#tables.write(row)
+  }
+
+  /** A plan sends no files. */
+  assumeFilesOf({ task }: ServiceSpec): void {
+    for (const digest of digestsOfFiles(task)) {
+      const blob = { id: digest, digest, file: digest, sizeBytes: 0, sealed: new Uint8Array(), reservedUntilMs: 0, holders: [] }
+      const record = { ...blob, ...inNamespace(this.#namespace) }
+      this.#tables.write({ kind: 'blob', key: blobKey(this.#namespace, digest), record })
+    }
+  }
+
+  assumeNeedsOf({ routes, task: { secrets = [], configs = [], networks = [] } }: ServiceSpec): void {
+    const tables = this.#tables
+    const row = <Rest>(name: string, rest: Rest) => {
+      const id = this.#newId()
+      return {
+        key: id,
+        record: { id, name, labels: {}, createdAtMs: 0, updatedAtMs: 0, version: 0, ...inNamespace(this.#namespace), ...rest },
+      }
+    }
+    for (const name of new Set([
+      ...secrets.map((use) => (typeof use === 'string' ? use : use.secret)),
+      ...secretsOfRoutes(routes),
+    ]))
+      if (!tables.secretByName(name, this.#namespace))
+        tables.write({ kind: 'secret', ...row(name, { sealed: new Uint8Array() }) })
+    for (const name of configs.map((use) => (typeof use === 'string' ? use : use.config)))
+      if (!tables.configByName(name, this.#namespace)) tables.write({ kind: 'config', ...row(name, { data: new Uint8Array() }) })
+    for (const name of networks)
+      if (!tables.networkByName(name, this.#namespace)) tables.write({ kind: 'network', ...row(name, {}) })
+  }
+
+  *play(spec: ServiceSpec): Generator<void, ServicePlan> {
+    const tables = this.#tables
+    const was = tables.serviceByName(spec.name, this.#namespace)
+    const id = was?.id ?? this.#newId()
+    if (was !== undefined) refuseUpdateOverBudget(tables, was, spec)
+    // The plan assumes that dependencies become ready and that the pre-deploy task succeeds.
+    const { dependsOn: _dependsOn, preDeploy: _preDeploy, ...ungated } = spec
+    const write: Op = was
+      ? { op: 'service.update', id, spec: ungated }
+      : { op: 'service.create', id, spec: ungated, ...inNamespace(this.#namespace) }
+    this.#applyOverQuota([write, ...newDeploy(tables, id, spec)])
+    const log = new StepLog(tables, id)
+    const report = yield* this.#playOut(id, log, was?.specVersion ?? 0)
+    const unplaced = unplacedOf(tables, id, report)
+    const change = isDeepStrictEqual(was?.spec, spec) ? 'none' : 'update'
+    return {
+      name: spec.name,
+      action: was === undefined ? 'create' : change,
+      version: was?.version ?? 0,
+      spec,
+      changes: changedFields(was?.spec ?? { name: spec.name }, spec),
+      ...log.summary(),
+      ...(unplaced && { unplaced }),
+    }
+  }
+
+  *drain(node: Node): Generator<void, readonly DrainedService[]> {
+    const tables = this.#tables
+    const ids = new Set([...tables.tasksOfNode(node.id)].filter(isMeantToRun).map(({ service }) => service))
+    this.#apply([{ op: 'node.update', id: node.id, availability: 'drain' }, ...drainOps(tables, node, undefined, undefined)])
+    const plans: DrainedService[] = []
+    for (const { id, spec, specVersion, namespace } of [...ids].flatMap((id) => tables.service(id) ?? [])) {
+      const log = new StepLog(tables, id)
+      const unplaced = unplacedOf(tables, id, yield* this.#playOut(id, log, specVersion))
+      const plan = { name: spec.name, ...inNamespace(namespace), ...log.summary(), ...(unplaced && { unplaced }) }
+      if (plan.steps.length > 0 || unplaced) plans.push(plan)
+    }
+    return plans
+  }
+
+  /**
+   * Plays until the service is at rest or stuck. Returns the scheduler's last report on the service.
+   * @param wasVersion The canary of any later spec version is assumed to pass.
+   */
+  *#playOut(id: string, log: StepLog, wasVersion: number): Generator<void, PlacementReport | undefined> {
+    const tables = this.#tables
+    this.#assumeOpenPorts(tables.service(id) as Service)
+    for (;;) {
+      const { version } = tables
+      let wakeAtMs: number | undefined
+      let report: PlacementReport | undefined
+      for (const step of planService(tables, tables.service(id) as Service, this.#nowMs, () => Number.POSITIVE_INFINITY)) {
+        wakeAtMs = earlier(wakeAtMs, step.wakeAtMs)
+        yield* this.#carryOut(step.ops, log)
+      }
+      for (const step of placementSteps(tables, this.#nowMs)) {
+        if (step.report?.group.startsWith(id)) report = step.report
+        yield* this.#carryOut(step.ops, log)
+      }
+      yield* this.#carryOut([{ op: 'tasks.observe', updates: this.#obedientReports(id) }], log)
+      log.endRound()
+      const service = tables.service(id) as Service
+      const moved = arrivalsOf(tables, service).map(({ task }) => task)
+      if (moved.length > 0) this.#apply(arrivalOps(tables, service, moved))
+      if (service.specVersion > wasVersion && openCanaryOf(service)?.stage === 'watching') this.#apply(promotionOps(service))
+      if (log.isFull || tables.service(id)?.rollout?.stuckSinceMs !== undefined) return report
+      if (tables.version !== version) continue
+      if (wakeAtMs === undefined) return report
+      this.#nowMs = wakeAtMs
+    }
+  }
+
+  #assumeOpenPorts(service: Service): void {
+    if (portWaitOf(this.#tables, service) === undefined) return
+    this.#apply([
+      { op: 'service.probed', id: service.id, specVersion: service.specVersion, state: 'accepted', task: '', why: '' },
+    ])
+  }
+
+  #obedientReports(id: string): readonly TaskObservation[] {
+    const tables = this.#tables
+    const updates: TaskObservation[] = []
+    for (const slot of tables.census(id).unsteady) {
+      for (const task of tables.tasksOfSlot(id, slot)) {
+        const state = nodeIsGone(tables, task) ? undefined : obedientState(task)
+        if (state !== undefined) updates.push({ task: task.handle, state, message: '' })
+      }
+    }
+    return updates
+  }
+
+  *#carryOut(ops: readonly Op[], log: StepLog): Generator<void> {
+    yield
+    for (const chunk of chunksOf(ops)) yield log.note(this.#apply(chunk))
+  }
+
+  /** The caller has judged the end state of all specs. The steps towards it may exceed the quotas. */
+  #applyOverQuota(ops: readonly Op[]): void {
+    const tables = this.#tables
+    const decided = decide(tables, ops)
+    const tenant = this.#namespace === undefined ? undefined : tables.namespace(this.#namespace)
+    if (tenant) tables.write({ kind: 'namespace', key: tenant.name, record: { ...tenant, quota: unbounded } })
+    this.#apply(decided)
+    if (tenant) tables.write({ kind: 'namespace', key: tenant.name, record: tenant })
+  }
+
+  #apply(ops: readonly Op[]): readonly Change[] {
+    const index = this.#tables.version + 1
+    const command = { requestId: String(index), atMs: this.#nowMs, by: 'leader', ops: decide(this.#tables, ops) }
+    const { outcome, changes } = applyCommand(this.#tables, command, index)
+    if (!outcome.ok) throw refusalOf(outcome)
+    return changes
+  }
+
+  #newId(): string {
+    return `plan${String(++this.#ids).padStart(8, '0')}`
+  }
+}
+
+function obedientState(task: Task): TaskState | undefined {
+  if (task.node === undefined || isTerminal(task.observed)) return undefined
+  if (!isMeantToRun(task)) return 'shutdown'
+  return rank(task.observed) < rank(task.desired) ? task.desired : undefined
+}

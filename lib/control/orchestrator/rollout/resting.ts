@@ -1,0 +1,88 @@
+/** Splits the slots of a service into those that a plan must read and those that it only counts. Pure. */
+import { levelOf } from '../../../model/level.js'
+import { hasEnded } from '../../../model/rollout.js'
+import { type Census, type Share, sharesOf, steadyTaskOf } from '../../../protocol/store/nouns/task/census.js'
+import { nodeIsLost } from '../../../scheduler/index.js'
+import { slotAt } from '../slots.js'
+import { mustLeave } from '../task-facts.js'
+import type { Place } from '../update.js'
+import type { Course } from './course.js'
+
+/** The steady slots whose tasks may stay on their nodes. */
+export interface Resting {
+  readonly count: number
+  /** New slots that need nothing from the plan. They are not part of `count`. */
+  readonly newCount: number
+  /** The shares whose tasks do not match the current spec. */
+  readonly outdated: readonly Share[]
+  readonly outdatedCount: number
+  /** The number of current tasks by the time at which they began to run. Only times within the monitoring or the delay. */
+  readonly recent: ReadonlyMap<number, number>
+}
+
+export const noneResting: Resting = { count: 0, newCount: 0, outdated: [], outdatedCount: 0, recent: new Map() }
+
+/** `restless` lists the other slots, ascending. The cost grows with their number and with the nodes, not with the replicas. */
+export function surveyOf(course: Course): { readonly resting: Resting; readonly restless: Uint32Array } {
+  const { view, service, freshness, policy, nowMs } = course
+  const census = view.census(service.id)
+  const read = isCalm(course, census) ? census.eventful : census.unsteady
+  const restless = [...read.unordered]
+  const newCount = census.unsteady.size - read.size
+  const resting = { count: 0, newCount, outdated: [] as Share[], outdatedCount: 0, recent: new Map<number, number>() }
+  const recentFromMs = nowMs - Math.max(policy.monitorMs, policy.delayMs)
+  const note = (sinceMs: number, count: number): void => {
+    if (sinceMs > recentFromMs) resting.recent.set(sinceMs, (resting.recent.get(sinceMs) ?? 0) + count)
+  }
+  for (const { shares, steadySince } of census.cohorts.values()) {
+    const others: Share[] = []
+    for (const share of shares.values()) {
+      if (nodeIsLost(view, share) || mustLeave(view, share)) {
+        for (const slot of share.steady.unordered) restless.push(slot)
+        others.push(share)
+        continue
+      }
+      resting.count += share.steady.size
+      if (freshness.isCurrent(share)) continue
+      resting.outdated.push(share)
+      resting.outdatedCount += share.steady.size
+      others.push(share)
+    }
+    if (others.length === shares.size || ![...steadySince.keys()].some((sinceMs) => sinceMs > recentFromMs)) continue
+    for (const [sinceMs, count] of steadySince) note(sinceMs, count)
+    for (const { steady } of others)
+      for (const slot of steady) note(steadyTaskOf(slotAt(view, service.id, slot).tasks)?.observedAtMs ?? 0, -1)
+  }
+  return { resting, restless: new Uint32Array(restless).sort() }
+}
+
+/** True if no task is to be exchanged. No budget then depends on the new slots, and they only wait for their nodes. */
+function isCalm({ view, service, freshness }: Course, census: Census): boolean {
+  const { newByVersion } = census
+  if (newByVersion.size !== 1 || !newByVersion.has(service.specVersion) || service.rebalance?.state === 'moving') return false
+  if (levelOf(view.cluster) < 3 || (service.rollout !== undefined && !hasEnded(service.rollout))) return false
+  for (const share of sharesOf(census))
+    if (share.meantToRun > 0 && (nodeIsLost(view, share) || mustLeave(view, share) || !freshness.isCurrent(share))) return false
+  return true
+}
+
+/** From each outdated share, the lowest `count` slots that `accepts` takes. The lowest `count` overall are among them. */
+export function* restingOutdated(
+  { view, service }: Course,
+  { outdated }: Resting,
+  count: number,
+  accepts: (place: Place) => boolean,
+): Generator<Place> {
+  for (const { steady } of outdated) {
+    let left = count
+    for (const number of steady) {
+      if (left <= 0) break
+      const slot = slotAt(view, service.id, number)
+      const task = steadyTaskOf(slot.tasks)
+      const place = task && ({ slot, occupancy: { state: 'filled', task } } as const)
+      if (place === undefined || !accepts(place)) continue
+      left--
+      yield place
+    }
+  }
+}

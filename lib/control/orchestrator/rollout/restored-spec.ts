@@ -1,0 +1,132 @@
+/** Decides the spec after a rollback: the kept version, with the settings that were changed apart from a version since. Pure. */
+
+import { SkeinError } from '../../../base/errors.js'
+import { refuseCycle } from '../../../model/check-order.js'
+import { claimsOf } from '../../../model/handover.js'
+import { claimsOfTask, collide } from '../../../model/port.js'
+import type { RollbackCause } from '../../../model/rollout.js'
+import { guardingReturned, keepingGuards } from '../../../model/route-guards.js'
+import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../model/service.js'
+import { changedSettings, haveSameTemplate } from '../../../model/spec-settings.js'
+import { admitService } from '../../../protocol/store/nouns/namespace/admit.js'
+import { countAfterWrite, keepingCount, withReplicas } from '../../../protocol/store/nouns/service/autoscale.js'
+import { resolveIn } from '../../../protocol/store/nouns/service/ops.js'
+import { claimPorts } from '../../../protocol/store/nouns/service/published-ports.js'
+import type { View } from '../../../protocol/store/view.js'
+import { type Carried, carrySettings } from './carry-settings.js'
+
+export interface Restored {
+  readonly spec: ServiceSpec
+  /** Why the store would refuse the spec. */
+  readonly refusal?: SkeinError
+}
+
+/** Each try validates a whole spec on the leader. A field with more changes is kept or undone as a whole. */
+const singleTriesMax = 100
+
+export function restoredSpec(view: View, service: Service, cause: RollbackCause): Restored {
+  const changes = changesSince(view, service, cause.to)
+  // Where only added or removed ports set the versions apart, those ports are what the rollback undoes.
+  if (differsInVersion(view, service, cause.to)) {
+    const restored = restoredWith(view, service, cause, changes)
+    if (cause.failure === undefined || !bindsUntriedPort(view.spec(service.id, cause.to), restored)) return restored
+  }
+  // A later option must not bring back the route or port whose addition is undone.
+  const undone = new Set(changes.flatMap(({ path, madeVersion }) => (madeVersion ? path.join(' ') : [])))
+  const others = changes.filter(({ path, madeVersion }) => !madeVersion && !undone.has(path.slice(0, 2).join(' ')))
+  return restoredWith(view, service, cause, others)
+}
+
+/** A port of the node may be why the tasks found no room, and would then fail the rescue too. */
+function bindsUntriedPort(good: ResolvedServiceSpec | undefined, { spec, refusal }: Restored): boolean {
+  if (good === undefined || refusal !== undefined) return false
+  const tried = claimsOfTask(good.task)
+  return claimsOf(spec).bound.some((claim) => !tried.some((other) => collide(claim, other)))
+}
+
+function restoredWith(view: View, service: Service, cause: RollbackCause, changes: readonly Carried[]): Restored {
+  const { id, spec: present, kept } = service
+  const source = view.spec(id, cause.to)?.source ?? present
+  const guarded = (some: readonly Carried[]) =>
+    checked(view, service, cause, keepingGuards(present.routes, carrySettings(source, some), source))
+  const isRescue = cause.failure !== undefined
+  // A guard comes off only if somebody reads the warning, and the record shows that the guard came with a version.
+  const mayOpen = !isRescue && kept?.find(({ specVersion }) => specVersion === cause.to)?.isTracked
+  const whole = mayOpen
+    ? checked(view, service, cause, guardingReturned(present, carrySettings(source, changes), source))
+    : guarded(changes)
+  if (whole.refusal === undefined || (!isRescue && whole.refusal.code === 'ERR_SKEIN_OVER_QUOTA')) return whole
+  // The version's own routes, ports or dependencies may be impossible by now. A rescue then leaves the present ones.
+  const fallbacks = isRescue ? [[], ['routes'], ['ports'], ['dependsOn'], ['routes', 'ports', 'dependsOn']] : [[]]
+  for (const fields of fallbacks) {
+    const found = withWhatFits(changes, (some) => guarded([...some, ...asTheyAre(service, fields)]))
+    if (found !== undefined) return found
+  }
+  return whole
+}
+
+/** False if only lasting changes lie between the kept version and the present spec. */
+export function differsInVersion(view: View, service: Service, to: number): boolean {
+  const { id, spec } = service
+  const source = view.spec(id, to)?.source ?? spec
+  return (
+    !haveSameTemplate(source, spec) || changedSettings(carrySettings(source, changesSince(view, service, to)), spec).length > 0
+  )
+}
+
+/** Oldest first. A change has the value with which its version ended, whatever later versions have made of it. */
+function changesSince(view: View, service: Service, to: number): readonly Carried[] {
+  const { id, spec, kept = [], lasting = [], scaledVersion = 0 } = service
+  const changes = lasting
+    .filter(({ specVersion }) => specVersion > to)
+    .sort((a, b) => a.specVersion - b.specVersion)
+    .map((change) => {
+      const version = kept.find(({ specVersion }) => specVersion >= change.specVersion)
+      return { ...change, from: (version && view.spec(id, version.specVersion)?.source) ?? spec }
+    })
+  if (scaledVersion <= to && !changes.some(isScale)) return changes
+  // A scale answers the present load, and its budget must fit it.
+  return [...changes.filter((change) => !isScale(change)), ...asTheyAre(service, ['mode', 'autoscale', 'availability'])]
+}
+
+function isScale({ path: [field], madeVersion }: Carried): boolean {
+  return !madeVersion && (field === 'mode' || field === 'autoscale')
+}
+
+function asTheyAre({ spec, specVersion }: Service, fields: readonly string[]): readonly Carried[] {
+  return fields.map((field) => ({ path: [field], specVersion, from: spec }))
+}
+
+/** Leaves out the changes that the version cannot take, such as an `autoscale` that needs a later reservation. */
+function withWhatFits(changes: readonly Carried[], attempt: (some: readonly Carried[]) => Restored): Restored | undefined {
+  const ofFields = (...fields: readonly unknown[]) => changes.filter(({ path }) => fields.includes(path[0]))
+  const byField = [...new Set(changes.map(({ path }) => path[0]))].map((field) => ofFields(field))
+  const singles = byField.flatMap((group) => (group.length > singleTriesMax ? [] : group.map((change) => [change])))
+  let taken = new Set<Carried>()
+  let found: Restored | undefined
+  // Related fields come first, because one may be valid only with the other.
+  for (const group of [[], ofFields('ports', 'routes'), ofFields('mode', 'autoscale', 'availability'), ...byField, ...singles]) {
+    if (found !== undefined && group.every((change) => taken.has(change))) continue
+    const more = new Set([...taken, ...group])
+    const tried = attempt(changes.filter((change) => more.has(change)))
+    if (tried.refusal === undefined) [taken, found] = [more, tried]
+  }
+  return found
+}
+
+/** Checks what the store will check, because the leader would repeat a refused rollback forever. */
+function checked(view: View, service: Service, { failure }: RollbackCause, given: ServiceSpec): Restored {
+  const { id, namespace } = service
+  const spec = keepingCount(service, given)
+  const count = countAfterWrite(view, service, spec, { isNewVersion: true, atMs: 0 })
+  try {
+    const resolved = withReplicas(resolveIn(view, namespace, spec).resolved, count?.replicas)
+    refuseCycle(spec, (name) => view.serviceByName(name, namespace)?.spec)
+    admitService(view, { id, spec, resolved, isRescue: failure !== undefined })
+    claimPorts(view, id, resolved)
+    return { spec }
+  } catch (error) {
+    if (!(error instanceof SkeinError)) throw error
+    return { spec, refusal: error }
+  }
+}

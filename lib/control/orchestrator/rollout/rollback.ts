@@ -1,0 +1,87 @@
+/** Builds the operation that restores a kept version. Pure. */
+
+import { isDeepStrictEqual } from 'node:util'
+import { SkeinError } from '../../../base/errors.js'
+import { openCanaryOf } from '../../../model/canary.js'
+import { hasEnded, lastGood, type RollbackCause } from '../../../model/rollout.js'
+import type { Service } from '../../../model/service.js'
+import type { Op } from '../../../protocol/store/command.js'
+import type { View } from '../../../protocol/store/view.js'
+import { differsInVersion, restoredSpec } from './restored-spec.js'
+
+/**
+ * A rollback that an operator asks for. Without `to`, it restores the last good version that differs.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION, ERR_SKEIN_INVALID_OPTION
+ */
+export function requestedRollback(view: View, service: Service, to: number | undefined): Op {
+  const { spec, kept = [] } = service
+  const numbers = kept.map(({ specVersion }) => specVersion)
+  const target = to ?? defaultTarget(view, service)
+  if (target === undefined || kept.length === 0) {
+    const remedy =
+      kept.length === 0
+        ? 'only an update of its tasks makes one'
+        : `to restore a failed, unproven or equal version, name it with --to, or set to: ${numbers.join(' or ')}`
+    const words = `rollback: service ${spec.name} has no earlier version to return to; ${remedy}`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'no earlier version' })
+  }
+  if (numbers.includes(target)) return rollbackOp(view, service, { to: target })
+  const words = `to: expected an earlier version of ${spec.name} that is kept (${numbers.join(', ')}), got ${target}`
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'to', got: target })
+}
+
+/** Fails an unfinished update on request. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
+export function requestedAbort(view: View, service: Service): Op {
+  const { spec, rollout, kept } = service
+  if (rollout === undefined || hasEnded(rollout) || rollout.rollback !== undefined) {
+    const why =
+      rollout === undefined
+        ? 'it was never updated'
+        : hasEnded(rollout)
+          ? 'its last rollout has ended'
+          : 'it is being rolled back already'
+    const words = `service ${spec.name} has no update to abort: ${why}; see skein rollout status ${spec.name}`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'no rollout' })
+  }
+  const good = lastGood(kept)
+  if (good !== undefined) return rollbackOp(view, service, { to: good.specVersion, failure: 'aborted on request' })
+  const words = `service ${spec.name} has no good version to return to; deploy a fix, or see skein rollout history ${spec.name}`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'no earlier version' })
+}
+
+/** Ends a canary on request, also a paused one. Empty if it is promoted already. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
+export function promotionOps(service: Service): readonly Op[] {
+  const { id, spec, rollout } = service
+  if (rollout?.canary?.stage === 'promoted') return []
+  if (rollout === undefined || openCanaryOf(service) === undefined) {
+    const why = rollout?.rollback?.failure === undefined ? '' : `: its update was rolled back (${rollout.rollback.failure})`
+    const words = `service ${spec.name} has no canary to promote${why}; see skein rollout status ${spec.name}`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'no canary' })
+  }
+  return [
+    { op: 'rollout.canary', id, specVersion: rollout.specVersion, stage: 'promoted', reason: 'promoted on request' },
+    { op: 'rollout.steer', id, action: 'resume' },
+  ]
+}
+
+/** @throws {SkeinError} ERR_SKEIN_PRECONDITION straight after an automatic rollback, where `deploy || rollback` would go too far */
+function defaultTarget(view: View, service: Service): number | undefined {
+  const { spec, rollout, kept = [] } = service
+  if (rollout?.rollback?.failure !== undefined && !rollout.isDismissed) {
+    const words = `rollback: service ${spec.name} was rolled back to version ${rollout.rollback.to} already, when its update failed; nothing was changed; to go further back, name a version with --to (the option to); see skein rollout history ${spec.name}`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rolled back already' })
+  }
+  // A service that never had replicas has no good version to prefer.
+  const wanted = lastGood(kept) === undefined ? 'unproven' : 'good'
+  const numbers = kept.flatMap(({ specVersion, verdict }) => (verdict === wanted ? specVersion : []))
+  const changesSpec = (to: number): boolean => !isDeepStrictEqual(restoredSpec(view, service, { to }).spec, spec)
+  return numbers.findLast((to) => differsInVersion(view, service, to) && changesSpec(to)) ?? numbers.findLast(changesSpec)
+}
+
+/** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the version needs something that is gone, taken, closed or over a quota */
+export function rollbackOp(view: View, service: Service, rollback: RollbackCause): Op {
+  const { spec, refusal } = restoredSpec(view, service, rollback)
+  if (refusal === undefined) return { op: 'service.update', id: service.id, spec, ifVersion: service.version, rollback }
+  const words = `version ${rollback.to} of ${spec.name} cannot be restored: ${refusal.message}`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rollback' }, { cause: refusal })
+}

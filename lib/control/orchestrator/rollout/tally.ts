@@ -1,0 +1,229 @@
+/** Sorts the slots of a service by what a rollout or a drain has to do with them, and counts them. Pure. */
+
+import { earlier } from '../../../base/clock.js'
+import { isFailing, isUnready } from '../../../model/health.js'
+import { isUnderWay, type Rollout, trialFromMs } from '../../../model/rollout.js'
+import { isTerminal, type Task } from '../../../model/task.js'
+import { waitsForData } from '../../../model/volume.js'
+import { transferHolding } from '../../../protocol/store/nouns/transfer/queries.js'
+import { isHomeless } from '../../../scheduler/index.js'
+import { startsAtMs } from '../restart.js'
+import type { Slot } from '../slots.js'
+import { isMeantToRun, isServing, mustLeave } from '../task-facts.js'
+import type { Place } from '../update.js'
+import { type Course, isHeld } from './course.js'
+import { crashIn, deadlineOf, type Failure, isRepeating, missedDeadline } from './failure.js'
+import { attemptEndMs, versionFor } from './next-version.js'
+import { type Counts, settleMs } from './policy.js'
+import type { Resting } from './resting.js'
+
+/** A task that is pending for this long has found no room. The scheduler runs right after the plan that creates a task. */
+const placementMs = 200
+
+/** A slot with a running task, and that task. */
+export interface Serving {
+  readonly place: Place
+  readonly task: Task
+}
+
+export interface Exchange extends Serving {
+  readonly successor: Task
+  /** The successor has found no room beside the task. */
+  readonly isUnplaced: boolean
+}
+
+export class Tally implements Counts {
+  total = 0
+  serving = 0
+  down = 0
+  doubled = 0
+  settling = 0
+  done = 0
+  /** Slots that the rollout has yet to finish. */
+  open = 0
+  /** True if something is in progress that ends by itself or has a deadline. */
+  isMoving = false
+  wakeAtMs: number | undefined
+  deadlineAtMs: number | undefined
+  /** Running tasks without a successor, of an earlier version. */
+  outdated: Serving[] = []
+  /** Running tasks without a successor, which must leave their node. */
+  readonly leaving: Serving[] = []
+  /** Outdated tasks that do not run, so that replacing them interrupts nothing. */
+  readonly idle: Task[] = []
+  readonly exchanges: Exchange[] = []
+  /** Successors that have missed their deadline. */
+  readonly overdue: Task[] = []
+  /** The first new task that may not start because of its data. It has no deadline. */
+  waitingForData: Task | undefined
+  /** The first new task that has been ready and is not now. Its node never ends it, so it does not count as moving. */
+  unready: Task | undefined
+  /** Why a task may not make way for its successor. */
+  whySpared: string | undefined
+  /** Failures that the rollout's record does not have yet, by slot. */
+  readonly failures = new Map<number, Failure>()
+  /** As in the record, with the new failures. */
+  readonly failed: Set<number>
+  readonly failedAgain: Set<number>
+
+  readonly #course: Course
+  /** Undefined unless the rollout is under way. */
+  readonly #rollout: Rollout | undefined
+
+  constructor(course: Course, { count, newCount, outdatedCount, recent }: Resting) {
+    const { rollout } = course.service
+    this.#course = course
+    this.#rollout = isUnderWay(rollout) ? rollout : undefined
+    this.failed = new Set(this.#rollout?.failed)
+    this.failedAgain = new Set(this.#rollout?.failedAgain)
+    this.total = count + newCount
+    this.serving = count
+    this.open = outdatedCount
+    let older = count - outdatedCount
+    for (const [sinceMs, slots] of recent) {
+      older -= slots
+      if (slots > 0) this.#addRunning(sinceMs, slots)
+    }
+    if (older > 0) this.#addRunning(Number.NEGATIVE_INFINITY, older)
+  }
+
+  add(place: Place): void {
+    const { slot, occupancy, successor } = place
+    this.total++
+    this.noteCrash(slot)
+    const task = occupancy.state === 'filled' ? occupancy.task : undefined
+    if (occupancy.state === 'ended') this.done += occupancy.verdict.kind === 'finished' ? 1 : 0
+    else if (task === undefined || !isServing(task)) this.#addDown(place, task)
+    else if (successor === undefined) this.#addServing({ place, task })
+    else this.#addExchange({ place, task }, successor)
+  }
+
+  noteCrash(slot: Slot): void {
+    const crash = this.#rollout && crashIn(this.#course, this.#rollout, slot)
+    if (crash !== undefined) this.#fail(slot.number, crash)
+  }
+
+  /** True if the time lies ahead. The planner is then woken at that time. */
+  waitsUntil(atMs: number): boolean {
+    if (atMs <= this.#course.nowMs) return false
+    this.wakeAtMs = earlier(this.wakeAtMs, atMs)
+    this.isMoving = true
+    return true
+  }
+
+  #addServing(serving: Serving): void {
+    const { view, freshness, port } = this.#course
+    const { place, task } = serving
+    const isCurrent = freshness.isCurrent(task)
+    // A task from before the rollout has been ready, and no step of the rollout depends on it, unless it has to be probed.
+    const isExcused = port === undefined && isUnready(task) && task.specVersion < (this.#rollout?.specVersion ?? 0)
+    if (isCurrent && isFailing(task) && !isExcused && !mustLeave(view, task)) {
+      // The task either recovers or is ended by its node. Until then the slot has proved nothing.
+      this.#addDown(place, task)
+      return
+    }
+    this.serving++
+    if (this.#waitsForStop(place, task)) {
+      this.doubled++
+      this.open++
+      return
+    }
+    if (mustLeave(view, task)) this.leaving.push(serving)
+    else if (!isCurrent) this.outdated.push(serving)
+    if (isCurrent) this.#addRunning(task.observedAtMs, 1)
+    else this.open++
+  }
+
+  #addRunning(sinceMs: number, slots: number): void {
+    const { service, policy, port } = this.#course
+    const [fromMs, awaitsPort] = [trialFromMs(service, sinceMs), port !== undefined]
+    // The leader's probes end that wait.
+    this.isMoving ||= awaitsPort
+    if (awaitsPort || this.waitsUntil(fromMs + settleMs(policy))) this.settling += slots
+    if (awaitsPort || this.waitsUntil(fromMs + policy.monitorMs)) this.open += slots
+    else this.done += slots
+  }
+
+  #addExchange(serving: Serving, successor: Task): void {
+    const isUnplaced = this.isUnplaced(successor)
+    const isStranded = isUnplaced && mustLeave(this.#course.view, serving.task)
+    this.serving++
+    if (isServing(successor) && isUnready(successor)) this.unready ??= successor
+    else if (isFailing(successor) || (isServing(successor) && this.#course.port !== undefined)) this.isMoving = true
+    // A task that cannot leave its node must not hold up the tasks that can.
+    if (!isStranded) this.doubled++
+    if (this.#course.freshness.isCurrent(serving.task)) this.#addRunning(serving.task.observedAtMs, 1)
+    else this.open++
+    if (this.isOverdue(successor)) this.overdue.push(successor)
+    else this.exchanges.push({ ...serving, successor, isUnplaced })
+  }
+
+  #addDown(place: Place, task: Task | undefined): void {
+    const { freshness } = this.#course
+    const { slot } = place
+    if (task !== undefined && !freshness.isCurrent(task)) {
+      if (versionFor(this.#course, slot) !== task.specVersion) this.idle.push(task)
+      else if (this.#rollout !== undefined && !isHeld(this.#course)) this.waitsUntil(attemptEndMs(this.#course, task))
+    } else if (this.failed.has(slot.number) || this.#hasRepeated(place)) return
+    else if (task === undefined) this.isMoving = true
+    else if (this.isOverdue(task)) return
+    else if (isServing(task) && isUnready(task)) this.unready ??= task
+    else if (!this.isUnplaced(task) || this.#waitsForStop(place, task)) this.isMoving = true
+    else if (transferHolding(this.#course.view, task) !== undefined) this.isMoving = true
+    else if (this.#wasUnplacedAnyway(place)) return
+    this.down++
+    this.open++
+  }
+
+  /** A task that repeats may never run for `monitorMs`. Its slot is done after one complete run. */
+  #hasRepeated({ slot }: Place): boolean {
+    const rollout = this.#rollout
+    if (rollout === undefined || !isRepeating(rollout, slot)) return false
+    if (!slot.tasks.some((task) => task.specVersion >= rollout.specVersion && task.observed === 'complete')) return false
+    this.done++
+    return true
+  }
+
+  /** True if the slot lacks a node for another reason than this rollout. Such a slot holds nothing up. */
+  #wasUnplacedAnyway({ slot }: Place): boolean {
+    if (this.#rollout === undefined || isHomeless(this.#course.view, slot.tasks)) return true
+    const last = slot.tasks.findLast(({ node }) => node !== undefined)
+    return last !== undefined && isTerminal(last.observed) && last.observedAtMs < this.#rollout.startedAtMs
+  }
+
+  isUnplaced(task: Task): boolean {
+    return task.node === undefined && !this.waitsUntil(task.createdAtMs + placementMs)
+  }
+
+  /** True while another task of the slot has yet to end. */
+  #waitsForStop({ slot }: Place, task: Task): boolean {
+    const { view, nowMs } = this.#course
+    const others = slot.tasks.filter((other) => other !== task)
+    return this.waitsUntil(startsAtMs(view, others, undefined, others.some(isMeantToRun) ? nowMs : task.createdAtMs))
+  }
+
+  /** Notes the failure of a task that has missed its deadline, or else the deadline. */
+  isOverdue(task: Task): boolean {
+    // The move of an old task says nothing about the canary.
+    if (task.specVersion < (this.#course.canary?.fromVersion ?? 0)) return false
+    if (task.observed === 'preparing' && waitsForData(task.message)) {
+      this.waitingForData ??= task
+      this.isMoving = true
+    }
+    const deadlineAtMs = this.#rollout && deadlineOf(this.#course, this.#rollout, task)
+    if (deadlineAtMs === undefined) return false
+    if (this.waitsUntil(deadlineAtMs)) {
+      this.deadlineAtMs = earlier(this.deadlineAtMs, deadlineAtMs)
+      return false
+    }
+    this.#fail(task.slot, missedDeadline(this.#course, task))
+    return true
+  }
+
+  #fail(slot: number, failure: Failure): void {
+    if (this.failedAgain.has(slot) || this.failures.has(slot)) return
+    this.failures.set(slot, failure)
+    if (this.failed.has(slot)) this.failedAgain.add(slot)
+    else this.failed.add(slot)
+  }
+}

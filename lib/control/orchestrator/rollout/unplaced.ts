@@ -1,0 +1,131 @@
+/** Explains the slots that a rehearsed change leaves without a new task, and searches for one change that makes room. Pure. */
+import type { ResolvedServiceSpec } from '../../../model/service.js'
+import type { Unplaced } from '../../../model/service-plan.js'
+import { dataWords } from '../../../model/volume.js'
+import { sharesOf } from '../../../protocol/store/nouns/task/census.js'
+import type { View } from '../../../protocol/store/view.js'
+import { obstacleFor, type PlacementReason, type PlacementReport, roomFor, summaryOf } from '../../../scheduler/index.js'
+import { desiredOf } from '../global.js'
+import { freshnessOf } from '../update.js'
+
+/** @param last The scheduler's last report on the service. There is none if no task was created. */
+export function unplacedOf(view: View, id: string, last: PlacementReport | undefined): Unplaced | undefined {
+  const service = view.service(id)
+  const spec = service && view.spec(id, service.specVersion)
+  if (service === undefined || spec === undefined) return undefined
+  const census = view.census(id)
+  const stuck = service.rollout?.stuckSinceMs === undefined ? undefined : service.rollout
+  const outdated = stuck ? [...sharesOf(census)].filter((share) => !freshnessOf(view, id)?.isCurrent(share)) : []
+  // A global service that suits no node has no task that could be pending, and neither has a job before its scheduled time.
+  const hasNoTasks = spec.mode.isGlobal
+    ? desiredOf(view, spec) === 0
+    : spec.mode.schedule !== undefined && census.cohorts.size === 0
+  const unborn = hasNoTasks && obstacleFor(view, service) !== undefined ? Math.max(1, spec.mode.replicas) : 0
+  const count = outdated.reduce((sum, { steady }) => sum + steady.size, census.pendingCount) || unborn
+  if (count === 0) return undefined
+  const report = last ?? obstacleFor(view, service)
+  if (report === undefined) return { count, why: stuck?.reason ?? 'no suitable node' }
+  const remedy = remedyFor(view, id, spec, report.reasons, count)
+  return { count, why: summaryOf(report), ...(remedy !== undefined && { remedy }) }
+}
+
+interface Candidate {
+  readonly words: string
+  readonly spec?: ResolvedServiceSpec
+  /** The name of a node that would take tasks again. */
+  readonly opened?: string
+}
+
+/** Tries each candidate with the scheduler's own filters, and prefers the first that makes room for all. */
+function remedyFor(
+  view: View,
+  id: string,
+  spec: ResolvedServiceSpec,
+  reasons: readonly PlacementReason[],
+  count: number,
+): string | undefined {
+  const volume = reasons.find((reason) => reason.kind === 'volume')
+  if (volume !== undefined) return `let the task run on ${volume.home.nodeName}, which has the ${dataWords(volume.home.volume)}`
+  let best = { room: 0, words: '' }
+  for (const candidate of reasons.flatMap((reason) => candidatesFor(spec, reason, count))) {
+    const room = roomFor(view, id, candidate.spec ?? spec, count, { opened: view.nodeByName(candidate.opened ?? '')?.id })
+    if (room >= count) return candidate.words
+    if (room > best.room) best = { room, words: candidate.words }
+  }
+  if (best.room > 0) return `${best.words} (enough for ${best.room} of ${count})`
+  return reasons.map(hintFor).find((words) => words !== undefined)
+}
+
+function candidatesFor(spec: ResolvedServiceSpec, reason: PlacementReason, count: number): readonly Candidate[] {
+  const { task, placement } = spec
+  const reserving = (part: Partial<typeof task.reserve>) => ({
+    ...spec,
+    task: { ...task, reserve: { ...task.reserve, ...part } },
+  })
+  const perNode = Math.ceil(count / reason.nodes)
+  switch (reason.kind) {
+    case 'constraint': {
+      const constraints = placement.constraints.filter((each) => each !== reason.constraint)
+      const words = `remove the constraint ${reason.constraint}, or make a node meet it`
+      return [{ words, spec: { ...spec, placement: { ...placement, constraints } } }]
+    }
+    case 'maxPerNode': {
+      const maxPerNode = reason.limit + perNode
+      return [
+        { words: `raise placement.maxPerNode to ${maxPerNode}`, spec: { ...spec, placement: { ...placement, maxPerNode } } },
+      ]
+    }
+    case 'cpu':
+      return lowered(reason, spec.mode.replicas, count, 1e6).map(({ amount, alone }) => ({
+        words: `lower task.resources.reserve.cpus to ${amount / 1e9}`,
+        spec: reserving({ cpuNanos: alone }),
+      }))
+    case 'memory':
+      return lowered(reason, spec.mode.replicas, count, 2 ** 20).map(({ amount, alone }) => ({
+        words: `lower task.resources.reserve.memoryBytes to ${amount} (${amount / 2 ** 20} MiB)`,
+        spec: reserving({ memoryBytes: alone }),
+      }))
+    case 'with':
+    case 'apartFrom': {
+      const { kind, service, isOwn, isAbsent } = reason
+      const words = `${isAbsent ? `start ${service}, or ` : ''}remove ${service} from placement.${kind}`
+      const others = placement[kind]?.filter((each) => each !== service) ?? []
+      return isOwn ? [{ words, spec: { ...spec, placement: { ...placement, [kind]: others } } }] : []
+    }
+    case 'drained':
+    case 'paused':
+      return reason.names.map((opened) => ({ words: `activate node ${opened}`, opened }))
+    case 'down':
+      return reason.names.map((opened) => ({ words: `bring node ${opened} back`, opened }))
+    default:
+      return []
+  }
+}
+
+/**
+ * Smaller reservations, as multiples of `unit`. If some replicas were placed, dividing their reservations makes room for all.
+ * Otherwise the free room must be divided. `alone` is the part that has to fit beside the present tasks.
+ */
+function lowered(
+  { need, mostFree, nodes }: Extract<PlacementReason, { readonly need: number }>,
+  replicas: number,
+  count: number,
+  unit: number,
+): readonly { readonly amount: number; readonly alone: number }[] {
+  const round = (amount: number): number => Math.floor(amount / unit) * unit
+  const placed = replicas - count
+  const amounts =
+    placed > 0
+      ? [round(need / Math.ceil(replicas / placed))]
+      : [round(mostFree / Math.ceil(count / nodes)), round(mostFree / count)]
+  return amounts.filter((amount) => amount > 0).map((amount) => ({ amount, alone: placed > 0 ? 0 : amount }))
+}
+
+/** Remedies that need another node or another kind of spec, and so cannot be tried. */
+function hintFor(reason: PlacementReason): string | undefined {
+  if (reason.kind === 'generic')
+    return `add a node that declares ${reason.resource}, with skein up --generic-resource ${reason.resource}=COUNT`
+  if (reason.kind === 'apartFrom') return `add a node, or free one of ${reason.service}`
+  if (reason.kind === 'port') return `add a node, or let the cluster choose the port in place of ${reason.port}`
+  return reason.kind === 'driver' ? `add a node with the driver '${reason.driver}'` : undefined
+}

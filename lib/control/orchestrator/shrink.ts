@@ -1,0 +1,139 @@
+/**
+ * Chooses the slots to keep in a scale-down. Pure.
+ * Source: SwarmKit's replicated/slot.go, and the preference of Kubernetes' ReplicaSets for old pods.
+ */
+
+import { endedWithNode, settledMs, type Task, wasDisplaced } from '../../model/task.js'
+import { hasSlotData } from './autoscale/parking.js'
+import { inSteps, nothing, type PlanStep } from './plan.js'
+import type { Course } from './rollout/course.js'
+import type { Slot } from './slots.js'
+import { standing } from './stops/standing.js'
+import type { Place } from './update.js'
+
+/**
+ * A broken process exits soon after it starts. For this long after a service changes, a scale-down does not choose between newly
+ * started tasks, because it might keep a task that is about to fail. A larger value delays scale-downs. With a smaller value, a
+ * busy host reports the failure too late.
+ */
+export const provenMs = 2_000
+
+export interface Kept {
+  readonly places: readonly Place[]
+  /** All slots are kept until this time or until a task changes, because it is not yet known which tasks are stable. */
+  readonly undecidedUntilMs: number | undefined
+}
+
+/**
+ * Returns the slots to keep, sorted by number. The slots that are missed least go first, and among equals those on the most crowded
+ * nodes, with the highest numbers. With `binpack`, the nodes with the fewest slots are emptied first.
+ * @param taken The occupied slots, sorted by number.
+ */
+export function* keptOf(course: Course, taken: readonly Place[]): Generator<PlanStep, Kept> {
+  const { service, spec, nowMs } = course
+  const { replicas } = spec.mode
+  if (taken.length <= replicas) return { places: taken, undecidedUntilMs: undefined }
+  if (replicas === 0) return { places: [], undecidedUntilMs: undefined }
+  const { ranked, placedCount } = yield* inOrderOfKeeping(course, taken)
+  const kept = ranked.slice(0, replicas)
+  // Without its slot, a stop-first trial would begin again in the place of a good task, and on that task's data.
+  const trial = replicas > Math.max(1, course.policy.minRunning) ? ranked.find((place) => holdsTrial(course, place)) : undefined
+  if (trial !== undefined && !kept.includes(trial)) kept[replicas - 1] = trial
+  // A slot that would go could take the place of a kept slot that turns out to fail.
+  if (placedCount > replicas) {
+    const provenAtMs = kept.reduce((latest, place) => Math.max(latest, provenAt(place, nowMs)), nowMs)
+    const undecidedUntilMs = Math.min(provenAtMs, service.updatedAtMs + provenMs)
+    if (undecidedUntilMs > nowMs) return { places: taken, undecidedUntilMs }
+  }
+  yield nothing
+  const stays = new Set(kept)
+  return { places: taken.filter((place) => stays.has(place)), undecidedUntilMs: undefined }
+}
+
+/** Runs in linear time and in steps, because a service may have 100,000 slots. `placedCount` slots have a node and do not fail. */
+function* inOrderOfKeeping(
+  course: Course,
+  places: readonly Place[],
+): Generator<PlanStep, { ranked: Place[]; placedCount: number }> {
+  const { service, spec, standings, nowMs } = course
+  // An operator's scale gives data up for good, so a passing trial or job must not choose which.
+  const givesUpData = service.autoscaled === undefined && hasSlotData(service, spec)
+  const worthOf = givesUpData ? (task: Task) => Number(standings.of(task) > standing.out) : standings.worthOf
+  const byWorth = new Map<number, Place[]>()
+  let placedCount = 0
+  yield* inSteps(places, (place) => {
+    const worth = worthOfSlot(worthOf, place, nowMs)
+    if (byWorth.get(worth)?.push(place) === undefined) byWorth.set(worth, [place])
+    if (onNode(place) !== undefined && !isFailing(place, nowMs)) placedCount++
+  })
+  const counts = new Map<string | undefined, number>()
+  const tiers: Place[][] = []
+  for (const [, equals] of [...byWorth].sort(([a], [b]) => b - a)) {
+    /** Round 0 holds the first slot of each node, round 1 the second, and so on. */
+    const rounds: Place[][] = []
+    yield* inSteps(equals, (place) => {
+      const nth = counts.get(onNode(place)) ?? 0
+      counts.set(onNode(place), nth + 1)
+      if (rounds[nth]?.push(place) === undefined) rounds[nth] = [place]
+    })
+    tiers.push(rounds.flat())
+  }
+  if (spec.placement.strategy === 'binpack') {
+    const ranks = new Map([...counts].sort(([, a], [, b]) => b - a).map(([node], at) => [node, at]))
+    const rankOf = (place: Place): number => ranks.get(onNode(place)) ?? 0
+    for (const tier of tiers) tier.sort((a, b) => rankOf(a) - rankOf(b))
+  }
+  return { ranked: tiers.flat(), placedCount }
+}
+
+/** The worth of the slot's best task. Among equals, a slot that has failed lately is worth least, and then one without a node. */
+function worthOfSlot(worthOf: (task: Task) => number, place: Place, nowMs: number): number {
+  const best = place.slot.tasks.reduce((most, task) => Math.max(most, worthOf(task)), 0)
+  return 3 * best + (isFailing(place, nowMs) ? 0 : onNode(place) === undefined ? 1 : 2)
+}
+
+function holdsTrial({ service: { rollout }, policy, standings }: Course, { occupancy, slot }: Place): boolean {
+  if (rollout?.phase !== 'updating' || policy.order !== 'stop-first' || occupancy.state !== 'filled') return false
+  const { task } = occupancy
+  const hasReplaced = task.specVersion >= rollout.specVersion && task.node !== undefined && slot.tasks.length > 1
+  return hasReplaced && standings.of(task) < standing.good
+}
+
+function onNode({ occupancy }: Place): string | undefined {
+  return occupancy.state === 'filled' ? occupancy.task.node : undefined
+}
+
+/** True if the slot's last attempt failed and its current task, if any, has not yet run for `settledMs`. */
+function isFailing({ slot, occupancy }: Place, nowMs: number): boolean {
+  switch (occupancy.state) {
+    case 'vacant':
+      return false
+    case 'ended':
+      return occupancy.verdict.kind === 'exhausted'
+    case 'empty':
+      return hasFailed(occupancy.last)
+    case 'filled':
+      return !hasRunFor(settledMs, occupancy.task, nowMs) && hasFailed(before(occupancy.task, slot))
+  }
+}
+
+function before(task: Task, { tasks }: Slot): Task | undefined {
+  return tasks.findLast(({ generation }) => generation < task.generation)
+}
+
+/** A task that lost its node has not failed. */
+function hasFailed(task: Task | undefined): boolean {
+  if (task === undefined || (task.observed !== 'failed' && task.observed !== 'rejected')) return false
+  return !wasDisplaced(task) && !endedWithNode(task)
+}
+
+function hasRunFor(ms: number, { observed, observedAtMs }: Task, nowMs: number): boolean {
+  return observed === 'running' && nowMs - observedAtMs >= ms
+}
+
+/** When the slot's task will have run for `provenMs`. Infinity while the task is starting, and now if it has no node. */
+function provenAt({ occupancy }: Place, nowMs: number): number {
+  if (occupancy.state !== 'filled' || occupancy.task.node === undefined) return nowMs
+  const { observed, observedAtMs } = occupancy.task
+  return observed === 'running' ? observedAtMs + provenMs : Number.POSITIVE_INFINITY
+}

@@ -1,0 +1,94 @@
+/** Groups a service's tasks by slot and determines what each slot needs. Source: Swarm's slots. */
+import type { ResolvedServiceSpec, Service } from '../../model/service.js'
+import { isTerminal, rank, type Task } from '../../model/task.js'
+import type { View } from '../../protocol/store/view.js'
+import { nodeIsLost } from '../../scheduler/index.js'
+import { isSameProgram } from './program.js'
+import { type RestartDecision, verdictAfter } from './restart.js'
+import { endedByItself, isLingering, isMeantToRun } from './task-facts.js'
+
+/** The tasks of one slot, oldest attempt first. */
+export interface Slot {
+  readonly number: number
+  readonly tasks: readonly Task[]
+}
+
+/** The state of a slot, which decides the orchestrator's next action. */
+export type Occupancy =
+  /** The slot has no tasks, or only tasks marked for removal. Its number is free. */
+  | { readonly state: 'vacant' }
+  /** The slot has a task that should run and still can. */
+  | { readonly state: 'filled'; readonly task: Task }
+  /** The last task has ended or lost its node, and needs a replacement. */
+  | {
+      readonly state: 'empty'
+      readonly last: Task
+      readonly startAfterMs: number | undefined
+      /** The replacement is not created before this time. Undefined means at once. */
+      readonly createAfterMs: number | undefined
+    }
+  /** The last task has ended, and the restart policy starts no other. */
+  | { readonly state: 'ended'; readonly last: Task; readonly verdict: Extract<RestartDecision, { readonly again: false }> }
+
+/**
+ * Yields non-empty slots by number. The caller may pause between slots, because only one planner at a time adds or deletes tasks.
+ */
+export function* slotsOf(view: View, service: string): Generator<Slot, void> {
+  let tasks: Task[] = []
+  for (const task of view.tasksOfService(service)) {
+    const [first] = tasks
+    if (first !== undefined && first.slot !== task.slot) {
+      yield { number: first.slot, tasks }
+      tasks = []
+    }
+    tasks.push(task)
+  }
+  const [first] = tasks
+  if (first !== undefined) yield { number: first.slot, tasks }
+}
+
+/**
+ * Picks the attempt in the more advanced state, or the later attempt on a tie. A task whose node returns therefore continues
+ * unless its replacement is already running. The states are current, because a returning node's reports commit before it is
+ * marked ready.
+ */
+function furthest(a: Task, b: Task): Task {
+  return rank(b.observed) >= rank(a.observed) ? b : a
+}
+
+export function slotAt(view: View, service: string, number: number): Slot {
+  return { number, tasks: [...view.tasksOfSlot(service, number)] }
+}
+
+/** The tasks that should run and still can. */
+export function ableTasks(view: View, tasks: readonly Task[]): readonly Task[] {
+  return tasks.filter(
+    (task) => isMeantToRun(task) && !isTerminal(task.observed) && (!nodeIsLost(view, task) || isLingering(view, task)),
+  )
+}
+
+export function occupancyOf(view: View, slot: Slot, service: Service, spec: ResolvedServiceSpec, nowMs: number): Occupancy {
+  const tasks = withoutAbandoned(view, slot.tasks, service, spec)
+  const kept = tasks.filter((task) => task.desired !== 'remove')
+  const able = ableTasks(view, kept)
+  const filled = able.length > 0 ? ({ state: 'filled', task: able.reduce(furthest) } as const) : undefined
+  const last = kept.findLast((task) => !able.includes(task))
+  if (last === undefined) return filled ?? { state: 'vacant' }
+  const hasBegun = filled !== undefined && rank(filled.task.observed) >= rank('starting')
+  if (filled !== undefined && (hasBegun || last.observed !== 'complete')) return filled
+  const verdict = verdictAfter(view, tasks, last, service, spec, nowMs)
+  if (verdict.again)
+    return filled ?? { state: 'empty', last, startAfterMs: verdict.startAfterMs, createAfterMs: verdict.createAfterMs }
+  // The task completed while its node was unreachable. Drop a replacement that has not started, or the work would be done twice.
+  return filled === undefined || verdict.kind === 'finished' ? { state: 'ended', last, verdict } : filled
+}
+
+/** If a task has outlived the successors of an abandoned version, its own end decides what follows, and not theirs. */
+function withoutAbandoned(view: View, tasks: readonly Task[], service: Service, spec: ResolvedServiceSpec): readonly Task[] {
+  const last = tasks.at(-1)
+  if (service.rollout === undefined || last === undefined || isMeantToRun(last)) return tasks
+  const at = tasks.findLastIndex((task) => isSameProgram(view, service, spec, task.specVersion))
+  const survivor = tasks[at]
+  const hasOutlived = survivor !== undefined && endedByItself(survivor) && survivor.observedAtMs > last.observedAtMs
+  return hasOutlived && !tasks.slice(at + 1).some(isMeantToRun) ? tasks.slice(0, at + 1) : tasks
+}

@@ -1,0 +1,93 @@
+/**
+ * The one judge of voluntary stops. Rollouts, drains, rebalances, moves of data and the autoscaler ask it which running tasks may
+ * go although no successor runs. Their own policies only set the pace. Pure.
+ */
+
+import { isUnderWay } from '../../../model/rollout.js'
+import type { Task } from '../../../model/task.js'
+import { sharesOf } from '../../../protocol/store/nouns/task/census.js'
+import { desiredOf } from '../global.js'
+import { isMeantToRun, isOver, nodeIsGone } from '../task-facts.js'
+import { type Standings, standing } from './standing.js'
+
+export interface StopVerdict {
+  /** The tasks that may stop, all at once. Those that are missed least come first. */
+  readonly going: readonly Task[]
+  readonly spared: readonly Task[]
+  /** Why the first of them is spared. */
+  readonly why: string | undefined
+  /** `availability.minRunning` does not let all candidates go. */
+  readonly isOverBudget: boolean
+}
+
+/**
+ * @param candidates Running tasks of the service, at most one for each slot.
+ * @param purpose `replace`: the slot gets another task. `remove`: the slot goes, which is never urgent.
+ */
+export function judgeStops(standings: Standings, candidates: readonly Task[], purpose: 'replace' | 'remove'): StopVerdict {
+  const { spec, policy } = standings
+  const ranked = inOrderOfGoing(standings, candidates)
+  const best = ranked.at(-1)
+  if (best === undefined) return { going: [], spared: [], why: undefined, isOverBudget: false }
+  const isBestNeeded = purpose === 'remove' || isLastThatWorks(standings, best, new Set(ranked.map(({ slot }) => slot)))
+  let ready = policy.minRunning === 0 ? Number.POSITIVE_INFINITY : readySlotsOf(standings)
+  const obstacleTo = (task: Task): string | undefined => {
+    if (standings.of(task) > standing.doubtful && ready <= policy.minRunning)
+      return `${spec.name} has availability.minRunning ${policy.minRunning}, but only ${ready - 1} would keep running`
+    if (task === best && isBestNeeded) return `${spec.name}.${task.slot} is the only task of ${spec.name} that works`
+    const isBusy = purpose === 'remove' && standings.of(task) === standing.good && standings.hasLongJob(task)
+    return isBusy ? `${spec.name}.${task.slot} runs a job` : undefined
+  }
+  const [going, spared]: [Task[], Task[]] = [[], []]
+  let why: string | undefined
+  for (const task of ranked) {
+    const obstacle = obstacleTo(task)
+    why ??= obstacle
+    if (obstacle !== undefined) spared.push(task)
+    else {
+      going.push(task)
+      if (standings.of(task) > standing.doubtful) ready--
+    }
+  }
+  return { going, spared, why, isOverBudget: why !== undefined && ready <= policy.minRunning }
+}
+
+/** Tasks of equal worth keep their order. */
+export function inOrderOfGoing({ worthOf }: Standings, tasks: readonly Task[]): readonly Task[] {
+  const weighed = tasks.map((task) => ({ task, worth: worthOf(task) }))
+  return weighed.sort((a, b) => a.worth - b.worth).map(({ task }) => task)
+}
+
+/**
+ * True if no slot that stays works, but one may come to. If none can, waiting would not avoid the gap, as with a lone replica.
+ * A fixed `parallelism` does not wait for trials, and may ask for all slots at once.
+ */
+function isLastThatWorks(standings: Standings, best: Task, leaving: ReadonlySet<number>): boolean {
+  const { view, service, spec, policy } = standings
+  const working = policy.parallelism === undefined ? standing.canary : standing.onTrial
+  if (standings.of(best) < working || (policy.parallelism ?? 0) >= desiredOf(view, spec)) return false
+  const tolerated = new Set(isUnderWay(service.rollout) ? service.rollout?.failed : [])
+  let isWorthWaiting = false
+  for (const task of view.tasksOfService(service.id)) {
+    if (leaving.has(task.slot)) continue
+    if (standings.of(task) >= working) return false
+    const isAlive = task.node !== undefined && isMeantToRun(task) && !isOver(task) && !nodeIsGone(view, task)
+    isWorthWaiting ||= isAlive && !tolerated.has(task.slot)
+  }
+  return isWorthWaiting
+}
+
+/** One slot stands for all steady slots of its version and node, unless a transfer may be about to stop some. */
+function readySlotsOf(standings: Standings): number {
+  const { view, service, spec } = standings
+  const census = view.census(service.id)
+  const isReady = (slot: number): boolean =>
+    [...view.tasksOfSlot(service.id, slot)].some((task) => standings.of(task) > standing.doubtful)
+  let count = [...census.unsteady.unordered].filter(isReady).length
+  for (const { steady } of sharesOf(census)) {
+    const [first] = steady.unordered
+    if (spec.task.mounts !== undefined) count += [...steady.unordered].filter(isReady).length
+    else if (first !== undefined && isReady(first)) count += steady.size
+  }
+  return count
+}

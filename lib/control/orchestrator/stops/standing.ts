@@ -1,0 +1,99 @@
+/** What a service would lose with each of its tasks. Pure. */
+
+import { openCanaryOf } from '../../../model/canary.js'
+import { isFailing, isUnready } from '../../../model/health.js'
+import { hasEnded, restoresGood, trialFromMs, wasGood } from '../../../model/rollout.js'
+import type { ResolvedServiceSpec, Service } from '../../../model/service.js'
+import { type Task, taskId } from '../../../model/task.js'
+import type { View } from '../../../protocol/store/index.js'
+import { portWaitOf } from '../../../protocol/store/nouns/service/port-wait.js'
+import { transferHolding } from '../../../protocol/store/nouns/transfer/queries.js'
+import { isSameProgram } from '../program.js'
+import { type Policy, policyOf } from '../rollout/policy.js'
+import { isServing, nodeIsGone } from '../task-facts.js'
+
+/** From the task that is missed least to the one that is missed most. */
+export const standing = {
+  /** It gets no traffic. */
+  out: 0,
+  /** It fails its health check, or its version has failed, was never proven or has accepted no connection. */
+  doubtful: 1,
+  /** It has the new version, and has not yet run for `monitorMs`. */
+  onTrial: 2,
+  /** It works, but its version is not promoted. */
+  canary: 3,
+  good: 4,
+} as const
+
+/** An instance is valid for one plan. */
+export class Standings {
+  readonly view: View
+  readonly service: Service
+  readonly spec: ResolvedServiceSpec
+  readonly policy: Policy
+  readonly #nowMs: number
+  readonly #byVersion = new Map<number, number | 'new'>()
+  /** When the oldest running job of each task began, by task id. */
+  #jobs: ReadonlyMap<string, number> | undefined
+
+  constructor(view: View, service: Service, nowMs: number) {
+    this.view = view
+    this.service = service
+    this.spec = view.spec(service.id, service.specVersion) as ResolvedServiceSpec
+    this.policy = policyOf(service, this.spec)
+    this.#nowMs = nowMs
+  }
+
+  of(task: Task): number {
+    const { view, service, policy } = this
+    if (!isServing(task) || isUnready(task) || nodeIsGone(view, task) || transferHolding(view, task)) return standing.out
+    if (isFailing(task)) return standing.doubtful
+    const ofVersion = this.#byVersion.get(task.specVersion) ?? this.#ofVersion(task.specVersion)
+    this.#byVersion.set(task.specVersion, ofVersion)
+    if (ofVersion !== 'new') return ofVersion
+    if (this.#nowMs < trialFromMs(service, task.observedAtMs) + policy.monitorMs) return standing.onTrial
+    return openCanaryOf(service) === undefined ? standing.good : standing.canary
+  }
+
+  /** A whole number. Of two tasks with one standing, a queue's busy worker is worth more. */
+  readonly worthOf = (task: Task): number => {
+    const work = this.hasLongJob(task) ? 2 : Number(this.#busySinceMs(task) !== undefined)
+    return 3 * this.of(task) + work
+  }
+
+  /**
+   * A shorter job probably ends within the grace period. Sparing it too would keep a steady stream's workers for ever.
+   * The last jobs of a backlog begin as the load falls, so they must count well before `downAfterMs` is over.
+   */
+  hasLongJob(task: Task): boolean {
+    const longMs = Math.min(this.spec.task.stopGraceMs, this.service.spec.autoscale?.downAfterMs ?? Number.POSITIVE_INFINITY) / 2
+    return this.#nowMs - (this.#busySinceMs(task) ?? Number.POSITIVE_INFINITY) >= longMs
+  }
+
+  get busyCount(): number {
+    this.#jobs ??= oldestJobsOf(this.view, this.service.id)
+    return this.#jobs.size
+  }
+
+  #busySinceMs(task: Task): number | undefined {
+    return this.busyCount === 0 ? undefined : this.#jobs?.get(taskId(task))
+  }
+
+  #ofVersion(specVersion: number): number | 'new' {
+    const { view, service, spec } = this
+    const { rollout, kept } = service
+    if (rollout === undefined || hasEnded(rollout) || wasGood(kept, specVersion)) return standing.good
+    if (!isSameProgram(view, service, spec, specVersion)) return standing.doubtful
+    if (portWaitOf(view, service) !== undefined) return standing.doubtful
+    if (restoresGood(service)) return standing.good
+    const hasFailed = rollout.phase === 'paused' && !rollout.isPausedByRequest
+    return hasFailed ? standing.doubtful : 'new'
+  }
+}
+
+function oldestJobsOf({ leases, queues }: View, service: string): ReadonlyMap<string, number> {
+  const oldest = new Map<string, number>()
+  for (const { id, task = '' } of leases.ofService(service))
+    for (const { atMs } of queues.heldBy(id)) oldest.set(task, Math.min(atMs, oldest.get(task) ?? atMs))
+  return oldest
+}

@@ -1,0 +1,90 @@
+/** Predicates on tasks and their nodes that several planners share. */
+import { isUnready } from '../../model/health.js'
+import type { Node } from '../../model/node.js'
+import { isTerminal, rank, type Task, wasDisplaced } from '../../model/task.js'
+import type { View } from '../../protocol/store/view.js'
+import { maySuit } from '../../scheduler/index.js'
+
+/** True if the desired state is `ready` or `running`. */
+export function isMeantToRun(task: Task): boolean {
+  return rank(task.desired) <= rank('running')
+}
+
+/** True if the task has ended, or was never placed and never will be. */
+export function isOver(task: Task): boolean {
+  return isTerminal(task.observed) || (task.node === undefined && !isMeantToRun(task))
+}
+
+/** True if the task ended without being shut down or displaced. */
+export function endedByItself(task: Task): boolean {
+  return isTerminal(task.observed) && task.observed !== 'shutdown' && !wasDisplaced(task)
+}
+
+/** True if the task's node is down but may return. The task then continues, unless it has been replaced. */
+export function isAway(view: View, task: Task): boolean {
+  if (task.node === undefined || isTerminal(task.observed)) return false
+  return isNodeAway(view.node(task.node))
+}
+
+/** True if the node is down but may return with its tasks. */
+export function isNodeAway(node: Node | undefined): boolean {
+  return node !== undefined && node.state === 'down' && node.availability !== 'drain'
+}
+
+/** True if the task's node is down or removed, so no report of the task's end can be expected. */
+export function nodeIsGone(view: View, task: Task): boolean {
+  if (task.node === undefined) return false
+  const node = view.node(task.node)
+  return node === undefined || node.state === 'down'
+}
+
+/** A task, or a share of tasks. */
+export type Placed = Pick<Task, 'service' | 'specVersion' | 'node'>
+
+/** True if the task runs and is not being stopped. */
+export function isServing({ observed, desired }: Task): boolean {
+  return observed === 'running' && desired === 'running'
+}
+
+/**
+ * True for a task that stays on a node whose drain is paced. Within the drain's time, a replica stays until its successor takes
+ * over, and the task of a job until it ends. The task of a global service outlasts both, because it may serve them.
+ */
+export function isLingering(view: View, task: Task): boolean {
+  const node = view.node(task.node ?? '')
+  if (node?.drain === undefined || node.state === 'down') return false
+  const isJob = view.spec(task.service, task.specVersion)?.mode.job !== undefined
+  if (task.observed !== 'running' && !(isJob && task.observed === 'starting')) return false
+  if (!isOfGlobalService(view, task)) return !node.drain.isExpired
+  return [...view.sharesOfNode(node.id)].some((share) => !isOfGlobalService(view, share))
+}
+
+export function isOfGlobalService(view: View, { service, specVersion }: Placed): boolean {
+  const mode = view.spec(service, specVersion)?.mode
+  return mode?.isGlobal === true && mode.job === undefined
+}
+
+/** True if a running task has to move by an exchange: its node is drained, or no longer suits a service with a budget. */
+export function mustLeave(view: View, task: Placed): boolean {
+  const node = view.node(task.node ?? '')
+  if (node?.availability !== 'active') return node?.drain !== undefined
+  return (
+    movesWithinBudget(view, task) && !maySuit(view, node, task, ({ service, specVersion }) => view.spec(service, specVersion))
+  )
+}
+
+export function movesWithinBudget(view: View, task: Placed): boolean {
+  return view.service(task.service)?.spec.availability !== undefined && isReplica(view, task)
+}
+
+/** Global tasks never move, and the task of a job must not run twice. */
+function isReplica(view: View, { service, specVersion }: Placed): boolean {
+  const mode = view.spec(service, specVersion)?.mode
+  return mode !== undefined && !mode.isGlobal && mode.job === undefined
+}
+
+/** The tasks of a service that should run, and whose nodes report that they fail their ready check. */
+export function unreadyTasksOf(view: View, service: string): readonly Task[] {
+  const tasks = [...view.census(service).unsteady].flatMap((slot) => [...view.tasksOfSlot(service, slot)])
+  return tasks.filter((task) => isUnready(task) && isMeantToRun(task) && !isOver(task) && !nodeIsGone(view, task))
+}

@@ -1,0 +1,214 @@
+/**
+ * Decides which tasks are outdated, and chooses the next step of an update below level 3. `rollout/` does that from level 3 on.
+ * Running slots are replaced one at a time, stop-first, once all earlier replacements
+ * run. Slots that find no node within `searchMs` of losing theirs do not block the update. The first replacements are monitored
+ * before more follow. Slots that are not running are replaced at once. Progress is derived from the tasks alone.
+ */
+
+import { earlier } from '../../base/clock.js'
+import { meetsConstraints } from '../../model/constraints.js'
+import type { Node } from '../../model/node.js'
+import type { ResolvedServiceSpec, Service } from '../../model/service.js'
+import { isTerminal, type Task } from '../../model/task.js'
+import type { View } from '../../protocol/store/view.js'
+import { breaks, hasRoomFor, hasRoomInPlaceOf, isHomeless, type Rule, rulesForStaying } from '../../scheduler/index.js'
+import { isSameProgram } from './program.js'
+import type { Occupancy, Slot } from './slots.js'
+import { endedByItself, type Placed } from './task-facts.js'
+import { ViewCache } from './view-cache.js'
+
+/** A slot that lost its node and finds no other within this time no longer blocks updates. */
+export const searchMs = 30_000
+
+/** A task of the new version is on trial until it has run this long. */
+export const trialMs = 5_000
+
+/** After the new version has failed in a slot, the update waits until that slot has run this long. */
+export const trialAfterFailureMs = 30_000
+
+/** A slot and its state. */
+export interface Place {
+  readonly slot: Slot
+  readonly occupancy: Occupancy
+  /** The node to which the slot of a global service is pinned. */
+  readonly node?: string
+  /** The task that is to take over from the slot's running task. */
+  readonly successor?: Task
+}
+
+/** Decides which tasks are outdated. Caches its comparisons, so an instance is valid for one plan. */
+export class Freshness {
+  readonly #view: View
+  readonly #service: Service
+  readonly #spec: ResolvedServiceSpec
+  readonly #sameTemplate = new Map<number, boolean>()
+  readonly #replaceable = new Map<string, boolean>()
+  readonly #rules: readonly Rule[]
+  #hasRoom: boolean | undefined
+  #full: boolean | undefined
+
+  readonly #kept: ReadonlySet<Task> | undefined
+
+  /** @param kept The tasks that remain after this plan. Default: all tasks. */
+  constructor(view: View, service: Service, spec: ResolvedServiceSpec, kept?: ReadonlySet<Task>) {
+    this.#kept = kept
+    this.#view = view
+    this.#service = service
+    this.#spec = spec
+    // Global tasks and the tasks of jobs never move.
+    this.#rules = spec.mode.isGlobal || spec.mode.job !== undefined ? [] : rulesForStaying(view, spec)
+  }
+
+  /** The rule of affinity for which a task has to move. A follower stays where it is while the other service runs nowhere. */
+  brokenRule({ node, specVersion, observed }: Placed & Partial<Pick<Task, 'observed'>>): Rule | undefined {
+    if (node === undefined || (observed !== undefined && isTerminal(observed))) return undefined
+    const isLeftAlone = ({ service, nodes }: Rule): boolean =>
+      nodes.size === 0 && this.#view.spec(this.#service.id, specVersion)?.placement.with?.includes(service) === true
+    return this.#rules.find((rule) => breaks(rule, node) && !isLeftAlone(rule))
+  }
+
+  /**
+   * True if the task has the current spec version, or has the same template and a node that the current placement allows.
+   * A task that breaks a rule of affinity is outdated too, so that it moves as in an update: within the budget, and only if there is room.
+   * Changing only the restart policy replaces no task, because that policy is always read from the current spec.
+   */
+  isCurrent(task: Placed & Partial<Pick<Task, 'observed'>>): boolean {
+    if (this.#rules.length > 0 && this.brokenRule(task) !== undefined) return false
+    if (task.specVersion === this.#service.specVersion) return true
+    const node = task.node === undefined ? undefined : this.#view.node(task.node)
+    if (node === undefined || !this.#isSameTemplate(task.specVersion)) return false
+    const { constraints, maxPerNode } = this.#spec.placement
+    if (maxPerNode > 0 && this.#tasksOn(node.id) > maxPerNode) return false
+    return meetsConstraints(node, constraints)
+  }
+
+  /** The time until which a down slot blocks the replacement of `next`. Undefined means until the slot runs. */
+  holdsUpUntilMs({ tasks }: Slot, next: Task): number | undefined {
+    const hasPlace = this.#mayServe(next.node === undefined ? undefined : this.#view.node(next.node))
+    if (!isHomeless(this.#view, tasks) && !(this.#isFull && hasPlace)) return undefined
+    // A slot that never had a node replaces nothing and may wait indefinitely, so it does not block.
+    if (tasks.every(({ node }) => node === undefined)) return Number.NEGATIVE_INFINITY
+    const last = tasks.at(-1)
+    if (last === undefined || last.node !== undefined) return undefined
+    return last.createdAtMs + searchMs
+  }
+
+  /** False while no node could take the task's replacement. A mistyped constraint must not stop a running task. */
+  canReplace(task: Task): boolean {
+    if (task.node === undefined) return true
+    const key = `${task.node} ${task.specVersion}`
+    let can = this.#replaceable.get(key)
+    if (can === undefined) {
+      const stays = (other: Task): boolean => this.isCurrent(other) && (this.#kept?.has(other) ?? true)
+      this.#hasRoom ??= hasRoomFor(this.#view, this.#service, this.#spec, stays)
+      can =
+        (this.#hasRoom && task.pinnedNode === undefined) || hasRoomInPlaceOf(this.#view, this.#service, this.#spec, task, stays)
+      this.#replaceable.set(key, can)
+    }
+    return can
+  }
+
+  /** True if every eligible node has reached `maxPerNode`, so a slot without a node would wait forever. */
+  get #isFull(): boolean {
+    const { maxPerNode } = this.#spec.placement
+    this.#full ??=
+      maxPerNode > 0 && ![...this.#view.nodes()].some((node) => this.#mayServe(node) && this.#tasksOn(node.id) < maxPerNode)
+    return this.#full
+  }
+
+  #mayServe(node: Node | undefined): boolean {
+    if (node === undefined || node.state === 'down' || node.availability !== 'active') return false
+    return meetsConstraints(node, this.#spec.placement.constraints)
+  }
+
+  /** Whether the last attempt in the slot ran the same program and ended by itself. */
+  hasFailed({ tasks }: Slot, present: Task): boolean {
+    const last = tasks.findLast(({ generation }) => generation < present.generation)
+    return last !== undefined && endedByItself(last) && this.#isSameTemplate(last.specVersion)
+  }
+
+  #tasksOn(node: string): number {
+    let count = 0
+    for (const { shares } of this.#view.census(this.#service.id).cohorts.values()) count += shares.get(node)?.meantToRun ?? 0
+    return count
+  }
+
+  #isSameTemplate(specVersion: number): boolean {
+    let same = this.#sameTemplate.get(specVersion)
+    if (same === undefined) {
+      same = isSameProgram(this.#view, this.#service, this.#spec, specVersion)
+      this.#sameTemplate.set(specVersion, same)
+    }
+    return same
+  }
+}
+
+/** True if the task matches its service's current spec (see Freshness.isCurrent). False if the service is gone. */
+export function isCurrent(view: View, task: Task): boolean {
+  return freshnessOf(view, task.service)?.isCurrent(task) ?? false
+}
+
+const cache = new ViewCache<Freshness | undefined>()
+
+/** Takes a service id. Returns undefined if the service is gone. */
+export function freshnessOf(view: View, id: string): Freshness | undefined {
+  return cache.get(view, id, () => {
+    const service = view.service(id)
+    const spec = service && view.spec(id, service.specVersion)
+    return service && spec && new Freshness(view, service, spec)
+  })
+}
+
+export interface Replacements {
+  /** The tasks to replace now. */
+  readonly tasks: readonly Task[]
+  /** When more tasks may become replaceable even if the view stays the same. */
+  readonly wakeAtMs: number | undefined
+}
+
+export function nextReplacements(places: readonly Place[], freshness: Freshness, nowMs: number): Replacements {
+  const outdated: Extract<Occupancy, { readonly state: 'filled' }>[] = []
+  for (const { occupancy } of places)
+    if (occupancy.state === 'filled' && !freshness.isCurrent(occupancy.task)) outdated.push(occupancy)
+  const idle = outdated.filter((each) => isDown(each) && freshness.canReplace(each.task)).map(({ task }) => task)
+  const running = outdated.find((each) => !isDown(each) && freshness.canReplace(each.task))?.task
+  if (running === undefined) return { tasks: idle, wakeAtMs: undefined }
+  const down = places.filter(({ occupancy }) => isDown(occupancy))
+  const waits = [trialUntilMs(places, freshness, nowMs), ...down.map(({ slot }) => freshness.holdsUpUntilMs(slot, running))]
+  const underWay = waits.filter((untilMs) => untilMs === undefined || untilMs > nowMs)
+  const wakeAtMs = underWay.reduce(earlier, undefined)
+  return underWay.length > 0 ? { tasks: idle, wakeAtMs } : { tasks: [...idle, running], wakeAtMs: undefined }
+}
+
+/**
+ * When the next slot may be updated. No more slots are on trial than have passed their trial. A version that crashes late
+ * therefore affects few slots, while a large service still updates quickly. After a failure the update waits for
+ * `trialAfterFailureMs`.
+ */
+function trialUntilMs(places: readonly Place[], freshness: Freshness, nowMs: number): number {
+  let proved = 0
+  let failedUntilMs = Number.NEGATIVE_INFINITY
+  const onTrial: number[] = []
+  for (const { slot, occupancy } of places) {
+    if (occupancy.state !== 'filled' || isDown(occupancy) || !freshness.isCurrent(occupancy.task)) continue
+    const { task } = occupancy
+    const sinceMs = task.observedAtMs
+    if (sinceMs + trialMs > nowMs) onTrial.push(sinceMs + trialMs)
+    else proved++
+    if (freshness.hasFailed(slot, task)) failedUntilMs = Math.max(failedUntilMs, sinceMs + trialAfterFailureMs)
+  }
+  return onTrial.length < Math.max(1, proved)
+    ? failedUntilMs
+    : Math.max(
+        failedUntilMs,
+        onTrial.reduce((least, ms) => Math.min(least, ms)),
+      )
+}
+
+/** True if the slot should run but does not, which blocks an update. A slot that ended by losing its node does not count. */
+function isDown(occupancy: Occupancy): boolean {
+  if (occupancy.state === 'filled') return occupancy.task.observed !== 'running' || occupancy.task.desired !== 'running'
+  if (occupancy.state !== 'ended') return occupancy.state === 'empty'
+  const { last, verdict } = occupancy
+  return verdict.kind === 'exhausted' && endedByItself(last)
+}

@@ -1,0 +1,108 @@
+/** Begins the copies that services' `backup` schedules. Of the times that passed without a leader, one is made up. Pure. */
+
+import { createHash } from 'node:crypto'
+import { messageOf } from '../../../base/errors.js'
+import { meetsConstraints } from '../../../model/constraints.js'
+import type { Node } from '../../../model/node.js'
+import { rank, type Task, taskId } from '../../../model/task.js'
+import type { TransferPlan } from '../../../model/transfer.js'
+import { isActive } from '../../../model/transfer.js'
+import { checkPlan } from '../../../protocol/store/nouns/transfer/ops.js'
+import { activeTransferOf, sourcesWithData, standsFor } from '../../../protocol/store/nouns/transfer/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import type { PlanStep } from '../plan.js'
+import { isMeantToRun } from '../task-facts.js'
+import { listedMs } from './plan-transfers.js'
+import { dueAfter, keepOf, type Schedule, schedulesOf, servingTaskOf } from './schedules.js'
+import { absenceOf } from './targets.js'
+
+/** A copy waits this long for a starting task in which `before` can run. A longer wait would make the copy overdue. */
+const taskWaitMs = 25_000
+
+export function* planCopies(
+  view: View,
+  { nowMs, wallMs }: { readonly nowMs: number; readonly wallMs: number },
+): Generator<PlanStep, void> {
+  const begun = new Set<string>()
+  const attempts = [...view.transfers()]
+    .filter(({ scheduledAtMs }) => scheduledAtMs !== undefined)
+    .sort((a, b) => b.startedAtMs - a.startedAtMs)
+  const schedules = schedulesOf(view)
+  // A schedule counts from its last attempt, so that record stays.
+  const lasts = schedules.map((schedule) => attempts.find((each) => standsFor(view, each, schedule)))
+  for (const old of attempts)
+    if (!isActive(old) && nowMs >= old.phaseAtMs + listedMs && !lasts.includes(old))
+      yield { ops: [{ op: 'transfer.forget', id: old.id }], wakeAtMs: undefined }
+  for (const [index, schedule] of schedules.entries()) {
+    const { names, service } = schedule
+    const node = view.node(schedule.node)
+    if (node?.state !== 'ready' || names.some((name) => begun.has(name)) || activeTransferOf(view, names) !== undefined) continue
+    const last = lasts[index]
+    const lastMs = last?.scheduledAtMs ?? service.createdAtMs
+    // A copy that gave way to a move or a restore is still due. An operator's own cancellation has no reason.
+    const dueMs = last?.phase === 'cancelled' && last.reason !== '' ? lastMs : dueAfter(schedule, lastMs)
+    const beginMs = dueMs <= wallMs && awaitsTask(view, schedule) ? dueMs + taskWaitMs : dueMs
+    if (beginMs > wallMs) {
+      yield { ops: [], wakeAtMs: Number.isFinite(beginMs) ? nowMs + beginMs - wallMs : undefined }
+      continue
+    }
+    for (const name of names) begun.add(name)
+    const id = createHash('sha256').update(`${service.id} ${names} ${wallMs}`).digest('hex').slice(0, 12)
+    const version = { service: service.id, specVersion: service.specVersion }
+    const target = copyTargetFor(view, version, node, last?.phase === 'failed' ? last.to.node : undefined)
+    const plan = { ...copyPlan(view, id, names, node, target ?? node, servingTaskOf(view, schedule)), scheduledAtMs: wallMs }
+    const failure = absenceOf(node) ?? (target === undefined ? noOtherNode : refusalOf(view, plan))
+    yield { ops: [{ op: 'transfer.begin', ...plan, ...(failure && { failure }) }], wakeAtMs: undefined }
+  }
+}
+
+function awaitsTask(view: View, schedule: Schedule): boolean {
+  if (schedule.backup.before === undefined || servingTaskOf(view, schedule) !== undefined) return false
+  return [...view.tasksOfService(schedule.service.id)].some((task) => isMeantToRun(task) && rank(task.observed) < rank('running'))
+}
+
+export const noOtherNode = 'no other node with a container engine is ready and active'
+
+export function copyPlan(
+  view: View,
+  id: string,
+  names: readonly string[],
+  from: Node,
+  to: Node,
+  task: Task | undefined,
+): TransferPlan {
+  const keep = keepOf(view, names)
+  const parts = sourcesWithData(view, names).map((source) => ({ source }))
+  return { id, kind: 'copy', names, parts, from: refOf(from), to: refOf(to), keep, ...(task && { task: taskId(task) }) }
+}
+
+export function refOf({ id, name }: Node) {
+  return { node: id, nodeName: name }
+}
+
+/** Prefers a node that did not fail last time, then one on which the task may run, then the one with the fewest bytes of copies. */
+export function copyTargetFor(
+  view: View,
+  task: Pick<Task, 'service' | 'specVersion'> | undefined,
+  from: Node,
+  failed?: string,
+): Node | undefined {
+  const constraints = (task && view.spec(task.service, task.specVersion)?.placement.constraints) ?? []
+  const bytes = new Map<string, number>()
+  for (const { node, sizeBytes, isDropped } of view.spares())
+    if (!isDropped) bytes.set(node, (bytes.get(node) ?? 0) + sizeBytes + 1)
+  const penalty = (node: Node): number => 2 * Number(node.id === failed) + Number(!meetsConstraints(node, constraints))
+  const [best] = [...view.nodes()]
+    .filter((node) => node.id !== from.id && node.availability === 'active' && absenceOf(node) === undefined)
+    .sort((a, b) => penalty(a) - penalty(b) || (bytes.get(a.id) ?? 0) - (bytes.get(b.id) ?? 0))
+  return best
+}
+
+function refusalOf(view: View, plan: TransferPlan): string | undefined {
+  try {
+    checkPlan(view, plan)
+    return undefined
+  } catch (error) {
+    return messageOf(error)
+  }
+}

@@ -1,0 +1,41 @@
+/** Decides when spare copies may go. The leader's keeper deletes those that are dropped. Pure. */
+import type { Spare } from '../../../model/transfer.js'
+import type { Op } from '../../../protocol/store/command.js'
+import {
+  activeTransferOf,
+  isInUse,
+  nodeOfSpare,
+  slotsWithData,
+  tasksWithData,
+  usesData,
+} from '../../../protocol/store/nouns/transfer/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import { nothing, type PlanStep } from '../plan.js'
+import { trialOf } from './trial.js'
+
+export function* planSpares(view: View, nowMs: number): Generator<PlanStep, void> {
+  for (const spare of [...view.spares()]) {
+    const step = planSpare(view, spare, nowMs)
+    if (step !== nothing) yield step
+  }
+}
+
+function planSpare(view: View, spare: Spare, nowMs: number): PlanStep {
+  const { id, kind, names, node, atMs, expiresAtMs, isDropped, isTried } = spare
+  const only = (op: Op): PlanStep => ({ ops: [op], wakeAtMs: undefined })
+  // A copy is found again by its node's name. Other data on a host that joins again is not known to be the same.
+  const isLost = kind === 'copy' || kind === 'upload' ? isDropped && !nodeOfSpare(view, spare) : view.node(node) === undefined
+  if (isLost) return only({ op: 'spare.forget', id })
+  if (isDropped || isInUse(view, spare)) return nothing
+  // After a restore that was given up midway, the undo copy is the only whole state of the data.
+  if (spare.isUndo && names.some((name) => view.volume(name)?.awaits === 'restore')) return nothing
+  if (expiresAtMs !== undefined)
+    return expiresAtMs <= nowMs ? only({ op: 'spare.drop', id, kind }) : { ops: [], wakeAtMs: expiresAtMs }
+  if (kind !== 'source' || activeTransferOf(view, names)?.kind === 'restore') return nothing
+  const trial = trialOf(view, names, atMs, nowMs)
+  // A service that is scaled to 0 has yet to try the data. So has one that was removed after it had failed with it.
+  const isUnused = trial.state === 'idle' && !isTried && !slotsWithData(view).some((slot) => usesData(view, slot, names))
+  if (trial.state === 'healthy' || isUnused) return only({ op: 'spare.release', id })
+  const isNewlyTried = !isTried && tasksWithData(view, names).some(({ observedAtMs }) => observedAtMs >= atMs)
+  return { ops: isNewlyTried ? [{ op: 'spare.tried', id }] : [], wakeAtMs: trial.state === 'open' ? trial.wakeAtMs : undefined }
+}

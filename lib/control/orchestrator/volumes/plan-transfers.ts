@@ -1,0 +1,142 @@
+/**
+ * Takes each transfer through its phases. Before the switch the source is the truth, so every fault leads back to it. After the
+ * switch the target is the truth, and only an operator goes back. Pure.
+ */
+
+import { canRevert, legIdOf, warnedMs } from '../../../model/restore.js'
+import { isUnderWay } from '../../../model/rollout.js'
+import { isTerminal, type Task, taskId } from '../../../model/task.js'
+import { isActive, isHolding, type Transfer } from '../../../model/transfer.js'
+import { dataWords, shellName } from '../../../model/volume.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { awaitedTasks, isReleasable, leftBehindBy, tasksWithData } from '../../../protocol/store/nouns/transfer/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import type { PlanStep } from '../plan.js'
+import { isMeantToRun, isServing } from '../task-facts.js'
+import { planSpares } from './plan-spares.js'
+import { stopObstacleOf, unsuitabilityOf } from './targets.js'
+import { isJobTask, nameOfTask, trialOf } from './trial.js'
+import { absentEndOf, endsOf, hasEarlyPasses, opsToResume, waitsForTurn } from './work.js'
+
+/** A transfer that has ended is listed for this long. */
+export const listedMs = 86_400_000
+/** Until this long after its switch, a move waits for the deletion of its source. Its operator may want to remove that node next. */
+const deletionMs = 30_000
+
+export function* planTransfers(view: View, nowMs: number): Generator<PlanStep, void> {
+  // The judge of stops does not see this plan's own stops.
+  let mayStop = true
+  for (const { id } of [...view.transfers()]) {
+    const transfer = view.transfer(id)
+    if (transfer === undefined) continue
+    const step = isActive(transfer)
+      ? { ops: activeOps(view, transfer, nowMs), wakeAtMs: warnedUntil(transfer, nowMs) }
+      : planAfter(view, transfer, nowMs)
+    const stops = step.ops.some((op) => op.op === 'transfer.step' && op.to === 'stopping')
+    if (mayStop || !stops) yield step
+    mayStop &&= !stops
+  }
+  yield* planSpares(view, nowMs)
+  for (const { name } of [...view.volumes()].filter(({ isUnchanged }) => isUnchanged))
+    if (isReleasable(view, name)) yield { ops: [{ op: 'volume.release', name }], wakeAtMs: undefined }
+}
+
+function activeOps(view: View, transfer: Transfer, nowMs: number): readonly Op[] {
+  const { id, kind, phase } = transfer
+  const failure = failureOf(view, transfer)
+  if (failure !== undefined) return [{ op: 'transfer.abandon', id, as: 'failed', reason: failure }]
+  const absent = absentEndOf(view, transfer)
+  // Nothing is lost by a step back until the last pass overwrites data.
+  if (absent !== undefined && isHolding(transfer) && (phase === 'stopping' || hasEarlyPasses(transfer)))
+    return opsToResume(transfer, absent)
+  if (absent !== undefined) return waits(transfer, `waits: ${absent}`)
+  if (isHolding(transfer)) return holdingOps(view, transfer)
+  if (waitsForTurn(view, transfer)) return waits(transfer, 'waits for other transfers of its nodes')
+  if (phase !== 'copying' || (hasEarlyPasses(transfer) && !transfer.isCaughtUp)) return waits(transfer, undefined)
+  if (kind === 'copy') return [{ op: 'transfer.step', id, from: phase, to: 'syncing' }]
+  const obstacle = obstacleToStop(view, transfer, nowMs)
+  return obstacle === undefined ? [{ op: 'transfer.step', id, from: phase, to: 'stopping' }] : waits(transfer, obstacle)
+}
+
+function failureOf(view: View, transfer: Transfer): string | undefined {
+  const { kind, names, to, phase, isCaughtUp } = transfer
+  const removed = endsOf(transfer).find(({ node }) => view.node(node) === undefined)
+  if (removed !== undefined) return `${removed.nodeName} was removed from the cluster`
+  if (kind === 'copy') return absentEndOf(view, transfer)
+  // Stopped tasks do not wait for the copy's node if their earlier data can be put back.
+  if (canRevert(transfer) && view.node(to.node)?.state !== 'down') return absentEndOf(view, transfer)
+  const left = kind === 'move' ? leftBehindBy(view, transfer) : undefined
+  if (left !== undefined) return `the tasks have come to use the ${dataWords(left)} too; repeat the command`
+  const target = view.node(to.node)
+  // A rollout may take room for a moment, so the room counts only when the tasks are about to leave.
+  const isDue = kind === 'move' && (phase === 'stopping' || isCaughtUp || target?.availability !== 'active')
+  return isDue && target !== undefined ? unsuitabilityOf(view, names, target) : undefined
+}
+
+/** A job must not run twice, so it is waited for. */
+function holdingOps(view: View, transfer: Transfer): readonly Op[] {
+  const { id, names, phase } = transfer
+  const live = tasksWithData(view, names).filter((task) => !isTerminal(task.observed))
+  const awaited = awaitedTasks(view, transfer)
+  const tasks = live.filter((task) => isMeantToRun(task) && !(isJobTask(view, task) && hasBegun(task) && awaited.includes(task)))
+  if (tasks.length > 0) return [{ op: 'tasks.desire', tasks: tasks.map(({ handle }) => handle), desired: 'shutdown' }]
+  const [first] = awaited
+  if (first !== undefined) return waits(transfer, `waits for ${nameOfTask(view, first)} to end`)
+  return phase === 'stopping' ? [{ op: 'transfer.step', id, from: phase, to: 'syncing' }] : waits(transfer, undefined)
+}
+
+function hasBegun({ observed, desired }: Task): boolean {
+  return desired === 'running' && observed !== 'preparing'
+}
+
+function warnedUntil({ warnings, safeguards, phase, phaseAtMs }: Transfer, nowMs: number): number | undefined {
+  return warnings && safeguards && phase === 'copying' && nowMs < phaseAtMs + warnedMs ? phaseAtMs + warnedMs : undefined
+}
+
+function obstacleToStop(view: View, transfer: Transfer, nowMs: number): string | undefined {
+  const { id, kind, names } = transfer
+  if (warnedUntil(transfer, nowMs) !== undefined)
+    return `waits ${warnedMs / 1000} s after its warning; \`skein volume move ${shellName(names[0] ?? '')} --cancel\` ends it`
+  if (view.spare(legIdOf(id, 'save'))?.isDropped) return 'waits for the room that an incomplete copy takes'
+  const running = tasksWithData(view, names).filter((task) => isServing(task) && view.node(task.node ?? '')?.state !== 'down')
+  const job = running.find((task) => isJobTask(view, task))
+  if (job !== undefined) return `waits for ${nameOfTask(view, job)} to end`
+  if (kind !== 'move') return undefined
+  // A rollout would take the stop for a failure of its version.
+  const updated = running.find(({ service }) => isUnderWay(view.service(service)?.rollout))
+  if (updated !== undefined) return `waits for the rollout of ${nameOfTask(view, updated)}`
+  const obstacle = stopObstacleOf(view, names, nowMs)
+  return obstacle && `waits: ${obstacle.why}`
+}
+
+/** The planner's reasons begin with `waits`. It leaves the keeper's reasons alone, unless it has one of its own. */
+function waits({ id, pass, reason: was }: Transfer, reason: string | undefined): readonly Op[] {
+  const isKnown = reason === undefined ? !was.startsWith('waits') : reason === was
+  return isKnown ? [] : [{ op: 'transfer.report', id, pass, reason: reason ?? '' }]
+}
+
+function planAfter(view: View, transfer: Transfer, nowMs: number): PlanStep {
+  const { id, pass, names, phase, phaseAtMs, scheduledAtMs } = transfer
+  if (phase !== 'starting') {
+    // `planCopies` forgets the scheduled copies.
+    const isOver = scheduledAtMs === undefined && nowMs >= phaseAtMs + listedMs
+    return { ops: isOver ? [{ op: 'transfer.forget', id }] : [], wakeAtMs: undefined }
+  }
+  const trial = trialOf(view, names, phaseAtMs, nowMs)
+  if (trial.state === 'open' && trial.lacksOtherData && transfer.kind === 'restore') {
+    // The operator's next command brings the other data, so this command has to return.
+    const note: Op = { op: 'transfer.report', id, pass: pass + 1, reason: trial.why }
+    return { ops: [{ op: 'transfer.step', id, from: phase, to: 'done' }, note], wakeAtMs: undefined }
+  }
+  if (trial.state === 'open') {
+    const failedTask = trial.failed && taskId(trial.failed)
+    const isKnown = trial.why === transfer.reason && (failedTask ?? transfer.failedTask) === transfer.failedTask
+    const op: Op = { op: 'transfer.report', id, pass, reason: trial.why, ...(failedTask && { failedTask }) }
+    return { ops: isKnown ? [] : [op], wakeAtMs: trial.wakeAtMs }
+  }
+  const source = view.spare(id)
+  const isGoing =
+    source?.kind === 'source' && (source.isDropped || trial.state === 'healthy') && view.node(source.node)?.state === 'ready'
+  if (isGoing && nowMs < phaseAtMs + deletionMs) return { ops: [], wakeAtMs: phaseAtMs + deletionMs }
+  return { ops: [{ op: 'transfer.step', id, from: phase, to: 'done' }], wakeAtMs: undefined }
+}

@@ -1,0 +1,118 @@
+/** The schedules and the retention of bound data. They follow from the services' specs, whether or not a task runs. Pure. */
+import { defaultTimezone, nextCronMs } from '../../../model/cron.js'
+import type { Service } from '../../../model/service.js'
+import { type Task, taskId } from '../../../model/task.js'
+import { coversNames, isActive, sharesName, type Transfer } from '../../../model/transfer.js'
+import { backupDefaults, type VolumeBackup } from '../../../model/volume-backup.js'
+import { closureOf, copiesOf, newestGoodCopies, sourcesWithData } from '../../../protocol/store/nouns/transfer/queries.js'
+import { boundDataOfTask, homeOf, type SlotRef } from '../../../protocol/store/nouns/volume/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import { isServing } from '../task-facts.js'
+
+/** The data of one slot on one node, which is copied together. */
+export interface Schedule {
+  readonly service: Service
+  readonly backup: VolumeBackup
+  readonly node: string
+  readonly names: readonly string[]
+}
+
+/** A copy may begin this late, as after an election. */
+const lateMs = 30_000
+
+/** Schedules with more data come first, because their copies also serve the schedules that they cover. */
+export function schedulesOf(view: View): readonly Schedule[] {
+  const all: Schedule[] = []
+  for (const service of view.services()) if (service.spec.backup) all.push(...ofService(view, service, service.spec.backup))
+  return all.sort((a, b) => b.names.length - a.names.length)
+}
+
+/** The schedules that a copy of these bindings fulfils. */
+function schedulesWithin(view: View, names: readonly string[]): readonly Schedule[] {
+  return schedulesOf(view).filter((schedule) => coversNames({ names }, schedule))
+}
+
+function ofService(view: View, service: Service, backup: VolumeBackup): readonly Schedule[] {
+  const { id, specVersion, parked = [] } = service
+  const found = new Map<string, Schedule>()
+  const add = (slot: SlotRef): boolean => {
+    const { size } = found
+    for (const node of new Set(boundDataOfTask(view, slot).flatMap(({ name }) => homeOf(view, name)?.node ?? []))) {
+      const names = copiedWith(view, { ...slot, node })
+      found.set(names.join('\n'), { service, backup, node, names })
+    }
+    return found.size > size
+  }
+  // A service that was scaled down has no record of its former slots, but their bindings remain.
+  for (let slot = 1; add({ service: id, specVersion, slot }); slot++);
+  for (const { slot } of parked) add({ service: id, specVersion, slot })
+  for (const task of view.tasksOfService(id)) if (task.desired === 'running') add(task)
+  return [...found.values()].filter(({ names }) => sourcesWithData(view, names).length > 0)
+}
+
+/** The bindings that the slot writes on its node, and the paths that overlap them. */
+export function copiedWith(view: View, slot: SlotRef & Pick<Task, 'node'>): readonly string[] {
+  const { node = '' } = slot
+  const written = boundDataOfTask(view, slot).filter(({ name, isWritten }) => isWritten && homeOf(view, name)?.node === node)
+  return closureOf(
+    view,
+    written.map(({ name }) => name),
+    node,
+  )
+}
+
+/** The task in which the schedule's `before` runs. */
+export function servingTaskOf(view: View, schedule: Schedule): Task | undefined {
+  return [...view.tasksOfService(schedule.service.id)].find(
+    (task) => isServing(task) && coversNames({ names: copiedWith(view, task) }, schedule),
+  )
+}
+
+/** The ids of the tasks whose `before` precedes a copy: one of each service that schedules the data and runs now. */
+export function tasksToPrepare(view: View, { names, task = '' }: Pick<Transfer, 'names' | 'task'>): readonly string[] {
+  const tasks = [view.taskById(task), ...schedulesWithin(view, names).map((schedule) => servingTaskOf(view, schedule))]
+  return [...new Map(tasks.flatMap((each) => (each && isServing(each) ? [[each.service, taskId(each)] as const] : []))).values()]
+}
+
+/** The largest `keep` among the data's schedules. Data that has lost its schedule keeps its last retention. */
+export function keepOf(view: View, names: readonly string[]): number {
+  const schedules = schedulesOf(view)
+  const ofName = (name: string): readonly number[] => {
+    const own = schedules.filter((schedule) => sharesName(schedule, { names: [name] }))
+    if (own.length > 0) return own.map(({ backup }) => backup.keep ?? backupDefaults.keep)
+    const copies = copiesOf(view, name)
+    return [copies[0]?.keep ?? Math.max(backupDefaults.keep, copies.length)]
+  }
+  return Math.max(1, ...names.flatMap(ofName))
+}
+
+/** By binding, a schedule whose time has passed without a copy that can be restored. */
+export function overdueCopies(view: View, wallMs: number): ReadonlyMap<string, Schedule> {
+  const overdue = new Map<string, Schedule>()
+  const newest = newestGoodCopies(view)
+  const running = [...view.transfers()].filter((each) => each.keep !== undefined && isActive(each))
+  for (const schedule of schedulesOf(view))
+    for (const name of schedule.names) {
+      const copiedAtMs = newest.get(name)?.atMs ?? schedule.service.createdAtMs
+      // A large copy takes long, so it has until the schedule's next time. Later attempts get no such time. The schedule may be
+      // only as old as the service's last change.
+      const sinceMs = running.some(({ names }) => names.includes(name))
+        ? dueAfter(schedule, Math.max(copiedAtMs, schedule.service.updatedAtMs))
+        : copiedAtMs
+      if (sinceMs <= wallMs && wallMs >= dueAfter(schedule, sinceMs) + lateMs) overdue.set(name, schedule)
+    }
+  return overdue
+}
+
+/** The planner runs at every change, and reading a cron expression takes a tenth of a millisecond. */
+const dueTimes = new WeakMap<VolumeBackup, Map<number, number>>()
+
+/** Infinity if the schedule has no further time. */
+export function dueAfter({ backup }: Schedule, lastMs: number): number {
+  const known = dueTimes.get(backup) ?? new Map<number, number>()
+  if (known.size > 1_000) known.clear()
+  const dueMs =
+    known.get(lastMs) ?? nextCronMs(backup.cron, backup.timezone ?? defaultTimezone, lastMs) ?? Number.POSITIVE_INFINITY
+  dueTimes.set(backup, known.set(lastMs, dueMs))
+  return dueMs
+}

@@ -1,0 +1,76 @@
+/** Decides whether the tasks have proved healthy with data that has come to their node. Pure. */
+import { isFailing } from '../../../model/health.js'
+import { endedWithNode, isTerminal, type Task } from '../../../model/task.js'
+import { dataWords, waitsForData } from '../../../model/volume.js'
+import { tasksWithData, usesData } from '../../../protocol/store/nouns/transfer/queries.js'
+import { homeOf, homesOfTask } from '../../../protocol/store/nouns/volume/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import { policyOf } from '../rollout/policy.js'
+import { endedByItself, isMeantToRun, isServing } from '../task-facts.js'
+import { followersOf } from './targets.js'
+
+export type Trial =
+  /** `idle`: no task is meant to run with the data. */
+  | { readonly state: 'healthy' | 'idle' }
+  | {
+      readonly state: 'open'
+      readonly why: string
+      readonly failed?: Task
+      readonly wakeAtMs?: number
+      readonly lacksOtherData?: true
+    }
+
+/** @param sinceMs When the data came. */
+export function trialOf(view: View, names: readonly string[], sinceMs: number, nowMs: number): Trial {
+  const ran = tasksWithData(view, names).filter(({ observedAtMs }) => observedAtMs >= sinceMs)
+  const wanted = followersOf(view, names).flatMap(({ service, slot }) => {
+    const tasks = [...view.tasksOfSlot(service, slot)].filter((task) => task.desired !== 'remove' && usesData(view, task, names))
+    const last = tasks.findLast(isServing) ?? tasks.at(-1)
+    return last === undefined || isJobTask(view, last) || (last.observed === 'complete' && isMeantToRun(last)) ? [] : [last]
+  })
+  if (wanted.length === 0) return { state: ran.some(({ observed }) => observed === 'complete') ? 'healthy' : 'idle' }
+  const home = homeOf(view, names[0] ?? '')
+  const node = view.node(home?.node ?? '')
+  if (node?.state !== 'ready') return { state: 'open', why: `waits: ${home?.nodeName} is ${node?.state ?? 'gone'}` }
+  const unwell = wanted.find((task) => !isServing(task) || isFailing(task) || !ran.includes(task))
+  if (unwell === undefined) {
+    const wakeAtMs = Math.max(...wanted.map((task) => task.observedAtMs + watchMs(view, task)))
+    return wakeAtMs <= nowMs ? { state: 'healthy' } : { state: 'open', why: '', wakeAtMs }
+  }
+  const lacking = otherDataLackedBy(view, unwell, names, node.id)
+  if (lacking !== undefined) {
+    const why = `${nameOfTask(view, unwell)} still waits for its ${dataWords(lacking)}; restore or import that too`
+    return { state: 'open', why, lacksOtherData: true }
+  }
+  const isFault = (task: Task): boolean => endedByItself(task) && task.observed !== 'complete' && !endedWithNode(task)
+  const failed = ran.findLast((task) => task.service === unwell.service && task.slot === unwell.slot && isFault(task))
+  if (failed !== undefined)
+    return { state: 'open', why: `${nameOfTask(view, failed)} failed on ${node.name}: ${failed.message}`, failed }
+  if (unwell.observed === 'preparing' && waitsForData(unwell.message))
+    return { state: 'open', why: `${nameOfTask(view, unwell)}: ${unwell.message}` }
+  const state = isTerminal(unwell.observed) ? 'about to start' : unwell.observed
+  return { state: 'open', why: `${nameOfTask(view, unwell)} is ${state}` }
+}
+
+/** A binding besides `names` that keeps the task from starting on the node. */
+function otherDataLackedBy(view: View, task: Task, names: readonly string[], node: string): string | undefined {
+  const refusal = task.observed === 'preparing' && waitsForData(task.message) ? task.message.replaceAll(';', ' ') : ''
+  const others = homesOfTask(view, task).filter(({ volume }) => !names.includes(volume))
+  return others.find((home) => home.node !== node || refusal.includes(`${dataWords(home.volume)} `))?.volume
+}
+
+/** A task with a health check is `running` only once it has passed. Any other task has to last as long as in a rollout. */
+function watchMs(view: View, { service: id, specVersion }: Task): number {
+  const [service, spec] = [view.service(id), view.spec(id, specVersion)]
+  if (service === undefined || spec === undefined) return 0
+  const { command, http, tcp } = spec.task.health ?? {}
+  return (command ?? http ?? tcp) === undefined ? policyOf(service, spec).monitorMs : 0
+}
+
+export function isJobTask(view: View, { service, specVersion }: Task): boolean {
+  return view.spec(service, specVersion)?.mode.job !== undefined
+}
+
+export function nameOfTask(view: View, { service, specVersion, slot }: Task): string {
+  return `${view.spec(service, specVersion)?.name}.${slot}`
+}

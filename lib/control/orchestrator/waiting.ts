@@ -1,0 +1,65 @@
+/** Explains why a task is held in desired state `ready`. Pure. */
+
+import { isTerminal, type Task, taskId } from '../../model/task.js'
+import { dataWords, waitsForData } from '../../model/volume.js'
+import { transferHolding } from '../../protocol/store/nouns/transfer/queries.js'
+import { homesOfTask } from '../../protocol/store/nouns/volume/queries.js'
+import type { View } from '../../protocol/store/view.js'
+import { awaitsNode } from '../../scheduler/index.js'
+import { fencedInMs, type Silence } from './fencing.js'
+import { deathsText, isQuarantined } from './node-death.js'
+import { startsAtMs } from './restart.js'
+import { isServing, nodeIsGone } from './task-facts.js'
+
+/** Returns a human-readable reason, or undefined if nothing delays the task. */
+export function waitsFor(view: View, task: Task, silence: Silence, nowMs: number): string | undefined {
+  const transfer = task.observed === 'pending' ? transferHolding(view, task) : undefined
+  if (transfer !== undefined)
+    return `waits for the ${transfer.kind} of its ${dataWords(transfer.names[0] ?? '')} to ${transfer.to.nodeName}`
+  if (task.observed === 'pending' && task.desired === 'running') return parkedText(view, task)
+  if (task.desired !== 'ready' || isTerminal(task.observed)) return undefined
+  // Every delay ends by itself, but this wait needs the remedy that the task's message gives.
+  if (task.observed === 'preparing' && waitsForData(task.message)) return undefined
+  const before = [...view.tasksOfSlot(task.service, task.slot)].filter(({ generation }) => generation < task.generation)
+  if (before.some((each) => isServing(each) && !nodeIsGone(view, each))) return 'waits for its turn to replace the task before it'
+  const [unfenced] = before
+    .map((each) => ({ each, inMs: fencedInMs(view, each, silence) }))
+    .filter(({ inMs }) => inMs > 0)
+    .sort((a, b) => b.inMs - a.inMs)
+  if (unfenced !== undefined) {
+    const { node = '' } = unfenced.each
+    const name = view.node(node)?.name ?? node
+    return `waits: ${taskId(unfenced.each)} may still run on ${name} and stops itself within ${seconds(unfenced.inMs)} of silence`
+  }
+  const startMs = startsAtMs(view, before, task.startAfterMs, task.createdAtMs)
+  if (startMs <= nowMs) return undefined
+  const inTime = seconds(startMs - nowMs)
+  const spec = view.spec(task.service, task.specVersion)
+  if (spec !== undefined && isQuarantined(task, spec.restart)) {
+    const remedy = `fix the task and update the service, or try now with \`skein service restart ${spec.name}\``
+    return `waits ${inTime} to spare the other nodes, less if the lost nodes return; ${remedy}`
+  }
+  return startMs === task.startAfterMs
+    ? `waits ${inTime} after the attempt before it`
+    : `waits for the one before it to stop, ${inTime} at most`
+}
+
+/** Why the pending task of a parked slot gets no node. The scheduler has no report on it. */
+export function parkedText(view: View, task: Task): string | undefined {
+  const home = view.nodeByName(view.service(task.service)?.parked?.find(({ slot }) => slot === task.slot)?.nodeName ?? '')
+  if (home === undefined || homesOfTask(view, task).length > 0 || !awaitsNode(view, task, home.id)) return undefined
+  return `waits for room on ${home.name}, which has the data of its image's VOLUME; make room there, or pause that node to start elsewhere without the data`
+}
+
+/** The reason that lists show for a prepared task in its restart delay. It has no countdown, so it changes only with the task. */
+export function delayText(view: View, task: Task): string | undefined {
+  const { desired, observed, startAfterMs = 0, createdAtMs } = task
+  if (desired !== 'ready' || observed !== 'ready' || startAfterMs <= createdAtMs) return undefined
+  const delay = `delayed by ${Math.max(1, Math.round((startAfterMs - createdAtMs) / 1000))} s`
+  const deaths = deathsText(view, task, createdAtMs)
+  return deaths === undefined ? delay : `${delay}: ${deaths}`
+}
+
+function seconds(durationMs: number): string {
+  return `${Math.ceil(durationMs / 1000)} s`
+}

@@ -1,0 +1,130 @@
+import { abortable } from '../../base/abort.js'
+import { messageOf } from '../../base/errors.js'
+import { type KeeperLoop, type KeeperWorld, keeper, type Next, type Round } from '../../control/manager/keepers/keeper.js'
+import type { Proxies } from '../../control/manager/proxies.js'
+import { countOp, decideCount, type History, scalableOf, whyNoWaking } from '../../control/orchestrator/index.js'
+import { autoscaleDefaults, hasOnlyJobs } from '../../model/autoscale.js'
+import type { Service } from '../../model/service.js'
+import type { Op } from '../../protocol/store/command.js'
+import type { Store } from '../../protocol/store/store.js'
+import type { UsageWatch } from '../usage/usage-watch.js'
+
+interface AutoscalerWorld extends KeeperWorld {
+  readonly store: KeeperWorld['store'] & Pick<Store, 'time'>
+  readonly proxies: Pick<Proxies, 'askAll'>
+  readonly usage: Pick<UsageWatch, 'of' | 'unreported'>
+}
+
+interface Followed {
+  history?: History
+  maySleep: boolean
+  /** The service cannot have been idle for long enough before this time. */
+  askAtMs: number
+  /** The service's version at the last question. A later spec may have a shorter `downAfterMs`. */
+  askedVersion?: number
+  /** A command for the service is under way. */
+  isWriting: boolean
+}
+
+/** A longer pause delays growth. A round costs a few microseconds for each service and node. */
+const roundMs = 500
+/** Covers the proxies' answers and the write of a sleep. If the leader dies in between, new clients wait this long. */
+const sleepHoldMs = 10_000
+
+/** Lets `control/orchestrator/autoscale` decide about every service with `autoscale`, and writes the counts. */
+export class Autoscaler {
+  readonly loop: KeeperLoop
+  readonly #world: AutoscalerWorld
+  /** By service id. */
+  #followed = new Map<string, Followed>()
+
+  constructor(world: AutoscalerWorld) {
+    this.#world = world
+    this.loop = keeper(world, {
+      name: 'autoscaler',
+      wakeOn: (change) => change.kind === 'service' && change.type === 'set' && change.object.autoscaled !== undefined,
+      round: (round) => this.round(round),
+    })
+  }
+
+  round({ view }: Round): Next {
+    const services = [...view.services()].filter(({ autoscaled }) => autoscaled !== undefined)
+    this.#followed = new Map(
+      services.map(({ id }) => [id, this.#followed.get(id) ?? { maySleep: false, askAtMs: 0, isWriting: false }]),
+    )
+    if (services.length === 0) return undefined
+    this.#decide(services)
+    return { restMs: roundMs }
+  }
+
+  #decide(services: readonly Service[]): void {
+    const { store, clock, usage } = this.#world
+    const [view, nowMs, silentNode] = [store.view(), clock.now(), usage.unreported()[0]?.name]
+    const whySleepless = whyNoWaking(view)
+    const sleepy: Service[] = []
+    for (const service of services) {
+      const followed = this.#followed.get(service.id) as Followed
+      const scalable = scalableOf(view, service, store.time.peek(), whySleepless)
+      if (scalable === undefined) continue
+      const { traffic, ...sums } = usage.of(service.id)
+      const load = { ...sums, requestsPerSecond: traffic.requestsPerSecond, silentNode }
+      const { replicas, reason, obstacle, maySleep, history } = decideCount(scalable, load, followed.history, nowMs)
+      Object.assign(followed, { history, maySleep })
+      if (replicas !== scalable.count.replicas || obstacle?.text !== scalable.count.obstacle?.text)
+        void this.#write(followed, countOp(service, replicas, reason, obstacle))
+      else if (maySleep && hasOnlyJobs(scalable.autoscale, view.spec(service.id, service.specVersion)?.ports))
+        void this.#write(followed, countOp(service, 0, `asleep after ${downAfterMsOf(service) / 1_000} s without a job`))
+      else if (maySleep && (nowMs >= followed.askAtMs || followed.askedVersion !== service.version)) sleepy.push(service)
+    }
+    if (sleepy.length > 0) this.loop.spawn('sleep', () => abortable(this.#putToSleep(sleepy), this.loop.signal, 'sleep'))
+  }
+
+  /** The proxies hold new clients from their last answer on. Otherwise a client could still reach a task that then stops. */
+  async #putToSleep(sleepy: readonly Service[]): Promise<void> {
+    const held = await this.#idleOf(sleepy, 0)
+    const writes = (await this.#idleOf(held, sleepHoldMs)).map((service) => {
+      const followed = this.#followed.get(service.id)
+      const reason = `asleep after ${downAfterMsOf(service) / 1_000} s without a request or a connection`
+      return followed && this.#write(followed, countOp(service, 0, reason))
+    })
+    await Promise.all(writes)
+    const view = this.#world.store.view()
+    const awake = held.filter(({ id }) => view.service(id)?.autoscaled?.replicas !== 0)
+    await this.#idleOf(awake, 0)
+  }
+
+  /** Gossip is seconds old, and a connection that has opened since must not be cut. So every proxy is asked. */
+  async #idleOf(services: readonly Service[], holdMs: number): Promise<readonly Service[]> {
+    if (services.length === 0) return []
+    const { clock, proxies } = this.#world
+    const all = await proxies.askAll({ type: 'idle', services: services.map(({ id }) => id), holdMs })
+    const answers = all.filter(({ node }) => node.state !== 'down')
+    return services.filter((service, at) => {
+      const followed = this.#followed.get(service.id)
+      if (followed === undefined) return false
+      const downAfterMs = downAfterMsOf(service)
+      // A node that does not answer may have a client, so it counts as busy.
+      const idleMs = answers.reduce((least, answer) => Math.min(least, answer.idleMs?.[at] ?? 0), downAfterMs)
+      Object.assign(followed, { askAtMs: clock.now() + downAfterMs - idleMs, askedVersion: service.version })
+      return idleMs === downAfterMs && followed.maySleep
+    })
+  }
+
+  /** One command for each service, so that a refusal by a quota holds no other service back. */
+  async #write(followed: Followed, op: Op): Promise<void> {
+    const { store, logger } = this.#world
+    const { signal } = this.loop
+    if (followed.isWriting || signal.aborted) return
+    followed.isWriting = true
+    try {
+      await store.submit([op], { by: 'leader', signal })
+    } catch (error) {
+      logger.debug({ error: messageOf(error) }, 'the count of a service could not be written')
+    }
+    followed.isWriting = false
+  }
+}
+
+function downAfterMsOf({ spec }: Service): number {
+  return spec.autoscale?.downAfterMs ?? autoscaleDefaults.downAfterMs
+}

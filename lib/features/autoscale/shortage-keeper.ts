@@ -1,0 +1,22 @@
+import type { ControlWorld } from '../../control/manager/api/world.js'
+import { keeper } from '../../control/manager/keepers/keeper.js'
+import type { Keeper } from '../../control/manager/keepers/leadership.js'
+import { planShortages, type Reconciler } from '../../control/orchestrator/index.js'
+
+/** With the limit below, this pause bounds the entries in the log, however often the amounts change. */
+const roundMs = 1_000
+const servicesPerRound = 100
+
+/** Records which services lack nodes. It sleeps while no task changes. */
+export function shortageKeeper(world: ControlWorld, reconciler: Pick<Reconciler, 'why'>): Keeper {
+  return keeper(world, {
+    name: 'shortages',
+    wakeOn: ({ kind }) => kind !== 'kv',
+    gatherMs: roundMs,
+    async round({ view, submit }) {
+      const { ops, isOpen } = planShortages(view, world.store.time.now(), ({ handle }) => reconciler.why(handle) !== undefined)
+      await submit(ops.slice(0, servicesPerRound))
+      return ops.length > 0 || isOpen ? { restMs: roundMs } : undefined
+    },
+  })
+}

@@ -1,0 +1,46 @@
+import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { isDisconnect } from '../../base/retry.js'
+import type { Calls } from '../../control/client/calls.js'
+import { refuseNonFlags } from '../../control/client/workflow.js'
+import type { BackupOptions } from '../../protocol/contract/backup.js'
+import { refuseUnknown } from '../../protocol/contract/call-options.js'
+import type { Cluster } from '../../protocol/contract/cluster.js'
+import type { ControlCaller } from '../../protocol/contract/control.js'
+import { keyFromPassphrase } from '../../protocol/security/index.js'
+
+/** Attempts before the first byte. Managers stop one after another in a rolling upgrade, which must not fail a backup. */
+const triesMax = 5
+
+export function backupClient({ caller }: Calls): Pick<Cluster, 'backup'> {
+  return { backup: (o) => backup(caller, o) }
+}
+
+/** The key is derived here, so the manager never sees the passphrase. */
+export async function* backup(caller: ControlCaller, o: BackupOptions): AsyncGenerator<Uint8Array> {
+  refuseUnknown('backup', o, ['passphrase', 'images', 'signal'] satisfies (keyof BackupOptions)[])
+  const { passphrase, images, signal } = o
+  refuseNonFlags('backup', { images })
+  const { salt, key } = await keyFromPassphrase(passphrase)
+  let isBegun = false
+  for (let tries = 1; ; tries++) {
+    try {
+      for await (const piece of caller.stream('backup', { salt, key, ...(images && { images }) }, signal)) {
+        isBegun = true
+        yield piece
+      }
+      break
+    } catch (error) {
+      // Each manager produces a different file, so a partial backup cannot be resumed elsewhere.
+      const mayGoOn = !isBegun && tries < triesMax && isDisconnect(error) && !isSkeinError(error, 'ERR_SKEIN_UNREACHABLE')
+      if (!mayGoOn) throw isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD') ? ofOlderRelease(error) : error
+    }
+  }
+  // An aborted stream ends without an error and would look complete.
+  if (signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', 'backup: aborted', { what: 'backup' }, { cause: signal.reason })
+}
+
+function ofOlderRelease(cause: unknown): SkeinError<'ERR_SKEIN_PRECONDITION'> {
+  const words =
+    'backup: the manager that was asked runs release 0.1.0, which makes no backups; exchange one manager for a newer release, and ask that one: skein backup FILE --dir DIR on its machine'
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'release' }, { cause })
+}

@@ -1,0 +1,152 @@
+/** Builds the initial tables of a new cluster from the rows of a backup. Pure, except for generating ids. */
+
+import { SkeinError } from '../../base/errors.js'
+import { makeId } from '../../base/ids.js'
+import type { Random } from '../../base/random.js'
+import { releaseLevel } from '../../base/version.js'
+import type { Access, NodeCertificate } from '../../model/access.js'
+import { type Cluster, type ClusterSettings, defaultClusterSettings } from '../../model/cluster.js'
+import type { Node } from '../../model/node.js'
+import { restoredNodeMessage } from '../../model/restored-node.js'
+import { dataOf, isPath, marksLevel, unknownNode, type VolumeBinding } from '../../model/volume.js'
+import { applyCommand } from '../../protocol/store/apply.js'
+import type { Restoring } from '../../protocol/store/backup-rule.js'
+import type { Op } from '../../protocol/store/command.js'
+import { raisedFenceBase } from '../../protocol/store/fences.js'
+import { brokenInvariants } from '../../protocol/store/invariants.js'
+import { blobKey } from '../../protocol/store/nouns/blob/rows.js'
+import { kinds, type Row } from '../../protocol/store/rows.js'
+import { refusalOf } from '../../protocol/store/store.js'
+import { Tables } from '../../protocol/store/tables.js'
+import type { BackupHead } from './head.js'
+
+/** The new cluster, and the manager that founds it. */
+export interface Founder {
+  readonly cluster: string
+  readonly access: Access
+  readonly node: { readonly id: string; readonly name: string; readonly raftId: number; readonly certificate: NodeCertificate }
+  /** Seals a secret's value with the new cluster's data key. */
+  readonly sealSecret: Restoring['seal']
+  /** Milliseconds since 1970. */
+  readonly nowMs: number
+  /** Must not be guessable. */
+  readonly random: Random
+}
+
+/**
+ * Minimum gap between the old and the new cluster's log indexes: over two years at 1,000 writes a second. Clients use versions as
+ * fencing tokens, so new versions must exceed all old ones, including those written after the backup. Past 2^40, the positions
+ * that `protocol/store/watch` assigns to the changes of one command would collide.
+ */
+const leastJump = 2 ** 36
+/** Upper bound on a log's append rate. The old cluster may have kept writing since the backup. */
+const entriesPerMs = 20
+
+/** Each id is sent with every list of images. The images of still earlier clusters stay on the engines. */
+const restoresMax = 16
+
+/** How far the log of the new cluster begins above the old one's. */
+export function indexJump({ created }: Pick<BackupHead, 'created'>, nowMs: number): number {
+  const ageMs = nowMs - Date.parse(created)
+  return leastJump + (ageMs > 0 ? Math.ceil(ageMs) * entriesPerMs : 0)
+}
+
+/**
+ * Restores services, keys, secrets, configs, networks and settings with higher versions. A node with labels or a non-default
+ * availability gets a placeholder record under its name: see `model/restored-node`.
+ */
+export class FoundedTables {
+  readonly #founder: Founder
+  /** Added to every version. */
+  readonly #jump: number
+  readonly #index: number
+  readonly #locatesPaths: boolean
+  readonly #tables = new Tables()
+  readonly #nodes: Node[] = []
+  #old: Cluster | undefined
+
+  constructor(head: Pick<BackupHead, 'created' | 'index' | 'level'>, founder: Founder) {
+    this.#locatesPaths = head.level >= marksLevel
+    this.#founder = founder
+    this.#jump = indexJump(head, founder.nowMs)
+    this.#index = head.index + this.#jump + 1
+  }
+
+  take(row: Row): void {
+    if (row.kind === 'cluster') this.#old = row.record
+    else if (row.kind === 'node') this.#nodes.push(...(row.record === undefined ? [] : [row.record]))
+    const { backup } = kinds[row.kind]
+    if (backup === 'dropped' || row.record === undefined) return
+    const record = backup.restore(row.record, { seal: this.#founder.sealSecret, jump: this.#jump })
+    if (record !== undefined) this.#tables.write({ ...row, record } as Row)
+  }
+
+  /**
+   * Call after the last row.
+   * @param file Used in error messages.
+   * @param copies The files of blobs that the founder's directory will hold.
+   * @throws {SkeinError} ERR_SKEIN_CORRUPT when the rows are inconsistent
+   */
+  finish(file: string, copies: ReadonlySet<string> = new Set()): Tables {
+    const [tables, { cluster, nowMs: atMs }] = [this.#tables, this.#founder]
+    for (const { isRestored: _, ...blob } of tables.blobs())
+      if (copies.has(blob.file ?? ''))
+        tables.write({
+          kind: 'blob',
+          key: blobKey(blob.namespace, blob.digest),
+          record: { ...blob, holders: [this.#founder.node.id] },
+        })
+    const fenceBase = raisedFenceBase(tables.counters.fenceBase, atMs)
+    tables.write({ kind: 'counters', key: '', record: { ...tables.counters, fenceBase } })
+    for (const record of this.#locatesPaths ? [] : unlocatedPaths(tables))
+      tables.write({ kind: 'volume', key: record.name, record })
+    const ops = foundingOps(this.#old?.settings ?? defaultClusterSettings, this.#nodes, this.#founder)
+    const { outcome } = applyCommand(tables, { requestId: `restore-${cluster}`, atMs, by: 'leader', ops }, this.#index)
+    if (!outcome.ok) throw refusalOf(outcome)
+    const restoredFrom = [this.#old?.id ?? [], this.#old?.restoredFrom ?? []].flat().slice(0, restoresMax)
+    tables.write({ kind: 'cluster', key: '', record: { ...(tables.cluster as Cluster), restoredFrom } })
+    const broken = brokenInvariants(tables)
+    if (broken.length === 0) return tables
+    const words = `${file}: the backup is inconsistent: ${broken.join('; ')}; restore an older one`
+    throw new SkeinError('ERR_SKEIN_CORRUPT', words, { file })
+  }
+}
+
+/**
+ * Below level 5 only a slot's tasks show where its directories are, and a backup has no tasks. Without a binding the slot would
+ * start on the first node that joins, with an empty directory.
+ */
+function unlocatedPaths(tables: Tables): readonly VolumeBinding[] {
+  return [...tables.services()].flatMap(({ id, specVersion }) => {
+    const spec = tables.spec(id, specVersion)
+    return [...tables.slotsOfService(id)]
+      .flatMap(({ slot }) => (spec === undefined ? [] : dataOf(spec, id, slot)))
+      .filter(({ name, binds }) => binds && isPath(name))
+      .map(({ name }) => ({ name, node: unknownNode, nodeName: unknownNode, hasData: true }))
+  })
+}
+
+function foundingOps(
+  settings: ClusterSettings,
+  nodes: readonly Node[],
+  { cluster, access, node, random }: Founder,
+): readonly Op[] {
+  const { certificate, ...own } = node
+  const before = nodes.find(({ name }) => name === node.name)
+  const { labels = {}, availability = 'active' } = before ?? {}
+  return [
+    { op: 'cluster.found', id: cluster, access, settings },
+    { op: 'cluster.level', level: releaseLevel },
+    { op: 'node.create', role: 'manager', ...own, address: '', labels, availability },
+    { op: 'node.certify', id: node.id, ...certificate },
+    ...nodes.filter((each) => each !== before).flatMap((each) => waitingNode(each, makeId(random))),
+  ]
+}
+
+/** The placeholder is an ephemeral worker that is down, so the next node with the same name replaces it. */
+function waitingNode({ name, labels, availability }: Node, id: string): readonly Op[] {
+  return [
+    { op: 'node.create', id, name, role: 'worker', raftId: undefined, availability, labels, address: '', isEphemeral: true },
+    { op: 'node.status', id, state: 'down', message: restoredNodeMessage },
+  ]
+}

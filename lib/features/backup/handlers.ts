@@ -1,0 +1,57 @@
+/** Makes a backup from this manager's own tables. Every manager has the full state, so the leader need not do the work. */
+
+import { SkeinError } from '../../base/errors.js'
+import { setImmediate } from '../../base/timers.js'
+import type { ControlWorld } from '../../control/manager/api/world.js'
+import type { StoredBlob } from '../../model/blob.js'
+import type { Bulk } from '../../protocol/contract/peers/bulk.js'
+import type { PassphraseKey } from '../../protocol/security/index.js'
+import { blobUses } from '../../protocol/store/nouns/blob/queries.js'
+import type { Store } from '../../protocol/store/store.js'
+import { fetchPieces } from '../blobs/index.js'
+import { locate } from '../blobs/leader/world.js'
+import { backupWithCopies, type CopyPart } from './index.js'
+
+export interface BackupWorld extends Pick<ControlWorld, 'clock' | 'leaderWaitMs' | 'linearizable' | 'node' | 'openSecret'> {
+  readonly bulk: Pick<Bulk, 'read'>
+  readonly store: Pick<Store, 'view' | 'rows'>
+}
+
+/**
+ * Streams a consistent snapshot that includes every write acknowledged before the call.
+ * @throws {SkeinError} ERR_SKEIN_NO_QUORUM, ERR_SKEIN_PRECONDITION (the cluster is still being founded), ERR_SKEIN_CORRUPT (a
+ * secret cannot be decrypted)
+ */
+export async function* backup(
+  world: BackupWorld,
+  { images, ...key }: PassphraseKey & { readonly images?: true },
+  signal: AbortSignal | undefined,
+): AsyncGenerator<Uint8Array> {
+  const { clock, store, leaderWaitMs, linearizable, openSecret } = world
+  await linearizable(leaderWaitMs)
+  const { cluster, version: index } = store.view()
+  if (cluster === undefined)
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', 'the cluster is still being founded; try again', { what: 'founding' })
+  const source = { cluster, index, rows: store.rows(), nowMs: clock.wallMs(), openSecret }
+  // A blob that is lost for good must not prevent backups. The restore names it.
+  const uses = [...blobUses(store.view())].filter(({ blob, image }) => blob.holders.length > 0 && (images || image === undefined))
+  const copies = copiesOf(world, new Set(uses.map(({ blob }) => blob)), signal ?? new AbortController().signal)
+  for await (const piece of backupWithCopies(source, key, copies)) {
+    if (signal?.aborted) return
+    yield piece
+    // Yield to the event loop between chunks, so that a fast reader cannot starve heartbeats and elections.
+    await setImmediate()
+  }
+}
+
+/** Verifies each piece, so that a backup never holds a damaged copy. */
+async function* copiesOf(world: BackupWorld, blobs: Iterable<StoredBlob>, signal: AbortSignal): AsyncGenerator<CopyPart> {
+  for (const blob of blobs) {
+    const place = async () => {
+      const view = world.store.view()
+      const now = view.blob(blob.digest, blob.namespace)
+      return locate(view, now?.file === blob.file ? (now ?? blob) : blob, world.node, world.openSecret)
+    }
+    for await (const { sealed } of fetchPieces(world, place, signal)) yield { file: blob.file ?? '', data: sealed }
+  }
+}

@@ -1,0 +1,17 @@
+/** Selects the rows and fields that go into a backup, by the rule that each kind of row declares. Pure. */
+
+import type { Saving } from '../../protocol/store/backup-rule.js'
+import { kinds, type Row } from '../../protocol/store/rows.js'
+
+/**
+ * @param rows In snapshot order: a service comes before its dependent rows.
+ * @param unseal Returns a secret's plaintext. The backup is sealed with its own key.
+ */
+export function* keptRows(rows: Iterable<Row>, unseal: Saving['unseal']): Generator<Row> {
+  const saving = { unseal, needed: new Set<string>() }
+  for (const row of rows) {
+    const { backup } = kinds[row.kind]
+    const record = backup === 'dropped' || row.record === undefined ? undefined : backup.save(row.record, saving, row.key)
+    if (record !== undefined) yield { ...row, record } as Row
+  }
+}

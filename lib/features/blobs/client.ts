@@ -1,0 +1,61 @@
+/** Implements `Cluster.blobs`. */
+
+import { stat } from 'node:fs/promises'
+import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
+import type { Calls } from '../../control/client/calls.js'
+import { blobsLevel, shortDigest } from '../../model/blob.js'
+import { type Blobs, digestsPerCallMax, type TransferOptions } from '../../protocol/contract/blobs.js'
+import { invalidOption, refuseUnknown, sharedOptions, stepOf } from '../../protocol/contract/call-options.js'
+import type { Cluster } from '../../protocol/contract/cluster.js'
+import { type BlobSource, type Source, sendBlobs, sourceOfBytes, sourceOfFile } from './index.js'
+
+/** The deadline of each call. A new leader first reads what an upload has so far, which may be gigabytes. */
+export const stepMs = 300_000
+
+export function blobsClient(calls: Calls): Pick<Cluster, 'blobs'> {
+  const blobs: Blobs = {
+    async put(given, o = {}) {
+      refuseUnknown('blobs.put', o, ['what', 'onProgress'], sharedOptions)
+      const source = await sourceOf(given, o.signal)
+      const what = o.what ?? (typeof given === 'string' ? given : `blob ${shortDigest(source.digest)}`)
+      return { digest: source.digest, sizeBytes: source.sizeBytes, sentBytes: await send(calls, what, [source], o) }
+    },
+    async missing(digests, o) {
+      const missing: string[] = []
+      for (let at = 0; at < digests.length; at += digestsPerCallMax) {
+        const some = { digests: digests.slice(at, at + digestsPerCallMax) }
+        missing.push(...(await calls.call('blobs.missing', some, o).catch(failureOf('blobs.missing'))))
+      }
+      return missing
+    },
+  }
+  return { blobs }
+}
+
+/** Resolves with the bytes that were sent. Errors begin with `what`. */
+export function send({ call, clock }: Calls, what: string, sources: readonly Source[], o: TransferOptions): Promise<number> {
+  const step = stepOf(o, stepMs)
+  return sendBlobs((verb, params) => call(verb, params, step), clock, sources, o).catch(failureOf(what))
+}
+
+/** For `catch`: names the subject, and explains the refusal by a release that has no blobs. */
+export function failureOf(what: string): (cause: unknown) => never {
+  return (cause) => {
+    if (isSkeinError(cause, 'ERR_SKEIN_UNKNOWN_METHOD')) {
+      const words = `${what}: this needs every manager to understand level ${blobsLevel}; upgrade the managers, then try again`
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level' }, { cause })
+    }
+    throw cause instanceof SkeinError ? new SkeinError(cause.code, `${what}: ${cause.message}`, cause.detail, { cause }) : cause
+  }
+}
+
+async function sourceOf(given: string | Uint8Array, signal: AbortSignal | undefined): Promise<BlobSource> {
+  if (ArrayBuffer.isView(given)) return sourceOfBytes(given)
+  try {
+    if (!(await stat(given)).isFile()) throw new Error(`${given} is not a file`)
+    return await sourceOfFile(given, signal)
+  } catch (cause) {
+    if (signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', 'blobs.put was aborted', { what: 'blobs.put' }, { cause })
+    throw invalidOption('source', `blobs.put: expected bytes, or the path of a readable file (${messageOf(cause)})`, undefined)
+  }
+}

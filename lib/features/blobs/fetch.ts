@@ -1,0 +1,95 @@
+/** Reads a blob from its holders. */
+import { createHash } from 'node:crypto'
+import type { Clock } from '../../base/clock.js'
+import { isOneOf, messageOf, SkeinError } from '../../base/errors.js'
+import { pause } from '../../base/pause.js'
+import { shortDigest } from '../../model/blob.js'
+import type { BlobLocation } from '../../protocol/contract/blobs.js'
+import { headOf } from '../../protocol/contract/call-options.js'
+import type { ControlCaller } from '../../protocol/contract/control.js'
+import type { Bulk } from '../../protocol/contract/peers/bulk.js'
+import type { TaskBlobs } from '../../runtime/drivers/task-blobs.js'
+import { openPieces, sealedOffsetOf } from './pieces.js'
+import type { Shelf } from './shelf.js'
+
+export interface FetchWorld {
+  readonly bulk: Pick<Bulk, 'read'>
+  readonly clock: Clock
+}
+
+/** A fetch is given up after this long without a new piece. A holder restarts within that time, or is found to be down. */
+const stalledMs = 30_000
+const retryMs = 1_000
+/** Long enough for an election. */
+const locateWithinMs = 30_000
+
+/** The plain bytes of `fetchPieces`. */
+export async function* fetchBlob(...request: Parameters<typeof fetchPieces>): AsyncGenerator<Uint8Array> {
+  for await (const { plain } of fetchPieces(...request)) yield plain
+}
+
+/**
+ * Yields the verified pieces. After a failure it goes on at the same piece, with the next holder.
+ * @param locate With `true`, a holder's copy was damaged or gone.
+ * @throws {SkeinError} ERR_SKEIN_CORRUPT, ERR_SKEIN_PRECONDITION (no holder answers), or as `locate`
+ */
+export async function* fetchPieces(
+  { bulk, clock }: FetchWorld,
+  locate: (isDoubted: boolean) => Promise<BlobLocation>,
+  signal: AbortSignal,
+): ReturnType<typeof openPieces> {
+  const hash = createHash('sha256')
+  let [index, advancedAtMs] = [0, clock.now()]
+  for (let blob = await locate(false); ; blob = await locate(false)) {
+    const failures: { readonly words: string; readonly isLasting: boolean }[] = []
+    for (const { name, ...holder } of blob.holders) {
+      try {
+        const chunks = bulk.read(holder, { name: blob.file, offset: sealedOffsetOf(index) }, signal)
+        for await (const piece of openPieces(blob, index, chunks)) {
+          hash.update(piece.plain)
+          index++
+          yield piece
+          advancedAtMs = clock.now()
+        }
+      } catch (error) {
+        signal.throwIfAborted()
+        const isLasting = isOneOf(error, ['ERR_SKEIN_CORRUPT', 'ERR_SKEIN_NOT_FOUND'])
+        failures.push({ words: `${name}: ${messageOf(error)}`, isLasting })
+        if (isLasting) await locate(true)
+        continue
+      }
+      if (`sha256:${hash.digest('hex')}` === blob.digest) return
+      throw damaged(blob, 'its bytes have another digest')
+    }
+    const why = failures.map(({ words }) => words).join('; ')
+    if (failures.length > 0 && failures.every(({ isLasting }) => isLasting)) throw damaged(blob, why)
+    if (clock.now() - advancedAtMs >= stalledMs) {
+      const words = `blob ${shortDigest(blob.digest)} cannot be fetched (${why}); bring its holders back, or deploy or push it again`
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'blob' })
+    }
+    await pause(clock, retryMs, signal)
+    signal.throwIfAborted()
+  }
+}
+
+function damaged({ digest }: BlobLocation, why: string): SkeinError {
+  const words = `blob ${shortDigest(digest)} is damaged (${why}); deploy or push it again`
+  return new SkeinError('ERR_SKEIN_CORRUPT', words, { file: digest })
+}
+
+/** The blobs as the drivers of `node` get them. */
+export function taskBlobs(world: FetchWorld, caller: ControlCaller, node: string, shelf: Shelf): TaskBlobs {
+  const locate = (task: string, digest: string, signal: AbortSignal, isDoubted = false) =>
+    caller.call('blobs.locate', { ref: node, task, digest, isDoubted }, headOf('blobs', { signal, deadlineMs: locateWithinMs }))
+  const read: TaskBlobs['read'] = (task, digest, signal) =>
+    fetchBlob(world, (isDoubted) => locate(task, digest, signal, isDoubted), signal)
+  return {
+    async describe(task, digest, signal) {
+      const { sizeBytes, image } = await locate(task, digest, signal)
+      return { sizeBytes, image }
+    },
+    read,
+    file: async (task, digest, signal) =>
+      await shelf.scratch((await locate(task, digest, signal)).sizeBytes, read(task, digest, signal)),
+  }
+}

@@ -1,0 +1,147 @@
+/** The verbs about blobs. A key leaves the managers only for a node that has a task with that blob. */
+
+import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
+import { makeId } from '../../../base/ids.js'
+import { settlesWithin } from '../../../base/pause.js'
+import { memory } from '../../../base/size-text.js'
+import { systemRandom } from '../../../base/system.js'
+import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
+import type { ControlWorld } from '../../../control/manager/api/world.js'
+import { unfenced, type Writer } from '../../../control/manager/api/writer.js'
+import { slotsComingTo } from '../../../control/orchestrator/volumes/targets.js'
+import { blobBytesMax, blobReservedMs, blobsOfTask, type StoredBlob } from '../../../model/blob.js'
+import { inNamespace } from '../../../model/namespace.js'
+import { isTerminal, taskId } from '../../../model/task.js'
+import type { blobVerbs } from '../../../protocol/contract/blobs.js'
+import type { Params, Result } from '../../../protocol/contract/control.js'
+import { makeSealKey } from '../../../protocol/security/index.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { refuseAbove } from '../../../protocol/store/level-reached.js'
+import { missingBlob } from '../../../protocol/store/nouns/blob/ops.js'
+import { withLayers } from '../../../protocol/store/nouns/blob/queries.js'
+import { sealedSizeOf } from '../index.js'
+import type { BlobKeeper } from './blob-keeper.js'
+import { isDurable, liveHolders, reportBlobs, shelvesOf, takersOf } from './placement.js'
+import { type BlobWorld, locate, ofNode } from './world.js'
+
+export interface BlobVerbWorld extends ControlWorld, Pick<BlobWorld, 'askShelf' | 'bulk'> {
+  /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
+  blobKeeper(): BlobKeeper
+}
+
+/** How long `blobs.await` waits. This is well below the deadline of its call. */
+const awaitMs = 2_000
+/** The most nodes that are asked for room. */
+const askedMax = 8
+
+export function blobHandlers(world: BlobVerbWorld, { submit }: Writer): Handlers<keyof typeof blobVerbs> {
+  const { store, clock } = world
+  const isStored = (blob: StoredBlob | undefined): boolean => blob !== undefined && liveHolders(store.view(), blob).length > 0
+  return {
+    'blobs.missing': async ({ digests }, { namespace }) =>
+      digests.filter((each) => !isStored(store.view().blob(each, namespace))),
+    'blobs.check': async () => reportBlobs(store.view()),
+    'blobs.reserve': async ({ blobs }, context) => {
+      const { namespace } = context
+      const found = (digest: string) => store.view().blob(digest, namespace)
+      const missing = blobs.filter(({ digest }) => !isStored(found(digest)))
+      const opOf = ({ digest, sizeBytes }: (typeof blobs)[number], uploadAt: string | undefined): Op => {
+        const id = makeId(systemRandom)
+        const sealed = world.sealSecret(id, makeSealKey())
+        return { op: 'blob.reserve', ...inNamespace(namespace), digest, sizeBytes, id, sealed, ...(uploadAt && { uploadAt }) }
+      }
+      for (const { sizeBytes } of missing) refuseSize(sizeBytes)
+      // Below the level, the refusal by `submit` is the one to give.
+      const isTooEarly = missing[0] && refuseAbove(store.view().cluster, store.view().nodes(), [opOf(missing[0], undefined)])
+      const receivers = isTooEarly
+        ? new Map(missing.map(({ digest }) => [digest, world.node]))
+        : await receiversOf(world, missing, context)
+      const isFresh = ({ digest }: (typeof blobs)[number]): boolean =>
+        !receivers.has(digest) &&
+        (found(digest)?.reservedUntilMs ?? 0) > store.time.now() + 0.9 * blobReservedMs &&
+        missing.length === 0
+      // Known blobs come first. Otherwise they could give way to the new blobs of their own image.
+      const inOrder = blobs.toSorted((a, b) => Number(!found(a.digest)) - Number(!found(b.digest)))
+      const ops = inOrder.filter((each) => !isFresh(each)).map((each) => opOf(each, receivers.get(each.digest)))
+      if (ops.length > 0) await submit(ops, missing.length > 0 ? context : unfenced(context))
+      for (const blob of blobs.flatMap(({ digest }) => found(digest) ?? [])) world.blobKeeper().forgive(blob)
+      return blobs.map(({ digest }) => digest).filter((digest) => !isStored(found(digest)))
+    },
+    'blobs.write': ({ digest, offset, data }, { namespace }) => world.blobKeeper().uploads.write(namespace, digest, offset, data),
+    'blobs.await': async ({ digests }, { namespace }) => {
+      for (const endMs = clock.now() + awaitMs; ; ) {
+        const answer = copiesOf(world, digests, namespace)
+        if (answer.state === 'safe' || answer.state === 'lost' || clock.now() >= endMs) return answer
+        await settlesWithin(world.blobKeeper().changed, clock, endMs - clock.now())
+      }
+    },
+    'blobs.locate': async ({ ref, task: id, digest, isDoubted }) => {
+      const view = store.view()
+      const task =
+        [...view.tasksOfNode(ref)].find((each) => !isTerminal(each.observed) && taskId(each) === id) ??
+        slotsComingTo(view, ref).find((slot) => taskId({ ...slot, generation: 0 }) === id)
+      const spec = task && view.spec(task.service, task.specVersion)?.task
+      const blob = spec && withLayers(view, blobsOfTask(spec), spec.namespace).find((each) => each.digest === digest)
+      if (blob === undefined) throw missingBlob(digest)
+      if (isDoubted) world.blobKeeper().doubt(blob)
+      return locate(view, blob, ref, world.openSecret)
+    },
+  }
+}
+
+function refuseSize(size: number): void {
+  if (size <= blobBytesMax) return
+  const words = `one file or layer may have ${memory(blobBytesMax)}, and this has ${memory(size)}`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'blob', size, limit: blobBytesMax })
+}
+
+/** By digest, the node to receive it. An upload stays where it has begun. The leader comes next, because that saves a hop. */
+async function receiversOf(
+  world: BlobVerbWorld,
+  missing: Params<'blobs.reserve'>['blobs'],
+  { namespace, signal = world.term() }: CallContext,
+): Promise<ReadonlyMap<string, string>> {
+  if (missing.length === 0) return new Map()
+  const view = world.store.view()
+  const begun = missing.flatMap(({ digest }) => view.blob(digest, namespace) ?? []).find(({ uploadAt }) => uploadAt !== undefined)
+  const ready = shelvesOf(view).filter(({ id, state }) => state === 'ready' || id === world.node)
+  const best = ready.some(isDurable) ? ready.filter(isDurable) : ready
+  const rank = (id: string): number => (id === begun?.uploadAt ? 0 : id === world.node ? 1 : 2)
+  const nodes = best.map(({ id }) => id).sort((a, b) => rank(a) - rank(b))
+  const sizeBytes = missing.reduce((sum, each) => sum + sealedSizeOf(each.sizeBytes), 0)
+  const request = { type: 'room', sizeBytes, ...(begun && { part: `${begun.id}.part` }) } as const
+  const refusals: unknown[] = []
+  for (const node of nodes.length === 0 ? [world.node] : nodes.slice(0, askedMax)) {
+    try {
+      await world.askShelf(node, request, signal).catch(ofNode(view, node))
+      return new Map(missing.map(({ digest }) => [digest, node]))
+    } catch (error) {
+      refusals.push(error)
+    }
+  }
+  throw noRoom('no node can take it', refusals) ?? refusals.find((each) => !isSkeinError(each, 'ERR_SKEIN_STORAGE'))
+}
+
+/** @throws {SkeinError} ERR_SKEIN_STORAGE if every node that could take a second copy has a full disk */
+function copiesOf(world: BlobVerbWorld, digests: readonly string[], namespace: string): Result<'blobs.await'> {
+  const [view, keeper] = [world.store.view(), world.blobKeeper()]
+  const shelves = shelvesOf(view)
+  let why: string | undefined
+  for (const blob of digests.map((digest) => view.blob(digest, namespace))) {
+    if (blob === undefined || liveHolders(view, blob).length === 0) return { state: 'lost' }
+    const takers = takersOf(view, blob, shelves)
+    if (takers[0] === undefined) continue
+    const failures = takers.map(({ id }) => keeper.failureOf(blob, id))
+    const full = noRoom('no second node can take a copy', failures)
+    if (full !== undefined) throw full
+    why = failures[0] === undefined ? `node ${takers[0].name} is ${takers[0].state}` : messageOf(failures[0])
+  }
+  return why === undefined ? { state: 'safe' } : keeper.isCopying ? { state: 'copying' } : { state: 'waiting', why }
+}
+
+/** Undefined unless all refusals are about disks. */
+function noRoom(what: string, refusals: readonly unknown[]): SkeinError | undefined {
+  if (!refusals.every((each) => isSkeinError(each, 'ERR_SKEIN_STORAGE'))) return undefined
+  const words = `${what} (${refusals.slice(0, 3).map(messageOf).join('; ')}); the cluster's admin can make room there`
+  return new SkeinError('ERR_SKEIN_STORAGE', words, { file: 'blobs' })
+}

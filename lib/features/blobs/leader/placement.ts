@@ -1,0 +1,132 @@
+/** Decides which nodes hold which blobs, and what is collected. Pure. */
+
+import { blobsLevel, type StoredBlob } from '../../../model/blob.js'
+import { nodeLevelOf } from '../../../model/level.js'
+import { inNamespace } from '../../../model/namespace.js'
+import type { Node } from '../../../model/node.js'
+import type { BlobReport } from '../../../protocol/contract/blobs.js'
+import type { Op } from '../../../protocol/store/command.js'
+import {
+  blobUses,
+  missingSinceRestore,
+  neededBlobs,
+  pausedSinceRestore,
+  withLayers,
+  wordsOfUses,
+} from '../../../protocol/store/nouns/blob/queries.js'
+import { reclaims } from '../../../protocol/store/nouns/namespace/history.js'
+import type { View } from '../../../protocol/store/view.js'
+
+const copiesWanted = 2
+const reportedMax = 5
+
+export interface BlobPlan {
+  readonly ops: readonly Op[]
+  /** The blobs that lack a copy, each with the nodes that could take it, the best first. */
+  readonly wanting: readonly { readonly blob: StoredBlob; readonly takers: readonly Node[] }[]
+  /** When a reservation ends that alone keeps a blob. */
+  readonly dueAtMs: number
+}
+
+export function planBlobs(view: View, nowMs: number): BlobPlan {
+  const needed = neededBlobs(view)
+  const reserved = [...view.blobs()].filter((blob) => !needed.has(blob) && blob.reservedUntilMs > nowMs)
+  const kept = new Set([...needed, ...reserved.flatMap(({ digest, namespace }) => withLayers(view, [digest], namespace))])
+  const shelves = shelvesOf(view)
+  const ops: Op[] = [...kept].flatMap((blob) => surplusHolders(view, blob).map((node) => holdOp(blob, node, false)))
+  if (kept.size < view.blobCount() && mayCollect(view, kept)) ops.push({ op: 'blobs.collect' })
+  const wanting = [...kept]
+    .filter((blob) => liveHolders(view, blob).length > 0)
+    .map((blob) => ({ blob, takers: takersOf(view, blob, shelves) }))
+    .filter(({ takers }) => takers.length > 0)
+  return { ops, wanting, dueAtMs: reserved.reduce((soonest, blob) => Math.min(soonest, blob.reservedUntilMs), Infinity) }
+}
+
+/** Below level 6, `blobs.collect` spares no namespace. */
+function mayCollect(view: View, kept: ReadonlySet<StoredBlob>): boolean {
+  const paused = pausedSinceRestore(view)
+  return paused.size === 0 || (reclaims(view) && [...view.blobs()].some((blob) => !kept.has(blob) && !paused.has(blob.namespace)))
+}
+
+/** A single copy is reported only if another node could take a second. */
+export function reportBlobs(view: View): BlobReport {
+  const [uses, shelves] = [[...blobUses(view)], shelvesOf(view)]
+  const usesOf = (isLacking: (blob: StoredBlob) => boolean): BlobReport['lost'] => {
+    const words = wordsOfUses(uses.filter(({ blob }) => isLacking(blob)))
+    return { count: words.length, first: words.slice(0, reportedMax) }
+  }
+  return {
+    lost: usesOf((blob) => liveHolders(view, blob).length === 0),
+    single: usesOf((blob) => liveHolders(view, blob).length === 1 && takersOf(view, blob, shelves).length > 0),
+  }
+}
+
+/** The nodes that may hold blobs, now or once they have registered: those with directories first, then the least burdened. */
+export function shelvesOf(view: View): readonly Node[] {
+  const heldBytes = new Map<string, number>()
+  for (const { holders, sizeBytes } of view.blobs())
+    for (const node of holders) heldBytes.set(node, (heldBytes.get(node) ?? 0) + sizeBytes)
+  const rank = (node: Node): number => 2 * Number(!isDurable(node)) + Number(node.availability === 'drain')
+  return [...view.nodes()]
+    .filter((node) => node.state !== 'down' && nodeLevelOf(node, blobsLevel) >= blobsLevel)
+    .sort((a, b) => rank(a) - rank(b) || (heldBytes.get(a.id) ?? 0) - (heldBytes.get(b.id) ?? 0))
+}
+
+/** A node that is silent for a moment still counts. */
+export function liveHolders(view: View, { holders }: StoredBlob): readonly Node[] {
+  return holders.flatMap((id) => view.node(id) ?? []).filter(({ state }) => state !== 'down')
+}
+
+/** The shelves on which a further copy would make the blob safer. */
+export function takersOf(view: View, blob: StoredBlob, shelves: readonly Node[]): readonly Node[] {
+  const live = liveHolders(view, blob)
+  if (live.filter(isDurable).length >= copiesWanted) return []
+  return shelves.filter((node) => !blob.holders.includes(node.id) && (isDurable(node) || live.length < copiesWanted))
+}
+
+/** A holder that is down stays on record while its copy could be missed. */
+function surplusHolders(view: View, blob: StoredBlob): readonly string[] {
+  const best = safeHolders(view, blob).slice(-copiesWanted)
+  return blob.holders.filter((id) => (best.length === copiesWanted ? !best.includes(id) : view.node(id) === undefined))
+}
+
+function safeHolders(view: View, blob: StoredBlob): readonly string[] {
+  return liveHolders(view, blob).flatMap((node) => (node.state === 'ready' && isDurable(node) ? node.id : []))
+}
+
+/**
+ * Compares what a node has listed with the tables.
+ * @param before The files that the node held according to the tables before it was asked. Later ones cannot be in its list.
+ * @param busy The files that are being finished or copied, and that the tables will name shortly.
+ * @param collected Files whose records this leader saw go. While a restore lacks blobs, other unknown files stay.
+ */
+export function compareShelf(
+  view: View,
+  node: string,
+  { listed, before, busy }: Readonly<Record<'listed' | 'before' | 'busy', ReadonlySet<string>>>,
+  collected: ReadonlySet<string> = new Set(),
+): { readonly ops: readonly Op[]; readonly garbage: readonly string[] } {
+  const ops: Op[] = []
+  const wanted = new Set(busy)
+  for (const blob of view.blobs()) {
+    const { id, file, holders, uploadAt } = blob
+    if (uploadAt === node) wanted.add(`${id}.part`)
+    if (file === undefined) continue
+    const [holds, isWanting] = [holders.includes(node), safeHolders(view, blob).length < copiesWanted]
+    if (holds || isWanting) wanted.add(file)
+    if ((isWanting && !holds) || busy.has(file)) wanted.add(`${file}.part`)
+    if (holds && before.has(file) && !listed.has(file)) ops.push(holdOp(blob, node, false))
+    if (!holds && isWanting && listed.has(file)) ops.push(holdOp(blob, node, true))
+  }
+  const garbage = [...listed].filter((name) => !wanted.has(name))
+  const isPaused = garbage.length > 0 && missingSinceRestore(view).length > 0
+  return { ops, garbage: isPaused ? garbage.filter((name) => collected.has(name)) : garbage }
+}
+
+export function holdOp({ namespace, digest, file = '' }: StoredBlob, node: string, holds: boolean): Op {
+  return { op: 'blob.hold', ...inNamespace(namespace), digest, file, node, holds }
+}
+
+export function isDurable({ isEphemeral }: Node): boolean {
+  return isEphemeral !== true
+}

@@ -1,0 +1,51 @@
+/** What the leader's work on blobs needs, and the look-ups that its parts share. */
+import { SkeinError } from '../../../base/errors.js'
+import type { ControlWorld } from '../../../control/manager/api/world.js'
+import { type StoredBlob, shortDigest } from '../../../model/blob.js'
+import type { BlobLocation } from '../../../protocol/contract/blobs.js'
+import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
+import { type AskShelf, shelfOf } from '../../../protocol/contract/peers/shelf.js'
+import type { Store } from '../../../protocol/store/store.js'
+import type { View } from '../../../protocol/store/view.js'
+import { liveHolders } from './placement.js'
+
+export interface BlobWorld extends Pick<ControlWorld, 'clock' | 'logger' | 'node' | 'openSecret'> {
+  readonly store: Pick<Store, 'view' | 'submit' | 'onChange' | 'onWrite' | 'time'>
+  readonly bulk: Bulk
+  readonly askShelf: AskShelf
+  /** Resolves once a majority has confirmed that this manager still leads. */
+  confirm(): Promise<void>
+}
+
+/**
+ * The reader's own copy comes first. Other readers are spread over the holders.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION if no node that is up has a copy
+ */
+export function locate(view: View, blob: StoredBlob, reader: string, openSecret: BlobWorld['openSecret']): BlobLocation {
+  const { digest, sizeBytes, file, image } = blob
+  const live = liveHolders(view, blob)
+  if (file === undefined || live.length === 0) {
+    const names = blob.holders.flatMap((id) => view.node(id)?.name ?? [])
+    const why = blob.isRestored
+      ? 'the backup did not hold it'
+      : names.length > 0
+        ? `${names.join(' and ')} had it`
+        : 'it was lost'
+    const words = `blob ${shortDigest(digest)} is on no node that is up: ${why}; deploy or push it again`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'blob' })
+  }
+  const turned = reader.charCodeAt(0) % 2 === 0 ? live : live.toReversed()
+  const rank = ({ id, state }: (typeof live)[number]): number => (id === reader ? 0 : state === 'ready' ? 1 : 2)
+  const holders = turned.toSorted((a, b) => rank(a) - rank(b)).map((node) => ({ ...shelfOf(node), name: node.name }))
+  return { digest, sizeBytes, key: openSecret(blob), file, holders, ...(image && { image }) }
+}
+
+/** For `catch`: names the node in the error of its shelf. */
+export function ofNode(view: View, node: string): (cause: unknown) => never {
+  const name = view.node(node)?.name ?? node
+  return (cause) => {
+    throw cause instanceof SkeinError
+      ? new SkeinError(cause.code, `node ${name}: ${cause.message}`, cause.detail, { cause })
+      : cause
+  }
+}

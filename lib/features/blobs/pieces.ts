@@ -1,0 +1,81 @@
+/** A stored blob is a row of sealed pieces. A reader can begin at any piece, and notices damage at the piece that has it. Pure. */
+import { SkeinError } from '../../base/errors.js'
+import { seal, unseal } from '../../protocol/security/index.js'
+
+/** Part of the stored format. */
+export const pieceBytes = 256 * 1024
+/** The nonce and the tag. */
+const sealBytes = 28
+
+export interface Sealing {
+  readonly digest: string
+  readonly sizeBytes: number
+  readonly key: Uint8Array
+}
+
+/** An empty blob has one empty piece. */
+export function pieceCountOf(sizeBytes: number): number {
+  return Math.max(1, Math.ceil(sizeBytes / pieceBytes))
+}
+
+export function sealedSizeOf(sizeBytes: number): number {
+  return sizeBytes + sealBytes * pieceCountOf(sizeBytes)
+}
+
+export function sealedOffsetOf(index: number): number {
+  return index * (pieceBytes + sealBytes)
+}
+
+export function sealPiece({ digest, key }: Sealing, index: number, plain: Uint8Array): Uint8Array {
+  return seal(key, purposeOf(digest, index), plain)
+}
+
+/**
+ * Yields the pieces from `first` to the last.
+ * @param chunks The stored bytes from that piece on, cut in any way.
+ * @throws {SkeinError} ERR_SKEIN_CORRUPT if a piece is damaged, or the bytes end early
+ */
+export async function* openPieces(
+  { digest, sizeBytes, key }: Sealing,
+  first: number,
+  chunks: AsyncIterable<Uint8Array>,
+): AsyncGenerator<{ readonly sealed: Uint8Array; readonly plain: Uint8Array }> {
+  const count = pieceCountOf(sizeBytes)
+  let [index, heldBytes] = [first, 0]
+  let held: Uint8Array[] = []
+  if (index === count) return
+  for await (let chunk of chunks) {
+    while (chunk.length > 0) {
+      const lackingBytes = Math.min(pieceBytes, sizeBytes - index * pieceBytes) + sealBytes - heldBytes
+      held.push(chunk.subarray(0, lackingBytes))
+      if (chunk.length < lackingBytes) {
+        heldBytes += chunk.length
+        break
+      }
+      chunk = chunk.subarray(lackingBytes)
+      const sealed = held.length === 1 ? (held[0] as Uint8Array) : Buffer.concat(held)
+      yield { sealed, plain: opened(key, digest, index, sealed) }
+      if (++index === count) return
+      held = []
+      heldBytes = 0
+    }
+  }
+  throw damaged(digest, index)
+}
+
+function opened(key: Uint8Array, digest: string, index: number, sealed: Uint8Array): Uint8Array {
+  try {
+    return unseal(key, purposeOf(digest, index), sealed)
+  } catch (cause) {
+    throw damaged(digest, index, cause)
+  }
+}
+
+function damaged(file: string, index: number, cause?: unknown): SkeinError {
+  const offset = sealedOffsetOf(index)
+  return new SkeinError('ERR_SKEIN_CORRUPT', `its copy is damaged from byte ${offset} on`, { file, offset }, { cause })
+}
+
+function purposeOf(digest: string, index: number): string {
+  return `piece ${index} of ${digest}`
+}

@@ -1,0 +1,111 @@
+/** The sender's side of an upload. */
+import type { Clock } from '../../base/clock.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { pause } from '../../base/pause.js'
+import { type TransferOptions, writeBytesMax } from '../../protocol/contract/blobs.js'
+import type { Params, Result } from '../../protocol/contract/control.js'
+import { pieceBytes } from './pieces.js'
+
+export interface BlobSource {
+  readonly digest: string
+  readonly sizeBytes: number
+  /** Returns `length` bytes, or fewer at the end. */
+  read(offset: number, length: number): Promise<Uint8Array>
+}
+
+/** A blob that lies on a node. `pass` has the leader fetch and write a part, and answers as `blobs.write` does. */
+export interface RemoteSource extends Omit<BlobSource, 'read'> {
+  pass(offset: number, length: number): Promise<number | null>
+}
+
+export type Source = BlobSource | RemoteSource
+
+type UploadVerb = 'blobs.reserve' | 'blobs.write' | 'blobs.await'
+
+export type BlobPort = <V extends UploadVerb>(verb: V, params: Params<V>) => Promise<Result<V>>
+
+/** An upload is given up after this long without progress. A node that has died is found to be down well before. */
+const stalledMs = 60_000
+const retryMs = 1_000
+/** A reservation lasts an hour. */
+const renewAfterMs = 600_000
+/** A write grows while it takes less than this, so that progress is seen on a slow line too. */
+const writeMs = 500
+
+/**
+ * Sends what the cluster lacks, and waits for the second copies. Resolves with the bytes that were sent.
+ * @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_PRECONDITION, ERR_SKEIN_ABORTED
+ */
+export async function sendBlobs(port: BlobPort, clock: Clock, given: readonly Source[], o: TransferOptions): Promise<number> {
+  const sources = new Map(given.map((source) => [source.digest, source]))
+  const blobs = [...sources.values()].map(({ digest, sizeBytes }) => ({ digest, sizeBytes }))
+  /** The offsets of the blobs that were missing. */
+  const offsets = new Map<Source, number>()
+  let [sentBytes, lengthBytes, advancedAtMs, reservedAtMs] = [0, pieceBytes, clock.now(), 0]
+
+  const reserve = async (): Promise<readonly Source[]> => {
+    reservedAtMs = clock.now()
+    return (await port('blobs.reserve', { blobs })).flatMap((digest) => sources.get(digest) ?? [])
+  }
+  const renew = async (): Promise<unknown> => clock.now() - reservedAtMs > renewAfterMs && (await reserve())
+
+  async function send(source: Source): Promise<void> {
+    const { sizeBytes } = source
+    // Most small blobs are new. For a large one, a write without data asks where to go on.
+    let length = sizeBytes <= pieceBytes ? sizeBytes : 0
+    for (let offset = 0; ; ) {
+      const beganMs = clock.now()
+      const next = await write(port, source, offset, length)
+      const isQuick = clock.now() - beganMs < writeMs
+      lengthBytes = Math.min(writeBytesMax, Math.max(pieceBytes, isQuick ? lengthBytes * 2 : lengthBytes / 2))
+      sentBytes += length
+      offset = next ?? sizeBytes
+      if (offset > (offsets.get(source) ?? 0)) advancedAtMs = clock.now()
+      offsets.set(source, offset)
+      o.onProgress?.(sum(offsets.values()), sum([...offsets.keys()].map((each) => each.sizeBytes)))
+      if (next === null) return
+      await renew()
+      length = Math.min(lengthBytes, sizeBytes - offset)
+    }
+  }
+
+  async function attempt(): Promise<void> {
+    const missing = await reserve()
+    for (const source of missing) offsets.set(source, offsets.get(source) ?? 0)
+    for (const source of missing) await send(source)
+    for (;;) {
+      const answer = await port('blobs.await', { digests: [...sources.keys()] })
+      if (answer.state === 'safe') return
+      if (answer.state === 'waiting') throw interrupted(`no second node takes a copy (${answer.why})`)
+      if (answer.state === 'lost') throw interrupted('the node that received it was lost')
+      advancedAtMs = clock.now()
+      await renew()
+    }
+  }
+
+  for (;;) {
+    try {
+      await attempt()
+      return sentBytes
+    } catch (error) {
+      const isPassing = isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'transfer'
+      if (!isPassing || clock.now() - advancedAtMs >= stalledMs) throw error
+      await pause(clock, retryMs, o.signal)
+    }
+  }
+}
+
+async function write(port: BlobPort, source: Source, offset: number, length: number): Promise<number | null> {
+  if ('pass' in source) return await source.pass(offset, length)
+  const data = await source.read(offset, length)
+  if (data.length === length) return await port('blobs.write', { digest: source.digest, offset, data })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', 'it changed while it was sent; try again', { what: 'digest' })
+}
+
+function interrupted(words: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'transfer' })
+}
+
+function sum(numbers: Iterable<number>): number {
+  return [...numbers].reduce((a, b) => a + b, 0)
+}

@@ -1,0 +1,245 @@
+import { createHash, type Hash, randomBytes } from 'node:crypto'
+import { constants, createReadStream } from 'node:fs'
+import { type FileHandle, mkdir, mkdtemp, open, readdir, rename, rm, stat, statfs } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import * as v from 'valibot'
+import { unreachable } from '../../base/assert.js'
+import { messageOf, SkeinError } from '../../base/errors.js'
+import { memory } from '../../base/size-text.js'
+import type { Bulk } from '../../protocol/contract/peers/bulk.js'
+import { type ShelfRequest, shelfAnswerSchema } from '../../protocol/contract/peers/shelf.js'
+import { sealedOffsetOf } from './pieces.js'
+
+type Request<Type> = Extract<ShelfRequest, { readonly type: Type }>
+
+/** Unsynced bytes delay every other sync on the same disk, and so Raft's log. Syncing more often slows a transfer down. */
+const syncEveryBytes = 16 * 1024 * 1024
+/** Blobs leave this much of a disk to Raft's log and the tasks, or a twentieth of a small disk. */
+const spareBytes = 256 * 1024 * 1024
+
+/** The directory in which a node holds encrypted blobs. The node has no keys, and the leader decides what stays. */
+export class Shelf {
+  /** Undefined for a peer without a directory, which uses a temporary one. */
+  readonly #given: string | undefined
+  readonly #bulk: Pick<Bulk, 'read'>
+  /** A copy for a former leader may still run. */
+  readonly #copies = new Map<string, Promise<void>>()
+  #made: Promise<string> | undefined
+
+  constructor(path: string | undefined, bulk: Pick<Bulk, 'read'>) {
+    this.#given = path
+    this.#bulk = bulk
+  }
+
+  /** @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_CORRUPT, ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION */
+  async answer(request: ShelfRequest, signal: AbortSignal): Promise<readonly string[]> {
+    try {
+      if (request.type === 'list') return await this.#list()
+      await this.#carryOut(request, await this.#dir(), signal)
+      return []
+    } catch (error) {
+      throw explained(error)
+    }
+  }
+
+  /** Each chunk is one sealed piece, if `offset` is the start of one. @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_STORAGE */
+  async *read(name: string, offset: number): AsyncGenerator<Uint8Array> {
+    try {
+      yield* chunksOf(join(await this.#dir(), name), offset)
+    } catch (error) {
+      throw explained(error)
+    }
+  }
+
+  /** Writes a file that lasts until it is disposed of, or the peer restarts. @throws {SkeinError} ERR_SKEIN_STORAGE, or as `chunks` */
+  async scratch(sizeBytes: number, chunks: AsyncIterable<Uint8Array>): Promise<{ readonly path: string } & AsyncDisposable> {
+    const path = join(await this.scratchDir(), randomBytes(8).toString('hex'))
+    const remove = () => rm(path, { force: true })
+    try {
+      await checkRoom(await this.#dir(), sizeBytes)
+      await withFile(path, async (handle) => {
+        for await (const chunk of chunks) await handle.writeFile(chunk)
+      })
+      return { path, [Symbol.asyncDispose]: remove }
+    } catch (error) {
+      await remove()
+      throw explained(error)
+    }
+  }
+
+  /** A directory for plain files, which is emptied when a peer first uses its shelf. */
+  async scratchDir(): Promise<string> {
+    return join(await this.#dir(), 'scratch')
+  }
+
+  async close(): Promise<void> {
+    await Promise.allSettled(this.#copies.values())
+    const made = await this.#made?.catch(() => undefined) // its users got the error
+    if (made !== undefined) await rm(this.#given === undefined ? made : join(made, 'scratch'), { recursive: true, force: true })
+  }
+
+  /** A peer that never holds a blob gets no directory for them. */
+  #dir(): Promise<string> {
+    this.#made ??= (async () => {
+      const path = this.#given ?? (await mkdtemp(join(tmpdir(), 'skein-blobs-')))
+      await rm(join(path, 'scratch'), { recursive: true, force: true })
+      await mkdir(join(path, 'scratch'), { recursive: true, mode: 0o700 })
+      return path
+    })().catch((error: unknown) => {
+      this.#made = undefined
+      throw explained(error)
+    })
+    return this.#made
+  }
+
+  async #list(): Promise<readonly string[]> {
+    const path = this.#given ?? (await this.#made)
+    const names = path === undefined ? [] : await readdir(path).catch(ifMissing([]))
+    return names.filter((name) => v.is(shelfAnswerSchema.item, name))
+  }
+
+  async #carryOut(request: Exclude<ShelfRequest, { type: 'list' }>, dir: string, signal: AbortSignal): Promise<void> {
+    switch (request.type) {
+      case 'room':
+        return await checkRoom(dir, request.sizeBytes - (request.part === undefined ? 0 : await sizeOf(join(dir, request.part))))
+      case 'append':
+        return await append(dir, request)
+      case 'finish':
+        return await finish(dir, request.part, request.file)
+      case 'copy':
+        return await this.#copyInTurn(dir, request, signal)
+      case 'verify': {
+        const path = join(dir, request.file)
+        // A copy that cannot be read is as useless as a damaged one, but it may be readable later.
+        if ((await hashOf(path, signal)).digest('hex') !== request.file) await rm(path, { force: true })
+        return
+      }
+      case 'remove':
+        for (const name of request.names) await rm(join(dir, name), { force: true })
+        return
+      default:
+        unreachable(request)
+    }
+  }
+
+  async #copyInTurn(dir: string, request: Request<'copy'>, signal: AbortSignal): Promise<void> {
+    const copy = () => this.#copy(dir, request, signal)
+    const turn = (this.#copies.get(request.file) ?? Promise.resolve()).then(copy, copy)
+    this.#copies.set(request.file, turn)
+    await turn.finally(() => this.#copies.get(request.file) === turn && this.#copies.delete(request.file))
+  }
+
+  /** Goes on with what an earlier attempt has left. */
+  async #copy(dir: string, { file, sizeBytes, from }: Request<'copy'>, signal: AbortSignal): Promise<void> {
+    if ((await sizeOf(join(dir, file))) === sizeBytes) return
+    const [part, path] = [`${file}.part`, join(dir, `${file}.part`)]
+    let offset = await sizeOf(path)
+    await checkRoom(dir, sizeBytes - offset)
+    const hash = await hashOf(path, signal)
+    let failure: unknown
+    await withFile(path, async (handle) => {
+      for (const holder of from) {
+        try {
+          for await (const chunk of this.#bulk.read(holder, { name: file, offset }, signal)) {
+            if (offset + chunk.length > sizeBytes) break
+            await writeAt(dir, handle, offset, chunk)
+            hash.update(chunk)
+            offset += chunk.length
+          }
+          failure = undefined
+          return
+        } catch (error) {
+          if (isFull(error) || signal.aborted) throw error
+          failure = error
+        }
+      }
+    }).catch((error: unknown) => dropIfFull(path, error))
+    if (failure !== undefined) throw failure
+    if (hash.digest('hex') === file) return await finish(dir, part, file)
+    await rm(path, { force: true })
+    throw new SkeinError('ERR_SKEIN_CORRUPT', 'the copy that it received is damaged', { file })
+  }
+}
+
+async function append(dir: string, { part, offset, data }: Request<'append'>): Promise<void> {
+  const path = join(dir, part)
+  await withFile(path, async (handle) => {
+    const { size } = await handle.stat()
+    if (size < offset) throw new SkeinError('ERR_SKEIN_PRECONDITION', 'a part of the upload was lost', { what: 'transfer' })
+    if (size > offset) await handle.truncate(offset)
+    await writeAt(dir, handle, offset, data)
+  }).catch((error: unknown) => dropIfFull(path, error))
+}
+
+async function writeAt(dir: string, handle: FileHandle, offset: number, data: Uint8Array): Promise<void> {
+  for (let at = 0; at < data.length; ) at += (await handle.write(data, at, data.length - at, offset + at)).bytesWritten
+  if (Math.floor((offset + data.length) / syncEveryBytes) === Math.floor(offset / syncEveryBytes)) return
+  await handle.datasync()
+  // Other writers may have taken the room that there was at the start.
+  await checkRoom(dir, 0)
+}
+
+async function finish(dir: string, part: string, file: string): Promise<void> {
+  await withFile(join(dir, part), (handle) => handle.datasync(), constants.O_WRONLY)
+  await rename(join(dir, part), join(dir, file))
+  if (process.platform !== 'win32') await withFile(dir, (handle) => handle.sync(), constants.O_RDONLY)
+}
+
+async function withFile(
+  path: string,
+  use: (handle: FileHandle) => Promise<void>,
+  flags = constants.O_WRONLY | constants.O_CREAT,
+): Promise<void> {
+  const handle = await open(path, flags, 0o600)
+  await use(handle).finally(() => handle.close())
+}
+
+function chunksOf(path: string, start: number, signal?: AbortSignal): AsyncIterable<Uint8Array> {
+  return createReadStream(path, { start, highWaterMark: sealedOffsetOf(1), signal })
+}
+
+/** A missing file counts as empty. */
+async function hashOf(path: string, signal: AbortSignal): Promise<Hash> {
+  const hash = createHash('sha256')
+  if ((await sizeOf(path)) > 0) for await (const chunk of chunksOf(path, 0, signal)) hash.update(chunk)
+  return hash
+}
+
+function sizeOf(path: string): Promise<number> {
+  return stat(path).then(({ size }) => size, ifMissing(0))
+}
+
+async function checkRoom(dir: string, sizeBytes: number): Promise<void> {
+  const { bavail, blocks, bsize } = await statfs(dir)
+  const [freeBytes, keptBytes] = [bavail * bsize, Math.min(spareBytes, (blocks * bsize) / 20)]
+  // Some file systems report no size.
+  if (blocks === 0 || freeBytes - sizeBytes >= keptBytes) return
+  const words = `its disk is full: ${memory(freeBytes)} are free, and ${memory(sizeBytes + keptBytes)} are needed`
+  throw new SkeinError('ERR_SKEIN_STORAGE', words, { file: dir })
+}
+
+/** The node needs the room more than the next attempt needs the part. */
+async function dropIfFull(path: string, error: unknown): Promise<never> {
+  if (isFull(error)) await rm(path, { force: true })
+  throw error
+}
+
+function isFull(error: unknown): boolean {
+  return ['ENOSPC', 'EDQUOT', 'ERR_SKEIN_STORAGE'].includes(String((error as NodeJS.ErrnoException).code))
+}
+
+function ifMissing<T>(instead: T): (error: NodeJS.ErrnoException) => T {
+  return (error) => {
+    if (error.code !== 'ENOENT') throw error
+    return instead
+  }
+}
+
+function explained(cause: unknown): unknown {
+  const { code, syscall, path: file = '' } = cause as NodeJS.ErrnoException
+  if (syscall === undefined) return cause
+  if (code === 'ENOENT') return new SkeinError('ERR_SKEIN_NOT_FOUND', 'its copy is gone', { kind: 'blob', ref: file }, { cause })
+  const words = isFull(cause) ? `its disk is full (${code})` : `its disk failed (${messageOf(cause)})`
+  return new SkeinError('ERR_SKEIN_STORAGE', words, { file, syscall }, { cause })
+}

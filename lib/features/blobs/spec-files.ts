@@ -1,0 +1,82 @@
+/** Replaces the paths of the caller's host in a spec by the digests of what they hold. */
+
+import { basename, isAbsolute, relative, resolve, sep } from 'node:path'
+import { isSkeinError } from '../../base/errors.js'
+import type { Calls } from '../../control/client/calls.js'
+import { copyNameOf, isDigest, isUnsent } from '../../model/files.js'
+import type { Mount } from '../../model/mount.js'
+import { resolveServiceSpec } from '../../model/resolve-service.js'
+import type { ServiceSpec, TaskTemplate } from '../../model/service.js'
+import { invalid } from '../../model/validate.js'
+import type { SendOptions } from '../../protocol/contract/services.js'
+import { ignoreFile } from '../../runtime/files/folder.js'
+import { blobsClient } from './client.js'
+import { type Parcel, readParcel, reserveParcel, sendParcel, withRemedy } from './parcel.js'
+
+export const ignoreRemedy = `list what the task does not need in ${ignoreFile}`
+
+/** Sends nothing. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, and as `readParcel` */
+export async function readFilesOf(
+  given: ServiceSpec,
+  signal: AbortSignal | undefined,
+): Promise<{ readonly spec: ServiceSpec; readonly parcels: readonly Parcel[] }> {
+  const { spec } = resolveServiceSpec(given)
+  const parcels: Parcel[] = []
+  const read = async (where: string, name: string, use: 'code' | 'mount'): Promise<Parcel> => {
+    const parcel = await readParcel(resolve(name), { name, use }, signal).catch((error: unknown) => {
+      throw withRemedy(error, ignoreRemedy)
+    })
+    if (parcel === undefined) throw invalid(where, `${resolve(name)} does not exist on this machine`, name)
+    parcels.push(parcel)
+    return parcel
+  }
+  const { files } = spec.task
+  const isLocal = files !== undefined && !isDigest(files)
+  const task = isLocal ? withCode(spec.task, resolve(files), await read('task.files', files, 'code')) : spec.task
+  const mounts: Mount[] = []
+  for (const [index, mount] of (task.mounts ?? []).entries()) {
+    if (mount.type !== 'files' || !isUnsent(mount)) mounts.push(mount)
+    else {
+      const { digest } = await read(`task.mounts[${index}].source`, mount.source, 'mount')
+      const copy = mount.readOnly === true ? undefined : copyNameOf(`${spec.name}.service`, mount.target)
+      mounts.push({ ...mount, source: basename(resolve(mount.source)) || '.', digest, ...(copy && { copy }) })
+    }
+  }
+  return { spec: { ...spec, task: { ...task, ...(task.mounts && { mounts }) } }, parcels }
+}
+
+/** An absolute working directory inside the folder becomes a relative one. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
+export function withCode({ workingDir: given, ...task }: TaskTemplate, path: string, parcel: Parcel): TaskTemplate {
+  if (!parcel.isDirectory) throw invalid('task.files', `${parcel.folder.name} is a file; name the folder that holds it`, path)
+  const workingDir = given !== undefined && isAbsolute(given) ? relative(path, given).replaceAll(sep, '/') : given
+  if (workingDir?.split('/')[0] === '..')
+    throw invalid('task.workingDir', `${given} is outside ${parcel.folder.name}, in which the task starts; leave it out`, given)
+  return { ...task, files: parcel.digest, ...(workingDir && { workingDir }) }
+}
+
+/** Undoes `readFilesOf` in a spec that the leader has returned. */
+export function withPathsOf(given: ServiceSpec | undefined, spec: ServiceSpec): ServiceSpec {
+  const { files, workingDir, mounts } = given?.task ?? {}
+  return {
+    ...spec,
+    task: { ...spec.task, ...(files && { files }), ...(workingDir && { workingDir }), ...(mounts && { mounts }) },
+  }
+}
+
+export async function sendFilesOf(calls: Calls, given: ServiceSpec, o: SendOptions = {}): Promise<ServiceSpec> {
+  const { signal } = o
+  const { blobs } = blobsClient(calls)
+  const { spec, parcels } = await readFilesOf(given, signal)
+  for (const parcel of parcels) {
+    const isStored = await reserveParcel(calls, parcel, signal ? { signal } : {}).catch((error: unknown) => {
+      // A worker's key may confirm a service, and uploads nothing. The write refuses whatever else the caller may not do.
+      if (isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')) return true
+      throw error
+    })
+    if (isStored) continue
+    const what = parcel.folder.name
+    const onProgress = (doneBytes: number, sizeBytes: number): void => o.onProgress?.({ what, doneBytes, sizeBytes })
+    await sendParcel(blobs, parcel, { signal, onProgress })
+  }
+  return spec
+}

@@ -1,0 +1,252 @@
+/** The locks and duties of one peer or client. Sets no timer and sends nothing until the app uses one of them. */
+
+import { setMaxListeners } from 'node:events'
+import { abortable, whenAborted } from '../../base/abort.js'
+import { SkeinError } from '../../base/errors.js'
+import { pause, settlesWithin } from '../../base/pause.js'
+import { leaderDuty } from '../../model/lease.js'
+import { OptionWarnings } from '../../model/option-warnings.js'
+import type { Call, CallHead } from '../../protocol/contract/call.js'
+import { countdown, headOf, refuseUnknown } from '../../protocol/contract/call-options.js'
+import type { Coordination, Duty, LeaseOptions, Lock, LockOptions, Registration, Turn } from '../../protocol/contract/leases.js'
+import type { List } from '../../protocol/contract/objects.js'
+import { defaultTerms, labelOf, leaderTerms, termsOf, timeLimitOf, timetableOf, unexpected } from './duty-options.js'
+import { DutyRunner, holdForWork, type Offer } from './duty-runner.js'
+import type { HeldLease } from './held-lease.js'
+import { type Holder, holderKey } from './holder.js'
+import { LeasePool } from './lease-pool.js'
+import { acquireLock, unlessHeld } from './lock.js'
+import { OwnLocks } from './own-locks.js'
+import { RefusalQueue } from './refusal-queue.js'
+import { holdForSchedule } from './schedule.js'
+import { callClockOf, type HolderWorld } from './world.js'
+
+/** How long a stop waits for each answer of the cluster. Without an answer, the leases expire by themselves. */
+const farewellMs = 1_000
+const mayHaveKeys = (lease: HeldLease): boolean => lease.mayHaveKeys
+
+export class Coordinator {
+  readonly #world: HolderWorld
+  readonly #pool: LeasePool
+  readonly #locks: OwnLocks
+  readonly #warnings: OptionWarnings
+  readonly #refused: RefusalQueue
+  /** Includes withdrawn offers until they are released. */
+  readonly #runners = new Set<DutyRunner>()
+  readonly #named = new Map<string, DutyRunner>()
+  readonly #leaderWork = new Set<DutyRunner>()
+  /** The workers of queues. */
+  readonly #workers = new Set<(withinMs: number) => Promise<void>>()
+  readonly #jobsFinished = new AbortController()
+  #takesJobs = true
+  #leadingTerm: number | undefined
+  #stopped: Promise<void> | undefined
+
+  constructor(world: HolderWorld) {
+    this.#world = world
+    this.#pool = new LeasePool(world)
+    this.#refused = new RefusalQueue(world)
+    this.#locks = new OwnLocks(world)
+    this.#warnings = new OptionWarnings(world.logger)
+    setMaxListeners(0, this.#jobsFinished.signal)
+    const holder: Holder = {
+      world,
+      stopped: this.#jobsFinished.signal,
+      lease: (terms, pin) => this.#pool.get(terms, pin),
+      enlist: (label, finish) => {
+        if (!this.#takesJobs) throw stopped(label)
+        this.#workers.add(finish)
+        return () => this.#workers.delete(finish)
+      },
+    }
+    Object.defineProperty(this.api.duties, holderKey, { value: holder })
+  }
+
+  readonly api: Coordination = {
+    locks: {
+      acquire: async (name, o, ...extra) => {
+        this.#warnings.bareNumber('locks.acquire', o, 'waitMs', extra)
+        return await this.#acquire(name, o)
+      },
+      tryAcquire: async (name, o, ...extra) => {
+        this.#warnings.bareNumber('locks.tryAcquire', o, 'waitMs', extra)
+        return await unlessHeld(this.#acquire(name, { ...o, waitMs: o?.waitMs ?? 0 }))
+      },
+      with: async (name, work, o) => {
+        this.#warnings.bareNumber('locks.with', o, 'waitMs')
+        if (typeof work !== 'function') throw unexpected(labelOf('lock', name), 'work', 'expected a function', work)
+        const lock = await this.#acquire(name, o)
+        try {
+          return await work(lock)
+        } finally {
+          await lock.release()
+        }
+      },
+      list: (o) => this.#list('locks.list', { only: 'lock' }, o),
+    },
+    duties: {
+      list: (o) => this.#list('duties.list', {}, o),
+      run: async (name, o) => {
+        const [{ caller }, clock, label] = [this.#world, callClockOf(this.#world), labelOf('schedule', name)]
+        const rest = countdown(clock, headOf('duties.run', o))
+        // `cron` returns before the cluster knows the schedule.
+        const queued = this.#named.get(name)?.queued ?? Promise.resolve()
+        await settlesWithin(o?.signal ? abortable(queued, o.signal, label) : queued, clock, rest().deadlineMs)
+        await caller.call('duties.run', { name }, rest())
+      },
+      evict: async (o) => void (await this.#world.caller.call('duties.evict', {}, headOf('duties.evict', o))),
+    },
+    singleton: (name, work, o) => {
+      const label = labelOf('singleton', name)
+      this.#warnings.bareNumber('singleton', o, 'leaseMs')
+      refuseUnknown(label, o, ['leaseMs'])
+      return this.#register(work, {
+        label,
+        wanted: { name, kind: 'singleton' },
+        terms: termsOf(label, o),
+        hold: holdForWork(work),
+      })
+    },
+    cron: (name, expression, work, o) => {
+      const [label, { clock }] = [labelOf('schedule', name), this.#world]
+      this.#warnings.bareNumber('cron', o, 'leaseMs')
+      refuseUnknown(label, o, ['timezone', 'missed', 'leaseMs', 'timeoutMs'])
+      const timetable = timetableOf(label, expression, o, clock.wallMs())
+      const hold = holdForSchedule({ timetable, timeoutMs: timeLimitOf(label, o), offeredMs: clock.now() }, work)
+      return this.#register(work, { label, wanted: { name, kind: 'schedule', timetable }, terms: termsOf(label, o), hold })
+    },
+  }
+
+  readonly onLeader = (work: (turn: Turn) => unknown, o?: LeaseOptions): Registration => {
+    const label = 'onLeader'
+    this.#warnings.bareNumber(label, o, 'leaseMs')
+    refuseUnknown(label, o, ['leaseMs'])
+    const terms = termsOf(label, o, leaderTerms)
+    return this.#register(work, { label, wanted: { name: leaderDuty, kind: 'leader' }, terms, hold: holdForWork(work) })
+  }
+
+  /** @param term The Raft term in which this peer leads, or undefined if it does not lead. */
+  leadsIn(term: number | undefined): void {
+    if (this.#stopped !== undefined) return
+    this.#prepareToLead()
+    if (term === this.#leadingTerm) return
+    this.#leadingTerm = term
+    for (const runner of this.#leaderWork) {
+      void runner.stop('this peer no longer leads')
+      if (term !== undefined) runner.start()
+    }
+  }
+
+  get hasLeaderWork(): boolean {
+    return this.#leaderWork.size > 0
+  }
+
+  readonly #isCandidate = (): boolean => this.hasLeaderWork && this.#world.mayLead?.() === true
+
+  /** Opens the leases of leader work before an election, which shortens a takeover. A runner retries and reports failures. */
+  #prepareToLead(): void {
+    if (!this.#isCandidate()) return
+    for (const { offer } of this.#leaderWork) this.#pool.get(offer.terms, this.#isCandidate).catch(() => undefined)
+  }
+
+  /** Reports a lost link to a manager. Only the leader needs this, because its own leases use no link that could break. */
+  managerLost(ofNamespaces: Iterable<Coordinator> = []): void {
+    if (this.#leadingTerm !== undefined) for (const each of [this, ...ofNamespaces]) each.#pool.connectionBroke()
+  }
+
+  /** The lease for ephemeral keys, which stays open while it may have any. If its signal aborts, the next call opens a new lease. */
+  async processLease({ signal }: Pick<CallHead, 'signal'> = {}): Promise<HeldLease> {
+    for (;;) {
+      const opened = this.#pool.get(defaultTerms, mayHaveKeys)
+      const lease = await (signal === undefined ? opened : abortable(opened, signal, 'lease'))
+      if (lease.isLive()) return lease
+    }
+  }
+
+  /** The workers of queues take no more jobs, and abort those that still run after `withinMs`. Never rejects. */
+  async finishJobs(withinMs: number): Promise<void> {
+    this.#takesJobs = false
+    await Promise.all([...this.#workers].map((finish) => finish(withinMs)))
+  }
+
+  /**
+   * Lets jobs finish. Then aborts all work and locks, waits for the work to settle and the locks to be released, then ends the leases. Never rejects. Idempotent.
+   * @param deserted Aborts when too few managers remain to answer.
+   */
+  stop(deserted?: AbortSignal): Promise<void> {
+    this.#stopped ??= this.#stop(deserted)
+    return this.#stopped
+  }
+
+  async #stop(deserted: AbortSignal | undefined): Promise<void> {
+    const finished = this.finishJobs(Number.POSITIVE_INFINITY)
+    if (this.#workers.size > 0) {
+      // Without a quorum, no completion could commit.
+      const unlisten = whenAborted(deserted, () => void this.finishJobs(0))
+      await finished.finally(unlisten)
+    }
+    this.#jobsFinished.abort(stopped('queue'))
+    if (this.#runners.size === 0 && this.#pool.isEmpty) return await this.#pool.close(stopped('lease'))
+    const runners = [...this.#runners]
+    const released = Promise.all(runners.map((runner) => runner.stop('this process is stopping')))
+    void this.#locks.abortHeld(stopped('lock'))
+    await Promise.all(runners.map((runner) => runner.settled))
+    // Aborted work may have needed a lock to finish. From here on, no lock is granted.
+    this.#locks.refuseFurther(stopped('lock'))
+    await this.#locks.abortHeld(stopped('lock'))
+    await this.#briefly(released, deserted)
+    await this.#briefly(this.#pool.close(stopped('lease')), deserted)
+  }
+
+  async #briefly(answer: Promise<unknown>, deserted: AbortSignal | undefined): Promise<void> {
+    const done = new AbortController()
+    await Promise.race([answer, pause(this.#world.clock, farewellMs, AbortSignal.any([done.signal, deserted ?? done.signal]))])
+    done.abort()
+  }
+
+  async #acquire(name: string, o: LockOptions | undefined): Promise<Lock> {
+    this.#refuseTaken(labelOf('lock', name), name)
+    return await acquireLock(this.#world, this.#pool, this.#locks, name, o)
+  }
+
+  #register(work: unknown, offer: Offer): Registration {
+    const [{ label }, { name, kind }] = [offer, offer.wanted]
+    if (typeof work !== 'function') throw unexpected(label, 'work', 'expected a function', work)
+    if (this.#stopped !== undefined) throw stopped(label)
+    this.#refuseTaken(label, name)
+    const runner = new DutyRunner(this.#world, this.#pool, this.#refused, offer)
+    this.#runners.add(runner)
+    if (kind === 'leader') this.#leaderWork.add(runner)
+    else this.#named.set(name, runner)
+    if (kind !== 'leader' || this.#leadingTerm !== undefined) runner.start()
+    this.#prepareToLead()
+    const stop = async (): Promise<void> => {
+      this.#leaderWork.delete(runner)
+      if (this.#named.get(name) === runner) this.#named.delete(name)
+      await runner.stop('the app withdrew the work')
+      this.#runners.delete(runner)
+    }
+    return { stop, [Symbol.asyncDispose]: stop, [Symbol.dispose]: () => void stop() }
+  }
+
+  #refuseTaken(label: string, name: string): void {
+    const kind = this.#named.get(name)?.offer.wanted.kind
+    if (kind === undefined) return
+    const words = `${label}: this process already has a ${kind} with this name; stop it first, or choose another name`
+    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind, name })
+  }
+
+  async #list(call: string, filter: { readonly only?: 'lock' }, o: Call | undefined): Promise<List<Duty>> {
+    const list = await this.#world.caller.call('duties.list', filter, headOf(call, o))
+    const items = list.items.map(({ holder, runs, ...duty }) => ({
+      ...duty,
+      ...(holder && { holder: { ...holder, fence: BigInt(holder.fence) } }),
+      runs: runs.map((run) => ({ ...run, fence: BigInt(run.fence) })),
+    }))
+    return { ...list, items }
+  }
+}
+
+function stopped(what: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_STOPPED', `${what}: this peer or client has stopped`, { what })
+}

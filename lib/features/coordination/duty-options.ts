@@ -1,0 +1,59 @@
+/** Validates the arguments of locks, singletons and schedules. Every error starts with the kind and the name. */
+import { inspect } from 'node:util'
+import { timerMaxMs } from '../../base/clock.js'
+import { SkeinError } from '../../base/errors.js'
+import { cronFault, defaultTimezone, nextCronMs, timezoneFault } from '../../model/cron.js'
+import { type ClaimKind, leaderDuty, leaseMsMax, leaseMsMin, type Timetable } from '../../model/lease.js'
+import type { CronOptions, LeaseOptions } from '../../protocol/contract/leases.js'
+import { claimNameWords, isClaimName } from '../../protocol/contract/leases.js'
+import type { LeaseTerms } from './lease-pool.js'
+
+export const defaultTerms: LeaseTerms = { ttlMs: 10_000, mayExtend: true }
+/** Shorter, because a paused leader's lease starts to run out only after an election. */
+export const leaderTerms: LeaseTerms = { ttlMs: 5_000, mayExtend: true }
+
+/** Checks the name, and returns the label for messages, such as `lock invoice:42`. */
+export function labelOf(kind: ClaimKind, name: unknown): string {
+  if (!isClaimName(name)) throw unexpected(kind, 'name', claimNameWords, name)
+  if (name === leaderDuty) throw invalid(kind, 'name', `${leaderDuty} is reserved for onLeader; choose another name`)
+  return `${kind} ${name}`
+}
+
+export function termsOf(label: string, o: LeaseOptions | undefined, byDefault = defaultTerms): LeaseTerms {
+  const ms = o?.leaseMs
+  if (ms === undefined) return byDefault
+  if (typeof ms === 'number' && ms >= leaseMsMin && ms <= leaseMsMax) return { ttlMs: Math.ceil(ms), mayExtend: false }
+  const least = `at least the cluster's election timeout (1000 by default, never below ${leaseMsMin})`
+  throw unexpected(label, 'leaseMs', `expected milliseconds, ${least} and at most ${leaseMsMax}`, ms)
+}
+
+export function timetableOf(label: string, expression: string, o: CronOptions | undefined, nowMs: number): Timetable {
+  const { timezone = defaultTimezone, missed = 'skip' } = o ?? {}
+  checkText(label, 'expression', expression, cronFault)
+  checkText(label, 'timezone', timezone, timezoneFault)
+  if (missed !== 'skip' && missed !== 'run-once') throw unexpected(label, 'missed', "expected 'skip' or 'run-once'", missed)
+  if (nextCronMs(expression, timezone, nowMs) === undefined)
+    throw invalid(label, 'expression', `"${expression}" never fires again; check its day, month and year`)
+  return { expression, timezone, missed }
+}
+
+export function timeLimitOf(label: string, o: CronOptions | undefined): number | undefined {
+  const ms = o?.timeoutMs
+  if (ms === undefined || ms === Number.POSITIVE_INFINITY) return undefined
+  if (typeof ms === 'number' && ms >= 1 && ms <= timerMaxMs) return ms
+  throw unexpected(label, 'timeoutMs', `expected milliseconds from 1 to ${timerMaxMs}`, ms)
+}
+
+export function unexpected(label: string, option: string, expected: string, got: unknown): SkeinError {
+  return invalid(label, option, `${expected}, got ${inspect(got, { maxStringLength: 60, maxArrayLength: 3, depth: 0 })}`)
+}
+
+function checkText(label: string, option: string, text: unknown, faultOf: (text: string) => string | undefined): void {
+  if (typeof text !== 'string') throw unexpected(label, option, 'expected text', text)
+  const fault = faultOf(text)
+  if (fault !== undefined) throw invalid(label, option, fault)
+}
+
+function invalid(label: string, option: string, words: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_INVALID_OPTION', `${label}: ${option}: ${words}`, { option })
+}

@@ -1,0 +1,240 @@
+/** Keeps one offer of work in the cluster's queue, and calls the work during this process's turns. */
+
+import { abortable, whenAborted } from '../../base/abort.js'
+import { backoffMs } from '../../base/backoff.js'
+import { deferred } from '../../base/deferred.js'
+import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
+import { makeId } from '../../base/ids.js'
+import { pause } from '../../base/pause.js'
+import { retryClassOf } from '../../base/retry.js'
+import { runErrorCharsMax } from '../../model/lease.js'
+import type { Grant, Turn } from '../../protocol/contract/leases.js'
+import { reportLateSuccess } from './late-success.js'
+import type { LeasePool, LeaseTerms } from './lease-pool.js'
+import { guarded, OwnClaim, type Wanted } from './own-claim.js'
+import type { RefusalQueue } from './refusal-queue.js'
+import type { HolderWorld } from './world.js'
+
+export interface Offer {
+  readonly label: string
+  readonly wanted: Wanted
+  readonly terms: LeaseTerms
+  /** Uses one turn. The claim is released afterwards. */
+  hold(runner: DutyRunner, claim: OwnClaim, grant: Grant): Promise<void>
+}
+
+type Ending = 'returned' | { readonly error: unknown }
+
+/** How long a handover waits for aborted work to settle. Supervisors commonly kill a process 10 s after SIGTERM. */
+export const settleMs = 5_000
+const restartDelay = { firstMs: 200, maxMs: 30_000 }
+
+export class DutyRunner {
+  readonly offer: Offer
+  readonly world: HolderWorld
+  readonly #pool: LeasePool
+  readonly #refused: RefusalQueue
+  readonly #queued = deferred()
+  #active: AbortController | undefined
+  #loop: Promise<void> = Promise.resolve()
+  /** The last call of the work, however long it takes. */
+  #work: Promise<unknown> = Promise.resolve()
+  #settled: Promise<unknown> = Promise.resolve()
+
+  constructor(world: HolderWorld, pool: LeasePool, refused: RefusalQueue, offer: Offer) {
+    this.#refused = refused
+    this.world = world
+    this.#pool = pool
+    this.offer = offer
+  }
+
+  /** Resolves when the work has settled, or has ignored its signal for `settleMs`. */
+  get settled(): Promise<unknown> {
+    return this.#settled
+  }
+
+  /** Resolves when the cluster first knows of the offer. */
+  get queued(): Promise<void> {
+    return this.#queued.promise
+  }
+
+  /** May be called again after `stop`. */
+  start(): void {
+    if (this.#active !== undefined) return
+    this.#active = new AbortController()
+    const { signal } = this.#active
+    this.#loop = this.#loop.then(() => this.#takeTurns(signal))
+  }
+
+  /** Aborts the work at once, and resolves when the claim is released. Never rejects. */
+  stop(why: string): Promise<void> {
+    this.#active?.abort(this.reason(why))
+    this.#active = undefined
+    return this.#loop
+  }
+
+  reason(why: string): SkeinError {
+    return new SkeinError('ERR_SKEIN_ABORTED', `${this.offer.label}: ${why}`, { what: this.offer.label })
+  }
+
+  /**
+   * Calls the work once and records its outcome. Returns how many runs in a row have failed.
+   * The caller must have checked `claim.signal` since its last await.
+   */
+  async run(claim: OwnClaim, fence: number, work: (turn: Turn) => unknown, timeoutMs?: number): Promise<number> {
+    const isScheduled = this.offer.wanted.kind === 'schedule'
+    const withdrawn = this.#active?.signal ?? AbortSignal.abort()
+    // A schedule's claim can last for months. Each run gets its own signal, so that listeners do not pile up.
+    const own = new AbortController()
+    const unlisten = whenAborted(claim.signal, () => own.abort(claim.signal.reason))
+    const limit = this.#limit(own, timeoutMs)
+    const turn = { signal: guarded(own.signal, () => claim.signal.aborted), fence: BigInt(fence), node: this.world.self().node }
+    const { ended, result: settled } = this.#call(work, turn)
+    this.#work = ended
+    const outcome = await settled
+    const overdue = limit.end()
+    if (isScheduled) unlisten()
+    // The app chose the limit so that a hung run holds nothing up.
+    if (overdue !== undefined) this.#work = Promise.resolve()
+    const result = overdue === undefined ? outcome : { error: overdue }
+    const end = { ticket: claim.ticket, fence }
+    // A scheduled run that returned is complete, even if it was aborted or has lost its claim.
+    const reportLate = (): Promise<void> =>
+      reportLateSuccess(this.world, 'runs.succeed', { ...end, name: this.offer.wanted.name }, withdrawn)
+    if (isScheduled && result === 'stuck') this.#work = ended.then((late) => (late === 'returned' ? reportLate() : undefined))
+    if (isScheduled && result === 'returned') {
+      const isRecorded = claim.lease.isLive() && (await claim.lease.call('runs.end', end).catch(() => undefined)) !== undefined
+      if (!isRecorded || !claim.lease.isLive()) this.#work = reportLate()
+      return 0
+    }
+    // The release records an interrupted run.
+    if (result === 'stuck' || (claim.signal.aborted && overdue === undefined)) return 0
+    if (result === 'returned') return await claim.lease.call('runs.end', end)
+    own.abort(result.error)
+    this.warn('the work failed', result.error)
+    const error = Buffer.from(messageOf(result.error).slice(0, runErrorCharsMax)).toString()
+    return Math.max(1, await claim.lease.call('runs.end', { ...end, error }))
+  }
+
+  /** Aborts the run at its time limit. `end` returns the error if that happened. */
+  #limit(run: AbortController, timeoutMs: number | undefined): { end(): SkeinError | undefined } {
+    if (timeoutMs === undefined) return { end: () => undefined }
+    let error: SkeinError | undefined
+    const cancel = this.world.clock.after(timeoutMs, () => {
+      if (run.signal.aborted) return
+      const words = `the run timed out after ${timeoutMs} ms; if it needs longer, raise timeoutMs`
+      error = new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: this.offer.label, timeoutMs })
+      run.abort(error)
+    })
+    return {
+      end() {
+        cancel()
+        return error
+      },
+    }
+  }
+
+  /** `ended` waits for the work however long it takes, and `result` only until it counts as stuck. */
+  #call(
+    work: (turn: Turn) => unknown,
+    turn: Turn,
+  ): { readonly ended: Promise<Ending>; readonly result: Promise<Ending | 'stuck'> } {
+    const result = deferred<Ending | 'stuck'>()
+    this.#settled = result.promise
+    const ended = (async () => await work(turn))().then(
+      (): Ending => 'returned',
+      (error: unknown): Ending => ({ error }),
+    )
+    void ended.then(result.resolve)
+    let cancel: (() => void) | undefined
+    const unlisten = whenAborted(turn.signal, () => {
+      cancel = this.world.clock.after(settleMs, () => {
+        this.warn(
+          `the work ignores its signal: it still runs ${settleMs} ms after the abort, and another peer may take over. Make it return when the signal aborts`,
+        )
+        result.resolve('stuck')
+      })
+    })
+    const done = (): void => {
+      unlisten()
+      cancel?.()
+    }
+    return { ended, result: result.promise.finally(done) }
+  }
+
+  async #takeTurns(signal: AbortSignal): Promise<void> {
+    const { clock, random } = this.world
+    let failures = 0
+    /** The last refusal that waiting alone does not cure. */
+    let refusal: string | undefined
+    while (!signal.aborted) {
+      try {
+        await this.#takeTurn(signal, refusal !== undefined)
+        failures = 0
+        refusal = undefined
+      } catch (error) {
+        if (signal.aborted) return
+        if (retryClassOf(error) !== undefined) {
+          await pause(clock, backoffMs(failures++, { firstMs: 100, maxMs: 1_000 }, random), signal)
+          continue
+        }
+        if (isSkeinError(error, 'ERR_SKEIN_BAD_ACCESS_KEY')) return this.warn('has ended', error)
+        if (refusal !== messageOf(error)) this.warn('cannot start, and will try again', error)
+        refusal = messageOf(error)
+      }
+    }
+  }
+
+  async #takeTurn(signal: AbortSignal, wasRefused: boolean): Promise<void> {
+    const { label, wanted, terms, hold } = this.offer
+    await abortable(this.#work, signal, label)
+    const report = wasRefused ? await this.#refused.enter(signal) : undefined
+    let claim: OwnClaim
+    try {
+      claim = new OwnClaim(await abortable(this.#pool.get(terms), signal, label), makeId(this.world.random))
+    } catch (error) {
+      report?.('refused')
+      throw error
+    }
+    const unlisten = whenAborted(signal, () => claim.lost(signal.reason))
+    try {
+      await claim.ask({ ...wanted, ifFree: false })
+      report?.('accepted')
+      this.#queued.resolve()
+      const grant = await claim.grant
+      if (grant === undefined || claim.signal.aborted) return
+      await hold(this, claim, grant)
+      if (isSkeinError(claim.signal.reason, 'ERR_SKEIN_LEASE_LOST')) this.warn('the turn ended early', claim.signal.reason)
+    } catch (error) {
+      if (claim.lease.isLive()) throw error
+    } finally {
+      report?.('refused')
+      unlisten()
+      await claim.release(this.reason('the turn has ended'))
+    }
+  }
+
+  warn(words: string, error?: unknown): void {
+    const { label, wanted } = this.offer
+    // The stack of a lost lease shows only skein's timers.
+    const hasStack = error instanceof Error && !isSkeinError(error, 'ERR_SKEIN_LEASE_LOST')
+    const cause = error === undefined ? {} : { error: messageOf(error), ...(hasStack && { stack: error.stack }) }
+    this.world.logger.warn({ duty: wanted.name, ...cause }, `${label}: ${words}`)
+  }
+}
+
+/** The turn of a singleton or of leader work: one call. Work that returns keeps the turn, so no other peer repeats it. */
+export function holdForWork(work: (turn: Turn) => unknown): Offer['hold'] {
+  return async (runner, claim, { fence }) => {
+    const ended = deferred()
+    whenAborted(claim.yielding, () => {
+      claim.lost(runner.reason('moves to a peer with fewer duties'))
+      ended.resolve()
+    })
+    if (claim.signal.aborted) return
+    const failures = await runner.run(claim, fence, work)
+    if (failures === 0) return await ended.promise
+    // Keep the claim during the delay. Otherwise the peers would pass failing work around without pause.
+    await pause(runner.world.clock, Math.min(restartDelay.firstMs * 2 ** (failures - 1), restartDelay.maxMs), claim.signal)
+  }
+}

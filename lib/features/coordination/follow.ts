@@ -1,0 +1,41 @@
+/** Reads a stream of the leader across elections and broken links. */
+import { whenAborted } from '../../base/abort.js'
+import { backoffMs } from '../../base/backoff.js'
+import { pause } from '../../base/pause.js'
+import { retryClassOf } from '../../base/retry.js'
+import { queueMarkMs } from '../../protocol/contract/queues.js'
+import type { HolderWorld } from './world.js'
+
+/** A stream through a paused manager stays open, but delivers not even marks. */
+const silenceMs = 2.5 * queueMarkMs
+
+/**
+ * Opens the stream again whenever it ends, breaks or goes silent. Resolves when the signal aborts.
+ * @throws the stream's error, if a retry would not help
+ */
+export async function follow<Item>(
+  { clock, random }: HolderWorld,
+  signal: AbortSignal,
+  open: (signal: AbortSignal) => AsyncIterable<Item>,
+  take: (item: Item) => void,
+): Promise<void> {
+  for (let retries = 0; !signal.aborted; retries++) {
+    const stream = new AbortController()
+    const unlisten = whenAborted(signal, () => stream.abort())
+    let heardMs = clock.now()
+    const cancel = clock.every(queueMarkMs / 2, () => clock.now() - heardMs > silenceMs && stream.abort())
+    try {
+      for await (const item of open(stream.signal)) {
+        heardMs = clock.now()
+        retries = 0
+        take(item)
+      }
+    } catch (error) {
+      if (!stream.signal.aborted && retryClassOf(error) === undefined) throw error
+    } finally {
+      cancel()
+      unlisten()
+    }
+    await pause(clock, backoffMs(retries, { firstMs: 50, maxMs: 500 }, random), signal)
+  }
+}

@@ -1,0 +1,156 @@
+/** The holder's side of a lease: its claims, and the writes that are made under it. */
+
+import { setMaxListeners } from 'node:events'
+import { abortable } from '../../base/abort.js'
+import { backoffMs } from '../../base/backoff.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { makeId } from '../../base/ids.js'
+import { pause } from '../../base/pause.js'
+import { retry, retryClassOf } from '../../base/retry.js'
+import type { Turnstile } from '../../base/turnstile.js'
+import type { Params, Result, Verb } from '../../protocol/contract/control.js'
+import type { Grant } from '../../protocol/contract/leases.js'
+import { callDeadlineMs } from './renewer.js'
+import { leaseLost, type Upkeep } from './upkeep.js'
+import type { HolderWorld } from './world.js'
+
+export interface ClaimListener {
+  granted(grant: Grant): void
+  lost(reason: unknown): void
+}
+
+/** What the leases of one process share. */
+export interface Shared {
+  /** Limits the requests for claims in flight. */
+  readonly asks: Turnstile
+  /** Limits the other writes, so that a release never waits behind a burst of requests. */
+  readonly others: Turnstile
+}
+
+export class HeldLease {
+  readonly id: string
+  /** The claims that the process still wants, by ticket. */
+  readonly claims = new Map<string, ClaimListener>()
+  readonly #world: HolderWorld
+  readonly #upkeep: Upkeep
+  readonly #shared: Shared
+  #keyWrites = 0
+  #keyWrittenMs = Number.NEGATIVE_INFINITY
+
+  constructor(world: HolderWorld, upkeep: Upkeep, shared: Shared) {
+    this.id = upkeep.id
+    this.#shared = shared
+    this.#world = world
+    this.#upkeep = upkeep
+    setMaxListeners(0, this.signal)
+  }
+
+  start(): void {
+    this.#upkeep.start({
+      granted: (grant) => {
+        const claim = this.claims.get(grant.ticket)
+        // A delayed request can add a claim after the process has dropped it.
+        if (claim === undefined) void this.drop(grant.ticket)
+        else claim.granted(grant)
+      },
+      ended: (reason) => {
+        for (const claim of this.claims.values()) claim.lost(reason)
+      },
+    })
+  }
+
+  /** True if a request for a claim would wait behind others of this process. */
+  get isCrowded(): boolean {
+    return !this.#shared.asks.hasRoom
+  }
+
+  get signal(): AbortSignal {
+    return this.#upkeep.signal
+  }
+
+  readonly follow: Upkeep['follow'] = (...request) => this.#upkeep.follow(...request)
+
+  /** Keeps `mayHaveKeys` true from now until a renewal after the write says otherwise. */
+  async writeKeys<T>(write: () => Promise<T>): Promise<T> {
+    this.#keyWrites++
+    try {
+      return await write()
+    } finally {
+      this.#keyWrites--
+      this.#keyWrittenMs = this.#world.clock.now()
+    }
+  }
+
+  get mayHaveKeys(): boolean {
+    return this.#keyWrites > 0 || this.#upkeep.renewal.keylessMs <= this.#keyWrittenMs
+  }
+
+  isLive(): boolean {
+    return this.#upkeep.isLive()
+  }
+
+  /** The leader's wall clock, slightly behind. All peers schedule by this clock, whatever their own clocks show. */
+  wallMs(): number {
+    return Math.floor(this.#world.clock.now() + this.#upkeep.renewal.wallOffsetMs)
+  }
+
+  /**
+   * Repeats a write until it has an answer.
+   * @throws {SkeinError} a final refusal, or ERR_SKEIN_ABORTED if the lease ends
+   */
+  call<V extends Verb>(verb: V, params: Params<V>): Promise<Result<V>> {
+    return this.#shared.others.pass(() => {
+      this.#throwIfEnded(verb)
+      return this.#write(verb, params)
+    })
+  }
+
+  /**
+   * Like `call`, in a queue of its own, so that a burst of claims does not hold up releases.
+   * @param beforeSending Called when the claim has waited for its turn. It throws to cancel the claim.
+   */
+  ask(claim: Params<'claims.ask'>, beforeSending: () => void): Promise<Result<'claims.ask'>> {
+    return this.#shared.asks.pass(() => {
+      this.#throwIfEnded('claims.ask')
+      beforeSending()
+      return this.#write('claims.ask', claim)
+    })
+  }
+
+  #throwIfEnded(verb: Verb): void {
+    if (this.signal.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `${verb}: the lease has ended`, { what: verb })
+  }
+
+  #write<V extends Verb>(verb: V, params: Params<V>): Promise<Result<V>> {
+    const { caller, clock, random } = this.#world
+    const head = { requestId: makeId(random), deadlineMs: callDeadlineMs }
+    const answer = retry(
+      () => caller.call(verb, params as never, head),
+      async (error, retries) => {
+        if (isSkeinError(error, 'ERR_SKEIN_SESSION_INVALID')) this.#lose('the cluster has ended it')
+        if (retryClassOf(error) === undefined) throw error
+        await pause(clock, backoffMs(retries, { firstMs: 50, maxMs: 1_000 }, random), this.signal)
+        if (!this.isLive()) throw error
+      },
+    )
+    return abortable(answer, this.signal, verb) as Promise<Result<V>>
+  }
+
+  /** Never rejects. If the cluster refuses, the whole lease is given up, because renewals would keep the claim for ever. */
+  async drop(ticket: string): Promise<void> {
+    if (this.isLive()) await this.call('claims.drop', { ticket }).catch(() => this.#lose('a release was refused'))
+  }
+
+  /** Aborts all claims, then informs the leader. Never rejects. */
+  close(reason: unknown): Promise<void> {
+    return this.#upkeep.close(reason)
+  }
+
+  connectionBroke(): void {
+    void this.#upkeep.connectionBroke?.()
+  }
+
+  #lose(why: string): void {
+    void this.close(leaseLost(why, this.#upkeep.ttlMs))
+  }
+}

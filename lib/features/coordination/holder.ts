@@ -1,0 +1,25 @@
+/** What a peer or client lends to `skein/queue`, which is a separate entry and gets only the public object. */
+import type { Coordination } from '../../protocol/contract/leases.js'
+import type { HeldLease } from './held-lease.js'
+import type { LeaseTerms } from './lease-pool.js'
+import type { HolderWorld } from './world.js'
+
+export interface Holder {
+  readonly world: HolderWorld
+  /** Aborts when the peer or client has finished its jobs, and stops. */
+  readonly stopped: AbortSignal
+  /** @param pin While this returns true, the lease stays open. */
+  readonly lease: (terms: LeaseTerms, pin: () => boolean) => Promise<HeldLease>
+  /**
+   * A stop calls `finish` first, while locks and leases still hold. Returns a function that withdraws it.
+   * @throws {SkeinError} ERR_SKEIN_STOPPED
+   */
+  enlist(label: string, finish: (withinMs: number) => Promise<void>): () => void
+}
+
+/** A registered symbol, because a bundler may load the two entries as two copies. */
+export const holderKey = Symbol.for('skein.holder')
+
+export function holderOf(cluster: Pick<Coordination, 'duties'> | undefined): Holder | undefined {
+  return (cluster?.duties as { readonly [holderKey]?: Holder } | undefined)?.[holderKey]
+}

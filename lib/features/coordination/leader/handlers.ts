@@ -1,0 +1,161 @@
+/** The verbs of leases, claims and runs. */
+
+import { deferred } from '../../../base/deferred.js'
+import { isSkeinError, SkeinError } from '../../../base/errors.js'
+import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
+import type { Writer } from '../../../control/manager/api/writer.js'
+import { keyIn, leaseId, nameKey, type Run } from '../../../model/lease.js'
+import { defaultNamespace, inNamespace } from '../../../model/namespace.js'
+import { afterFairly } from '../../../overlay/transport/index.js'
+import type { leaseVerbs } from '../../../protocol/contract/leases.js'
+import type { LeaseChange } from '../../../protocol/store/nouns/lease/ops.js'
+import { leaseEnded } from '../../../protocol/store/nouns/lease/ops.js'
+import { namespacesSeen } from '../../../protocol/store/nouns/namespace/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import { grantOf, type LeaseKeeper, type LeaseKeeperWorld } from './lease-keeper.js'
+import { presentDuties } from './present-duties.js'
+
+export interface LeaseWorld extends Pick<LeaseKeeperWorld, 'store' | 'clock' | 'dial'> {
+  readonly electionMs: number
+  /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
+  leaseKeeper(): LeaseKeeper
+}
+
+/** A default lease lasts at least this many election timeouts, so that it survives the loss of a leader. */
+const defaultElections = 5
+/** A firewall that drops the dial must not use up the new lease's time. */
+const dialWithinMs = 200
+/** Work that ran this long before it failed starts again after the shortest delay. */
+const steadyMs = 60_000
+
+export function leaseHandlers(world: LeaseWorld, { submit }: Pick<Writer, 'submit'>): Handlers<keyof typeof leaseVerbs> {
+  const { store, clock, electionMs } = world
+  const write = (change: LeaseChange, context: CallContext) =>
+    submit([{ wallMs: clock.wallMs(), ...change, ...inNamespace(context.namespace) }], context)
+  const runsOf = (ticket: string, { namespace }: CallContext): readonly Run[] => {
+    const { leases } = store.view()
+    const claim = leases.claim(keyIn(namespace, ticket))
+    return (claim && leases.duty(nameKey(claim))?.runs) ?? []
+  }
+  return {
+    'leases.open': async ({ nonce, node, epoch, ttlMs: askedMs, mayExtend }, context) => {
+      const ttlMs = mayExtend ? Math.max(askedMs, defaultElections * electionMs) : askedMs
+      if (ttlMs < electionMs) throw tooShort(ttlMs, electionMs)
+      if (epoch === undefined ? store.view().node(node) !== undefined : context.principal.node !== node) throw notOwnNode(node)
+      const address = await acceptingAddress(world, node)
+      const version = await write({ op: 'lease.open', nonce, node, epoch: epoch ?? 0, address, ttlMs }, context)
+      const lease = store.view().leases.lease(leaseId(nonce, version))
+      if (lease === undefined) throw leaseEnded()
+      return { lease: lease.id, ttlMs: lease.ttlMs, wallMs: clock.wallMs() }
+    },
+    'leases.renew': async ({ lease }, { namespace }) => {
+      const sent = await world.leaseKeeper().renew(lease, namespace)
+      const isKeyless = namespace !== defaultNamespace && store.view().keyLifetimes.countOf(lease) === 0
+      return { sent, wallMs: clock.wallMs(), ...(isKeyless && { isKeyless }) }
+    },
+    'leases.setTask': async ({ lease, task }, context) => {
+      await submit([{ op: 'lease.task', lease, task, ...inNamespace(context.namespace) }], context)
+      return null
+    },
+    'leases.close': async ({ lease }, context) => {
+      await write({ op: 'lease.end', lease }, context)
+      return null
+    },
+    lease: ({ lease }, { namespace, signal }) => world.leaseKeeper().follow(lease, namespace, signal),
+    'claims.ask': async (request, context) => {
+      await write({ op: 'claim.ask', ...request }, context).catch((error: unknown) => {
+        throw withHolder(store.view(), keyIn(context.namespace, request.name), error)
+      })
+      return grantOf(store.view().leases, keyIn(context.namespace, request.ticket))
+    },
+    'claims.drop': async ({ ticket }, context) => {
+      await write({ op: 'claim.drop', ticket }, context)
+      return null
+    },
+    'runs.start': async ({ ticket, forMs }, context) => {
+      await write({ op: 'run.start', ticket, forMs }, context)
+      const [run] = runsOf(ticket, context)
+      return run?.ticket === ticket && run.forMs === forMs && run.outcome === 'running' ? run.fence : null
+    },
+    'runs.take': async ({ ticket }, context) => {
+      await write({ op: 'run.take', ticket }, context)
+      const [run] = runsOf(ticket, context)
+      if (run?.ticket !== ticket || run.outcome !== 'running' || run.forMs === undefined) return null
+      return { fence: run.fence, forMs: run.forMs }
+    },
+    'runs.end': async (end, context) => {
+      await write({ op: 'run.end', ...end }, context)
+      return failuresInRow(runsOf(end.ticket, context))
+    },
+    'runs.skip': async (times, context) => {
+      await write({ op: 'run.skip', ...times }, context)
+      return null
+    },
+    'runs.succeed': async (run, context) => {
+      await write({ op: 'run.succeed', ...run }, context)
+      return null
+    },
+    'duties.list': async ({ only }, context) => {
+      const view = store.view()
+      const items = namespacesSeen(view, context).flatMap((namespace) => presentDuties(view, namespace, only))
+      // The whole history of all namespaces would not fit in one answer.
+      const shown = context.seesAll ? items.map((duty) => ({ ...duty, runs: duty.runs.slice(0, 1) })) : items
+      return { items: shown, version: view.version, stale: false }
+    },
+    'duties.run': async ({ name }, context) => {
+      await write({ op: 'run.request', name }, context)
+      return null
+    },
+    'duties.evict': async (_, context) => {
+      if (context.namespace === defaultNamespace) throw notForDefault()
+      // One command for each lease, because a lease may have thousands of keys.
+      for (const { id } of store.view().leases.ofTenant(context.namespace))
+        await write({ op: 'lease.end', lease: id }, { ...context, requestId: `${context.requestId}.${id}` })
+      return null
+    },
+  }
+}
+
+/** Returns '' unless the node accepts a connection. A node behind NAT always refuses, which must not count as its death. */
+async function acceptingAddress({ store, clock, dial }: LeaseWorld, node: string): Promise<string> {
+  const address = store.view().node(node)?.address ?? ''
+  if (address === '') return ''
+  const late = deferred()
+  const cancel = afterFairly(clock, dialWithinMs, late.resolve)
+  const finding = await Promise.race([dial(address), late.promise])
+  cancel()
+  return finding === 'accepting' ? address : ''
+}
+
+/** The holder is added here, because the outcome that `apply` stores must be the same in every release. */
+function withHolder(view: View, queue: string, error: unknown): unknown {
+  const [claim] = view.leases.queue(queue)
+  if (claim === undefined || !isSkeinError(error, 'ERR_SKEIN_PRECONDITION') || error.detail.what !== 'held') return error
+  return new SkeinError(error.code, error.message, { ...error.detail, holder: view.node(claim.node)?.name ?? claim.node })
+}
+
+function failuresInRow(runs: readonly Run[]): number {
+  let failures = 0
+  for (const { outcome, startedMs, endedMs } of runs) {
+    if (endedMs === undefined) continue
+    if (outcome !== 'failed') break
+    failures++
+    if (endedMs - startedMs >= steadyMs) break
+  }
+  return failures
+}
+
+function tooShort(ttlMs: number, electionMs: number): SkeinError {
+  const words = `leaseMs: ${ttlMs} is shorter than this cluster's election timeout; use at least ${electionMs}`
+  return new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'leaseMs', got: ttlMs })
+}
+
+function notOwnNode(node: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_INVALID_OPTION', `leases.open: only node ${node} may open its leases`, { option: 'node' })
+}
+
+function notForDefault(): SkeinError {
+  const words =
+    'duties.evict serves to empty a namespace before its removal, and default cannot be removed; name another namespace'
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'namespace is the default' })
+}

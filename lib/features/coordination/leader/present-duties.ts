@@ -1,0 +1,63 @@
+/** Turns claims and duty records into the list that users see. Pure. */
+
+import { type Claim, type DutyRecord, keyIn, type Run, type Skip, skipReasons } from '../../../model/lease.js'
+import { inNamespace } from '../../../model/namespace.js'
+import type { Claimant, Duty, DutyRun } from '../../../protocol/contract/leases.js'
+import { runsKept } from '../../../protocol/store/nouns/lease/run-ops.js'
+import type { View } from '../../../protocol/store/view.js'
+
+export function presentDuties(view: View, namespace: string, only: 'lock' | undefined): readonly Duty<number>[] {
+  const { leases } = view
+  const kinds = new Map([...leases.dutiesIn(namespace), ...leases.claimsIn(namespace)].map(({ name, kind }) => [name, kind]))
+  const wanted = [...kinds].filter(([, kind]) => only === undefined || kind === only).sort(([a], [b]) => (a < b ? -1 : 1))
+  return wanted.map(([name, kind]) => {
+    const queue = [...leases.queue(keyIn(namespace, name))]
+    const [holder] = queue
+    const record = kind === 'lock' ? undefined : leases.duty(keyIn(namespace, name))
+    return {
+      name,
+      ...inNamespace(namespace),
+      kind,
+      ...(holder?.fence !== undefined && { holder: { ...claimant(view, holder), fence: holder.fence } }),
+      waiting: queue.filter(({ fence }) => fence === undefined).map((claim) => claimant(view, claim)),
+      runs: record === undefined ? [] : history(view, record),
+      ...(record?.timetable && { schedule: record.timetable }),
+    }
+  })
+}
+
+function claimant(view: View, { node, sinceMs }: Claim): Claimant {
+  return { node, nodeName: view.node(node)?.name ?? node, since: new Date(sinceMs) }
+}
+
+function history(view: View, { runs, skips = [] }: DutyRecord): readonly DutyRun<number>[] {
+  const all = [...runs.map((run) => presentRun(view, run)), ...skips.map((skip) => presentSkip(view, skip))]
+  return all.sort((a, b) => b.fence - a.fence).slice(0, runsKept)
+}
+
+function presentSkip(view: View, { node, fence, atMs, fromMs, toMs, why }: Skip): DutyRun<number> {
+  return {
+    node,
+    nodeName: view.node(node)?.name ?? node,
+    fence,
+    outcome: 'skipped',
+    startedAt: new Date(atMs),
+    endedAt: new Date(atMs),
+    scheduledFor: new Date(fromMs),
+    skippedUntil: new Date(toMs),
+    error: skipReasons[why],
+  }
+}
+
+function presentRun(view: View, { node, fence, outcome, startedMs, endedMs, forMs, error }: Run): DutyRun<number> {
+  return {
+    node,
+    nodeName: view.node(node)?.name ?? node,
+    fence,
+    outcome,
+    startedAt: new Date(startedMs),
+    ...(endedMs !== undefined && { endedAt: new Date(endedMs) }),
+    ...(forMs !== undefined && { scheduledFor: new Date(forMs) }),
+    ...(error !== undefined && { error }),
+  }
+}

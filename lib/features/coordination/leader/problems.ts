@@ -1,0 +1,62 @@
+/** Finds the singletons, schedules and leader work of apps that throw. Pure. */
+
+import { type Answer, closed, headOf, recovered, unknown } from '../../../control/manager/problem-answer.js'
+import type { Facts, Found } from '../../../control/manager/problem-facts.js'
+import { failedRuns } from '../../../model/failed-runs.js'
+import { type DutyRecord, nameKey } from '../../../model/lease.js'
+import { inNamespace, namespaceOf, qualifiedName } from '../../../model/namespace.js'
+
+/** Work that failed again and again may have recovered once it has run this much longer than twice its last attempt. */
+const recoveredMs = 5_000
+/** A process gives up its claim for a moment between two attempts. After this time, a duty without claims is history. */
+const unclaimedMs = 35_000
+
+const kindWords = { singleton: 'Singleton', schedule: 'Schedule', leader: 'Leader work', lock: 'Lock' } as const
+
+export const dutyProblems = { finders: [findDuties], endings: { duty: endOfDuty } }
+
+function* findDuties(facts: Facts): Generator<Found> {
+  for (const duty of facts.view.leases.duties()) {
+    const problem = ofDuty(facts, duty)
+    if (problem !== undefined) yield problem
+  }
+}
+
+function ofDuty({ view, wallMs }: Facts, duty: DutyRecord): Found | undefined {
+  const { name, kind, runs } = duty
+  const [newest] = runs
+  // A schedule's failure stays until a run succeeds. Work that is meant to last may also end by moving to another peer.
+  const endAt = runs.findIndex(
+    ({ outcome }) => outcome === 'ok' || (kind !== 'schedule' && ['stopped', 'lost'].includes(outcome)),
+  )
+  const failures = runs.slice(0, endAt === -1 ? undefined : endAt).filter(({ outcome }) => outcome === 'failed')
+  const [last] = failures
+  if (newest === undefined || last === undefined) return undefined
+  const { startedMs, endedMs = startedMs } = last
+  if (view.leases.isIdle(nameKey(duty)) && (kind === 'schedule' || wallMs - endedMs > unclaimedMs)) return undefined
+  const hasRecovered = failures.length === 1 || wallMs - newest.startedMs > 2 * (endedMs - startedMs) + recoveredMs
+  if (kind !== 'schedule' && newest.outcome === 'running' && hasRecovered) return undefined
+  const times = failures.length === 1 ? 'has failed' : 'keeps failing'
+  return {
+    id: `duty/${namespaceOf(duty)}/${name}`,
+    kind: 'duty',
+    severity: 'warning',
+    title: `${kindWords[kind]} ${kind === 'leader' ? '' : `${qualifiedName(duty, name)} `}${times}`,
+    detail: `on ${view.node(last.node)?.name ?? 'a client'}: ${last.error}`,
+    remedy: `the app's log has the stack; skein duty runs ${/^[-\w.:/]+$/.test(name) ? name : 'NAME'} lists the attempts`,
+    scope: namespaceOf(duty),
+    sinceMs: failures.at(-1)?.endedMs,
+  }
+}
+
+function endOfDuty({ view, wallMs }: Facts, subject: string): Answer {
+  const [namespace, name] = headOf(subject)
+  const key = nameKey({ ...inNamespace(namespace), name })
+  const duty = view.leases.duty(key)
+  if (duty === undefined) return closed('its record was removed')
+  const { kind, runs } = duty
+  if (runs.find(({ outcome }) => outcome === 'ok' || outcome === 'failed')?.outcome === 'ok') return recovered
+  if (view.leases.isIdle(key)) return closed('no process offers it any more')
+  const lasts = kind !== 'schedule' && runs[0]?.outcome === 'running' && failedRuns(duty, wallMs) <= 1
+  return lasts ? recovered : unknown('no run has succeeded, or lasted long enough')
+}

@@ -1,0 +1,27 @@
+/** Chooses the singletons and schedules that should move to a peer with fewer of them. Pure. */
+import { type Claim, nameKey, ticketKey } from '../../../model/lease.js'
+import type { LeaseView } from '../../../protocol/store/nouns/lease/tables.js'
+
+/**
+ * Returns the `ticketKey` of each holder of a namespace that should yield. Moving interrupts work, so a difference of one is left alone.
+ * @param yielding Keys that were chosen earlier. They count as moved.
+ */
+export function planYields(leases: LeaseView, namespace: string, yielding: ReadonlySet<string>): readonly string[] {
+  const planned = new Map<string, number>()
+  const load = (claim: Claim): number => planned.get(`${claim.kind} ${claim.node}`) ?? leases.load(claim)
+  const add = (claim: Claim, by: number) => planned.set(`${claim.kind} ${claim.node}`, load(claim) + by)
+  const contested = [...leases.dutiesIn(namespace)].flatMap((duty) => {
+    const [holder, ...waiting] = leases.queue(nameKey(duty))
+    const isMovable = holder?.kind === 'singleton' || holder?.kind === 'schedule'
+    return isMovable && waiting.length > 0 ? [{ holder, waiting, isYielding: yielding.has(ticketKey(holder)) }] : []
+  })
+  const chosen: string[] = []
+  for (const { holder, waiting, isYielding } of contested.sort((a, b) => Number(b.isYielding) - Number(a.isYielding))) {
+    const next = waiting.reduce((best, claim) => (load(claim) < load(best) ? claim : best))
+    if (!isYielding && load(holder) - load(next) < 2) continue
+    add(holder, -1)
+    add(next, 1)
+    if (!isYielding) chosen.push(ticketKey(holder))
+  }
+  return chosen
+}

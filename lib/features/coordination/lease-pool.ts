@@ -1,0 +1,97 @@
+/** The leases of one process. Claims with the same lease time share a lease, which opens on first use and closes when idle. */
+import { setMaxListeners } from 'node:events'
+import { Turnstile } from '../../base/turnstile.js'
+import { HeldLease, type Shared } from './held-lease.js'
+import { openLease } from './renewer.js'
+import type { LeaseTerms } from './upkeep.js'
+import type { HolderWorld } from './world.js'
+
+export type { LeaseTerms }
+
+/** Reopening costs two log entries, and keeping a lease costs a renewal every few seconds. */
+const idleMs = 15_000
+/** Writes of claims in flight. More would add no throughput, and twice this number must stay below a link's limit on calls. */
+const writesAtOnce = 256
+
+interface Entry {
+  readonly opened: Promise<HeldLease>
+  isUsed: boolean
+  readonly pins: Set<(lease: HeldLease) => boolean>
+}
+
+export class LeasePool {
+  readonly #world: HolderWorld
+  readonly #entries = new Map<string, Entry>()
+  readonly #open = new Set<HeldLease>()
+  readonly #closed = new AbortController()
+  readonly #shared: Shared = {
+    asks: new Turnstile(writesAtOnce),
+    others: new Turnstile(writesAtOnce),
+  }
+  #lastInOrder: Promise<HeldLease> | undefined
+
+  constructor(world: HolderWorld) {
+    this.#world = world
+    setMaxListeners(0, this.#closed.signal)
+  }
+
+  /** @param pin While this returns true, the lease stays open without claims. */
+  get(terms: LeaseTerms, pin?: (lease: HeldLease) => boolean): Promise<HeldLease> {
+    if (this.#closed.signal.aborted) return Promise.reject(this.#closed.signal.reason)
+    const key = `${terms.ttlMs} ${terms.mayExtend}`
+    const entry = this.#entries.get(key) ?? this.#add(key, terms)
+    entry.isUsed = true
+    if (pin !== undefined) entry.pins.add(pin)
+    return entry.opened
+  }
+
+  /** Like `get`, but resolves after the earlier calls. A caller whose lease is open cannot overtake a caller whose lease is not. */
+  getInOrder(terms: LeaseTerms): Promise<HeldLease> {
+    const lease = this.get(terms)
+    this.#lastInOrder = Promise.allSettled([this.#lastInOrder, lease]).then(() => lease)
+    return this.#lastInOrder
+  }
+
+  get isEmpty(): boolean {
+    return this.#entries.size === 0
+  }
+
+  connectionBroke(): void {
+    for (const lease of this.#open) lease.connectionBroke()
+  }
+
+  async close(reason: Error): Promise<void> {
+    this.#closed.abort(reason)
+    await Promise.all([...this.#open].map((lease) => lease.close(reason)))
+  }
+
+  #add(key: string, terms: LeaseTerms): Entry {
+    const opened = this.#openLease(terms).then((lease) => this.#keep(key, entry, lease))
+    const entry: Entry = { opened, isUsed: true, pins: new Set() }
+    opened.catch(() => this.#entries.delete(key))
+    this.#entries.set(key, entry)
+    return entry
+  }
+
+  async #openLease(terms: LeaseTerms): Promise<HeldLease> {
+    const world = this.#world
+    const upkeep = await (world.openLease?.(terms, world.namespace) ?? openLease(world, terms, this.#closed.signal))
+    return new HeldLease(world, upkeep, this.#shared)
+  }
+
+  #keep(key: string, entry: Entry, lease: HeldLease): HeldLease {
+    this.#closed.signal.throwIfAborted()
+    const cancel = this.#world.clock.every(idleMs, () => {
+      if (!entry.isUsed && lease.claims.size === 0 && ![...entry.pins].some((pin) => pin(lease))) void lease.close(undefined)
+      entry.isUsed = false
+    })
+    lease.signal.addEventListener('abort', () => {
+      cancel()
+      this.#entries.delete(key)
+      this.#open.delete(lease)
+    })
+    this.#open.add(lease)
+    lease.start()
+    return lease
+  }
+}

@@ -1,0 +1,116 @@
+/** Acquires one lock. */
+
+import { abortable, whenAborted } from '../../base/abort.js'
+import { timerMaxMs } from '../../base/clock.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { makeId } from '../../base/ids.js'
+import { headOf } from '../../protocol/contract/call-options.js'
+import type { Lock, LockOptions } from '../../protocol/contract/leases.js'
+import { labelOf, termsOf, unexpected } from './duty-options.js'
+import type { LeasePool } from './lease-pool.js'
+import { OwnClaim } from './own-claim.js'
+import type { OwnLocks } from './own-locks.js'
+import { callClockOf, type HolderWorld } from './world.js'
+
+type Reason = 'held' | 'no-answer'
+
+/** `waitMs` limits the wait for other holders. The cluster gets at least this long to answer, so a free lock is not missed. */
+const answerMsMin = 2_000
+const checkManagers = 'check that a majority of managers runs'
+
+/** See `Locks.acquire`. */
+export async function acquireLock(
+  world: HolderWorld,
+  pool: LeasePool,
+  own: OwnLocks,
+  name: string,
+  o: LockOptions | undefined,
+): Promise<Lock> {
+  const label = labelOf('lock', name)
+  const { signal, deadlineMs } = headOf(label, o, ['leaseMs', 'waitMs'])
+  const terms = termsOf(label, o)
+  const waitMs = o?.waitMs ?? o?.deadlineMs ?? Number.POSITIVE_INFINITY
+  if (typeof waitMs !== 'number' || !(waitMs >= 0)) throw unexpected(label, 'waitMs', 'expected milliseconds from 0', waitMs)
+  const [clock, { random }] = [callClockOf(world), world]
+  const endMs = clock.now() + waitMs
+  const answerMs = Math.min(deadlineMs, Math.max(waitMs, answerMsMin))
+  const givenUp = new AbortController()
+  const unlisten = whenAborted(signal, () =>
+    givenUp.abort(new SkeinError('ERR_SKEIN_ABORTED', `${label}: aborted`, { what: label }, { cause: signal?.reason })),
+  )
+  const endWait = own.waits(givenUp)
+  let cancelTimer: (() => void) | undefined
+  const limit = (afterMs: number, timeoutMs: number, reason: Reason, words: string): void => {
+    cancelTimer?.()
+    if (afterMs > timerMaxMs) return
+    cancelTimer = clock.after(Math.max(0, afterMs), () =>
+      givenUp.abort(timeout(label, timeoutMs, { reason }, `${label}: ${words}`)),
+    )
+  }
+  const awaitAnswer = (): void =>
+    limit(answerMs, answerMs, 'no-answer', `the cluster did not answer within ${answerMs} ms; ${checkManagers}`)
+  let claim: OwnClaim | undefined
+  try {
+    // If the lease is lost during the wait, ask again under a new lease.
+    for (;;) {
+      givenUp.signal.throwIfAborted()
+      awaitAnswer()
+      claim = new OwnClaim(await abortable(pool.getInOrder(terms), givenUp.signal, label), makeId(random))
+      // A call without a time limit waits out a burst. If the cluster is silent meanwhile, the end of the lease ends the wait.
+      const isPatient = claim.lease.isCrowded && waitMs === Number.POSITIVE_INFINITY
+      if (isPatient) cancelTimer?.()
+      const asked = claim.ask({ name, kind: 'lock', ifFree: clock.now() >= endMs }, isPatient ? awaitAnswer : undefined)
+      await abortable(asked, givenUp.signal, label)
+      limit(
+        Math.ceil(endMs - clock.now()),
+        waitMs,
+        'held',
+        `still held after ${waitMs} ms; raise waitMs, or find the holder with skein duty ls`,
+      )
+      const grant = await abortable(claim.grant, givenUp.signal, label)
+      givenUp.signal.throwIfAborted()
+      if (grant === undefined || claim.signal.aborted) continue
+      own.holds(name, claim)
+      return lockOf(name, grant.fence, claim)
+    }
+  } catch (error) {
+    void claim?.release(error)
+    throw givenUp.signal.aborted ? givenUp.signal.reason : explained(label, waitMs, answerMs, error)
+  } finally {
+    cancelTimer?.()
+    unlisten()
+    endWait()
+  }
+}
+
+/** Resolves to undefined if the lock is held. */
+export async function unlessHeld(acquired: Promise<Lock>): Promise<Lock | undefined> {
+  try {
+    return await acquired
+  } catch (error) {
+    if (isSkeinError(error, 'ERR_SKEIN_TIMEOUT') && error.detail.reason === 'held') return undefined
+    throw error
+  }
+}
+
+function lockOf(name: string, fence: number, claim: OwnClaim): Lock {
+  const release = () => claim.release(new SkeinError('ERR_SKEIN_ABORTED', `lock ${name} was released`, { what: `lock ${name}` }))
+  return { name, fence: BigInt(fence), signal: claim.signal, release, [Symbol.asyncDispose]: release }
+}
+
+function explained(label: string, waitMs: number, answerMs: number, error: unknown): unknown {
+  // The leader does not send ERR_SKEIN_TIMEOUT itself, because callers retry that code.
+  if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'held') {
+    const { holder } = error.detail
+    return timeout(label, waitMs, { reason: 'held', ...(holder !== undefined && { holder }) }, error.message)
+  }
+  // Only the opening of the lease was in doubt. The lock was not asked for.
+  if (isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN') || isSkeinError(error, 'ERR_SKEIN_TIMEOUT'))
+    return timeout(label, answerMs, { reason: 'no-answer' }, `${label}: the cluster did not answer; ${checkManagers}`)
+  if (!(error instanceof SkeinError) || error.message.startsWith(label)) return error
+  return new SkeinError(error.code, `${label}: ${error.message}`, error.detail, { cause: error })
+}
+
+function timeout(what: string, timeoutMs: number, why: { reason: Reason; holder?: string }, words: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_TIMEOUT', words, { what, timeoutMs, ...why })
+}

@@ -1,0 +1,71 @@
+/** The locks that one process holds or waits for, and their orderly end when the process stops. */
+import { deferred } from '../../base/deferred.js'
+import { settlesWithin } from '../../base/pause.js'
+import { settleMs } from './duty-runner.js'
+import type { OwnClaim } from './own-claim.js'
+import type { HolderWorld } from './world.js'
+
+interface Held {
+  readonly name: string
+  /** Resolves when the app has released the lock, or the lease has ended. */
+  readonly over: Promise<void>
+  /** Set by a stop. Resolves like `over`, but after `settleMs` at the latest. */
+  awaited?: Promise<void>
+}
+
+export class OwnLocks {
+  readonly #world: Pick<HolderWorld, 'clock' | 'logger'>
+  readonly #held = new Map<OwnClaim, Held>()
+  /** The calls of `acquire` that have no lock yet. */
+  readonly #waits = new Set<AbortController>()
+  #refusal: Error | undefined
+
+  constructor(world: Pick<HolderWorld, 'clock' | 'logger'>) {
+    this.#world = world
+  }
+
+  /** Aborts `wait` if the process stops. Returns a function to call when the wait is over. */
+  waits(wait: AbortController): () => void {
+    if (this.#refusal !== undefined) wait.abort(this.#refusal)
+    this.#waits.add(wait)
+    return () => this.#waits.delete(wait)
+  }
+
+  holds(name: string, claim: OwnClaim): void {
+    const over = deferred()
+    this.#held.set(claim, { name, over: over.promise })
+    claim.onOver = () => {
+      this.#held.delete(claim)
+      over.resolve()
+    }
+  }
+
+  refuseFurther(reason: Error): void {
+    this.#refusal = reason
+    for (const wait of this.#waits) wait.abort(reason)
+  }
+
+  /** Aborts the signal of each held lock. The cluster keeps the lock meanwhile. Resolves when the app has released them all. */
+  async abortHeld(reason: Error): Promise<void> {
+    const fresh = [...this.#held].filter(([, { awaited }]) => awaited === undefined)
+    if (fresh.length > 0) {
+      const awaited = this.#await(fresh.map(([claim]) => claim))
+      for (const [claim, held] of fresh) {
+        held.awaited = awaited
+        claim.abort(reason)
+      }
+    }
+    await Promise.all(new Set([...this.#held.values()].flatMap(({ awaited }) => awaited ?? [])))
+  }
+
+  async #await(claims: readonly OwnClaim[]): Promise<void> {
+    const { clock, logger } = this.#world
+    const left = (): Held[] => claims.flatMap((claim) => this.#held.get(claim) ?? [])
+    await settlesWithin(Promise.all(left().map(({ over }) => over)), clock, settleMs)
+    const [first, ...others] = left()
+    if (first === undefined) return
+    const label = `lock ${first.name}${others.length > 0 ? ` and ${others.length} more` : ''}`
+    const words = `${label}: not released ${settleMs} ms after the stop aborted the signal, so another process may take over. Release a lock when its signal aborts`
+    logger.warn({ lock: first.name }, words)
+  }
+}

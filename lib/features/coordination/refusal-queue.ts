@@ -1,0 +1,41 @@
+/** Lets the offers that the cluster has refused try again one at a time. Each attempt costs the managers a log entry. */
+import { abortable } from '../../base/abort.js'
+import { backoffMs } from '../../base/backoff.js'
+import { deferred } from '../../base/deferred.js'
+import { pause } from '../../base/pause.js'
+import type { HolderWorld } from './world.js'
+
+const delay = { firstMs: 1_000, maxMs: 30_000 }
+
+export class RefusalQueue {
+  readonly #world: Pick<HolderWorld, 'clock' | 'random'>
+  #last: Promise<void> = Promise.resolve()
+  /** Attempts in a row that were refused again. Undefined after an accepted attempt, which the next follows at once. */
+  #refusals: number | undefined = 0
+
+  constructor(world: Pick<HolderWorld, 'clock' | 'random'>) {
+    this.#world = world
+  }
+
+  /**
+   * Waits for the caller's turn. The returned function ends the turn, and only its first call counts.
+   * @throws {SkeinError} ERR_SKEIN_ABORTED
+   */
+  async enter(signal: AbortSignal): Promise<(answer: 'accepted' | 'refused') => void> {
+    const { clock, random } = this.#world
+    const [before, answered] = [this.#last, deferred<'accepted' | 'refused' | 'withdrawn'>()]
+    this.#last = before.then(async () => {
+      const answer = await answered.promise
+      if (answer !== 'withdrawn') this.#refusals = answer === 'accepted' ? undefined : (this.#refusals ?? -1) + 1
+    })
+    try {
+      await abortable(before, signal, 'retry')
+      if (this.#refusals !== undefined) await pause(clock, backoffMs(this.#refusals, delay, random), signal)
+      signal.throwIfAborted()
+    } catch (error) {
+      answered.resolve('withdrawn')
+      throw error
+    }
+    return answered.resolve
+  }
+}

@@ -1,0 +1,243 @@
+/** Opens a lease, renews it, receives its grants, and gives it up before the leader can end it. */
+import { setMaxListeners } from 'node:events'
+import { whenAborted } from '../../base/abort.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { makeId } from '../../base/ids.js'
+import { pause } from '../../base/pause.js'
+import { retry, retryClassOf } from '../../base/retry.js'
+import { deathGraceMs } from '../../model/lease.js'
+import type { ControlCaller, Result } from '../../protocol/contract/control.js'
+import { follow } from './follow.js'
+import { type LeaseTerms, leaseLost, type Renewal, type Upkeep, type UpkeepListener } from './upkeep.js'
+import type { HolderWorld } from './world.js'
+
+const openDeadlineMs = 10_000
+/** An election can make one attempt outlast a short lease. If that keeps happening, the cluster is too slow for the lease. */
+const opensMax = 3
+/** The holder trusts this part of the lease. The rest allows for clock drift and late timers. */
+const trustedPart = 0.9
+/** Renewals also reveal a stream that went silent, so even a long lease renews this often. */
+const renewEveryMsMax = 2_000
+/** Limits the rate of attempts while a stream fails as soon as it opens. */
+const followAgainMs = 100
+const busyAgainMs = 50
+export const callDeadlineMs = 5_000
+/** Limits the rate of attempts to report the end while they fail at once. */
+const closeAgainMs = 200
+
+interface Stream {
+  readonly cancel: AbortController
+  readonly sinceMs: number
+  received: number
+  /** How many grants the leader had sent at the previous renewal. */
+  expected: number
+  /** How many grants had arrived at the previous renewal. */
+  receivedBefore: number
+}
+
+/** @param stopping Aborts when the process stops. */
+export async function openLease(world: HolderWorld, terms: LeaseTerms, stopping: AbortSignal): Promise<Upkeep> {
+  const { caller, clock, random } = world
+  for (let opens = 0; opens < opensMax; opens++) {
+    const [sentMs, { node, epoch }] = [clock.now(), world.self()]
+    const params = { ...terms, nonce: makeId(random), node, ...(epoch !== undefined && { epoch }) }
+    const head = { requestId: makeId(random), deadlineMs: openDeadlineMs, ...(epoch !== undefined && { by: node }) }
+    try {
+      const answer = await caller.call('leases.open', params, head)
+      if (clock.now() - sentMs < trustedPart * answer.ttlMs) return new Renewer(world, answer, sentMs, stopping)
+    } catch (error) {
+      if (!isSkeinError(error, 'ERR_SKEIN_SESSION_INVALID')) throw error
+    }
+  }
+  const words = `the cluster takes longer to answer than a lease of ${terms.ttlMs} ms lasts; raise leaseMs`
+  throw new SkeinError('ERR_SKEIN_LEASE_LOST', words, { leaseMs: terms.ttlMs })
+}
+
+class Renewer implements Upkeep {
+  readonly id: string
+  readonly ttlMs: number
+  renewal: Renewal
+  readonly #world: HolderWorld
+  readonly #stopping: AbortSignal
+  readonly #ended = new AbortController()
+  #listener: UpkeepListener | undefined
+  /** When the last successful renewal was sent. The leader counts from its arrival, which is later. */
+  #renewedMs: number
+  #stream: Stream | undefined
+  /** The streams of `follow`. The renewals notice a new leader long before these have been silent for their limit. */
+  readonly #followers = new Set<AbortController>()
+  #cancelExpiry: (() => void) | undefined
+  #cancelRenewals: (() => void) | undefined
+  #closed: Promise<void> | undefined
+
+  constructor(world: HolderWorld, { lease, ttlMs, wallMs }: Result<'leases.open'>, sentMs: number, stopping: AbortSignal) {
+    this.id = lease
+    this.ttlMs = ttlMs
+    this.#world = world
+    this.#stopping = stopping
+    this.#renewedMs = sentMs
+    this.renewal = this.#renewalOf({ wallMs })
+    setMaxListeners(0, this.signal)
+  }
+
+  start(listener: UpkeepListener): void {
+    const [{ clock }, everyMs] = [this.#world, this.#renewEveryMs]
+    this.#listener = listener
+    // Renewals overlap, so that a call to a paused manager does not hold up the next call.
+    this.#cancelRenewals = clock.every(everyMs, () => void this.#renew())
+    this.#armExpiry()
+    void this.#followGrants()
+    if (clock.now() - this.#renewedMs > everyMs) void this.#renew()
+  }
+
+  get #renewEveryMs(): number {
+    return Math.min(this.ttlMs / 5, renewEveryMsMax)
+  }
+
+  get signal(): AbortSignal {
+    return this.#ended.signal
+  }
+
+  /** Reads the clock, because other callbacks can run before the expiry timer when the process wakes from a pause. */
+  isLive(): boolean {
+    if (!this.signal.aborted && this.#leftMs() <= 0) this.#expire()
+    return !this.signal.aborted
+  }
+
+  readonly follow: Upkeep['follow'] = async (verb, params, signal, take) => {
+    while (this.isLive() && !signal.aborted) {
+      const over = new AbortController()
+      const undo = [this.signal, signal].map((each) => whenAborted(each, () => over.abort()))
+      this.#followers.add(over)
+      await follow(this.#world, over.signal, (open) => this.#world.caller.stream(verb, params, open), take).finally(() => {
+        this.#followers.delete(over)
+        for (const each of undo) each()
+      })
+    }
+  }
+
+  close(reason: unknown): Promise<void> {
+    if (!this.signal.aborted) {
+      this.#ended.abort(reason)
+      this.#cancelExpiry?.()
+      this.#cancelRenewals?.()
+      this.#listener?.ended(reason)
+      this.#stream?.cancel.abort()
+      this.#closed = this.#reportEnd()
+    }
+    return this.#closed ?? Promise.resolve()
+  }
+
+  /** After a connection broke, the leader may take this process for dead. Renews at once, or gives up. See `deathGraceMs`. */
+  async connectionBroke(): Promise<void> {
+    const { clock, detour, isRefused } = this.#world
+    const brokeMs = clock.now()
+    const isInDoubt = (): boolean => this.isLive() && this.#renewedMs < brokeMs
+    void this.#renew()
+    const other = detour?.()
+    if (other !== undefined) void this.#renew(other)
+    // Also check now: the leader acts on one refusal, even if the firewall opens again a moment later.
+    const wasRefused = isRefused?.()
+    await pause(clock, deathGraceMs / 2, this.signal)
+    if (isInDoubt() && ((await wasRefused) || (await isRefused?.())) && isInDoubt()) this.#lose('the managers refuse connections')
+  }
+
+  /** Repeats the call through an outage. The next leader would otherwise grant names to this lease for its full time. */
+  async #reportEnd(): Promise<void> {
+    const { caller, clock, random } = this.#world
+    const head = { requestId: makeId(random), deadlineMs: callDeadlineMs }
+    await retry(
+      () => caller.call('leases.close', { lease: this.id }, head),
+      async (error) => {
+        if (retryClassOf(error) === undefined) throw error
+        await pause(clock, closeAgainMs, this.#stopping)
+        this.#stopping.throwIfAborted()
+      },
+    ).catch(() => undefined) // the lease expires by itself
+  }
+
+  async #renew(caller: ControlCaller = this.#world.caller, firstMs = this.#world.clock.now()): Promise<void> {
+    if (!this.isLive()) return
+    const { clock, random } = this.#world
+    const sentMs = clock.now()
+    try {
+      const head = { requestId: makeId(random), deadlineMs: callDeadlineMs }
+      const answer = await caller.call('leases.renew', { lease: this.id }, head)
+      if (!this.isLive() || sentMs < this.#renewedMs) return
+      this.#renewedMs = sentMs
+      this.renewal = this.#renewalOf(answer)
+      this.#listener?.renewed?.(this.renewal)
+      this.#armExpiry()
+      if (this.#stream === undefined || this.#stream.sinceMs < sentMs) this.#checkStream(answer.sent)
+    } catch (error) {
+      if (isSkeinError(error, 'ERR_SKEIN_SESSION_INVALID')) this.#lose('the cluster has ended it')
+      if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) this.#lose('its namespace was removed')
+      if (isSkeinError(error, 'ERR_SKEIN_BAD_ACCESS_KEY')) this.#lose(error.message)
+      // After any other error the next renewal tries again. A manager before 0.5.0 refuses renewals along with the app's calls.
+      if (!isSkeinError(error, 'ERR_SKEIN_BUSY')) return
+      await pause(clock, busyAgainMs, this.signal)
+      if (this.#renewedMs < firstMs && clock.now() < firstMs + this.#renewEveryMs) await this.#renew(caller, firstMs)
+    }
+  }
+
+  #renewalOf({ wallMs, isKeyless }: Omit<Result<'leases.renew'>, 'sent'>): Renewal {
+    return {
+      untilMs: this.#renewedMs + trustedPart * this.ttlMs,
+      wallOffsetMs: wallMs - this.#world.clock.now(),
+      keylessMs: isKeyless ? this.#renewedMs : Number.NEGATIVE_INFINITY,
+    }
+  }
+
+  /** A stream through a paused manager stays open but delivers nothing. A stream that is only behind is kept. */
+  #checkStream(sent: number | null): void {
+    const stream = this.#stream
+    const isStuck = stream !== undefined && stream.received < stream.expected && stream.received === stream.receivedBefore
+    if (stream === undefined || sent === null || isStuck) return void this.#followGrants()
+    stream.expected = sent
+    stream.receivedBefore = stream.received
+  }
+
+  async #followGrants(): Promise<void> {
+    const { caller, clock } = this.#world
+    const stream = { cancel: new AbortController(), sinceMs: clock.now(), received: 0, expected: 0, receivedBefore: 0 }
+    this.#stream?.cancel.abort()
+    this.#stream = stream
+    for (const follower of this.#followers) follower.abort()
+    let isBroken = false
+    try {
+      for await (const grant of caller.stream('lease', { lease: this.id }, stream.cancel.signal)) {
+        stream.received++
+        this.#listener?.granted(grant)
+      }
+    } catch (error) {
+      // A refused stream never opened, so the leader suspects nothing. The next renewal opens another.
+      if (isSkeinError(error, 'ERR_SKEIN_BUSY') && stream.received === 0) return
+      isBroken = !isSkeinError(error, 'ERR_SKEIN_NOT_LEADER')
+    }
+    const earlyMs = stream.sinceMs + followAgainMs - clock.now()
+    if (earlyMs > 0) await pause(clock, earlyMs, stream.cancel.signal)
+    if (stream.cancel.signal.aborted) return
+    this.#stream = undefined
+    await (isBroken ? this.connectionBroke() : this.#renew())
+  }
+
+  #leftMs(): number {
+    return this.renewal.untilMs - this.#world.clock.now()
+  }
+
+  #armExpiry(): void {
+    this.#cancelExpiry?.()
+    this.#cancelExpiry = this.#world.clock.after(Math.max(0, this.#leftMs()), () => this.#expire())
+  }
+
+  #expire(): void {
+    const cure = this.#world.isInThread
+      ? 'check the managers and the network'
+      : 'if this process was only busy, raise leaseMs or set thread: true'
+    this.#lose(`it was not renewed within ${this.ttlMs} ms; ${cure}`)
+  }
+
+  #lose(why: string): void {
+    void this.close(leaseLost(why, this.ttlMs))
+  }
+}

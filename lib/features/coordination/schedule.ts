@@ -1,0 +1,104 @@
+/** The turn of a schedule's holder: waits for each time, records the start in the log, and only then calls the work. */
+
+import { whenAborted } from '../../base/abort.js'
+import { pause } from '../../base/pause.js'
+import { nextCronMs } from '../../model/cron.js'
+import type { Timetable } from '../../model/lease.js'
+import type { ScheduledTurn } from '../../protocol/contract/leases.js'
+import { latestTime } from './due-time.js'
+import type { Offer } from './duty-runner.js'
+import type { HeldLease } from './held-lease.js'
+import { SkippedTimes } from './skipped-times.js'
+import type { HolderWorld } from './world.js'
+
+/** Under `missed: 'skip'` a time still starts this late, which covers an election, the end of a lease, or a restart. */
+const lateMsMax = 60_000
+/** The wall clock can be corrected during a long wait. */
+const lookEveryMs = 5_000
+
+export interface Schedule {
+  readonly timetable: Timetable
+  readonly timeoutMs: number | undefined
+  /** When the app called `cron`, on the monotonic clock. */
+  readonly offeredMs: number
+}
+
+export function holdForSchedule(
+  { timetable, timeoutMs, offeredMs }: Schedule,
+  work: (turn: ScheduledTurn) => unknown,
+): Offer['hold'] {
+  const { missed } = timetable
+  return async (runner, claim, { sinceMs, repeatMs, settledMs }) => {
+    const [{ clock }, { lease, ticket }] = [runner.world, claim]
+    /** Times up to here have been started or skipped. */
+    let doneMs = Math.floor(lease.wallMs() - (clock.now() - offeredMs))
+    // A leader of an earlier release does not know which times were skipped on purpose.
+    if (missed === 'run-once' || settledMs !== undefined) doneMs = Math.min(doneMs, sinceMs ?? doneMs)
+    doneMs = Math.max(doneMs, settledMs ?? doneMs)
+    const skipped = new SkippedTimes(
+      runner,
+      claim,
+      timetable,
+      settledMs === undefined ? lease.wallMs() : Math.max(doneMs, sinceMs ?? 0),
+    )
+
+    const watch = async (running: AbortSignal): Promise<void> => {
+      while (!running.aborted && !claim.signal.aborted) {
+        await untilNextTime(clock, lease, timetable, lease.wallMs(), running)
+        if (!running.aborted) await skipped.duringRun(lease.wallMs())
+      }
+    }
+    const start = async (forMs: number): Promise<boolean> => await run(await lease.call('runs.start', { ticket, forMs }), forMs)
+    const startRequested = async (): Promise<boolean> => {
+      claim.isRunRequested = false
+      const taken = await lease.call('runs.take', { ticket })
+      return taken !== null && (await run(taken.fence, taken.forMs))
+    }
+    const run = async (fence: number | null, forMs: number): Promise<boolean> => {
+      if (fence === null || claim.signal.aborted) return false
+      const running = new AbortController()
+      const unlisten = whenAborted(claim.signal, () => running.abort())
+      void watch(running.signal)
+      try {
+        await runner.run(claim, fence, (turn) => work({ ...turn, scheduledFor: new Date(forMs) }), timeoutMs)
+      } finally {
+        unlisten()
+        running.abort()
+      }
+      return true
+    }
+
+    if (repeatMs !== undefined) await start(repeatMs)
+    let why: 'busy' | 'absent' = 'absent'
+    while (!claim.yielding.aborted) {
+      const nowMs = lease.wallMs()
+      const dueMs = latestTime(timetable, missed === 'skip' ? Math.max(doneMs, nowMs - lateMsMax) : doneMs, nowMs)
+      await skipped.upTo(dueMs === undefined ? nowMs : dueMs - 1, why)
+      skipped.settle(nowMs)
+      const hasRun: boolean = dueMs === undefined ? claim.isRunRequested && (await startRequested()) : await start(dueMs)
+      doneMs = missed === 'skip' && hasRun ? lease.wallMs() : nowMs
+      // A run that blocked the event loop could not report the times that passed.
+      await skipped.upTo(doneMs, 'busy')
+      why = hasRun && latestTime(timetable, doneMs, lease.wallMs()) !== undefined ? 'busy' : 'absent'
+      if (claim.isRunRequested) continue
+      const woken = new AbortController()
+      claim.onRunRequested = () => woken.abort()
+      const unlisten = whenAborted(claim.yielding, claim.onRunRequested)
+      await untilNextTime(clock, lease, timetable, doneMs, woken.signal)
+      unlisten()
+    }
+  }
+}
+
+/** Also returns if the clock was set back, because an earlier time may then come first. */
+async function untilNextTime(
+  clock: HolderWorld['clock'],
+  lease: HeldLease,
+  { expression, timezone }: Timetable,
+  afterMs: number,
+  signal: AbortSignal,
+): Promise<void> {
+  const nextMs = nextCronMs(expression, timezone, afterMs) ?? Number.POSITIVE_INFINITY
+  for (let atMs = lease.wallMs(); atMs >= afterMs && atMs < nextMs && !signal.aborted; atMs = lease.wallMs())
+    await pause(clock, Math.min(nextMs - atMs, lookEveryMs), signal)
+}

@@ -1,0 +1,57 @@
+/** Logs and records the times of a schedule that pass without a run, during one turn of its holder. */
+import { nextCronMs } from '../../model/cron.js'
+import { type Skip, skipReasons, type Timetable } from '../../model/lease.js'
+import { latestTime } from './due-time.js'
+import type { DutyRunner } from './duty-runner.js'
+import type { OwnClaim } from './own-claim.js'
+
+export class SkippedTimes {
+  readonly #runner: DutyRunner
+  readonly #claim: OwnClaim
+  readonly #timetable: Timetable
+  /** Times up to here have been started or reported. */
+  #settledMs: number
+  /** Reports since the last start. */
+  #reports = 0
+
+  constructor(runner: DutyRunner, claim: OwnClaim, timetable: Timetable, settledMs: number) {
+    this.#runner = runner
+    this.#claim = claim
+    this.#timetable = timetable
+    this.#settledMs = settledMs
+  }
+
+  /** The holder has dealt with all times up to `nowMs`. After the clock was set back, later times count again. */
+  settle(nowMs: number): void {
+    this.#settledMs = nowMs
+    this.#reports = 0
+  }
+
+  /** Call when a time comes during a run. Under `run-once` the latest time is not skipped, but waits. Never rejects. */
+  async duringRun(nowMs: number): Promise<void> {
+    const dueMs = latestTime(this.#timetable, this.#settledMs, nowMs)
+    if (dueMs === undefined) return
+    if (this.#timetable.missed === 'skip') return await this.upTo(nowMs, 'busy')
+    if (this.#reports === 0) this.#log(`the time ${new Date(dueMs).toISOString()} waits: ${skipReasons.busy}`)
+    await this.upTo(dueMs - 1, 'busy')
+  }
+
+  /** Reports the unsettled times up to `limitMs`, if there are any. Never rejects. */
+  async upTo(limitMs: number, why: Skip['why']): Promise<void> {
+    const { expression, timezone } = this.#timetable
+    const toMs = latestTime(this.#timetable, this.#settledMs, limitMs)
+    // After the lease has ended, the next holder reports these times or starts one.
+    if (toMs === undefined || !this.#claim.lease.isLive()) return
+    const fromMs = nextCronMs(expression, timezone, this.#settledMs) ?? toMs
+    this.#settledMs = toMs
+    const [from, to] = [new Date(fromMs).toISOString(), new Date(toMs).toISOString()]
+    this.#log(`skipped ${from === to ? `the time ${from}` : `the times from ${from} to ${to}`}: ${skipReasons[why]}`)
+    const { lease, ticket } = this.#claim
+    await lease.call('runs.skip', { ticket, fromMs, toMs, why }).catch(() => undefined) // below level 5 only the log has it
+  }
+
+  /** Logs the first, second, fourth… report of one run, so that a hung run of a fast schedule does not flood the log. */
+  #log(words: string): void {
+    if (Number.isInteger(Math.log2(++this.#reports))) this.#runner.warn(words)
+  }
+}

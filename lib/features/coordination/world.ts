@@ -1,0 +1,36 @@
+import type { Clock } from '../../base/clock.js'
+import type { Logger } from '../../base/logger.js'
+import type { Random } from '../../base/random.js'
+import type { ControlCaller } from '../../protocol/contract/control.js'
+import type { LeaseTerms, Upkeep } from './upkeep.js'
+
+/** What leases need from the peer or client that holds them. */
+export interface HolderWorld {
+  readonly caller: ControlCaller
+  readonly clock: Clock
+  /** With a thread: a clock that leaves out the app's blocks. */
+  readonly callClock?: Clock
+  readonly random: Random
+  readonly logger: Pick<Logger, 'warn'>
+  /** A client has no epoch. */
+  self(): { readonly node: string; readonly epoch?: number }
+  /** The id of the task that this process is, if any. */
+  readonly task?: string | undefined
+  /** The namespace that `caller` acts in, if the app chose one. */
+  readonly namespace?: string
+  /** Opens a lease that a thread keeps. Without this, leases are renewed on the caller's event loop. */
+  openLease?(terms: LeaseTerms, namespace: string | undefined): Promise<Upkeep>
+  /** True within that thread. */
+  readonly isInThread?: boolean
+  /** True on a manager. */
+  mayLead?(): boolean
+  /** A second route to the leader, through another manager. */
+  detour?(): ControlCaller | undefined
+  /** True if so many managers refuse this peer's connections that the rest are no majority. Never rejects. */
+  isRefused?(): Promise<boolean>
+}
+
+/** The clock for the time limits of calls. */
+export function callClockOf(world: HolderWorld): Clock {
+  return world.callClock ?? world.clock
+}

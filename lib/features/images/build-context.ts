@@ -1,0 +1,159 @@
+/** Packs a directory, or files in memory, as the context of a build. */
+
+import { createReadStream } from 'node:fs'
+import { lstat, readdir, readFile, readlink, stat } from 'node:fs/promises'
+import { posix, resolve } from 'node:path'
+import { toBytes } from '../../base/bytes.js'
+import { messageOf } from '../../base/errors.js'
+import { readDockerfile } from '../../model/dockerfile.js'
+import { invalid } from '../../model/validate.js'
+import { IgnoreRules } from '../../runtime/files/ignore-rules.js'
+import { archiveEnd, headerOf, paddingOf } from '../../runtime/files/tar.js'
+
+/** Files by their relative paths. */
+type Files = Readonly<Record<string, string | Uint8Array>>
+
+export interface ContextSource {
+  readonly context: string | Files
+  readonly dockerfile?: string | undefined
+  readonly dockerfileInline?: string | undefined
+  readonly args?: Readonly<Record<string, string>> | undefined
+}
+
+export interface BuildContext {
+  /** The Dockerfile's path in the archive. */
+  readonly dockerfile: string
+  /** The registries of the base images. The building node receives only the logins for these. */
+  readonly registries: readonly string[]
+  /** The tar archive, read from disk as it is consumed. */
+  readonly pieces: AsyncIterable<Uint8Array>
+}
+
+/** The Dockerfile may be inline, ignored or outside the context, so it always travels under this name. */
+const packedDockerfile = '.dockerfile.skein'
+/** Larger pieces would hold up other calls on a slow link. Smaller pieces cost more round trips. */
+const pieceBytes = 256 * 1024
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC if the directory or the Dockerfile is missing */
+export async function openContext({
+  context,
+  dockerfile = 'Dockerfile',
+  dockerfileInline,
+  args = {},
+}: ContextSource): Promise<BuildContext> {
+  const tree = typeof context === 'string' ? await treeOnDisk(context) : treeInMemory(context)
+  const text = dockerfileInline ?? (await tree.read(dockerfile))
+  if (text === undefined) throw invalid('build.dockerfile', `${tree.nameOf(dockerfile)} does not exist`, dockerfile)
+  const ignored = (await tree.read(`${dockerfile}.dockerignore`)) ?? (await tree.read('.dockerignore'))
+  const pieces = inPieces(archive(tree.entries(new IgnoreRules(ignored ?? '')), text))
+  return { dockerfile: packedDockerfile, registries: readDockerfile(text, args).registries, pieces }
+}
+
+interface Tree {
+  nameOf(path: string): string
+  read(path: string): Promise<string | undefined>
+  entries(rules: IgnoreRules): AsyncIterable<Buffer> | Iterable<Buffer>
+}
+
+async function treeOnDisk(root: string): Promise<Tree> {
+  const found = await stat(root).catch(() => undefined)
+  if (found?.isDirectory() !== true) throw invalid('build.context', `${root} is not a directory on this machine`, root)
+  const nameOf = (path: string): string => resolve(root, path)
+  return { nameOf, read: (path) => readIfAny(nameOf(path)), entries: (rules) => entriesBelow(root, '', rules) }
+}
+
+/** Files in memory have no modes. All are executable, as in a context that Docker packs on Windows, so that scripts can run. */
+function treeInMemory(given: Files): Tree {
+  if (typeof given !== 'object' || given === null)
+    throw invalid('build.context', 'expected a directory, or files by their paths', undefined)
+  const files = new Map(Object.entries(given).map(([path, data]) => [posix.normalize(path), Buffer.from(toBytes(data))]))
+  const outside = [...files.keys()].find((path) => /^(?:\/|\.\.?(?:\/|$))|\/$|\0/.test(path))
+  if (outside !== undefined) throw invalid('build.context', `${outside} is not the path of a file inside the context`, outside)
+  const header = (path: string, type: 'file' | 'directory', sizeBytes: number): Buffer =>
+    headerOf({ path: Buffer.from(path).toString('latin1'), type, mode: 0o755, sizeBytes, modifiedMs: 0 })
+  return {
+    nameOf: (path) => path,
+    read: async (path) => files.get(posix.normalize(path))?.toString(),
+    *entries(rules) {
+      const directories = new Set<string>()
+      for (const [path, data] of [...files].sort(([a], [b]) => (a < b ? -1 : 1))) {
+        if (path === '.dockerignore' || rules.excludes(path)) continue
+        for (const { index } of path.matchAll(/\//g)) {
+          const directory = path.slice(0, index)
+          if (!directories.has(directory)) yield header(directory, 'directory', 0)
+          directories.add(directory)
+        }
+        yield header(path, 'file', data.length)
+        for (let at = 0; at < data.length; at += pieceBytes) yield data.subarray(at, at + pieceBytes)
+        yield paddingOf(data.length)
+      }
+    },
+  }
+}
+
+async function readIfAny(path: string): Promise<string | undefined> {
+  try {
+    return await readFile(path, 'utf8')
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
+    throw invalid('build', `${path} cannot be read: ${messageOf(error)}`, path)
+  }
+}
+
+async function* archive(entries: ReturnType<Tree['entries']>, dockerfile: string): AsyncGenerator<Buffer> {
+  yield* entries
+  yield* textEntry(packedDockerfile, dockerfile)
+  // The classic builder drops these two files from the context if the ignore file lists them, so `COPY .` does not see them.
+  yield* textEntry('.dockerignore', `.dockerignore\n${packedDockerfile}\n`)
+  yield archiveEnd
+}
+
+function textEntry(path: string, text: string): readonly Buffer[] {
+  const data = Buffer.from(text)
+  return [headerOf({ path, type: 'file', mode: 0o644, sizeBytes: data.length, modifiedMs: 0 }), data, paddingOf(data.length)]
+}
+
+/** Links are packed as links and never followed. Sockets, pipes and devices are left out. */
+async function* entriesBelow(root: string, directory: string, rules: IgnoreRules): AsyncGenerator<Buffer> {
+  const onDisk = (path: string): Buffer => Buffer.concat([Buffer.from(`${root}/`), Buffer.from(path, 'latin1')])
+  for (const name of (await readdir(onDisk(directory), 'latin1')).sort()) {
+    const path = `${directory}${name}`
+    const readable = Buffer.from(path, 'latin1').toString()
+    const isExcluded = path === '.dockerignore' || rules.excludes(readable)
+    if (isExcluded && !rules.mayIncludeBelow(readable)) continue
+    const file = onDisk(path)
+    const stats = await lstat(file)
+    const entry = { path, mode: stats.mode, modifiedMs: stats.mtimeMs, sizeBytes: 0 }
+    if (stats.isDirectory()) {
+      if (!isExcluded) yield headerOf({ ...entry, type: 'directory' })
+      yield* entriesBelow(root, `${path}/`, rules)
+    } else if (!isExcluded && stats.isSymbolicLink()) {
+      yield headerOf({ ...entry, type: 'link', link: await readlink(file, 'latin1') })
+    } else if (!isExcluded && stats.isFile()) {
+      yield headerOf({ ...entry, type: 'file', sizeBytes: stats.size })
+      yield* contentOf(file, stats.size)
+    }
+  }
+}
+
+async function* contentOf(file: Buffer, sizeBytes: number): AsyncGenerator<Buffer> {
+  if (sizeBytes === 0) return
+  const stream = createReadStream(file, { end: sizeBytes - 1 })
+  yield* stream
+  if (stream.bytesRead < sizeBytes)
+    throw invalid('build.context', `${String(file)} changed while it was read; build again`, String(file))
+  yield paddingOf(sizeBytes)
+}
+
+async function* inPieces(chunks: AsyncIterable<Buffer>): AsyncGenerator<Uint8Array> {
+  const held: Buffer[] = []
+  let heldBytes = 0
+  for await (const chunk of chunks) {
+    held.push(chunk)
+    heldBytes += chunk.length
+    if (heldBytes < pieceBytes) continue
+    heldBytes = 0
+    yield Buffer.concat(held.splice(0))
+  }
+  if (heldBytes > 0) yield Buffer.concat(held)
+}

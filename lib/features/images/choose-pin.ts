@@ -1,0 +1,102 @@
+/** Decides what a tag is pinned to, from the answers of the registry and the engines. Pure. */
+
+import { canonicalImage, type LocalImage, readImage } from '../../model/image.js'
+import type { TaskTemplate } from '../../model/service.js'
+import type { EngineCalls, RegistryAnswer } from '../../runtime/drivers/engine-store.js'
+
+/** What each engine has under the tag, by node name. */
+export type Holdings = ReadonlyMap<string, EngineCalls['findImage'][1]>
+
+export type Pin = Pick<TaskTemplate, 'image' | 'localImage'>
+
+export function isPinned({ image, localImage }: Pin): boolean {
+  return image !== undefined && (image.includes('@') || localImage?.name === image)
+}
+
+/** True if some engine has the image, and no engine got it from a registry or pushed it to one. */
+export function isHomemade(holdings: Holdings): boolean {
+  const held = [...holdings.values()]
+  return held.some(({ id }) => id !== undefined) && held.every(({ digest }) => digest === undefined)
+}
+
+/** The digests that an engine would report also for an image that no registry has ever seen. */
+export function unprovenDigests(holdings: Holdings): readonly string[] {
+  return [...new Set([...holdings.values()].flatMap((held) => (isUnproven(held) && held.digest) || []))]
+}
+
+/** A tag's digest in a service, and the time of that service's last change. */
+export interface Deployed {
+  readonly digest: string
+  readonly atMs: number
+}
+
+/**
+ * The unproven digests of images that were created after the deploy. Such an image is no stale copy of the tag, so it counts as a
+ * build while the registry cannot tell. The time of tagging would not do, because skein's own marks renew that time.
+ */
+export function rebuiltDigests(holdings: Holdings, { digest, atMs }: Deployed): readonly string[] {
+  return unprovenDigests(new Map([...holdings].filter(([, held]) => held.digest !== digest && (held.createdAtMs ?? 0) > atMs)))
+}
+
+/** The holdings without the digests that the registry does not have. */
+export function withoutDigests(holdings: Holdings, unknown: readonly string[]): Holdings {
+  return new Map(
+    [...holdings].map(([node, { digest, ...held }]) => [
+      node,
+      digest === undefined || unknown.includes(digest) ? held : { ...held, digest },
+    ]),
+  )
+}
+
+function isUnproven({ id, digest, isUnproven = false }: EngineCalls['findImage'][1]): boolean {
+  return isUnproven || digest === id
+}
+
+/** The digest to which the first of these images pins the same tag, however it is spelled. */
+export function digestOfTag(image: string, pinned: readonly (string | undefined)[]): string | undefined {
+  const tagOf = (name: string): string | undefined => {
+    const reference = readImage(name)
+    return reference && canonicalImage({ ...reference, digest: undefined })
+  }
+  const tag = tagOf(image)
+  return pinned.find((each) => each?.includes('@') && tagOf(each) === tag)?.split('@')[1]
+}
+
+/**
+ * Returns undefined if neither the registry nor an engine has the image.
+ * @param was The service's current pin. It is kept where the image is the same, because a new pin replaces all tasks.
+ * @param known The digest that the tag has in other services or versions.
+ */
+export function choosePin(
+  image: string,
+  registry: RegistryAnswer | undefined,
+  holdings: Holdings,
+  was: Pin = {},
+  known?: string,
+): Pin | undefined {
+  if (registry?.type === 'found') return { image: `${image}@${registry.digest}` }
+  const held = [...holdings.values()].filter(({ id }) => id !== undefined)
+  const running = digestOfTag(image, [was.image])
+  if (!isHomemade(holdings)) {
+    // An engine's copy of the tag may be older than what runs. An outage of the registry must not cause a downgrade.
+    const isAway = registry === undefined || registry.type === 'unreachable'
+    // The tasks of a bare tag run the engines' copy already, and a pin would only replace them.
+    if (isAway && held.length > 0 && was.image === image && !isPinned(was)) return { image }
+    const last = running ?? (registry === undefined || was.localImage?.name === image ? undefined : known)
+    if (isAway && last !== undefined) return { image: `${image}@${last}` }
+    if (running !== undefined)
+      return held.length > 0 && held.every(({ digest }) => digest === running) ? { image: `${image}@${running}` } : undefined
+  }
+  if (held.length === 0) return undefined
+  if (was.localImage?.name === image && isUnchanged(was.localImage, holdings)) return { image, localImage: was.localImage }
+  const isPulled = held.every((each) => each.digest !== undefined && !isUnproven(each) && each.digest === held[0]?.digest)
+  if (isPulled && registry?.type !== 'missing') return { image: `${image}@${held[0]?.digest}` }
+  const ids = Object.fromEntries([...holdings].map(([node, { id = '' }]) => [node, id]))
+  return { image, localImage: { name: image, ids } }
+}
+
+/** Nodes that joined or left since the last deploy do not count as a change. */
+function isUnchanged({ ids }: LocalImage, holdings: Holdings): boolean {
+  const known = [...holdings].filter(([node]) => Object.hasOwn(ids, node))
+  return known.some(([, { id }]) => id !== undefined) && known.every(([node, { id = '' }]) => ids[node] === id)
+}

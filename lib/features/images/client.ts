@@ -1,0 +1,141 @@
+/** The public `images` and `registries`. */
+
+import { isSkeinError, SkeinError } from '../../base/errors.js'
+import type { Calls } from '../../control/client/calls.js'
+import { blobsLevel } from '../../model/blob.js'
+import { dockerHub } from '../../model/image.js'
+import type { SavedBuild } from '../../model/image-build.js'
+import type { ServiceSpec } from '../../model/service.js'
+import { invalid } from '../../model/validate.js'
+import { refuseUnknown, sharedOptions, signalOf, stepOf } from '../../protocol/contract/call-options.js'
+import type { Cluster } from '../../protocol/contract/cluster.js'
+import type { Params } from '../../protocol/contract/control.js'
+import type { BuildOptions, BuildSpec, BuiltImage, Images } from '../../protocol/contract/images.js'
+import { passwordCharsMax } from '../../protocol/contract/images.js'
+import { send, stepMs as transferStepMs } from '../blobs/client.js'
+
+type Caller = Calls['call']
+
+export function imagesClient(calls: Calls): Pick<Cluster, 'images' | 'registries'> {
+  const { call } = calls
+  return {
+    images: {
+      // Managers of earlier releases do not know the verb, and a spec without an image does not need it.
+      pin: async (spec, o) => (spec.task?.image === undefined ? spec : await pinImage(call, spec, o)),
+      build: (spec, o) => buildImage(calls, spec, o),
+      push: async (image, o) => await (await import('./push-image.js')).pushImage(calls, image, o),
+      list: (o) => call('images.list', {}, o),
+      remove: async (name, o) => void (await call('images.remove', { name, force: o?.force ?? false }, o, { own: ['force'] })),
+    },
+    registries: {
+      async login(spec, o) {
+        refuseUnknown('registries.login', spec, ['registry', 'username', 'password'])
+        const { registry = dockerHub, username, password } = spec
+        // The schema accepts an empty password, and its error has another code.
+        if (typeof password !== 'string' || password === '' || password.length > passwordCharsMax)
+          throw invalid('password', `expected a text of 1 to ${passwordCharsMax} characters`, undefined)
+        return await call('registries.login', { registry, username, password }, o)
+      },
+      logout: async (registry, o) => void (await call('registries.logout', { registry }, o)),
+      list: (o) => call('registries.list', {}, o),
+    },
+  }
+}
+
+async function pinImage(call: Caller, spec: ServiceSpec, o: Parameters<Images['pin']>[1]): Promise<ServiceSpec> {
+  const plain = () => call('images.pin', { spec }, o, { own: ['onWarning'] })
+  if (o?.onWarning === undefined) return await plain()
+  const { warnings = [], ...pinned } = await call('images.pin', { spec, explain: true }, o, { own: ['onWarning'] }).catch(
+    (error: unknown) => {
+      if (isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION')) return plain()
+      throw error
+    },
+  )
+  for (const warning of warnings) o.onWarning(warning)
+  return pinned
+}
+
+const buildKeys = [
+  'context',
+  'image',
+  'dockerfile',
+  'dockerfileInline',
+  'args',
+  'labels',
+  'target',
+  'network',
+  'platform',
+  'noCache',
+  'pull',
+]
+/** The deadline of each call. The build as a whole has none. */
+const stepMs = 60_000
+
+async function buildImage(calls: Calls, spec: BuildSpec, o: BuildOptions = {}): Promise<BuiltImage> {
+  const { call } = calls
+  refuseUnknown('images.build', spec, buildKeys)
+  refuseUnknown('images.build', o, ['signal', 'onOutput', 'onProgress'], sharedOptions)
+  const { context: _context, dockerfileInline: _inline, ...settings } = spec
+  const { openContext } = await import('./index.js')
+  const { dockerfile, registries, pieces } = await openContext(spec)
+  const step = { ...signalOf(o), deadlineMs: stepMs }
+  const { node: asked, level = 1 } = await call('status', {}, step)
+  const { nodeName, ...build } = await call(
+    'builds.start',
+    {
+      node: asked,
+      registries,
+      settings: { ...settings, dockerfile } as Params<'builds.start'>['settings'],
+      ...(level >= blobsLevel && { store: true }),
+    },
+    step,
+  )
+  try {
+    let offset = 0
+    for await (const data of pieces) {
+      const isRunning = await call('builds.feed', { ...build, offset, data }, step)
+      if (!isRunning) break
+      offset += data.length
+    }
+    await call('builds.feed', { ...build, offset, data: new Uint8Array() }, step)
+    for (let from = 0; ; ) {
+      const { lines, next, end } = await call('builds.read', { ...build, from }, step)
+      for (const line of lines) o.onOutput?.(line)
+      from = next
+      if (end === undefined) continue
+      const { digest, failure, saved } = end
+      if (failure !== undefined)
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', `building ${spec.image} on ${nodeName}: ${failure}`, { what: 'build' })
+      if (saved !== undefined) await storeBuild(calls, spec.image, build, saved, o)
+      const isPushed = digest !== undefined
+      return {
+        image: isPushed ? `${spec.image}@${digest}` : spec.image,
+        isPushed,
+        node: build.node,
+        nodeName,
+        ...(saved && { stored: saved.digest }),
+      }
+    }
+  } finally {
+    // If this call fails, the node drops the build by itself after two minutes.
+    await call('builds.end', build, { deadlineMs: 2_000 }).catch(() => undefined)
+  }
+}
+
+/** The bytes go from the building node to the leader, and not through this process. */
+async function storeBuild(
+  calls: Calls,
+  name: string,
+  build: Params<'builds.end'>,
+  saved: SavedBuild,
+  o: BuildOptions,
+): Promise<void> {
+  const step = stepOf(o, transferStepMs)
+  const sources = saved.blobs.map(({ digest, sizeBytes }) => ({
+    digest,
+    sizeBytes,
+    pass: (offset: number, length: number) => calls.call('builds.send', { ...build, digest, offset, length }, step),
+  }))
+  await send(calls, `image ${name}`, sources, o)
+  await calls.call('images.store', { name, digest: saved.digest, isBuilt: true }, step)
+}

@@ -1,0 +1,130 @@
+/** The verbs about images, builds and registries. A password leaves the managers only for a node that pulls or pushes. */
+
+import { toBytes } from '../../base/bytes.js'
+import { SkeinError } from '../../base/errors.js'
+import type { Handlers } from '../../control/manager/api/handlers.js'
+import { idFrom } from '../../control/manager/api/object-id.js'
+import { refuseClosedBuild } from '../../control/manager/api/wall.js'
+import type { ControlWorld } from '../../control/manager/api/world.js'
+import type { Writer } from '../../control/manager/api/writer.js'
+import { slotsComingTo } from '../../control/orchestrator/volumes/targets.js'
+import { blobsLevel } from '../../model/blob.js'
+import { loginIdOf, loginPlaceOf, parseImage, parseRegistry, pullingWords } from '../../model/image.js'
+import { nodeLevelOf } from '../../model/level.js'
+import { inNamespace, type Sight, sees } from '../../model/namespace.js'
+import { newServiceSpec } from '../../model/new-spec.js'
+import type { Node } from '../../model/node.js'
+import { scopeOf } from '../../model/scope.js'
+import { rank, type Task } from '../../model/task.js'
+import { invalid } from '../../model/validate.js'
+import type { imageVerbs } from '../../protocol/contract/images.js'
+import { scopedIn } from '../../protocol/store/nouns/namespace/queries.js'
+import type { View } from '../../protocol/store/view.js'
+import { imageVolumeWarning } from '../volumes/transfers/foresee.js'
+import { checkLogin } from './check-login.js'
+import { credentialsFor, findImagePin } from './pin-image.js'
+import { lastBuild } from './stored-pin.js'
+
+export function imageHandlers(world: ControlWorld, { submit, once }: Writer): Handlers<keyof typeof imageVerbs> {
+  const { engines, store } = world
+  /** A node knows a build by its scope and its id, so the id alone opens no other namespace's build. */
+  const ofBuild = <Params extends { readonly build: string }>(params: Params, { namespace }: Sight): Params => ({
+    ...params,
+    build: scopeOf(scopedIn(store.view(), namespace)) + params.build,
+  })
+  return {
+    'images.pin': async ({ spec, explain }, context) => {
+      const { spec: pinned, warning } = await findImagePin(world, newServiceSpec(spec), context)
+      const owner = scopedIn(store.view(), context.namespace)
+      const warnings = explain ? [warning ?? [], (await imageVolumeWarning(engines, pinned, owner)) ?? []].flat() : []
+      return { ...pinned, ...(warnings.length > 0 && { warnings }) }
+    },
+    'images.credentials': async ({ ref, image, tenant }) => {
+      const coming = slotsComingTo(store.view(), ref).map(
+        ({ service, specVersion }) => store.view().spec(service, specVersion)?.task,
+      )
+      const isComing = coming.some((task) => task?.image === image && task.namespace === tenant)
+      if (tasksAwaiting(store.view(), ref, image, tenant).length === 0 && !isComing) return null
+      return credentialsFor(world, parseImage(image).registry, tenant) ?? null
+    },
+    'images.progress': async ({ ref, image, words, tenant }, context) => {
+      const tasks = tasksAwaiting(store.view(), ref, image, tenant).map(({ handle }) => handle)
+      if (tasks.length > 0)
+        await submit([{ op: 'tasks.progress', tasks, message: `${pullingWords}${image.split('@')[0]}: ${words}` }], context)
+      return null
+    },
+    'builds.start': async ({ node: asked, settings, registries, store: mayStore }, { requestId, deadlineMs, namespace }) => {
+      const owner = scopedIn(store.view(), namespace)
+      refuseClosedBuild(store.view(), namespace, settings)
+      const { registry, namesRegistry, digest } = parseImage(settings.image, 'image')
+      if (digest !== undefined) throw invalid('image', 'a build cannot choose its digest; name a tag', settings.image)
+      // `team/app` means Docker Hub, where a push needs a login.
+      const push = namesRegistry || (settings.image.includes('/') && store.view().registry(registry, namespace) !== undefined)
+      const logins = [...registries, ...(push ? [registry] : [])].flatMap((each) => {
+        const credentials = credentialsFor(world, each, namespace)
+        return credentials === undefined ? [] : [[each, credentials] as const]
+      })
+      const node = builderOf(engines.nodes([], undefined, owner), asked)
+      const build = idFrom(requestId)
+      const last = lastBuild(store.view(), namespace, settings.image)
+      const isStored = mayStore && !push && nodeLevelOf(node) >= blobsLevel
+      const order = {
+        build: scopeOf(owner) + build,
+        settings,
+        push,
+        logins: Object.fromEntries(logins),
+        ...owner,
+        ...(isStored && { store: { ...(last && { last }) } }),
+        ...(owner.namespace === undefined && { helped: [...registries, ...(push ? [registry] : [])] }),
+      }
+      await engines.ask(node.id, 'startBuild', order, deadlineMs)
+      return { build, node: node.id, nodeName: node.name }
+    },
+    'builds.feed': ({ node, ...params }, context) =>
+      engines.ask(node, 'feedBuild', ofBuild(params, context), context.deadlineMs, context.signal),
+    'builds.read': ({ node, ...params }, context) =>
+      engines.ask(node, 'readBuild', ofBuild(params, context), context.deadlineMs, context.signal),
+    'builds.end': ({ node, ...params }, context) => engines.ask(node, 'endBuild', ofBuild(params, context), context.deadlineMs),
+    'registries.login': async ({ registry, ...credentials }, context) => {
+      const id = parseRegistry(registry)
+      const { username, password } = credentials
+      const refusal = await checkLogin(engines, id, credentials, context.deadlineMs)
+      if (refusal?.type === 'denied') {
+        const words = `${id} refuses the login of ${username} (${refusal.why}); check the user name and the password`
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'login' })
+      }
+      const key = loginIdOf(context.namespace, id)
+      await submit([{ op: 'registry.login', id: key, username, sealed: world.sealSecret(key, toBytes(password)) }], context)
+      const updatedAt = new Date(store.view().registry(id, context.namespace)?.updatedAtMs ?? world.clock.wallMs())
+      return { registry: id, ...inNamespace(context.namespace), username, updatedAt, ...(refusal && { unchecked: refusal.why }) }
+    },
+    'registries.logout': ({ registry }, context) =>
+      once(context, () =>
+        submit([{ op: 'registry.logout', id: loginIdOf(context.namespace, parseRegistry(registry)) }], context),
+      ),
+    'registries.list': async (_params, context) => {
+      const items = [...store.view().registries()]
+        .map(({ id, username, updatedAtMs }) => ({ ...loginPlaceOf({ id }), username, updatedAt: new Date(updatedAtMs) }))
+        .filter((login) => sees(context, login))
+      return { items, version: store.view().version, stale: false }
+    },
+  }
+}
+
+/** The node's tasks with this image that have not started. A task that was `ready` prepares again after a restart of its peer. */
+function tasksAwaiting(view: View, node: string, image: string, namespace: string | undefined): readonly Task[] {
+  return [...view.tasksOfNode(node)].filter(
+    (task) =>
+      task.namespace === namespace &&
+      rank(task.observed) <= rank('ready') &&
+      view.spec(task.service, task.specVersion)?.task.image === image,
+  )
+}
+
+/** If the node that was asked has no engine, the first active node with an engine builds. */
+function builderOf(nodes: readonly Node[], asked: string): Node {
+  const node = nodes.find(({ id }) => id === asked) ?? nodes.find(({ availability }) => availability === 'active')
+  if (node !== undefined) return node
+  const words = 'no ready node has a Docker engine to build with; start a peer on a machine that runs one'
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'engine' })
+}

@@ -1,0 +1,190 @@
+/** Resolves the tag of a spec at deploy. Workers receive no credentials for this. */
+
+import { messageOf, SkeinError } from '../../base/errors.js'
+import type { ControlWorld } from '../../control/manager/api/world.js'
+import { type Engines, lookUpMs } from '../../control/manager/engines/engines.js'
+import type { SpecWrite } from '../../control/manager/feature.js'
+import { abilitiesOf, driverOf } from '../../model/driver-abilities.js'
+import { declarationsIn } from '../../model/driver-status.js'
+import { type Credentials, dockerHub, isLoopbackRegistry, parseImage, refusalWords } from '../../model/image.js'
+import { defaultNamespace } from '../../model/namespace.js'
+import type { Node } from '../../model/node.js'
+import { ownImageObjection } from '../../model/remote-needs.js'
+import type { Service, ServiceSpec } from '../../model/service.js'
+import { invalid } from '../../model/validate.js'
+import { scopedIn } from '../../protocol/store/nouns/namespace/queries.js'
+import type { View } from '../../protocol/store/view.js'
+import type { RegistryAnswer } from '../../runtime/drivers/engine-store.js'
+import {
+  choosePin,
+  type Deployed,
+  digestOfTag,
+  type Holdings,
+  isHomemade,
+  isPinned,
+  rebuiltDigests,
+  unprovenDigests,
+  withoutDigests,
+} from './choose-pin.js'
+import { storedPin } from './stored-pin.js'
+
+export type ImageWorld = Pick<ControlWorld, 'store' | 'engines' | 'openSecret' | 'clock' | 'logger'>
+
+/** Bounds the calls per deploy and the size of a `localImage`. */
+const enginesAskedMax = 64
+/** How long the registry may take, depending on what the cluster could offer instead. */
+const registryMs = { nothing: 20_000, pulled: 5_000, homemade: 1_500 }
+/** The rest of a call's deadline is left for writing the spec. */
+const shareOfDeadline = 0.8
+
+type PinCall = Pick<SpecWrite['context'], 'namespace' | 'deadlineMs' | 'acceptMissingImage'>
+
+/**
+ * Returns the spec unpinned if the tag cannot be resolved and no pinned version runs. Its tasks then report the reason.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION
+ */
+export async function findImagePin(
+  world: ImageWorld,
+  spec: ServiceSpec,
+  { namespace, deadlineMs, acceptMissingImage }: PinCall,
+): Promise<{ readonly spec: ServiceSpec; readonly warning?: string }> {
+  const { engines, store, clock } = world
+  const { localImage: _void, ...task } = spec.task
+  const { image } = task
+  if (image === undefined) return { spec }
+  const driver = driverOf(task)
+  const can = abilitiesOf(driver, declarationsIn(store.view().nodes()))
+  // The image of a driver that declares nothing need not be in a registry.
+  if (!can.images || can.isAssumed) return { spec }
+  const { registry } = parseImage(image)
+  const stored = storedPin(store.view(), namespace, spec.task, engines.nodes(spec.placement?.constraints, driver))
+  if (stored !== undefined && can.store) return { spec: { ...spec, task: stored } }
+  if (stored !== undefined && can.remote) {
+    // A stranger's image of the same name on Docker Hub must not run in its place.
+    const { path, why } = ownImageObjection(spec)
+    throw invalid(path, why, image)
+  }
+  if (isPinned(spec.task)) return { spec }
+  const endMs = clock.now() + deadlineMs * shareOfDeadline
+  const owner = scopedIn(store.view(), namespace)
+  const suitable = engines.nodes(spec.placement?.constraints, driver, owner)
+  const asked = (suitable.length > 0 ? suitable : engines.nodes([], driver, owner)).slice(0, enginesAskedMax)
+  const found = await engines.askAll(asked, 'findImage', { image, ...owner }, lookUpMs)
+  const known = lastDeployed(store.view(), image, spec.name, namespace)
+  // A remote system may have its own way to the registry, which the leader lacks.
+  const hasCopy = can.remote || known !== undefined || found.some(({ answer }) => answer.id !== undefined)
+  const held = new Map(found.map(({ node, answer }) => [node.name, answer]))
+  const withinMs = registryMs[isHomemade(held) ? 'homemade' : hasCopy ? 'pulled' : 'nothing']
+  const { holdings, answer } = await askAbout(image, held, (reference) =>
+    askRegistry(
+      world,
+      namespace,
+      reference,
+      can.store ? found[0]?.node : 'leader',
+      Math.max(1, Math.min(withinMs, endMs - clock.now())),
+    ),
+  )
+  const was = store.view().serviceByName(spec.name, namespace)?.spec.task
+  const rebuilt = known === undefined ? [] : rebuiltDigests(holdings, known)
+  const pin = choosePin(image, answer, withoutDigests(holdings, rebuilt), was, known?.digest)
+  const pinned = { ...spec, task: { ...task, ...pin } }
+  if (answer?.type === 'found' || (answer === undefined && (pin !== undefined || asked.length === 0))) return { spec: pinned }
+  const why =
+    answer === undefined ? 'no engine answers' : refusalWords(registry, answer, store.view().registry(registry, namespace))
+  if (pin === undefined && was !== undefined && isPinned(was) && !acceptMissingImage)
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', `${spec.name} was not changed: image ${image}: ${why}`, { what: 'image' })
+  const digest = pin?.image?.split('@')[1]
+  const holders = Object.entries(pin?.localImage?.ids ?? {}).flatMap(([node, id]) => (id === '' ? [] : node))
+  const leavesDigest = holders.length > 0 && digestOfTag(image, [was?.image]) !== undefined
+  if (digest === undefined && !leavesDigest) return { spec: pinned }
+  const outcome =
+    digest === undefined
+      ? `is now the local image of ${holders.join(', ')}`
+      : `stays at ${digest.slice(0, 19)}, which the cluster has`
+  const warning = `${spec.name}: ${image} ${outcome}: ${why}`
+  world.logger.warn({}, warning)
+  return { spec: pinned, warning }
+}
+
+/** A stranger's image of the same name on Docker Hub must not replace an image that was built here. */
+async function askAbout(
+  image: string,
+  held: Holdings,
+  ask: (reference: string) => Promise<RegistryAnswer | undefined>,
+): Promise<{ readonly holdings: Holdings; readonly answer: RegistryAnswer | undefined }> {
+  if (parseImage(image).namesRegistry) return { holdings: held, answer: await ask(image) }
+  // An image came from Docker Hub if the Hub has its digest.
+  const digests = unprovenDigests(held)
+  const proofs = await Promise.all(digests.map((digest) => ask(`${image}@${digest}`)))
+  const holdings = withoutDigests(
+    held,
+    digests.filter((_, at) => proofs[at]?.type === 'missing' || proofs[at]?.type === 'denied'),
+  )
+  if (isHomemade(holdings)) return { holdings, answer: undefined }
+  return { holdings, answer: proofs.find((proof) => proof?.type === 'unreachable') ?? (await ask(image)) }
+}
+
+/** Looks in the namespace's services, the latest first, and then in their earlier versions. The named service leads both parts. */
+function lastDeployed(view: View, image: string, name: string, namespace: string): Deployed | undefined {
+  const services = [...view.servicesIn(namespace)].sort(
+    (a, b) => Number(b.spec.name === name) - Number(a.spec.name === name) || b.updatedAtMs - a.updatedAtMs,
+  )
+  const earlier = ({ id, previous, kept = [] }: Service) => [
+    previous,
+    ...kept
+      .map(({ specVersion }) => specVersion)
+      .sort((a, b) => b - a)
+      .map((specVersion) => view.spec(id, specVersion)),
+  ]
+  for (const specsOf of [({ spec }: Service) => [spec], earlier])
+    for (const service of services) {
+      const images = specsOf(service).map((spec) => spec?.task.image)
+      const digest = digestOfTag(image, images)
+      if (digest !== undefined) return { digest, atMs: service.updatedAtMs }
+    }
+  return undefined
+}
+
+/**
+ * Prefers an engine, which knows the operator's certificates and proxies. Undefined if there is no way to ask yet.
+ * @param node 'leader' for a driver that has no engine to wait for.
+ */
+async function askRegistry(
+  world: ImageWorld,
+  namespace: string,
+  image: string,
+  node: Node | 'leader' | undefined,
+  withinMs: number,
+): Promise<RegistryAnswer | undefined> {
+  const { engines } = world
+  const reference = parseImage(image)
+  const credentials = credentialsFor(world, reference.registry, namespace)
+  if (typeof node === 'object' && (credentials === undefined || node.role === 'manager')) {
+    return await engines
+      .ask(
+        node.id,
+        'askRegistry',
+        { image, isHelped: namespace === defaultNamespace, ...(credentials && { credentials }) },
+        withinMs,
+      )
+      .catch((error: unknown): RegistryAnswer => ({ type: 'unreachable', why: messageOf(error) }))
+  }
+  if (node !== 'leader' && credentials === undefined && !isLoopbackRegistry(reference.registry)) return undefined
+  const { lookUpTag } = await import('./index.js')
+  return await engines.within(withinMs, async (signal) =>
+    lookUpTag(reference, { credentials, signal, isInsecure: await isInsecure(engines, reference.registry) }),
+  )
+}
+
+/** The leader does without TLS only where all engines that answer would do so too. */
+export async function isInsecure(engines: Engines, registry: string): Promise<boolean> {
+  if (registry === dockerHub) return false
+  if (isLoopbackRegistry(registry)) return true
+  const answers = await engines.askAll(engines.nodes().slice(0, enginesAskedMax), 'isInsecure', { registry }, lookUpMs)
+  return answers.length > 0 && answers.every(({ answer }) => answer)
+}
+
+export function credentialsFor(world: ImageWorld, registry: string, namespace: string | undefined): Credentials | undefined {
+  const login = world.store.view().registry(registry, namespace)
+  return login && { username: login.username, password: new TextDecoder().decode(world.openSecret(login)) }
+}

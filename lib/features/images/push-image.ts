@@ -1,0 +1,64 @@
+/** Implements `images.push`: takes an image out of this host's engine, and sends what the cluster lacks. */
+import { tmpdir } from 'node:os'
+import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
+import type { Calls } from '../../control/client/calls.js'
+import { tagName } from '../../model/stored-image.js'
+import { invalidOption, refuseUnknown, sharedOptions, signalOf } from '../../protocol/contract/call-options.js'
+import type { Images } from '../../protocol/contract/images.js'
+import type { PushOptions } from '../../protocol/contract/stored-images.js'
+import { Engine, findEngineSocket } from '../../runtime/drivers/docker/engine.js'
+import { fitOf } from '../../runtime/drivers/docker/image-platform.js'
+import { inspectImage } from '../../runtime/drivers/docker/image-requests.js'
+import { saveImage } from '../../runtime/drivers/docker/image-save.js'
+import { failureOf, send } from '../blobs/client.js'
+import { sourceOfFile } from '../blobs/index.js'
+
+export async function pushImage(calls: Calls, image: string, o: PushOptions = {}): ReturnType<Images['push']> {
+  refuseUnknown('images.push', o, ['socket', 'platform', 'onProgress'], sharedOptions)
+  const name = tagName(image)
+  const { socket = findEngineSocket(), signal = new AbortController().signal } = o
+  if (socket === undefined)
+    throw invalidOption(
+      'socket',
+      `image ${name}: this host has no Docker engine on a Unix socket; name one in DOCKER_HOST`,
+      undefined,
+    )
+  const engine = new Engine(socket.replace(/^unix:\/\//, ''))
+  const ofEngine = (cause: unknown): never => {
+    if (signal.aborted)
+      throw new SkeinError('ERR_SKEIN_ABORTED', `image ${name}: the push was aborted`, { what: 'push' }, { cause })
+    if (cause instanceof SkeinError && !isSkeinError(cause, 'ERR_SKEIN_UNREACHABLE')) return failureOf(`image ${name}`)(cause)
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', `image ${name}: ${messageOf(cause)}`, { what: 'engine' }, { cause })
+  }
+  const step = { ...signalOf(o), deadlineMs: 60_000 }
+  try {
+    const found = await inspectImage(engine, name, signal).catch(ofEngine)
+    if (found === undefined) {
+      const words = `image ${name}: the engine at ${socket} has none; build or pull it first`
+      throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'image', ref: name })
+    }
+    const platform = `${found.Os}/${found.Architecture}`
+    if (o.platform !== undefined && fitOf(found, o.platform) !== 'exact') {
+      const words = `image ${name}: wrong platform: it is built for ${platform}, not for ${o.platform}`
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'platform' })
+    }
+    if (o.platform === undefined) await calls.call('images.fit', { name, platform }, step).catch(failureOfLevel(name))
+    const saved = await saveImage(engine, name, tmpdir(), signal).catch(ofEngine)
+    try {
+      const sources = await Promise.all(saved.blobs.map((blob) => sourceOfFile(blob.path, signal, blob)))
+      const sentBytes = await send(calls, `image ${name}`, sources, o)
+      return { ...(await calls.call('images.store', { name, digest: saved.digest, isBuilt: false }, step)), sentBytes }
+    } finally {
+      await saved[Symbol.asyncDispose]()
+    }
+  } finally {
+    engine.close()
+  }
+}
+
+function failureOfLevel(name: string): (cause: unknown) => never {
+  return (cause) => {
+    if (isSkeinError(cause, 'ERR_SKEIN_UNKNOWN_METHOD')) return failureOf(`image ${name}`)(cause)
+    throw cause
+  }
+}

@@ -1,0 +1,104 @@
+/** The verbs of the built-in registry. */
+import { buffer } from 'node:stream/consumers'
+import { SkeinError } from '../../base/errors.js'
+import type { Handlers } from '../../control/manager/api/handlers.js'
+import { unfenced, type Writer } from '../../control/manager/api/writer.js'
+import type { ImageTag } from '../../model/blob.js'
+import { inNamespace, namespaceOf } from '../../model/namespace.js'
+import { scopeOf } from '../../model/scope.js'
+import type { Service } from '../../model/service.js'
+import { imageConfigBytesMax, readImageConfig, refusePlatform, tagName } from '../../model/stored-image.js'
+import { invalid } from '../../model/validate.js'
+import type { StoredImage, storedImageVerbs } from '../../protocol/contract/stored-images.js'
+import { missingBlob } from '../../protocol/store/nouns/blob/ops.js'
+import { withLayers } from '../../protocol/store/nouns/blob/queries.js'
+import { scopedIn } from '../../protocol/store/nouns/namespace/queries.js'
+import type { View } from '../../protocol/store/view.js'
+import { fetchBlob } from '../blobs/index.js'
+import type { BlobVerbWorld } from '../blobs/leader/handlers.js'
+import { liveHolders } from '../blobs/leader/placement.js'
+import { locate } from '../blobs/leader/world.js'
+
+export function storedImageHandlers(world: BlobVerbWorld, { submit, once }: Writer): Handlers<keyof typeof storedImageVerbs> {
+  const { store, engines } = world
+  return {
+    'images.fit': async ({ name, platform }) => {
+      refusePlatform(name, platform, engines.nodes())
+      return null
+    },
+    'images.store': async ({ name: given, digest, isBuilt }, context) => {
+      const { namespace, signal = world.term() } = context
+      const name = tagName(given)
+      const config = store.view().blob(digest, namespace)
+      if (config?.file === undefined) throw missingBlob(digest)
+      if (config.sizeBytes > imageConfigBytesMax) throw invalid('image', 'its configuration is too large', digest)
+      const place = async () => locate(store.view(), config, world.node, world.openSecret)
+      const facts = readImageConfig(await buffer(fetchBlob(world, place, signal)))
+      const isMoved = store.view().imageTag(name, namespace)?.digest !== digest
+      await submit(
+        [{ op: 'image.tag', ...inNamespace(namespace), name, digest, ...facts, isBuilt }],
+        isMoved ? context : unfenced(context),
+      )
+      return shown(store.view(), { name, digest, isBuilt, updatedAtMs: world.clock.wallMs(), ...inNamespace(namespace) })
+    },
+    'images.list': async (_params, { namespace, seesAll }) => {
+      const view = store.view()
+      const tags = seesAll ? view.imageTags() : view.imageTagsIn(namespace)
+      const earlier = earlierImages(view, seesAll ? view.services() : view.servicesIn(namespace))
+      return { items: [...Array.from(tags, (tag) => shown(view, tag)), ...earlier], version: view.version, stale: false }
+    },
+    'images.remove': ({ name: given, force }, context) =>
+      once(context, async () => {
+        const name = tagName(given)
+        const tag = store.view().imageTag(name, context.namespace)
+        const users = tag === undefined || force ? [] : usersOf(store.view(), tag)
+        if (users.length > 0) {
+          const words = `image ${name} is in use by ${users.join(', ')}; remove or update those, or force the removal of the name`
+          throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'image in use' })
+        }
+        await submit([{ op: 'image.untag', ...inNamespace(context.namespace), name }], context)
+      }),
+    'builds.send': async ({ node, build, digest, offset, length }, { namespace, deadlineMs, signal }) => {
+      const part = { build: scopeOf(scopedIn(store.view(), namespace)) + build, digest, offset, length }
+      const data = length === 0 ? new Uint8Array() : await engines.ask(node, 'readBuilt', part, deadlineMs, signal)
+      return await world.blobKeeper().uploads.write(namespace, digest, offset, data)
+    },
+  }
+}
+
+function shown(view: View, tag: ImageTag): StoredImage {
+  const { name, digest, namespace, updatedAtMs } = tag
+  const blobs = [...new Set(withLayers(view, [digest], namespace))]
+  return {
+    name,
+    ...inNamespace(namespace),
+    digest,
+    platform: blobs[0]?.image?.platform ?? '',
+    sizeBytes: blobs.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
+    copies: blobs.length === 0 ? 0 : Math.min(...blobs.map((blob) => liveHolders(view, blob).length)),
+    services: usersOf(view, tag),
+    updatedAt: new Date(updatedAtMs),
+  }
+}
+
+function usersOf(view: View, tag: ImageTag): readonly string[] {
+  return [...view.servicesIn(namespaceOf(tag))].flatMap((service) => {
+    const { name, digest } = tagOf(service) ?? {}
+    return name === tag.name && digest === tag.digest ? service.spec.name : []
+  })
+}
+
+/** The images that services run under a name which has moved on or was removed, such as after a rollback. Pure. */
+function earlierImages(view: View, services: Iterable<Service>): readonly StoredImage[] {
+  const tags = [...services].flatMap((service) => tagOf(service) ?? [])
+  const earlier = tags.filter(({ name, digest, namespace }) => view.imageTag(name, namespace)?.digest !== digest)
+  const distinct = new Map(earlier.map((tag) => [`${tag.namespace} ${tag.name} ${tag.digest}`, tag]))
+  return Array.from(distinct.values(), (tag) => ({ ...shown(view, tag), isEarlier: true }))
+}
+
+/** The stored image that the service runs, with the name under which it was deployed. */
+function tagOf({ spec: { task }, namespace, updatedAtMs }: Service): ImageTag | undefined {
+  const { name, stored } = task.localImage ?? {}
+  if (stored === undefined || name === undefined || name !== task.image || name.includes('@')) return undefined
+  return { name: tagName(name), digest: stored, updatedAtMs, isBuilt: true, ...inNamespace(namespace) }
+}

@@ -1,0 +1,32 @@
+/** Resolves a name in the built-in registry, which comes before every engine and outside registry. */
+
+import type { SavedBuild } from '../../model/image-build.js'
+import type { Node } from '../../model/node.js'
+import type { TaskTemplate } from '../../model/service.js'
+import { refusePlatform, tagName } from '../../model/stored-image.js'
+import { withLayers } from '../../protocol/store/nouns/blob/queries.js'
+import type { View } from '../../protocol/store/view.js'
+import { liveHolders } from '../blobs/leader/placement.js'
+
+/**
+ * Undefined unless the task runs a stored image. A pin that the task has already is kept.
+ * @param nodes Those that could run the task.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION (the wrong platform)
+ */
+export function storedPin(view: View, namespace: string, task: TaskTemplate, nodes: readonly Node[]): TaskTemplate | undefined {
+  const { image: name, localImage, container } = task
+  if (name === undefined || name.includes('@')) return undefined
+  const stored = localImage?.name === name ? localImage.stored : view.imageTag(tagName(name), namespace)?.digest
+  const platform = stored === undefined ? undefined : view.blob(stored, namespace)?.image?.platform
+  if (stored === undefined || platform === undefined) return undefined
+  if (container?.platform === undefined) refusePlatform(name, platform, nodes)
+  return { ...task, localImage: { name, ids: {}, stored, platform } }
+}
+
+/** What the name stands for now, if all of it is at hand. A build that gives the same image need not be taken out of its engine. */
+export function lastBuild(view: View, namespace: string, name: string): SavedBuild | undefined {
+  const digest = view.imageTag(tagName(name), namespace)?.digest
+  const blobs = withLayers(view, digest === undefined ? [] : [digest], namespace)
+  if (digest === undefined || blobs.some((blob) => liveHolders(view, blob).length === 0)) return undefined
+  return { digest, blobs: blobs.map(({ digest, sizeBytes }) => ({ digest, sizeBytes })) }
+}

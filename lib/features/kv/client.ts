@@ -1,0 +1,200 @@
+/** The public `kv` object. */
+
+import * as v from 'valibot'
+import { assert } from '../../base/assert.js'
+import { toBytes } from '../../base/bytes.js'
+import { type Clock, clockKey } from '../../base/clock.js'
+import { SkeinError } from '../../base/errors.js'
+import { type Logger, silentLogger } from '../../base/logger.js'
+import { settlesWithin } from '../../base/pause.js'
+import type { ClientWorld } from '../../control/client/calls.js'
+import { transactionBytesMax, transactionItemsMax } from '../../model/kv.js'
+import type { OptionWarnings } from '../../model/option-warnings.js'
+import type { CallHead } from '../../protocol/contract/call.js'
+import { headOf, invalidOption, refuseUnknown, sharedOptions } from '../../protocol/contract/call-options.js'
+import type { Cluster } from '../../protocol/contract/cluster.js'
+import type { ControlCaller, Params, Verb } from '../../protocol/contract/control.js'
+import type { KeyCheck, KeyLifetime, KeyWrite, KV } from '../../protocol/contract/kv.js'
+import { ttlSchema, ttlWords } from '../../protocol/contract/kv.js'
+import type { Version } from '../../protocol/contract/objects.js'
+import { readParams } from '../../protocol/contract/read-params.js'
+import type { Coordinated } from '../coordination/client.js'
+import type { HeldLease } from '../coordination/held-lease.js'
+import { EphemeralKeys } from './ephemeral-keys.js'
+import { keyList } from './kv-list.js'
+import { jsonOf, parsed, textOf } from './kv-text.js'
+import { watchKeys } from './kv-watch.js'
+
+/** Resolves with the lease that ends with this peer or client. */
+type ProcessLease = (head: CallHead) => Promise<Pick<HeldLease, 'id' | 'signal' | 'writeKeys'>>
+type WireWrite = Params<'kv.transaction'>['writes'][number]
+
+const putOptions = ['ifVersion', 'ttlMs', 'ephemeral']
+
+export function kvClient({ caller, clock, warnings, coordinator, logger }: ClientWorld & Coordinated): Pick<Cluster, 'kv'> {
+  return { kv: kvOver(caller, clock, warnings, (head) => coordinator.processLease(head), logger) }
+}
+
+export function kvOver(
+  caller: ControlCaller,
+  clock: Clock,
+  warnings: OptionWarnings,
+  processLease: ProcessLease | undefined,
+  logger: Pick<Logger, 'warn'> = silentLogger,
+): KV & { readonly [clockKey]: Clock } {
+  const ephemeralKeys = new EphemeralKeys(logger)
+  const call = async <V extends Verb>(verb: V, params: Params<V>, head: CallHead) =>
+    await caller.call(verb, readParams(verb, params), head)
+  const transact = async (checks: readonly KeyCheck[], writes: readonly KeyWrite[], head: CallHead): Promise<Version> => {
+    const params = readParams('kv.transaction', {
+      checks: itemsOf('checks', checks).map(checkOf),
+      writes: itemsOf('writes', writes).map(writeOf),
+    })
+    refuseTooLarge([...params.checks, ...params.writes])
+    const firstEphemeral = writes.find(isEphemeral)
+    if (firstEphemeral === undefined) return await caller.call('kv.transaction', params, head)
+    assert(processLease !== undefined, 'peers and clients have a lease for their keys')
+    const endMs = clock.now() + head.deadlineMs
+    const opened = processLease(head)
+    if (!(await settlesWithin(opened, clock, head.deadlineMs))) {
+      const words = `no leader granted a lease for the ephemeral key within ${head.deadlineMs} ms; nothing was written`
+      throw new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'lease', timeoutMs: head.deadlineMs })
+    }
+    const lease = await opened
+    ephemeralKeys.willWrite(firstEphemeral.key, lease.signal)
+    const leased = params.writes.map((write, at) => (isEphemeral(writes[at] as KeyWrite) ? { ...write, lease: lease.id } : write))
+    const rest = { ...head, deadlineMs: Math.max(1, endMs - clock.now()) }
+    return await lease.writeKeys(() => caller.call('kv.transaction', { ...params, writes: leased }, rest))
+  }
+  const put = async (name: string, ...[key, value, o]: Parameters<KV['put']>): Promise<Version> => {
+    const head = headOf(name, o, putOptions)
+    warnings.bareNumber(name, o, 'ttlMs')
+    const { ifVersion, ttlMs, ephemeral = false } = o ?? {}
+    const params = readParams('kv.put', { key, value: ownBytes(value), ...conditionOf(o) }, name)
+    if (ttlMs === undefined && ephemeral === false) return await caller.call('kv.put', params, head)
+    checkPutWithLifetime(name, params, ttlMs, ephemeral)
+    const write = { key, value: params.value, ephemeral, ...(ttlMs !== undefined && { ttlMs }) }
+    return await transact(ifVersion === undefined ? [] : [{ key, version: ifVersion }], [write], head)
+  }
+  const get = async (name: string, ...[key, o]: Parameters<KV['get']>) => {
+    const head = headOf(name, o, ['stale'])
+    return (await caller.call('kv.get', readParams('kv.get', { key, stale: o?.stale ?? false }, name), head)) ?? undefined
+  }
+  return {
+    [clockKey]: clock,
+    get: (key, o) => get('kv.get', key, o),
+    getText: async (key, o) => textOf((await get('kv.getText', key, o))?.value),
+    getJson: async (key, o) => parsed(key, textOf((await get('kv.getJson', key, o))?.value)),
+    async read(key, o) {
+      const reading = await call('kv.read', { key }, headOf('kv.read', o))
+      return { ...reading, value: reading.value } // the wire omits an undefined value
+    },
+    put: (key, value, o) => put('kv.put', key, value, o),
+    putJson: async (key, value, o) => await put('kv.putJson', key, jsonOf(value), o),
+    async touch(key, o) {
+      const head = headOf('kv.touch', o, ['ttlMs'])
+      if (o?.ttlMs === undefined)
+        throw invalidOption('ttlMs', 'kv.touch: expected a lifetime, as in { ttlMs: 60_000 }', undefined)
+      return await call('kv.touch', { key, ttlMs: o.ttlMs }, head)
+    },
+    async delete(key, o, ...extra) {
+      warnings.bareNumber('kv.delete', o, 'ifVersion', extra)
+      await call('kv.delete', { key, ...conditionOf(o) }, headOf('kv.delete', o, ['ifVersion']))
+    },
+    list(prefix, o, ...extra) {
+      warnings.bareNumber('kv.list', o, 'limit', extra)
+      return keyList(prefix, o, (params, head) => call('kv.list', params, head))
+    },
+    watch(prefix, o) {
+      warnings.bareNumber('kv.watch', o, 'since')
+      refuseUnknown('kv.watch', o, ['since', 'signal'], sharedOptions)
+      if (typeof prefix !== 'string') throw invalidOption('prefix', "kv.watch: expected a prefix, or '' for all keys", undefined)
+      const params = readParams('watch', { kinds: ['kv'], prefix, ...(o?.since !== undefined && { since: o.since }) }, 'kv.watch')
+      return watchKeys(caller, clock, params, o?.signal)
+    },
+    onLost: (listener) => ephemeralKeys.onLost(listener),
+    transaction: async (checks, writes, o) => await transact(checks, writes, headOf('kv.transaction', o)),
+    async increment(key, by = 1, o = undefined) {
+      warnings.bareNumber('kv.increment', o, 'ttlMs')
+      return await call(
+        'kv.increment',
+        { key, by, ...(o?.ttlMs !== undefined && { ttlMs: o.ttlMs }) },
+        headOf('kv.increment', o, ['ttlMs']),
+      )
+    },
+  }
+}
+
+/** A put with a lifetime travels as a transaction. These checks come first, so that an error names the put's own option. */
+function checkPutWithLifetime(
+  name: string,
+  { key, value, ifVersion }: Params<'kv.put'>,
+  ttlMs: unknown,
+  ephemeral: unknown,
+): void {
+  if (!v.is(ttlSchema, ttlMs)) throw invalidOption('ttlMs', `${name}: ttlMs: ${ttlWords}`, ttlMs)
+  if (typeof ephemeral !== 'boolean') throw invalidOption('ephemeral', `${name}: ephemeral: expected true or false`, ephemeral)
+  // A condition repeats the key.
+  const size = Buffer.byteLength(key) * (ifVersion === undefined ? 1 : 2) + value.length
+  if (size <= transactionBytesMax) return
+  const words = `${name}: ${size} bytes of key and value, at most ${transactionBytesMax} with a lifetime; store a smaller value`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'value', size, limit: transactionBytesMax })
+}
+
+function itemsOf<T>(what: 'checks' | 'writes', items: readonly T[]): readonly T[] {
+  if (!Array.isArray(items))
+    throw invalidOption(what, `kv.transaction: ${what}: expected an array, which may be empty`, undefined)
+  if (items.length <= transactionItemsMax) return items
+  const words = `kv.transaction: ${items.length} ${what}, at most ${transactionItemsMax}; split it into several transactions`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what, size: items.length, limit: transactionItemsMax })
+}
+
+function refuseTooLarge(items: readonly Pick<WireWrite, 'key' | 'value'>[]): void {
+  const size = items.reduce((sum, { key, value }) => sum + Buffer.byteLength(key) + (value?.length ?? 0), 0)
+  if (size <= transactionBytesMax) return
+  const words = `kv.transaction: ${size} bytes of keys and values, at most ${transactionBytesMax}; split it into several transactions`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'transaction', size, limit: transactionBytesMax })
+}
+
+function checkOf(check: KeyCheck, at: number): unknown {
+  const path = `checks.${at}`
+  refuseUnknown(`kv.transaction: ${path}`, check, ['key', 'version', 'value'])
+  const { key, version, value }: { key: string; version?: unknown; value?: Uint8Array | string } = { ...check }
+  if (version === undefined && value === undefined)
+    throw invalidOption(
+      path,
+      `kv.transaction: ${path}: expected { key, version }, { key, version: 'absent' } or { key, value }`,
+      undefined,
+    )
+  return { key, version, value: value === undefined ? undefined : ownBytes(value) }
+}
+
+function writeOf(write: KeyWrite, at: number): WireWrite {
+  const path = `writes.${at}`
+  const given: { key: string; value?: Uint8Array | string; delete?: boolean } & KeyLifetime = { ...write }
+  const { key, value, ttlMs, ephemeral = false } = given
+  refuseUnknown(
+    `kv.transaction: ${path}`,
+    write,
+    given.delete === true ? ['key', 'delete'] : ['key', 'value', 'delete', 'ttlMs', 'ephemeral'],
+  )
+  if (given.delete === true) return { key }
+  if (value === undefined)
+    throw invalidOption(path, `kv.transaction: ${path}: expected { key, value } or { key, delete: true }`, undefined)
+  if (typeof ephemeral !== 'boolean')
+    throw invalidOption('ephemeral', `kv.transaction: ${path}.ephemeral: expected true or false`, ephemeral)
+  return { key, value: ownBytes(value), ...(ttlMs !== undefined && { ttlMs }) }
+}
+
+function isEphemeral(write: KeyWrite): boolean {
+  return 'ephemeral' in write && write.ephemeral === true
+}
+
+function conditionOf<T>(o: { readonly ifVersion?: T | undefined } | undefined): { readonly ifVersion?: T } {
+  return o?.ifVersion === undefined ? {} : { ifVersion: o.ifVersion }
+}
+
+/** A call may be encoded late, or again for a retry, and the app may have reused its buffer by then. */
+function ownBytes(value: Uint8Array | string): Uint8Array {
+  return value instanceof Uint8Array ? Buffer.from(value) : toBytes(value)
+}

@@ -1,0 +1,105 @@
+/** The verbs of the key-value store. */
+
+import { SkeinError } from '../../base/errors.js'
+import { retryClassOf } from '../../base/retry.js'
+import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
+import { ownCopy, pageOf, presentKey } from '../../control/manager/api/present.js'
+import { requestIdIn } from '../../control/manager/api/sight.js'
+import { submissionOf, type Writer } from '../../control/manager/api/writer.js'
+import type { KeyValue } from '../../model/kv.js'
+import { defaultNamespace, inNamespace, type Sight } from '../../model/namespace.js'
+import { invalidOption } from '../../protocol/contract/call-options.js'
+import { type Params, unknownOutcome, type Verb } from '../../protocol/contract/control.js'
+import type { kvVerbs } from '../../protocol/contract/kv.js'
+import type { Op } from '../../protocol/store/command.js'
+import { namespacesSeen } from '../../protocol/store/nouns/namespace/queries.js'
+import type { Store } from '../../protocol/store/store.js'
+import type { View } from '../../protocol/store/view.js'
+
+type KeyOp = Exclude<Extract<Op, { op: `kv.${string}` }>, { op: 'kv.expire' }>
+
+export function kvHandlers(store: Store, writer: Writer): Handlers<keyof typeof kvVerbs> {
+  const submit = (ops: readonly KeyOp[], context: CallContext): Promise<number> => {
+    const { namespace } = context
+    return writer.submit(namespace === defaultNamespace ? ops : ops.map((op) => ({ ...op, namespace })), context)
+  }
+  const resultOf = async (op: KeyOp, context: CallContext): Promise<number> => {
+    const { result } = await store.submit([{ ...op, ...inNamespace(context.namespace) }], submissionOf(context))
+    if (result !== undefined) return result
+    throw invalidOption('requestId', `${op.op}: this requestId belongs to a different call; use a new id`, context.requestId)
+  }
+  return {
+    'kv.get': async ({ key }, { namespace }) => {
+      const found = store.view().key(key, namespace)
+      return found === undefined ? null : presentKey(found)
+    },
+    'kv.read': async ({ key }, { namespace }) => {
+      const { value, version: keyVersion = 'absent', expiresAtMs } = store.view().key(key, namespace) ?? {}
+      return {
+        value: value && ownCopy(value),
+        version: store.view().version,
+        keyVersion,
+        ...(expiresAtMs !== undefined && { expiresAt: new Date(store.time.onWallClock(expiresAtMs)) }),
+      }
+    },
+    'kv.transaction': async ({ checks, writes }, context) =>
+      await submit([...checks.map((check): KeyOp => ({ op: 'kv.check', ...check })), ...writes.flatMap(opsOf)], context),
+    'kv.increment': (params, context) => resultOf({ op: 'kv.increment', ...params }, context),
+    'kv.touch': async (params, context) => (await resultOf({ op: 'kv.touch', ...params }, context)) === 1,
+    'kv.put': (params, context) => submit([{ op: 'kv.put', ...params }], context),
+    'kv.puts': async ({ puts }, context) => {
+      // Without the signal: aborting cannot undo a proposal, and Node warns of so many listeners.
+      const { signal: _, ...shared } = context
+      const submitted = puts.map(([id, key, value]) =>
+        submit([{ op: 'kv.put', key, value }], { ...shared, requestId: requestIdIn(store.view(), context.namespace, id) }),
+      )
+      return answersOf('kv.puts', await Promise.allSettled(submitted), context)
+    },
+    'kv.delete': async ({ key, ifVersion }, context) => {
+      // A put carries the condition, in the same command: all operations happen or none, and watchers hear only of the deletion.
+      const condition: readonly KeyOp[] =
+        ifVersion === undefined ? [] : [{ op: 'kv.put', key, value: new Uint8Array(), ifVersion }]
+      await submit([...condition, { op: 'kv.delete', key }], context)
+      return null
+    },
+    'kv.list': async (params, context) => {
+      const { items, more } = pageOf(keysSeen(store.view(), context, params), params.limit)
+      return { items: items.map(presentKey), version: store.view().version, stale: false, more }
+    },
+  }
+}
+
+function* keysSeen(view: View, sight: Sight, { prefix, after, afterIn, start }: Params<'kv.list'>): Generator<KeyValue> {
+  function* keysIn(namespace: string, past: string | undefined): Generator<KeyValue> {
+    const startsLater = start !== undefined && (past === undefined || past < start)
+    const atStart = startsLater && start.startsWith(prefix) ? view.key(start, namespace) : undefined
+    if (atStart !== undefined) yield atStart
+    yield* view.keys(prefix, startsLater ? start : past, namespace)
+  }
+  const first = sight.seesAll ? (afterIn ?? defaultNamespace) : sight.namespace
+  yield* keysIn(first, after)
+  const later = namespacesSeen(view, sight).slice(1)
+  for (const namespace of later) if (first === defaultNamespace || namespace > first) yield* keysIn(namespace, undefined)
+}
+
+/** If one command may be retried, the whole call fails. The retry finds the outcomes of the others by their request ids. */
+export function answersOf<Answer>(
+  verb: Verb,
+  outcomes: readonly PromiseSettledResult<Answer>[],
+  { requestId }: CallContext,
+): (Answer | Pick<SkeinError, 'code' | 'message' | 'detail'>)[] {
+  return outcomes.map((outcome) => {
+    if (outcome.status === 'fulfilled') return outcome.value
+    const error: unknown = outcome.reason
+    if (!(error instanceof SkeinError)) throw error
+    if (retryClassOf(error) === undefined) return { code: error.code, message: error.message, detail: error.detail }
+    const isNoneWritten = outcomes.every((each) => each.status === 'rejected' && retryClassOf(each.reason) !== 'unknown')
+    throw isNoneWritten ? error : unknownOutcome(verb, requestId, error)
+  })
+}
+
+function opsOf({ key, value, ...lifetime }: Params<'kv.transaction'>['writes'][number]): readonly KeyOp[] {
+  if (value === undefined) return [{ op: 'kv.delete', key }]
+  const put: KeyOp = { op: 'kv.put', key, value }
+  return lifetime.ttlMs === undefined && lifetime.lease === undefined ? [put] : [put, { op: 'kv.lifetime', key, ...lifetime }]
+}

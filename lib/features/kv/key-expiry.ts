@@ -1,0 +1,27 @@
+import { type KeeperWorld, keeper } from '../../control/manager/keepers/keeper.js'
+import type { Keeper } from '../../control/manager/keepers/leadership.js'
+import type { Store } from '../../protocol/store/store.js'
+
+/** A larger command would hold the event loop of every manager for more than a few milliseconds. */
+const keysPerCommand = 1_000
+/** Keys that expire within this time share a command. A longer time lets keys outlive their `ttlMs` noticeably. */
+const gatherMs = 20
+/** The leader's time can jump ahead of a timer, for example after a suspend. */
+const sleepMsMax = 60_000
+
+/** Deletes keys whose time to live has run out. */
+export function keyExpiry(world: KeeperWorld & { readonly store: Pick<Store, 'time'> }): Keeper {
+  let nextAtMs = Number.POSITIVE_INFINITY
+  return keeper(world, {
+    name: 'key expiry',
+    wakeOn: (change) => change.kind === 'kv' && change.type === 'set' && (change.object.expiresAtMs ?? nextAtMs) < nextAtMs,
+    retryMs: 500,
+    round({ view, submit }) {
+      const [next] = view.keyLifetimes.expiring()
+      nextAtMs = next?.expiresAtMs ?? Number.POSITIVE_INFINITY
+      const leftMs = nextAtMs - world.store.time.now()
+      if (leftMs > 0) return { againMs: Math.min(Math.max(leftMs, gatherMs), sleepMsMax) }
+      return submit([{ op: 'kv.expire', count: keysPerCommand }]).then(() => ({ againMs: 0 }))
+    },
+  })
+}

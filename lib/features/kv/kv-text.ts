@@ -1,0 +1,29 @@
+/** Values as text and as JSON. */
+
+import { messageOf, SkeinError } from '../../base/errors.js'
+import { invalidOption } from '../../protocol/contract/call-options.js'
+
+export function textOf(value: Uint8Array | undefined): string | undefined {
+  return value && Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString()
+}
+
+export function parsed<T>(key: string, text: string | undefined): T | undefined {
+  try {
+    return text === undefined ? undefined : JSON.parse(text)
+  } catch {
+    // The parser's message quotes the value, which may be private.
+    const words = `kv.getJson: the value of key ${key} is not JSON; write it with putJson, or read it with getText`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'json' })
+  }
+}
+
+export function jsonOf(value: unknown): string {
+  let text: string | undefined
+  try {
+    text = JSON.stringify(value)
+  } catch (error) {
+    throw invalidOption('value', `kv.putJson: value: ${messageOf(error)}`, undefined)
+  }
+  if (text === undefined) throw invalidOption('value', `kv.putJson: value: ${typeof value} has no JSON form`, undefined)
+  return text
+}

@@ -1,0 +1,44 @@
+/** Builds the public `replicate` and `machines` of a peer or client. */
+
+import type { Logger } from '../../base/logger.js'
+import { allNamespaces } from '../../model/namespace.js'
+import type { Call } from '../../protocol/contract/call.js'
+import { headOf, invalidOption } from '../../protocol/contract/call-options.js'
+import type { Replicated, Replication } from '../../protocol/contract/machines.js'
+import { readParams } from '../../protocol/contract/read-params.js'
+import { checkCodec, checkMachine, checkName, isWhole } from './check-machine.js'
+import { versionWarner } from './codec-version.js'
+import { type HandleWorld, handleOf, keyOf, refuseIfStopped } from './handle.js'
+
+export const noThreadWords =
+  "a state machine shares the app's memory, so it cannot run with thread: true; leave thread out on this peer"
+
+export function machinesClient(world: HandleWorld & { readonly logger: Logger }): Replication {
+  const { caller, own, logger } = world
+  const warnOfVersion = own?.warnOfVersion ?? versionWarner(logger)
+  return {
+    async replicate<C, R, Q, A>(name: string, machine: unknown, o?: Call) {
+      checkName('replicate', name)
+      const head = headOf('replicate', o)
+      const codec = checkCodec(`replicate ${name}`, machine)
+      refuseIfStopped(world, name)
+      warnOfVersion(name, codec)
+      if (isWhole(machine)) {
+        if (world.refusesMachines) throw invalidOption('machine', `replicate ${name}: ${noThreadWords}`, undefined)
+        const whole = checkMachine(`replicate ${name}`, machine)
+        if (world.namespace === allNamespaces)
+          throw invalidOption('namespace', `replicate ${name}: name one namespace`, allNamespaces)
+        own?.add(keyOf(world, name), whole)
+      }
+      const copy = own?.running(keyOf(world, name))
+      await copy?.at(copy.lastIndex, () => undefined, head)
+      return handleOf(world, name, codec) as Replicated<C, R, Q, A>
+    },
+    machines: {
+      list: async (o) => await caller.call('machines.list', {}, headOf('machines.list', o)),
+      async remove(name, o) {
+        await caller.call('machines.remove', readParams('machines.remove', { name }), headOf('machines.remove', o))
+      },
+    },
+  }
+}

@@ -1,0 +1,353 @@
+/** One manager's copy of a machine. It follows the tables outside Raft's apply step, so the app's code cannot damage them. */
+import { whenAborted } from '../../base/abort.js'
+import type { Clock } from '../../base/clock.js'
+import { SkeinError } from '../../base/errors.js'
+import type { Logger } from '../../base/logger.js'
+import { setImmediate } from '../../base/timers.js'
+import { type Digest, type Machine, plainName } from '../../model/machine.js'
+import type { StateMachine } from '../../protocol/contract/machines.js'
+import type { View } from '../../protocol/store/view.js'
+import { CatchUp } from './catch-up.js'
+import { versionOf } from './codec-version.js'
+import { Digests } from './digests.js'
+import { machineFailed, wordsOf } from './failure.js'
+import { type CopyState, nextStep, type Step } from './next-step.js'
+import { ownBytes } from './plain-data.js'
+import { differs, outdated, unreplayable } from './replay-errors.js'
+import { type Result, Results, resultOf } from './results.js'
+import { restoreSnapshot, sliceMs, takeSnapshot } from './snapshots.js'
+import { type Wait, Waiters } from './waiters.js'
+
+/** The tables of one period as a manager. */
+export interface Source {
+  view(): Pick<View, 'machines' | 'version'>
+  /** Aborts when the peer stops being a manager. */
+  readonly ended: AbortSignal
+  confirm(wait: Wait): Promise<void>
+  /** See `CatchUpWorld.refresh`. */
+  refresh?(name: string): Promise<'done' | 'none'>
+}
+
+/** What the leader needs to know of a copy, to choose the one that serves. */
+export interface CopyReport {
+  /** `waiting`: for a checkpoint by older code. `restoring`: for so long that another copy should serve. */
+  readonly state: 'working' | 'restoring' | 'waiting' | 'stopped'
+  /** 0 for code without a version. */
+  readonly version: number
+  /** Its peer is stopping. The copy still answers queries and writes checkpoints. */
+  readonly isClosing: boolean
+  /** Why the copy has stopped, differs or cannot take a snapshot. */
+  readonly fault?: string
+}
+
+/** The state at a log index, in the pieces of a checkpoint. */
+export interface Capture {
+  readonly index: number
+  readonly pieces: readonly Uint8Array[]
+}
+
+/** A `restore` that takes longer is logged. It is not abandoned, because it may still change the object. */
+const slowRestoreMs = 10_000
+/** Calls wait this long for a `restore`, and then go to another manager. */
+export const briefRestoreMs = 500
+const confirmMs = 5_000
+/** A copy that differs or has stopped repeats its log line at most this often. */
+const repeatMs = 60_000
+const restartWords = 'correct the machine, then restart this peer'
+
+export class Copy {
+  readonly name: string
+  readonly machine: StateMachine<unknown, unknown>
+  /** 0 for code without a version. */
+  readonly version: number
+  readonly #clock: Clock
+  readonly #logger: Logger
+  readonly #waiters: Waiters
+  #source: Source | undefined
+  #position: CopyState['position']
+  #failed: (NonNullable<CopyState['failed']> & { readonly error: SkeinError }) | undefined
+  #results = new Results()
+  /** The asynchronous method of the app that is running. No command is applied meanwhile. */
+  #inside: 'snapshot' | 'restore' | undefined
+  #restoreBeganMs = 0
+  #isAwake = false
+  #mayAdopt = false
+  /** Why the last request for a checkpoint failed. */
+  #stuck: string | undefined
+  readonly #catchUp: CatchUp
+  #digests = new Digests(Number.POSITIVE_INFINITY)
+  #compared: Digest | undefined
+  /** The first difference since the last `restore`. */
+  #difference: SkeinError | undefined
+  /** By kind of trouble. */
+  readonly #loggedMs = new Map<string, number>()
+
+  constructor(name: string, machine: StateMachine<unknown, unknown>, { clock, logger }: { clock: Clock; logger: Logger }) {
+    this.name = name
+    this.machine = machine
+    this.#clock = clock
+    this.#logger = logger
+    this.version = versionOf(machine.codec) ?? 0
+    this.#waiters = new Waiters(clock)
+    this.#catchUp = new CatchUp({
+      clock,
+      isNeeded: () => this.state === 'waiting',
+      hasCallers: () => !this.#waiters.isEmpty,
+      confirm: async () => await this.#source?.confirm({ deadlineMs: confirmMs }),
+      refresh: async () => (await this.#source?.refresh?.(name)) ?? 'none',
+      refused: (error) => this.#noCheckpoint(error),
+    })
+  }
+
+  get state(): CopyReport['state'] {
+    if (this.#source === undefined) return 'stopped'
+    if (this.#inside === 'restore' && this.#clock.now() - this.#restoreBeganMs >= briefRestoreMs) return 'restoring'
+    const { type } = this.#nextStep(this.#source)
+    return type === 'halt' ? 'stopped' : type === 'wait' ? 'waiting' : 'working'
+  }
+
+  /** Why this copy has stopped, or how it differs. */
+  get fault(): string | undefined {
+    const step = this.#source && this.#nextStep(this.#source)
+    if (step?.type === 'wait') return this.#stuck
+    return (step?.type === 'halt' ? this.#haltError(step) : this.#difference)?.message
+  }
+
+  /** True if the next command would be for this version to apply. */
+  get isCurrent(): boolean {
+    const record = this.#record
+    return record === undefined || (record.version ?? 0) === this.version
+  }
+
+  get #record(): Machine | undefined {
+    return this.#source?.view().machines.get(this.name)
+  }
+
+  /** @throws what the app's codec throws */
+  decode({ data, version }: { readonly data: Uint8Array; readonly version?: number | undefined }): unknown {
+    const { codec } = this.machine
+    // A library's `decode` may take options as its second argument.
+    return version === undefined ? codec.decode(ownBytes(data)) : codec.decode(ownBytes(data), version)
+  }
+
+  /** The digest that the record lacks. It covers the commands since the checkpoint, and those that no digest has covered. */
+  nextDigest(): Omit<Digest, 'by'> | undefined {
+    const [record, to] = [this.#record, this.#position?.index]
+    if (record?.checkpoint === undefined || to === undefined || this.#failed !== undefined) return undefined
+    const { digest, checkpoint } = record
+    const from = Math.max(this.#digests.fromIndex, Math.min(checkpoint.index, digest?.to ?? 0))
+    const isKnown = digest !== undefined && (digest.to > to || (digest.to === to && digest.from >= from))
+    const value = from < to && !isKnown ? this.#digests.between(from, to) : undefined
+    return value === undefined ? undefined : { from, to, value }
+  }
+
+  /** Follows these tables until they end. The object keeps its state, and continues from there with the next tables. */
+  follow(source: Source): void {
+    this.#source = source
+    whenAborted(source.ended, () => {
+      this.#source = undefined
+      this.#waiters.failAll(this.#stopped())
+    })
+    this.wake()
+  }
+
+  /** Called when the tables may have changed. */
+  wake(): void {
+    if (this.#isAwake) return
+    this.#isAwake = true
+    void this.#run()
+  }
+
+  /** The log index of the last command in the tables. */
+  get lastIndex(): number {
+    return this.#record?.lastIndex ?? 0
+  }
+
+  resultAt(index: number): Result | undefined {
+    return this.#results.get(index)
+  }
+
+  /**
+   * Runs `act` between two commands, once the object is sound and includes the command at `index`.
+   * @throws {SkeinError} ERR_SKEIN_MACHINE_FAILED, ERR_SKEIN_PRECONDITION (removed), ERR_SKEIN_TIMEOUT, ERR_SKEIN_ABORTED,
+   * ERR_SKEIN_STOPPED, or what `act` throws
+   */
+  async at<T>(index: number, act: () => T, wait: Wait): Promise<T> {
+    if (this.#source === undefined) throw this.#stopped()
+    const step = this.#inside === 'restore' ? undefined : this.#nextStep(this.#source)
+    if (step?.type === 'halt') throw this.#haltError(step)
+    if (step !== undefined && step.type !== 'restore' && step.index >= index) return act()
+    if (step?.type === 'wait') this.wake()
+    return await this.#waiters.wait(index, act, wait, () => this.#late(wait.deadlineMs))
+  }
+
+  /**
+   * Takes a snapshot that includes every command now in the tables. One call at a time.
+   * @throws {SkeinError} as `at`
+   */
+  async capture(wait: Wait): Promise<Capture> {
+    return await this.at(this.lastIndex, () => this.#snapshot(), wait)
+  }
+
+  async #run(): Promise<void> {
+    for (;;) {
+      await setImmediate()
+      const source = this.#source
+      if (source === undefined || this.#inside !== undefined) break
+      this.#compare(this.#record)
+      const step = this.#nextStep(source)
+      if (step.type === 'restore') await this.#restore(source, step)
+      else if (step.type === 'apply') this.#applySlice(source, step)
+      else {
+        if (step.type === 'halt') this.#waiters.failAll(this.#haltError(step))
+        else this.#waiters.releaseUpTo(step.index)
+        if (step.type === 'wait') this.#catchUp.ask(source.ended)
+        break
+      }
+    }
+    this.#isAwake = false
+  }
+
+  #nextStep(source: Source): Step {
+    const { machines, version } = source.view()
+    const state = { position: this.#position, failed: this.#failed, version: this.version, mayAdopt: this.#mayAdopt }
+    return nextStep(state, machines.get(this.name), version)
+  }
+
+  #applySlice(source: Source, { record, index: from }: Extract<Step, { type: 'apply' }>): void {
+    const untilMs = this.#clock.now() + sliceMs
+    for (const stored of source.view().machines.commandsAfter(record, from)) {
+      const { index, term, version } = stored
+      let command: unknown
+      try {
+        command = this.decode(stored)
+      } catch (cause) {
+        // The leader decoded this command before it wrote it. Skipping it would make this copy differ from the others.
+        this.#fail(record, 'decode', `codec.decode threw for the command at index ${index}: ${wordsOf(cause)}`, cause)
+        return
+      }
+      const at = version === undefined ? { index, term } : { index, term, version }
+      const result = resultOf('apply', () => this.machine.apply(command, at))
+      this.#digests.add(index, result)
+      this.#results.add(index, result)
+      this.#position = { id: record.id, index }
+      if (index === record.digest?.to) this.#compare(record)
+      if (this.#failed !== undefined) return
+      this.#waiters.releaseAt(index)
+      if (this.#inside !== undefined || this.#clock.now() >= untilMs) return
+    }
+  }
+
+  /** Compares this copy's results with the record's digest, once the copy has applied its commands. */
+  #compare(record: Machine | undefined): void {
+    if (record?.checkpoint === undefined || record.id !== this.#position?.id || this.#failed !== undefined) return
+    const { digest, checkpoint } = record
+    this.#digests.forgetUpTo(Math.min(checkpoint.index, digest?.from ?? checkpoint.index))
+    if (digest === undefined || digest === this.#compared || digest.to > this.#position.index) return
+    this.#compared = digest
+    const own = this.#digests.between(digest.from, digest.to)
+    if (own === undefined || own === digest.value) return
+    // Without a version the copy goes on, because programs whose results differ harmlessly have always run.
+    const error = differs(this.name, digest, this.version)
+    if (this.version > 0) this.#failed = { checkpoint: checkpoint.id, error }
+    this.#difference ??= error
+    this.#log('differs', error)
+  }
+
+  /** @param error Undefined if no running manager has the code that applied the tail. */
+  #noCheckpoint(error: unknown): void {
+    const record = this.#record
+    if (record === undefined || this.state !== 'waiting') return
+    if (error === undefined && record.version === undefined) {
+      this.#mayAdopt = true
+      this.wake()
+      return
+    }
+    const failure = error ?? unreplayable(record, this.version)
+    this.#stuck = wordsOf(failure)
+    this.#log('waits', failure)
+    this.#waiters.failAll(failure)
+  }
+
+  #log(kind: string, error: unknown): void {
+    const nowMs = this.#clock.now()
+    if (nowMs - (this.#loggedMs.get(kind) ?? Number.NEGATIVE_INFINITY) < repeatMs) return
+    this.#loggedMs.set(kind, nowMs)
+    this.#logger.error({ machine: this.name }, wordsOf(error))
+  }
+
+  async #restore(source: Source, { record, checkpoint }: Extract<Step, { type: 'restore' }>): Promise<void> {
+    this.#inside = 'restore'
+    this.#restoreBeganMs = this.#clock.now()
+    const cancel = this.#clock.after(slowRestoreMs, () =>
+      this.#logger.warn({ machine: this.name }, this.#late(slowRestoreMs).message),
+    )
+    const unwatch = whenAborted(source.ended, cancel)
+    try {
+      const pieces = source.view().machines.pieces(this.name, checkpoint)
+      this.#results = await restoreSnapshot(this.machine, pieces, this.#clock, checkpoint.version)
+      this.#digests = new Digests(checkpoint.index)
+      this.#position = { id: record.id, index: checkpoint.index }
+      this.#failed = this.#difference = this.#stuck = undefined
+    } catch (cause) {
+      this.#fail(record, 'restore', `restore threw: ${wordsOf(cause)}`, cause)
+    }
+    cancel()
+    unwatch()
+    this.#inside = undefined
+    if (this.#failed === undefined) this.#waiters.releaseUpTo(checkpoint.index)
+  }
+
+  async #snapshot(): Promise<Capture> {
+    const source = this.#source
+    const record = source?.view().machines.get(this.name)
+    if (source === undefined || record === undefined) throw this.#stopped()
+    // A new object gets no position here. It restores the first checkpoint, which another leader may write from another state.
+    const index = this.#position?.index ?? record.id
+    this.#inside = 'snapshot'
+    try {
+      return { index, pieces: await takeSnapshot(this.machine, this.#results, this.#clock, source.ended) }
+    } catch (cause) {
+      if (source.ended.aborted) throw this.#stopped()
+      throw machineFailed(this.name, 'snapshot', `snapshot failed: ${wordsOf(cause)}; ${restartWords}`, { cause })
+    } finally {
+      this.#inside = undefined
+      this.wake()
+    }
+  }
+
+  #fail({ checkpoint }: Machine, step: 'decode' | 'restore', words: string, cause: unknown): void {
+    const error = machineFailed(this.name, step, `${words}; this manager's copy has stopped: ${restartWords}`, { cause })
+    this.#failed = { checkpoint: checkpoint?.id, error }
+    this.#logger.error({ machine: this.name }, error.message)
+  }
+
+  #haltError({ why }: Extract<Step, { type: 'halt' }>): SkeinError {
+    if (why === 'failed' && this.#failed !== undefined) return this.#failed.error
+    const record = this.#record
+    if (why === 'outdated' && record !== undefined) {
+      const error = outdated(record, this.version)
+      this.#log(why, error)
+      return error
+    }
+    const words = `machine ${plainName(this.name)}: it was removed from the cluster; to begin anew, restart the managers with new objects`
+    return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'machine' })
+  }
+
+  #late(timeoutMs: number): SkeinError {
+    const why =
+      this.state === 'waiting'
+        ? "this manager's copy still waits for a checkpoint by the older version; allow a longer deadlineMs"
+        : this.#inside === undefined
+          ? "this manager's copy is still behind the log; allow a longer deadlineMs"
+          : `its ${this.#inside}() has not finished; allow a longer deadlineMs, or if it hangs, ${restartWords}`
+    const words = `machine ${plainName(this.name)}: after ${Math.round(timeoutMs)} ms, ${why}`
+    return new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'machine', timeoutMs })
+  }
+
+  #stopped(): SkeinError {
+    return new SkeinError('ERR_SKEIN_STOPPED', `machine ${plainName(this.name)}: this peer no longer runs as a manager`, {
+      what: 'manager',
+    })
+  }
+}

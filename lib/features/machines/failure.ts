@@ -1,0 +1,40 @@
+/** The error for an app's machine that misbehaves. */
+
+import { type ErrorDetail, messageOf, SkeinError } from '../../base/errors.js'
+import { plainName } from '../../model/machine.js'
+
+export type MachineStep = ErrorDetail['ERR_SKEIN_MACHINE_FAILED']['step']
+
+/** Leaves room for the remedy in an error that crosses a link. */
+const thrownCharsMax = 600
+
+export function machineFailed(
+  machine: string,
+  step: MachineStep,
+  words: string,
+  { cause, code }: { readonly cause?: unknown; readonly code?: string | undefined } = {},
+): SkeinError<'ERR_SKEIN_MACHINE_FAILED'> {
+  const detail = { machine: plainName(machine), step, ...(code !== undefined && { code }) }
+  return new SkeinError(
+    'ERR_SKEIN_MACHINE_FAILED',
+    `machine ${plainName(machine)}: ${words}`,
+    detail,
+    cause === undefined ? {} : { cause },
+  )
+}
+
+/** The message of whatever an app threw. Never throws. */
+export function wordsOf(thrown: unknown): string {
+  try {
+    return String(messageOf(thrown)).slice(0, thrownCharsMax)
+  } catch {
+    return 'a value without a text' // such as an object without a prototype
+  }
+}
+
+/** True for a promise. Also handles its rejection, which would otherwise end the process. */
+export function dismissPromise(value: unknown): boolean {
+  if (typeof (value as Partial<PromiseLike<unknown>> | null | undefined)?.then !== 'function') return false
+  Promise.resolve(value).catch(() => undefined)
+  return true
+}

@@ -1,0 +1,147 @@
+/** The app's handle of one machine. Commands and queries go to the leader; reads use this peer's own copy. */
+import { types } from 'node:util'
+import type { Clock } from '../../base/clock.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { machineKey, messageBytesMax } from '../../model/machine.js'
+import { defaultNamespace } from '../../model/namespace.js'
+import { countdown, headOf, invalidOption } from '../../protocol/contract/call-options.js'
+import type { ControlCaller } from '../../protocol/contract/control.js'
+import type { Codec, MachineAnswer, ReadOptions, Replicated } from '../../protocol/contract/machines.js'
+import { versionOf } from './codec-version.js'
+import { machineFailed, wordsOf } from './failure.js'
+import type { OwnMachines } from './own-machines.js'
+import { copyPlain, decodePlain, encodePlain, plainDataWords } from './plain-data.js'
+import type { Result } from './results.js'
+import type { Wait } from './waiters.js'
+
+export interface HandleWorld {
+  readonly caller: ControlCaller
+  readonly clock: Clock
+  /** Undefined for a client. */
+  readonly own?: OwnMachines | undefined
+  /** True for a peer that runs in a thread. */
+  readonly refusesMachines?: boolean | undefined
+  /** The namespace that `caller` acts in, which selects this peer's copy. Default: `default`. */
+  readonly namespace?: string | undefined
+}
+
+const consistencies: readonly unknown[] = ['linearizable', 'lease', 'stale']
+/** How long a proposer that has the leader's answer waits for its own copy. A copy that is restoring may take much longer. */
+const ownCopyMs = 1_000
+
+export function handleOf(world: HandleWorld, name: string, codec: Codec<unknown>): Replicated<unknown, unknown> {
+  const { caller, clock } = world
+  return {
+    async propose(command, o) {
+      const head = headOf('propose', o)
+      const left = countdown(clock, head)
+      const version = versionOf(codec)
+      const params = { name, command: encodedCommand(name, codec, command), ...(version !== undefined && { version }) }
+      const { index, answer } = await caller.call('machines.propose', params, head).catch((error: unknown) => {
+        const isUnknown = isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION') && error.detail.option === 'version'
+        throw isUnknown ? versionUnknown(name, error) : error
+      })
+      const own = await ownResult(world, name, index, left())
+      // The copies disagree only if the managers run different code. Every proposer then gets the leader's answer.
+      const result = answer.type === 'missing' || answer.type === own?.type ? own : undefined
+      if (result?.type === 'value') return (copyPlain(result.value) as { readonly value: unknown }).value
+      if (result?.type === 'local' && 'own' in result) return result.own
+      if (result?.type === 'threw') throw machineFailed(name, 'apply', result.words, { cause: result.own, code: result.code })
+      if (answer.type !== 'missing') return opened(name, 'apply', answer)
+      const { requestId } = head
+      const words = `machine ${name}: ${answer.words}. A retry with requestId ${requestId} does not apply it again`
+      throw new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', words, { requestId })
+    },
+    async query(message, o) {
+      const head = headOf('query', o)
+      const answer = await caller.call('machines.query', { name, message: encodedQuery(name, message) }, head)
+      if (answer.type !== 'missing') return opened(name, 'query', answer)
+      throw new SkeinError('ERR_SKEIN_TIMEOUT', answer.words, { what: 'machine', timeoutMs: head.deadlineMs })
+    },
+    read: (look, o) => read(world, name, look, o),
+  }
+}
+
+export function keyOf({ namespace = defaultNamespace }: HandleWorld, name: string): string {
+  return machineKey(namespace, name)
+}
+
+export function refuseIfStopped({ caller }: HandleWorld, name: string): void {
+  if (caller.stopping?.aborted)
+    throw new SkeinError('ERR_SKEIN_STOPPED', `machine ${name}: this peer has stopped`, { what: 'peer' })
+}
+
+async function read<T>(world: HandleWorld, name: string, look: () => T, o: ReadOptions | undefined): Promise<T> {
+  const head = headOf('read', o, ['consistency'])
+  const consistency = o?.consistency ?? 'linearizable'
+  if (!consistencies.includes(consistency))
+    throw invalidOption('consistency', `read: consistency: expected one of ${consistencies.join(', ')}`, consistency)
+  if (typeof look !== 'function')
+    throw invalidOption('look', 'read: expected a function; to send a message, use query', undefined)
+  if (head.signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', 'read was aborted by its caller', { what: 'read' })
+  refuseIfStopped(world, name)
+  const left = countdown(world.clock, head)
+  const replica = await world.own?.replica(head)
+  // This manager's tables may lack a namespace that was just created.
+  if (world.namespace !== undefined && consistency !== 'stale' && world.own?.get(keyOf(world, name)) === undefined)
+    await replica?.confirm(left())
+  const copy = world.own?.get(keyOf(world, name))
+  if (copy === undefined || replica === undefined) {
+    const why = replica === undefined ? 'this process is not a manager' : 'this manager has only the codec'
+    const words = `machine ${name}: read needs a manager's own copy, and ${why}; use query(message), which the machine's query method answers`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'machine' })
+  }
+  if (consistency === 'stale') return await copy.at(0, look, left())
+  await replica.confirm(left())
+  return await copy.at(copy.lastIndex, look, left())
+}
+
+/** Waits for a manager's own copy, so that its next read sees the command. That copy also has results that cannot travel. */
+async function ownResult(world: HandleWorld, name: string, index: number, wait: Wait): Promise<Result | undefined> {
+  const { own } = world
+  const copy = own?.running(keyOf(world, name))
+  if (copy === undefined) return undefined
+  const deadlineMs = Math.min(wait.deadlineMs, ownCopyMs)
+  if (copy.lastIndex < index) own?.hurry({ deadlineMs })
+  try {
+    return await copy.at(index, () => copy.resultAt(index), { ...wait, deadlineMs })
+  } catch {
+    return undefined // the command is committed, so the leader's answer stands
+  }
+}
+
+/** A manager of an earlier release does not know the parameter. */
+function versionUnknown(name: string, cause: unknown): SkeinError {
+  const words = `codec.version of machine ${name}: this needs every manager to understand level 5; upgrade the managers, then try again`
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level' }, { cause })
+}
+
+function encodedCommand(name: string, codec: Codec<unknown>, command: unknown): Uint8Array {
+  let data: unknown
+  try {
+    data = codec.encode(command)
+  } catch (cause) {
+    throw machineFailed(name, 'encode', `codec.encode threw: ${wordsOf(cause)}; nothing was written`, { cause })
+  }
+  if (!types.isUint8Array(data))
+    throw machineFailed(name, 'encode', `codec.encode returned ${typeof data}; return a Uint8Array, such as Buffer.from(text)`)
+  // The call may be sent again later, and the app may reuse its buffer.
+  if (data.length <= messageBytesMax) return new Uint8Array(data)
+  const words = `machine ${name}: the command has ${data.length} bytes, at most ${messageBytesMax}; split it into several`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'command', size: data.length, limit: messageBytesMax })
+}
+
+function encodedQuery(name: string, message: unknown): Uint8Array {
+  const copied = copyPlain(message)
+  if (copied.ok) return encodePlain(copied.value)
+  const [words, size] = [`machine ${name}: the query cannot travel because it ${copied.why}`, copied.sizeBytes]
+  if (size > messageBytesMax) throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'query', size, limit: messageBytesMax })
+  throw invalidOption('message', `${words}; ${plainDataWords}`, undefined)
+}
+
+function opened(name: string, method: 'apply' | 'query', answer: Exclude<MachineAnswer, { type: 'missing' }>): unknown {
+  if (answer.type === 'value') return decodePlain(answer.data)
+  throw answer.type === 'threw'
+    ? machineFailed(name, method, answer.words, { code: answer.code })
+    : machineFailed(name, 'result', answer.words)
+}

@@ -1,0 +1,50 @@
+/** The verbs of an app's state machines. */
+
+import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
+import type { Writer } from '../../control/manager/api/writer.js'
+import { type Machine, machineKey, plainName } from '../../model/machine.js'
+import { inNamespace, type Sight } from '../../model/namespace.js'
+import type { CallHead } from '../../protocol/contract/call.js'
+import type { MachineInfo, machineVerbs } from '../../protocol/contract/machines.js'
+import type { Store } from '../../protocol/store/store.js'
+import type { Router } from './hub/router.js'
+
+export function machineHandlers(store: Store, router: Router, { submit, once }: Writer): Handlers<keyof typeof machineVerbs> {
+  return {
+    'machines.propose': (params, context) => router.propose(keyed(params, context), headOf(context)),
+    'machines.query': (params, context) => router.query(keyed(params, context), headOf(context)),
+    'machines.list': async (_, { namespace, seesAll }) => {
+      const { machines, version } = store.view()
+      const items = [...(seesAll ? machines.all() : machines.allIn(namespace))].map(async (machine) => {
+        const faults = await router.faults(machine.name)
+        return { ...present(machine), ...(faults.length > 0 && { faults }) }
+      })
+      return { items: await Promise.all(items), version, stale: false }
+    },
+    'machines.remove': (params, context) =>
+      once(context, () => submit([{ op: 'machine.remove', ...keyed(params, context) }], context)),
+  }
+}
+
+function keyed<Params extends { readonly name: string }>(params: Params, { namespace }: Sight): Params {
+  return { ...params, name: machineKey(namespace, params.name) }
+}
+
+/** The router's calls between managers carry only the caller's node. */
+function headOf({ principal: { node }, ...head }: CallContext): CallHead {
+  return node === undefined ? head : { ...head, by: node }
+}
+
+function present({ name, namespace, lastIndex, checkpoint, tailCommands, tailBytes, version, digest }: Machine): MachineInfo {
+  const checkpointBytes = checkpoint?.sizeBytes ?? 0
+  return {
+    name: plainName(name),
+    ...inNamespace(namespace),
+    index: lastIndex,
+    checkpointBytes,
+    tailCommands,
+    tailBytes,
+    ...(digest && { digestIndex: digest.to }),
+    ...(version !== undefined && { version }),
+  }
+}

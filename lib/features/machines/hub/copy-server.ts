@@ -1,0 +1,338 @@
+/** Serves the calls that the leader passes to this manager's copies: writes each command, and answers from the copy. */
+
+import { isOneOf, isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
+import { settlesWithin } from '../../../base/pause.js'
+import { plainName, tenantOf } from '../../../model/machine.js'
+import type { CallHead } from '../../../protocol/contract/call.js'
+import { countdown, invalidOption } from '../../../protocol/contract/call-options.js'
+import { unknownOutcome } from '../../../protocol/contract/control.js'
+import type { MachineAnswer } from '../../../protocol/contract/machines.js'
+import { type Accepted, refusalOf } from '../../../protocol/store/index.js'
+import { checkRoomForCommand, refuseFullTail } from '../../../protocol/store/nouns/machine/ops.js'
+import {
+  answerOf,
+  briefRestoreMs,
+  type Copy,
+  type CopyReport,
+  decodePlain,
+  machineFailed,
+  type OwnMachines,
+  resultOf,
+  wordsOf,
+} from '../index.js'
+import { Checkpoints, type CheckpointWorld } from './checkpoints.js'
+import { DigestWriter } from './digest-writer.js'
+import type { MachineCalls } from './requests.js'
+
+export interface MachineWorld extends CheckpointWorld {
+  readonly machines: Pick<OwnMachines, 'get' | 'named'>
+  /** This manager's name. */
+  name(): string
+  leading(): boolean
+  linearizable(deadlineMs: number): Promise<void>
+}
+
+type Proposal = MachineCalls['propose'][0]
+
+/** An app may name its machine just after `createPeer`, when its peer already leads. Calls wait this long for that. */
+const namingMs = 2_000
+/** The share of a deadline that the copy uses. The rest lets its explanation reach the caller in time. */
+const deadlineShare = 0.9
+
+/** At its quota, a machine writes a checkpoint once the tail has this part of the last one's size. */
+const worthwhileTailPart = 1 / 8
+
+/** Ends an attempt on a copy that is restoring or has stopped. Callers never see this error. */
+const notReady = new SkeinError('ERR_SKEIN_PRECONDITION', 'the copy is not ready', { what: 'machine' })
+
+export class CopyServer {
+  readonly #world: MachineWorld
+  readonly #checkpoints: Checkpoints
+  readonly #digests: DigestWriter
+  /** The proposals of versioned machines that are in progress. */
+  readonly #proposals = new Set<Promise<unknown>>()
+  #isClosing = false
+
+  constructor(world: MachineWorld) {
+    this.#world = world
+    this.#checkpoints = new Checkpoints(world)
+    this.#digests = new DigestWriter(world)
+  }
+
+  report(name: string): CopyReport | null {
+    const copy = this.#world.machines.get(name)
+    if (copy === undefined) return null
+    const fault = copy.fault ?? this.#checkpoints.failureOf(name)
+    return { state: copy.state, version: copy.version, isClosing: this.#closes(copy), ...(fault !== undefined && { fault }) }
+  }
+
+  decode(proposal: MachineCalls['decode'][0]): MachineCalls['decode'][1] {
+    if (!this.#fits(proposal)) return null
+    try {
+      this.#world.machines.get(proposal.name)?.decode({ data: proposal.command, version: proposal.version })
+      return 'decodes'
+    } catch {
+      return 'rejects' // the proposer gets the exception of the first copy that tried
+    }
+  }
+
+  /** Null if this copy cannot serve, or has ceased to before it had the result. The next copy finds the command by its id. */
+  async propose(proposal: Proposal, head: CallHead): Promise<MachineCalls['propose'][1]> {
+    const { name, isLastResort } = proposal
+    const copy = this.#world.machines.get(name)
+    if (!isLastResort && !this.#fits(proposal)) return null
+    if (copy !== undefined && this.#closes(copy))
+      throw new SkeinError('ERR_SKEIN_NOT_LEADER', `machine ${plainName(name)}: its copy is stopping; ask again`, {
+        leader: undefined,
+      })
+    const work = this.#propose(proposal, this.#share(head))
+    if ((copy?.version ?? 0) > 0) this.#proposals.add(work)
+    try {
+      const result = await work
+      return result.answer.type === 'missing' && !isLastResort && !this.#fits(proposal) ? null : result
+    } catch (error) {
+      const isAboutCopy = isOneOf(error, ['ERR_SKEIN_MACHINE_FAILED', 'ERR_SKEIN_PRECONDITION']) && !this.#fits(proposal)
+      if (!isLastResort && (isAboutCopy || error === notReady)) return null
+      throw error
+    } finally {
+      this.#proposals.delete(work)
+    }
+  }
+
+  async query({ name, message, isLastResort }: MachineCalls['query'][0], head: CallHead): Promise<MachineAnswer | null> {
+    const world = this.#world
+    const isUnfit = (): boolean => !isLastResort && world.machines.get(name)?.state !== 'working'
+    if (isUnfit()) return null
+    const left = this.#share(head)
+    const copy = await copyOf(world, name, left())
+    const { machine } = copy
+    if (machine.query === undefined) {
+      const words = `machine ${plainName(name)}: it has no query method; add query(message) to the machine on every manager`
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'machine' })
+    }
+    const decoded = decodePlain(message)
+    try {
+      return await copy.at(copy.lastIndex, () => answerOf(resultOf('query', () => machine.query?.(decoded))), left())
+    } catch (error) {
+      if (isSkeinError(error, 'ERR_SKEIN_TIMEOUT')) return { type: 'missing', words: onManager(world, error).message }
+      if (isUnfit()) return null
+      throw onManager(world, error)
+    }
+  }
+
+  async checkpoint(name: string): Promise<null> {
+    const copy = this.#world.machines.get(name)
+    if (copy !== undefined) await this.#checkpoints.flush(copy)
+    return null
+  }
+
+  /** From now on versioned copies take no command. Resolves when the last results have their digests. Never rejects. */
+  async close(): Promise<void> {
+    this.#isClosing = true
+    await Promise.allSettled(this.#proposals)
+    await this.#digests.flush()
+  }
+
+  stop(): void {
+    this.#digests.stop()
+  }
+
+  async #propose(proposal: Proposal, left: () => CallHead): Promise<NonNullable<MachineCalls['propose'][1]>> {
+    const [world, { name }] = [this.#world, proposal]
+    const { version: index, result: id } = await append(world, this.#checkpoints, proposal, left)
+    if (id === undefined || id !== world.store.view().machines.get(name)?.id) {
+      const words = `machine ${plainName(name)}: this requestId belongs to a different call; use a new id`
+      throw invalidOption('requestId', words, left().requestId)
+    }
+    const answer = await resultAt(world, this.#checkpoints, name, index, left())
+    const copy = world.machines.get(name)
+    if (copy !== undefined) this.#digests.served(copy)
+    return { index, answer }
+  }
+
+  #fits({ name, version = 0 }: Pick<Proposal, 'name' | 'version'>): boolean {
+    const copy = this.#world.machines.get(name)
+    return copy?.state === 'working' && copy.isCurrent && copy.version >= version && !this.#closes(copy)
+  }
+
+  #closes({ version }: Copy): boolean {
+    return this.#isClosing && version > 0
+  }
+
+  #share(head: CallHead): () => CallHead {
+    return countdown(this.#world.clock, { ...head, deadlineMs: head.deadlineMs * deadlineShare })
+  }
+}
+
+/** Writes the command, unless an earlier attempt of this request did. */
+async function append(
+  world: MachineWorld,
+  checkpoints: Checkpoints,
+  proposal: Proposal,
+  left: () => CallHead,
+): Promise<Accepted> {
+  const { store } = world
+  const { requestId, by = 'client', signal } = left()
+  try {
+    if (store.view().outcomeOf(requestId) === undefined) await prepare(world, checkpoints, proposal, left)
+  } catch (error) {
+    if (
+      !isOneOf(error, [
+        'ERR_SKEIN_PRECONDITION',
+        'ERR_SKEIN_MACHINE_FAILED',
+        'ERR_SKEIN_TOO_LARGE',
+        'ERR_SKEIN_OVER_QUOTA',
+        'ERR_SKEIN_BUSY',
+      ])
+    )
+      throw error
+    // A refusal means that nothing was written. An attempt under the previous leader may not have reached the tables yet.
+    await world.linearizable(Math.max(left().deadlineMs, namingMs))
+    if (store.view().outcomeOf(requestId) === undefined) throw error
+  }
+  const outcome = store.view().outcomeOf(requestId)
+  if (outcome?.ok === false) throw refusalOf(outcome)
+  const { deadlineMs } = left()
+  const { name, command: data, version } = proposal
+  const op = { op: 'machine.append', name, data, ...(version !== undefined && { version }) } as const
+  return outcome ?? (await world.submit([op], { requestId, by, deadlineMs, signal }))
+}
+
+/** Opens a new machine, and refuses a command that this copy could not apply. */
+async function prepare(world: MachineWorld, checkpoints: Checkpoints, proposal: Proposal, left: () => CallHead): Promise<void> {
+  const [{ store, clock }, { name, command: data, version }] = [world, proposal]
+  const copy = await copyOf(world, name, left())
+  await checkReady(world, copy, proposal, left())
+  if ((version ?? 0) > copy.version) throw tooNew(name, version ?? 0)
+  if (!copy.isCurrent) await awaitVersion(world, copy, left())
+  try {
+    copy.decode({ data, version })
+  } catch (cause) {
+    const words = `codec.decode threw on ${titleOf(world)}: ${wordsOf(cause)}; nothing was written. Use the same codec everywhere`
+    throw machineFailed(name, 'decode', words, { cause })
+  }
+  const record = () => store.view().machines.get(name)
+  const opening = checkpoints.open(copy)
+  if (opening !== undefined) {
+    const term = world.term()
+    if (await settlesWithin(opening, clock, left().deadlineMs)) await opening
+    if (term.aborted) throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'this manager no longer leads', { leader: undefined })
+    // Without a checkpoint, each manager would apply the command to its own initial state.
+    if (record()?.checkpoint === undefined) throw notOpen(name, checkpoints.failureOf(name))
+    await checkReady(world, copy, proposal, left())
+  }
+  const writing = checkpoints.look(copy)
+  const refusal = () => {
+    const now = record()
+    return now && refuseFullTail(now, data, checkpoints.failureOf(name))
+  }
+  // A full tail waits for the checkpoint that empties it.
+  if (writing !== undefined && refusal() !== undefined) await settlesWithin(writing, clock, left().deadlineMs / 2)
+  const error = refusal()
+  if (error !== undefined) throw error
+  if (tenantOf(name) !== undefined) await checkQuota(world, checkpoints, copy, data, left)
+}
+
+/** A checkpoint may free room, because it replaces the tail. It must free enough, or a full machine would write one for each command. */
+async function checkQuota(
+  { store, clock }: MachineWorld,
+  checkpoints: Checkpoints,
+  copy: Copy,
+  data: Uint8Array,
+  left: () => CallHead,
+): Promise<void> {
+  try {
+    checkRoomForCommand(store.view(), copy.name, data)
+  } catch (error) {
+    const { checkpoint, tailBytes = 0 } = store.view().machines.get(copy.name) ?? {}
+    if (tailBytes <= (checkpoint?.sizeBytes ?? 0) * worthwhileTailPart) throw error
+    await settlesWithin(checkpoints.flush(copy), clock, left().deadlineMs / 2)
+    checkRoomForCommand(store.view(), copy.name, data)
+  }
+}
+
+/** Only the last resort waits long for a `restore`, because another copy may be ready. */
+async function checkReady(world: MachineWorld, copy: Copy, { isLastResort }: Proposal, head: CallHead): Promise<void> {
+  if (isLastResort || head.deadlineMs <= 2 * briefRestoreMs) return await checkSound(world, copy, head)
+  await copy
+    .at(0, () => undefined, { ...head, deadlineMs: 2 * briefRestoreMs })
+    .catch((error: unknown) => {
+      throw isSkeinError(error, 'ERR_SKEIN_ABORTED') ? error : notReady
+    })
+}
+
+function tooNew(name: string, version: number): SkeinError {
+  const words = `machine ${plainName(name)}: the command has version ${version}, and no manager has a working copy of that version; deploy the managers first`
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'machine' })
+}
+
+/** Throws why the copy cannot get past the tail. If it can, the caller tries again, and the leader then changes the version. */
+async function awaitVersion(world: MachineWorld, copy: Copy, head: CallHead): Promise<never> {
+  await checkSound(world, copy, head, copy.lastIndex)
+  throw new SkeinError('ERR_SKEIN_NOT_LEADER', `machine ${plainName(copy.name)}: it is changing its version; ask again`, {
+    leader: undefined,
+  })
+}
+
+/** Waits while the copy restores, and throws if the copy has stopped. */
+async function checkSound(world: MachineWorld, copy: Copy, head: CallHead, index = 0): Promise<void> {
+  try {
+    await copy.at(index, () => undefined, head)
+  } catch (error) {
+    if (!isSkeinError(error, 'ERR_SKEIN_TIMEOUT')) throw onManager(world, error)
+    // Callers would take a timeout for an unknown outcome.
+    throw onManager(world, new SkeinError('ERR_SKEIN_PRECONDITION', error.message, { what: 'machine' }))
+  }
+}
+
+/** @param why The error of the app's snapshot. Without one, the checkpoint is on its way. */
+function notOpen(name: string, why: string | undefined): SkeinError {
+  if (why !== undefined) return new SkeinError('ERR_SKEIN_MACHINE_FAILED', why, { machine: plainName(name), step: 'snapshot' })
+  const words = `machine ${plainName(name)}: its initial state is not stored yet, so the command was not written; try again, or allow a longer deadlineMs`
+  return new SkeinError('ERR_SKEIN_BUSY', words, { limit: 'machine checkpoint' })
+}
+
+/** The answer to a command that is committed. */
+async function resultAt(
+  world: MachineWorld,
+  checkpoints: Checkpoints,
+  name: string,
+  index: number,
+  head: CallHead,
+): Promise<MachineAnswer> {
+  try {
+    const copy = await copyOf(world, name, head)
+    const answer = await copy.at(index, () => answerOf(copy.resultAt(index)), head)
+    void checkpoints.look(copy)
+    return answer
+  } catch (error) {
+    if (isSkeinError(error, 'ERR_SKEIN_ABORTED')) throw error
+    // The caller retries, and the next leader has the result.
+    if (isSkeinError(error, 'ERR_SKEIN_STOPPED')) throw unknownOutcome('machines.propose', head.requestId, error)
+    return { type: 'missing', words: `the command is in the log, but ${titleOf(world)} has no result (${messageOf(error)})` }
+  }
+}
+
+async function copyOf(world: MachineWorld, name: string, head: CallHead): Promise<Copy> {
+  const { machines } = world
+  const copy =
+    machines.get(name) ?? (await machines.named(name, { ...head, deadlineMs: Math.min(namingMs, head.deadlineMs / 2) }))
+  if (copy !== undefined) return copy
+  const remedy =
+    tenantOf(name) === undefined
+      ? 'name it in createPeer({ machines }) of every manager'
+      : "the cluster's admin can give it to this namespace, with a function in createPeer({ machines }) of every manager"
+  const words = `machine ${plainName(name)}: the leader, ${world.name()}, does not have it; ${remedy}. No other manager that answers has it either`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'machine' })
+}
+
+/** Adds to an error of the copy which peer it is about. */
+function onManager(world: MachineWorld, error: unknown): SkeinError {
+  if (!(error instanceof SkeinError)) throw error
+  const words = `on ${titleOf(world)}, ${world.name()}: ${error.message}`
+  return new SkeinError(error.code, words, error.detail, { cause: error.cause })
+}
+
+function titleOf(world: MachineWorld): string {
+  return world.leading() ? 'the leader' : 'the serving manager'
+}

@@ -1,0 +1,63 @@
+/** Writes the digests of the results that this manager's copies have acknowledged. The other copies compare their own. */
+import type { Clock } from '../../../base/clock.js'
+import { levelOf } from '../../../model/level.js'
+import { digestLevel } from '../../../model/machine.js'
+import type { MachineOp } from '../../../protocol/store/nouns/machine/ops.js'
+import type { Store } from '../../../protocol/store/store.js'
+import type { Copy } from '../index.js'
+
+export interface DigestWorld {
+  readonly store: Pick<Store, 'view'>
+  readonly clock: Clock
+  name(): string
+  submit(ops: readonly MachineOp[], options: { readonly by: string }): Promise<unknown>
+}
+
+/** One entry covers all commands of this time. The commands of the last such time before a crash are not compared on replay. */
+const afterMs = 250
+
+export class DigestWriter {
+  readonly #world: DigestWorld
+  readonly #due = new Map<Copy, () => void>()
+  #isStopped = false
+
+  constructor(world: DigestWorld) {
+    this.#world = world
+  }
+
+  /** Call after the copy has answered a proposal. */
+  served(copy: Copy): void {
+    const { clock, store } = this.#world
+    if (this.#isStopped || this.#due.has(copy) || levelOf(store.view().cluster) < digestLevel) return
+    this.#due.set(
+      copy,
+      clock.after(afterMs, () => void this.#write(copy)),
+    )
+  }
+
+  /** Writes what is due at once. Never rejects. */
+  async flush(): Promise<void> {
+    await Promise.all([...this.#due.keys()].map((copy) => this.#write(copy)))
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    for (const cancel of this.#due.values()) cancel()
+    this.#due.clear()
+  }
+
+  async #write(copy: Copy): Promise<void> {
+    const { submit, name } = this.#world
+    this.#due.get(copy)?.()
+    this.#due.delete(copy)
+    const digest = copy.nextDigest()
+    if (digest === undefined) return
+    try {
+      await submit([{ op: 'machine.digest', name: copy.name, digest: { ...digest, by: name() } }], { by: 'leader' })
+      // A digest that begins before the checkpoint is followed by one that a restarted copy can check.
+      this.served(copy)
+    } catch {
+      // The digest after the next command includes these commands.
+    }
+  }
+}

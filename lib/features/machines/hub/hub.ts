@@ -1,0 +1,175 @@
+/** Connects a manager's copies of the app's machines with the leader and with the other managers. */
+
+import { whenAborted } from '../../../base/abort.js'
+import { SkeinError } from '../../../base/errors.js'
+import { makeId } from '../../../base/ids.js'
+import { pause } from '../../../base/pause.js'
+import type { FeatureWorld } from '../../../control/manager/feature-list.js'
+import type { LinkPool } from '../../../overlay/transport/index.js'
+import type { CallHead } from '../../../protocol/contract/call.js'
+import { levelReached } from '../../../protocol/store/level-reached.js'
+import type { MachineOp } from '../../../protocol/store/nouns/machine/ops.js'
+import type { Accepted, SubmitOptions } from '../../../protocol/store/store.js'
+import type { RaftRunner } from '../../../raft/runner/index.js'
+import type { OwnMachines } from '../index.js'
+import { CopyServer } from './copy-server.js'
+import { type Ask, type MachineRequest, readMachineRequest } from './requests.js'
+import { Router } from './router.js'
+
+export interface HubWorld
+  extends Pick<FeatureWorld, 'clock' | 'leaderNode' | 'leading' | 'logger' | 'managers' | 'node' | 'random' | 'store'> {
+  readonly raft: Pick<RaftRunner, 'read' | 'hears'>
+  readonly pool: Pick<LinkPool, 'call' | 'link'>
+  readonly machines: Pick<OwnMachines, 'get' | 'named'>
+  /** Aborts when this manager's role changes. */
+  term(): AbortSignal
+}
+
+/** How long a stop waits for checkpoints. Supervisors commonly kill a process 10 s after SIGTERM. */
+const closeMs = 5_000
+const refreshMs = 60_000
+const writeMs = 10_000
+/** How often a call checks that the other manager still answers Raft. A paused process keeps its link open. */
+const lookEveryMs = 250
+
+export class MachineHub {
+  readonly router: Router
+  readonly #world: HubWorld
+  readonly #server: CopyServer
+
+  constructor(world: HubWorld) {
+    this.#world = world
+    const { node, store, raft } = world
+    const others = () => world.managers().filter((each) => each !== node && this.#answers(each))
+    this.router = new Router({ ...world, ask: this.#ask, others })
+    this.#server = new CopyServer({
+      ...world,
+      submit: (ops, options) => this.#submit(ops, options),
+      refresh: (name) => this.#refresh(name),
+      linearizable: (deadlineMs) => raft.read({ deadlineMs }),
+      name: () => store.view().node(node)?.name ?? node,
+    })
+  }
+
+  /** Handles `machine.call` from another manager. */
+  async answer(value: unknown, signal: AbortSignal): Promise<unknown> {
+    const request = readMachineRequest(value)
+    const isForLeader = request.type === 'write' || request.type === 'refresh'
+    // The request rests on the leader's tables.
+    if (!isForLeader) await this.#world.raft.read({ deadlineMs: request.deadlineMs, signal })
+    return await this.#carryOut(request, { ...request, signal })
+  }
+
+  /** See `MachineCalls.refresh`. @throws {SkeinError} ERR_SKEIN_PRECONDITION below level 5 */
+  async refresh(name: string): Promise<'done' | 'none'> {
+    const { store, clock } = this.#world
+    await levelReached(store, [{ op: 'machine.version', name, version: 1 }], clock, {})
+    return await this.#refresh(name)
+  }
+
+  /**
+   * Prepares for a stop, after which other code may start here. Versioned copies take no more commands, and leave a checkpoint.
+   * Never rejects.
+   */
+  async close(deserted: AbortSignal): Promise<void> {
+    const { store, machines, clock } = this.#world
+    const over = new AbortController()
+    const unlisten = whenAborted(deserted, () => over.abort())
+    const checkpoint = async (name: string): Promise<void> => {
+      // A leader that stops too may hand over meanwhile. Without any leader the quorum is gone, and waiting is useless.
+      for (let attempts = 0; attempts < 3 && !over.signal.aborted; attempts++) {
+        if ((await this.refresh(name).catch(() => undefined)) !== undefined) return
+        await pause(clock, lookEveryMs, over.signal)
+      }
+    }
+    const work = async (): Promise<void> => {
+      await this.#server.close()
+      const names = [...store.view().machines.all()].map(({ name }) => name)
+      await Promise.all(names.filter((name) => (machines.get(name)?.version ?? 0) > 0).map(checkpoint))
+    }
+    await Promise.race([work(), pause(clock, closeMs, over.signal)])
+    over.abort()
+    unlisten()
+  }
+
+  stop(): void {
+    this.#server.stop()
+  }
+
+  async #refresh(name: string): Promise<'done' | 'none'> {
+    return await this.#ask(this.#leader(), 'refresh', { name }, { requestId: makeId(this.#world.random), deadlineMs: refreshMs })
+  }
+
+  #carryOut(request: MachineRequest, head: CallHead): Promise<unknown> {
+    switch (request.type) {
+      case 'report':
+        return Promise.resolve(this.#server.report(request.name))
+      case 'decode':
+        return Promise.resolve(this.#server.decode(request))
+      case 'propose':
+        return this.#server.propose(request, head)
+      case 'query':
+        return this.#server.query(request, head)
+      case 'checkpoint':
+        return this.#server.checkpoint(request.name)
+      case 'write':
+        return this.#world.leading() ? this.router.write(request, head) : Promise.reject(notLeader())
+      case 'refresh':
+        return this.#world.leading() ? this.router.refresh(request.name) : Promise.reject(notLeader())
+    }
+  }
+
+  readonly #ask: Ask = (node, type, params, head) => {
+    const { requestId, deadlineMs, by } = head
+    const request = { type, ...params, requestId, deadlineMs, ...(by !== undefined && { by }) } as MachineRequest
+    return (node === this.#world.node ? this.#carryOut(request, head) : this.#send(node, request, head.signal)) as never
+  }
+
+  async #send(node: string, request: MachineRequest, signal: AbortSignal | undefined): Promise<unknown> {
+    const { pool, clock } = this.#world
+    const over = new AbortController()
+    const undo = [whenAborted(signal, () => over.abort()), clock.every(lookEveryMs, () => this.#answers(node) || over.abort())]
+    try {
+      return await pool.call(node, 'machine.call', request, { deadlineMs: Math.max(1, request.deadlineMs), signal: over.signal })
+    } catch (cause) {
+      if (!over.signal.aborted || signal?.aborted) throw cause
+      throw new SkeinError('ERR_SKEIN_LINK_LOST', `manager ${node} no longer answers`, { node }, { cause })
+    } finally {
+      for (const each of undo) each()
+    }
+  }
+
+  #answers(node: string): boolean {
+    const { store, raft, pool } = this.#world
+    const raftId = store.view().node(node)?.raftId
+    return raftId !== undefined && raft.hears(raftId) && pool.link(node) !== undefined
+  }
+
+  /** Resolves once this manager's tables include the write. */
+  #submit(ops: readonly MachineOp[], options: SubmitOptions): Promise<Accepted> {
+    return this.#world.leading() ? this.#world.store.submit(ops, options) : this.#submitThroughLeader(ops, options)
+  }
+
+  async #submitThroughLeader(ops: readonly MachineOp[], options: SubmitOptions): Promise<Accepted> {
+    const { random, raft } = this.#world
+    const { requestId = makeId(random), deadlineMs = writeMs, by, signal } = options
+    const accepted = await this.#ask(this.#leader(), 'write', { ops }, { requestId, deadlineMs, by, ...(signal && { signal }) })
+    try {
+      await raft.read({ deadlineMs })
+    } catch (cause) {
+      // The error of a read would say that nothing was written.
+      throw new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', 'the write has not reached this manager yet', { requestId }, { cause })
+    }
+    return accepted
+  }
+
+  #leader(): string {
+    const leader = this.#world.leaderNode()
+    if (leader === undefined) throw notLeader()
+    return leader
+  }
+}
+
+function notLeader(): SkeinError {
+  return new SkeinError('ERR_SKEIN_NOT_LEADER', 'this manager does not lead; ask again', { leader: undefined })
+}

@@ -1,0 +1,63 @@
+/** What managers ask each other about a machine, with the method `machine.call`. */
+
+import { array, boolean, bytes, natural, number, object, optional, read, string, tagged } from '../../../base/wire/decode.js'
+import type { CallHead } from '../../../protocol/contract/call.js'
+import type { Params, Result } from '../../../protocol/contract/control.js'
+import type { MachineAnswer } from '../../../protocol/contract/machines.js'
+import { type MachineOp, machineOps } from '../../../protocol/store/nouns/machine/ops.js'
+import { readerOf } from '../../../protocol/store/operation.js'
+import type { Accepted } from '../../../protocol/store/store.js'
+import type { CopyReport } from '../index.js'
+
+/** With `isLastResort`, a copy that cannot serve waits or explains itself. Otherwise the answer is null. */
+interface Serve {
+  readonly name: string
+  readonly isLastResort: boolean
+}
+
+export interface MachineCalls {
+  /** From the leader. Null if the manager lacks the machine. */
+  report: [{ readonly name: string }, CopyReport | null]
+  /** Tries the copy's codec on a command, and writes nothing. Null if the copy cannot serve. */
+  decode: [Params<'machines.propose'>, 'decodes' | 'rejects' | null]
+  propose: [Serve & Params<'machines.propose'>, Result<'machines.propose'> | null]
+  query: [Serve & Params<'machines.query'>, MachineAnswer | null]
+  /** Writes a checkpoint that includes every command so far. */
+  checkpoint: [{ readonly name: string }, null]
+  /** To the leader. */
+  write: [{ readonly ops: readonly MachineOp[] }, Accepted]
+  /** Asks for a checkpoint by the version that applied the tail. `none`: no running manager has that version. */
+  refresh: [{ readonly name: string }, 'done' | 'none']
+}
+
+export type MachineCall = keyof MachineCalls
+
+export type MachineRequest = Pick<CallHead, 'requestId' | 'deadlineMs' | 'by'> &
+  { [Type in MachineCall]: { readonly type: Type } & MachineCalls[Type][0] }[MachineCall]
+
+/** Sends a request to a manager, which may be this one. */
+export type Ask = <Type extends MachineCall>(
+  node: string,
+  type: Type,
+  params: MachineCalls[Type][0],
+  head: CallHead,
+) => Promise<MachineCalls[Type][1]>
+
+const head = { requestId: string, deadlineMs: number, by: optional(string) }
+const named = object({ ...head, name: string })
+const serve = { ...head, name: string, isLastResort: boolean }
+
+const reader = tagged('type', {
+  report: named,
+  decode: object({ ...head, name: string, command: bytes, version: optional(natural) }),
+  propose: object({ ...serve, command: bytes, version: optional(natural) }),
+  query: object({ ...serve, message: bytes }),
+  checkpoint: named,
+  write: object({ ...head, ops: array(readerOf(machineOps)) }),
+  refresh: named,
+})
+
+/** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
+export function readMachineRequest(value: unknown): MachineRequest {
+  return read(reader, value, 'machine.call')
+}

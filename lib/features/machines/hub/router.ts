@@ -1,0 +1,228 @@
+/** The leader's side of an app's machines: passes each call to a working copy, which is normally its own. */
+
+import { isOneOf, isSkeinError, SkeinError } from '../../../base/errors.js'
+import { makeId } from '../../../base/ids.js'
+import { settlesWithin } from '../../../base/pause.js'
+import type { FeatureWorld } from '../../../control/manager/feature-list.js'
+import { plainName } from '../../../model/machine.js'
+import type { CallHead } from '../../../protocol/contract/call.js'
+import { countdown } from '../../../protocol/contract/call-options.js'
+import type { Params, Result } from '../../../protocol/contract/control.js'
+import type { CopyFault, MachineAnswer } from '../../../protocol/contract/machines.js'
+import type { Accepted, Store } from '../../../protocol/store/index.js'
+import {
+  type Candidate,
+  type Choice,
+  chooseForCommand,
+  chooseForQuery,
+  chooseUpgrade,
+  standInsOf,
+  writerOf,
+} from './choose-copy.js'
+import type { Ask, MachineCalls } from './requests.js'
+
+export interface RouterWorld extends Pick<FeatureWorld, 'clock' | 'node' | 'random'> {
+  readonly store: Pick<Store, 'view' | 'submit' | 'barrier'>
+  readonly ask: Ask
+  /** The other managers that answer now. */
+  others(): readonly string[]
+}
+
+/** A manager that takes longer to report on its copy is left out. */
+const reportMs = 1_000
+/** Enough for the largest state. */
+const checkpointMs = 60_000
+/** A copy can fail, or commands can slip in, between a choice and its use. */
+const choicesMax = 4
+/** The errors of a link, which say nothing about the call. */
+const lost = ['ERR_SKEIN_LINK_LOST', 'ERR_SKEIN_UNREACHABLE', 'ERR_SKEIN_STOPPED', 'ERR_SKEIN_UNKNOWN_METHOD'] as const
+
+export class Router {
+  readonly #world: RouterWorld
+  /** By machine: the other manager that served last. */
+  readonly #servers = new Map<string, string>()
+  /** By machine, shared by concurrent calls, which therefore keep their order. */
+  readonly #polls = new Map<string, Promise<readonly Candidate[]>>()
+  readonly #switches = new Map<string, Promise<void>>()
+  /** The request ids of the commands that other managers serve now, each with its number of attempts. */
+  readonly #delegated = new Map<string, number>()
+
+  constructor(world: RouterWorld) {
+    this.#world = world
+  }
+
+  async propose(params: Params<'machines.propose'>, head: CallHead): Promise<Result<'machines.propose'>> {
+    const { name, version = 0 } = params
+    const left = countdown(this.#world.clock, head)
+    const switching = this.#switches.get(name)
+    if (switching !== undefined) await this.#awaitSwitch(name, switching, left())
+    const choose = (copies: readonly Candidate[]) => chooseForCommand(this.#record(name), version, copies)
+    const serve = (node: string, isLastResort: boolean) => this.#delegate(node, { ...params, isLastResort }, left())
+    try {
+      return await this.#route(name, choose, left, serve)
+    } catch (error) {
+      if (!isSkeinError(error, 'ERR_SKEIN_MACHINE_FAILED') || error.detail.step !== 'decode') throw error
+      const decoder = await this.#decoderOf(params)
+      if (decoder === undefined) throw error
+      return await this.#route(name, choose, left, serve, decoder)
+    }
+  }
+
+  /** Never rejects. */
+  async faults(name: string): Promise<readonly CopyFault[]> {
+    const copies = await this.#poll(name)
+    const view = this.#world.store.view()
+    return copies.flatMap(({ node, fault }) =>
+      fault === undefined ? [] : [{ manager: view.node(node)?.name ?? node, message: fault }],
+    )
+  }
+
+  async query(params: Params<'machines.query'>, head: CallHead): Promise<MachineAnswer> {
+    const left = countdown(this.#world.clock, head)
+    return await this.#route(params.name, chooseForQuery, left, (node, isLastResort) =>
+      this.#world.ask(node, 'query', { ...params, isLastResort }, left()),
+    )
+  }
+
+  /** Writes for the copy of another manager. */
+  async write({ ops }: MachineCalls['write'][0], { requestId, deadlineMs, by = 'leader' }: CallHead): Promise<Accepted> {
+    // A manager that wakes from a pause must not add a command whose proposer has been refused since.
+    if (ops.some(({ op }) => op === 'machine.append') && !this.#delegated.has(requestId))
+      throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'this manager no longer waits for the command', { leader: undefined })
+    return await this.#world.store.submit(ops, { requestId, deadlineMs, by })
+  }
+
+  /** See `MachineCalls.refresh`. */
+  async refresh(name: string): Promise<'done' | 'none'> {
+    const copies = await this.#poll(name)
+    const record = this.#record(name)
+    if (record === undefined) return 'done'
+    const upgrade = chooseUpgrade(record, copies)
+    if (upgrade?.type === 'switch') await this.#switch(name, upgrade)
+    else if (record.tailCommands > 0 || record.checkpoint === undefined) {
+      const writer = writerOf(record, copies)
+      if (writer === undefined) return 'none'
+      await this.#checkpoint(name, writer)
+    }
+    return 'done'
+  }
+
+  async #route<T>(
+    name: string,
+    choose: (copies: readonly Candidate[]) => Choice,
+    left: () => CallHead,
+    serve: (node: string, isLastResort: boolean) => Promise<T | null>,
+    first = this.#world.node,
+  ): Promise<T> {
+    const { node: self, others } = this.#world
+    const attempt = (node: string): Promise<T | null> =>
+      serve(node, false).catch((error: unknown) => {
+        if (node !== self && isOneOf(error, lost)) return null
+        throw error
+      })
+    const known = this.#servers.get(name)
+    let answer = await attempt(first)
+    if (answer === null && known !== undefined && others().includes(known)) answer = await attempt(known)
+    let lastResort = self
+    for (let choices = 0; answer === null && choices < choicesMax; choices++) {
+      const choice = choose(await this.#poll(name))
+      if (choice.type === 'last resort') {
+        lastResort = choice.node ?? self
+        break
+      }
+      if (choice.type === 'switch') await this.#awaitSwitch(name, this.#switch(name, choice), left())
+      else {
+        if (choice.node !== self) this.#servers.set(name, choice.node)
+        answer = await attempt(choice.node)
+      }
+    }
+    return answer ?? ((await serve(lastResort, true)) as T)
+  }
+
+  async #delegate(node: string, params: MachineCalls['propose'][0], head: CallHead): Promise<MachineCalls['propose'][1]> {
+    const { node: self, ask, store } = this.#world
+    if (node === self) return await ask(node, 'propose', params, head)
+    const { requestId } = head
+    this.#delegated.set(requestId, (this.#delegated.get(requestId) ?? 0) + 1)
+    const release = (): void => {
+      const attempts = (this.#delegated.get(requestId) ?? 1) - 1
+      if (attempts > 0) this.#delegated.set(requestId, attempts)
+      else this.#delegated.delete(requestId)
+    }
+    try {
+      return await ask(node, 'propose', params, head).finally(release)
+    } catch (error) {
+      // The lost manager may have written the command. The next copy must find it before refusing anything.
+      if (isOneOf(error, lost)) await store.barrier()
+      throw error
+    }
+  }
+
+  /** The manager that takes a command which the serving copy cannot decode. Never rejects. */
+  async #decoderOf(params: MachineCalls['decode'][0]): Promise<string | undefined> {
+    const { node: self, others, ask } = this.#world
+    const nodes = [self, ...others()]
+    const verdicts = await Promise.all(nodes.map((node) => ask(node, 'decode', params, this.#head(reportMs)).catch(() => null)))
+    const [able, unable] = [nodes.filter((_, at) => verdicts[at] === 'decodes'), verdicts.filter((each) => each === 'rejects')]
+    // The command stops each copy that rejects it, so a single canary must not outvote the other copies.
+    return able.length >= unable.length ? able[0] : undefined
+  }
+
+  /** If the writer's snapshot fails, the other working copies of its version try in turn. */
+  async #checkpoint(name: string, writer: string): Promise<void> {
+    const write = (node: string) => this.#world.ask(node, 'checkpoint', { name }, this.#head(checkpointMs))
+    try {
+      await write(writer)
+    } catch (error) {
+      if (!isSkeinError(error, 'ERR_SKEIN_MACHINE_FAILED')) throw error
+      for (const node of standInsOf(writer, await this.#poll(name)))
+        if ((await write(node).catch(() => undefined)) !== undefined) return
+      throw error
+    }
+  }
+
+  /** Never rejects. */
+  #poll(name: string): Promise<readonly Candidate[]> {
+    const { node: self, others, ask } = this.#world
+    const reportOf = async (node: string): Promise<readonly Candidate[]> => {
+      const report = await ask(node, 'report', { name }, this.#head(reportMs)).catch(() => null) // it cannot serve either
+      return report === null ? [] : [{ ...report, node }]
+    }
+    return shared(this.#polls, name, async () => (await Promise.all([self, ...others()].map(reportOf))).flat())
+  }
+
+  /** Commands wait meanwhile, so that the tail stays empty. If one slips in, the version stays and the caller chooses again. */
+  #switch(name: string, { version, writer }: Extract<Choice, { type: 'switch' }>): Promise<void> {
+    const { store } = this.#world
+    return shared(this.#switches, name, async () => {
+      if (writer !== undefined) {
+        await store.barrier()
+        await this.#checkpoint(name, writer)
+      }
+      await store.submit([{ op: 'machine.version', name, version }], { by: 'leader' }).catch((error: unknown) => {
+        if (!isSkeinError(error, 'ERR_SKEIN_PRECONDITION') || error.detail.what !== 'machine') throw error
+      })
+    })
+  }
+
+  async #awaitSwitch(name: string, switching: Promise<void>, { deadlineMs }: CallHead): Promise<void> {
+    if (await settlesWithin(switching, this.#world.clock, deadlineMs * 0.9)) return await switching
+    const words = `machine ${plainName(name)}: it is changing its version, and the checkpoint for that is not stored yet; try again, or allow a longer deadlineMs`
+    // An earlier attempt may have written the command, so this is no refusal.
+    throw new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'machine', timeoutMs: deadlineMs })
+  }
+
+  #record(name: string) {
+    return this.#world.store.view().machines.get(name)
+  }
+
+  #head(deadlineMs: number): CallHead {
+    return { requestId: makeId(this.#world.random), deadlineMs }
+  }
+}
+
+function shared<T>(running: Map<string, Promise<T>>, name: string, start: () => Promise<T>): Promise<T> {
+  const work = running.get(name) ?? start().finally(() => running.delete(name))
+  running.set(name, work)
+  return work
+}

@@ -1,0 +1,13 @@
+/**
+ * machines: runs an app's state machines on the commands and checkpoints in a manager's tables, and gives the app its handles.
+ *
+ * May import: base, model, wire, contract, store (types only, because workers do not load it). Must never know: Raft, links.
+ * @module
+ */
+export { checkMachines } from './check-machine.js'
+export { noThreadWords } from './client.js'
+export { briefRestoreMs, type Copy, type CopyReport } from './copy.js'
+export { machineFailed, wordsOf } from './failure.js'
+export { OwnMachines } from './own-machines.js'
+export { decodePlain } from './plain-data.js'
+export { answerOf, resultOf } from './results.js'

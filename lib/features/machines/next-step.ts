@@ -1,0 +1,50 @@
+/** Decides what a manager's copy of a machine does next. Pure. */
+import type { Checkpoint, Machine } from '../../model/machine.js'
+
+export interface CopyState {
+  /** The machine's id, and the log index that the app's object has reached. Undefined while the object is as the app made it. */
+  readonly position: { readonly id: number; readonly index: number } | undefined
+  /** Set after the app's code failed, with the id of the checkpoint at that time. */
+  readonly failed: { readonly checkpoint: string | undefined } | undefined
+  /** The version of the object's code. Default 0, for code without one. */
+  readonly version?: number
+  /** No manager runs the code from before the first version, so this copy replays that code's commands. */
+  readonly mayAdopt?: boolean
+}
+
+export type Step =
+  | { readonly type: 'restore'; readonly record: Machine; readonly checkpoint: Checkpoint }
+  /** The object is sound at `index`, and the tail has later commands. */
+  | { readonly type: 'apply'; readonly record: Machine; readonly index: number }
+  /** The object is sound at `index`, and the tables have nothing newer. */
+  | { readonly type: 'rest'; readonly index: number }
+  /** The object is sound at `index`. Older code applied the later commands, so only its checkpoint leads further. */
+  | { readonly type: 'wait'; readonly record: Machine; readonly index: number }
+  /** Only another checkpoint can repair the object. */
+  | { readonly type: 'halt'; readonly why: 'failed' | 'removed' | 'outdated' }
+
+/** @param version The log index that the tables have reached. */
+export function nextStep(state: CopyState, record: Machine | undefined, version: number): Step {
+  const { position, failed, version: own = 0, mayAdopt } = state
+  // After a second promotion, the tables start empty and are behind the object.
+  if (position !== undefined && version < position.index)
+    return failed === undefined ? { type: 'rest', index: position.index } : { type: 'halt', why: 'failed' }
+  if (record !== undefined && newestVersion(record) > own) return { type: 'halt', why: 'outdated' }
+  const isSameMachine = position !== undefined && position.id === record?.id
+  if (record?.checkpoint !== undefined) {
+    const { checkpoint } = record
+    const isNeeded = failed ? failed.checkpoint !== checkpoint.id : !isSameMachine || position.index < checkpoint.index
+    if (isNeeded) return { type: 'restore', record, checkpoint }
+  }
+  if (failed !== undefined) return { type: 'halt', why: 'failed' }
+  if (position !== undefined && !isSameMachine) return { type: 'halt', why: 'removed' }
+  const index = position?.index ?? record?.id ?? 0
+  if (record === undefined || index >= record.lastIndex) return { type: 'rest', index }
+  const isFaithful = (record.version ?? 0) === own || (record.version === undefined && mayAdopt === true)
+  return { type: isFaithful ? 'apply' : 'wait', record, index }
+}
+
+/** The newest version that has shaped the state. */
+export function newestVersion({ checkpoint, tailCommands, version = 0 }: Machine): number {
+  return Math.max(checkpoint?.version ?? 0, tailCommands > 0 ? version : 0)
+}

@@ -1,0 +1,27 @@
+/** The errors of a copy that cannot reach the state that the cluster has acknowledged. Pure. */
+import type { SkeinError } from '../../base/errors.js'
+import type { Digest, Machine } from '../../model/machine.js'
+import { machineFailed } from './failure.js'
+import { newestVersion } from './next-step.js'
+
+const stopped = "this manager's copy has stopped"
+
+export function differs(name: string, { from, to, by }: Digest, version: number): SkeinError {
+  const what = `copies differ: for the commands after index ${from} up to ${to}, apply gave other results here than it gave on ${by}`
+  const remedy =
+    version === 0
+      ? 'Either apply is not deterministic, or its code has changed; give the codec a version, and raise it with each change'
+      : `Therefore ${stopped}. Make apply deterministic; if its code has changed, start the old code again, then deploy with a higher codec.version`
+  return machineFailed(name, 'replay', `${what}. ${remedy}`)
+}
+
+export function outdated(record: Machine, version: number): SkeinError {
+  const [newest, own] = [newestVersion(record), version === 0 ? 'no version' : `version ${version}`]
+  const words = `version ${newest} has changed the state, and the code here has ${own}, so ${stopped}; deploy version ${newest} here. To roll back, deploy the old code as version ${newest + 1}`
+  return machineFailed(record.name, 'replay', words)
+}
+
+export function unreplayable({ name, version: written, tailCommands }: Machine, version: number): SkeinError {
+  const words = `version ${written} applied the last ${tailCommands} commands, and version ${version} might give them another effect, so ${stopped}. No running manager has version ${written}; start one with it, and stop it in order, which leaves a checkpoint`
+  return machineFailed(name, 'replay', words)
+}

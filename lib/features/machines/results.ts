@@ -1,0 +1,92 @@
+/** What `apply` and `query` gave, and the recent results that answer retried proposals. Pure. */
+
+import { isError } from '../../base/errors.js'
+import { decode, encode } from '../../base/wire/codec.js'
+import { messageBytesMax } from '../../model/machine.js'
+import type { MachineAnswer } from '../../protocol/contract/machines.js'
+import { dismissPromise, wordsOf } from './failure.js'
+import { copyPlain, encodePlain, plainDataWords } from './plain-data.js'
+
+/** As `MachineAnswer`, before it travels. `own` is the app's value or exception, and exists only where the method ran. */
+export type Result = { readonly sizeBytes: number } & (
+  | { readonly type: 'value'; readonly value: unknown }
+  | { readonly type: 'threw'; readonly words: string; readonly code?: string; readonly own?: unknown }
+  | { readonly type: 'local'; readonly words: string; readonly own?: unknown }
+)
+
+/** As many as the store remembers request ids. */
+const keptMax = 32_768
+const keptBytesMax = 16 * 1024 * 1024
+/** A checkpoint holds only the newest results, because they are written again each time. */
+const savedBytesMax = 128 * 1024
+/** The assumed size of an object that cannot be measured. */
+const opaqueBytes = 1024
+
+/** Runs a method of the app. Never throws. */
+export function resultOf(method: 'apply' | 'query', run: () => unknown): Result {
+  try {
+    const own = run()
+    if (dismissPromise(own))
+      return { type: 'threw', words: `${method} returned a promise; make it synchronous`, sizeBytes: opaqueBytes }
+    const copied = copyPlain(own)
+    if (copied.ok) return { type: 'value', value: copied.value, sizeBytes: copied.sizeBytes }
+    const remedy = copied.sizeBytes > messageBytesMax ? 'return less at a time' : plainDataWords
+    const words = `${method} ran, but its result cannot travel because it ${copied.why}; ${remedy}`
+    return { type: 'local', words, own, sizeBytes: opaqueBytes + copied.sizeBytes }
+  } catch (own) {
+    const code = isError(own) && 'code' in own && typeof own.code === 'string' ? { code: own.code.slice(0, 128) } : {}
+    return { type: 'threw', words: `${method} threw: ${wordsOf(own)}`, ...code, own, sizeBytes: opaqueBytes }
+  }
+}
+
+export function answerOf(result: Result | undefined): MachineAnswer {
+  if (result === undefined) return { type: 'missing', words: 'the command was applied once, but its result is no longer kept' }
+  if (result.type === 'value') return { type: 'value', data: encodePlain(result.value) }
+  const { type, words } = result
+  return { type, words, ...('code' in result && { code: result.code }) }
+}
+
+/** The newest results by log index. */
+export class Results {
+  readonly #byIndex = new Map<number, Result>()
+  /** A Map's iterator also visits later entries. A new iterator would first skip all the deleted ones. */
+  readonly #oldest = this.#byIndex.entries()
+  #sizeBytes = 0
+
+  /** The inverse of `save`. */
+  static load(saved: Uint8Array): Results {
+    const results = new Results()
+    for (const [index, result] of decode(saved, saved.length) as [number, Result][]) results.add(index, result)
+    return results
+  }
+
+  get(index: number): Result | undefined {
+    return this.#byIndex.get(index)
+  }
+
+  add(index: number, result: Result): void {
+    this.#byIndex.set(index, result)
+    this.#sizeBytes += result.sizeBytes
+    while (this.#byIndex.size > 1 && (this.#byIndex.size > keptMax || this.#sizeBytes > keptBytesMax)) {
+      const [oldest, { sizeBytes }] = this.#oldest.next().value as [number, Result]
+      this.#byIndex.delete(oldest)
+      this.#sizeBytes -= sizeBytes
+    }
+  }
+
+  /** Encodes the newest results for a checkpoint. */
+  save(): Uint8Array {
+    const saved: unknown[] = []
+    let roomBytes = savedBytesMax
+    for (const [index, result] of [...this.#byIndex].reverse()) {
+      if (result.sizeBytes > savedBytesMax) continue
+      roomBytes -= result.sizeBytes + entryBytes
+      if (roomBytes < 0) break
+      saved.push([index, { ...result, own: undefined }])
+    }
+    return encode(saved.reverse())
+  }
+}
+
+/** The index and the field names of a saved result. */
+const entryBytes = 24

@@ -1,0 +1,82 @@
+/** Calls an app's `snapshot` and `restore` without blocking the event loop for long. */
+import { types } from 'node:util'
+import { abortable, whenAborted } from '../../base/abort.js'
+import type { Clock } from '../../base/clock.js'
+import { setImmediate } from '../../base/timers.js'
+import { checkpointBytesMax } from '../../model/machine.js'
+import type { StateMachine } from '../../protocol/contract/machines.js'
+import { dismissPromise } from './failure.js'
+import { chunksOf, lengthBytes, PieceWriter } from './pieces.js'
+import { Results } from './results.js'
+
+type AnyMachine = StateMachine<unknown, unknown>
+
+/** The app's code runs this long before Raft gets a turn. */
+export const sliceMs = 4
+/** Commands wait while a snapshot is taken. Giving up after this time lets them meet the default deadline. */
+export const snapshotSilenceMs = 5_000
+
+/**
+ * Returns the pieces of a checkpoint.
+ * @throws what the app throws, or an Error that says what is wrong with its snapshot
+ */
+export async function takeSnapshot(
+  machine: AnyMachine,
+  results: Results,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<readonly Uint8Array[]> {
+  const writer = new PieceWriter()
+  writer.add(results.save())
+  // `AbortSignal.any` would leave an entry in the manager's signal for every checkpoint.
+  const over = new AbortController()
+  const unwatch = whenAborted(signal, () => over.abort())
+  let heardMs = clock.now()
+  const cancel = clock.every(snapshotSilenceMs / 10, () => {
+    if (clock.now() - heardMs >= snapshotSilenceMs) over.abort()
+  })
+  const collect = async (): Promise<void> => {
+    const chunks: unknown = machine.snapshot()
+    if (dismissPromise(chunks) || types.isUint8Array(chunks)) throw new Error('expected an iterable of chunks; use a generator')
+    for await (const chunk of inTurns(chunks as AsyncIterable<unknown>, clock)) {
+      if (over.signal.aborted) return
+      if (!types.isUint8Array(chunk)) throw new Error(`expected each chunk as a Uint8Array, got ${typeof chunk}`)
+      if (writer.sizeBytes + lengthBytes + chunk.length > checkpointBytesMax)
+        throw new Error(`the state is larger than ${checkpointBytesMax} bytes`)
+      writer.add(chunk)
+      heardMs = clock.now()
+    }
+  }
+  try {
+    await abortable(collect(), over.signal, 'snapshot')
+    return writer.finish()
+  } catch (error) {
+    throw over.signal.aborted && !signal.aborted ? new Error(`it yielded nothing for ${snapshotSilenceMs} ms`) : error
+  } finally {
+    cancel()
+    unwatch()
+  }
+}
+
+/** Replaces the app's state, and returns the results that the checkpoint holds. @throws what the app throws */
+export async function restoreSnapshot(
+  machine: AnyMachine,
+  pieces: readonly Uint8Array[],
+  clock: Clock,
+  version?: number,
+): Promise<Results> {
+  const chunks = chunksOf(pieces)
+  const results = Results.load(chunks.next().value as Buffer)
+  await machine.restore(inTurns(chunks, clock), version === undefined ? {} : { version })
+  return results
+}
+
+async function* inTurns<T>(items: Iterable<T> | AsyncIterable<T>, clock: Clock): AsyncGenerator<T> {
+  let untilMs = clock.now() + sliceMs
+  for await (const item of items) {
+    yield item
+    if (clock.now() < untilMs) continue
+    await setImmediate()
+    untilMs = clock.now() + sliceMs
+  }
+}

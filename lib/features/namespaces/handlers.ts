@@ -1,0 +1,102 @@
+/** The verbs about namespaces. */
+
+import { SkeinError } from '../../base/errors.js'
+import { byName, fits } from '../../control/manager/api/filter.js'
+import type { Handlers } from '../../control/manager/api/handlers.js'
+import { idFrom } from '../../control/manager/api/object-id.js'
+import { refuseForeign } from '../../control/manager/api/sight.js'
+import { checkChange } from '../../control/manager/api/wall.js'
+import type { ControlWorld } from '../../control/manager/api/world.js'
+import type { Writer } from '../../control/manager/api/writer.js'
+import { lookUpMs } from '../../control/manager/engines/engines.js'
+import { checkLabels } from '../../model/check-node.js'
+import { checkNamespaceName, defaultNamespace, type Namespace as NamespaceRecord } from '../../model/namespace.js'
+import { checkSettings } from '../../model/namespace-settings.js'
+import type { CheckedChange, Namespace, NamespaceDetail, namespaceVerbs } from '../../protocol/contract/namespaces.js'
+import { homeOf } from '../../protocol/contract/principal.js'
+import { contentsOf, findNamespace } from '../../protocol/store/nouns/namespace/queries.js'
+import { quotas, usageOf } from '../../protocol/store/nouns/namespace/quotas.js'
+import type { View } from '../../protocol/store/view.js'
+import { adoptOps, earlierData } from '../volumes/disks/earlier.js'
+import { refuseUnboundVolumes } from '../volumes/handlers.js'
+
+export function namespaceHandlers(
+  world: ControlWorld,
+  { submit, once }: Writer,
+): Handlers<Exclude<keyof typeof namespaceVerbs, PurgeVerb>> {
+  const { store, engines } = world
+  const view = () => store.view()
+  const recordOf = (name: string): NamespaceRecord =>
+    name === defaultNamespace ? defaultOf(view()) : findNamespace(view(), name)
+  const shown = (name: string): NamespaceDetail => ({ ...present(recordOf(name)), usage: usageOf(view(), name) })
+  return {
+    'namespaces.create': async ({ name, labels, settings: given = {}, adopt }, context) => {
+      const settings = checkSettings(given, quotas)
+      const id = adopt ?? idFrom(context.requestId)
+      const create = {
+        op: 'namespace.create',
+        id,
+        name: checkNamespaceName(name),
+        labels: checkLabels(labels),
+        settings,
+      } as const
+      const answers = await engines.askAll(engines.nodes(), 'listVolumes', {}, lookUpMs / 2)
+      // If the name is taken, the command is refused, or is a repetition.
+      const adopted = adopt === undefined || view().namespace(name) !== undefined ? [] : adoptOps(view(), answers, name, adopt)
+      await submit([create, ...adopted], context)
+      const earlier = earlierData(view(), answers).get(name)
+      return { ...shown(name), ...(earlier && { earlier }) }
+    },
+    'namespaces.get': async ({ name }, { principal }) => {
+      refuseForeign(principal, name, 'namespaces.get')
+      return shown(name)
+    },
+    'namespaces.list': async ({ filter }, { principal }) => {
+      const home = homeOf(principal)
+      const all = home === undefined ? [defaultOf(view()), ...view().namespaces()] : [recordOf(home)]
+      const found = all.filter((each) => fits(each, filter)).sort(byName)
+      return { items: found.map(present), version: view().version, stale: false }
+    },
+    'namespaces.update': async ({ name, labels, settings = {}, version }, context) => {
+      refuseDefault(name, 'changed')
+      await submit(
+        [
+          {
+            op: 'namespace.update',
+            name,
+            labels,
+            settings: checkSettings(settings, quotas),
+            ...(version !== undefined && { ifVersion: version }),
+          },
+        ],
+        context,
+      )
+      return shown(name)
+    },
+    'namespaces.check': async (change, context) => ({ items: checkChange(view(), context, change as CheckedChange) }),
+    'namespaces.remove': async ({ name }, context) => {
+      refuseDefault(name, 'removed')
+      return await once(context, async () => {
+        if (Object.values(contentsOf(view(), name)).every((names) => names.length === 0)) await refuseUnboundVolumes(world, name)
+        return await submit([{ op: 'namespace.remove', name }], context)
+      })
+    },
+  }
+}
+
+export type PurgeVerb = 'namespaces.contents' | 'namespaces.purge'
+
+function defaultOf(view: View): NamespaceRecord {
+  const atMs = view.cluster?.createdAtMs ?? 0
+  return { id: defaultNamespace, name: defaultNamespace, labels: {}, createdAtMs: atMs, updatedAtMs: atMs, version: 0 }
+}
+
+function present({ createdAtMs, updatedAtMs, ...rest }: NamespaceRecord): Namespace {
+  return { ...rest, createdAt: new Date(createdAtMs), updatedAt: new Date(updatedAtMs) }
+}
+
+export function refuseDefault(name: string, done: 'changed' | 'removed'): void {
+  if (name !== defaultNamespace) return
+  const words = `namespace default cannot be ${done}: it has no wall and no quota, and holds all that names no namespace`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'namespace is the default' })
+}

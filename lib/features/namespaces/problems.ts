@@ -1,0 +1,31 @@
+/** Finds the purges that do not end. Pure. */
+
+import { recovered } from '../../control/manager/problem-answer.js'
+import { type Facts, type Found, joined } from '../../control/manager/problem-facts.js'
+import { listOf } from '../../model/host-measures.js'
+import { contentsOf } from '../../protocol/store/nouns/namespace/queries.js'
+import { awaitedNodes } from './purge-plan.js'
+
+/** Longer than most tasks take to stop. */
+const graceMs = 60_000
+
+/** A purge that is no longer found has removed its namespace. */
+export const purgeProblems = { finders: [findPurges], endings: { purge: () => recovered } }
+
+export function* findPurges({ view, nowMs }: Facts): Generator<Found> {
+  for (const { id, name, isPurging, updatedAtMs } of view.namespaces()) {
+    if (!isPurging) continue
+    const left = Object.entries(contentsOf(view, name)).map(([sort, names]) => names.length > 0 && `${sort}: ${listOf(names)}`)
+    const nodes = awaitedNodes(view, name, nowMs).map((node) => `data on ${node.name} which is ${node.state}`)
+    yield {
+      id: `purge/${id}`,
+      kind: 'volume',
+      severity: 'warning',
+      title: `The purge of namespace ${name} has not ended`,
+      detail: joined(...left, ...nodes) || 'an engine does not delete its volumes',
+      remedy: "if a node is down, bring it back or give it up with skein node rm --force; otherwise see the leader's log",
+      sinceMs: updatedAtMs,
+      graceMs,
+    }
+  }
+}

@@ -1,0 +1,49 @@
+/** The verbs that list and begin a purge. */
+
+import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
+import type { Writer } from '../../control/manager/api/writer.js'
+import type { NamespaceContent } from '../../protocol/contract/namespaces.js'
+import { contentsOf, findNamespace } from '../../protocol/store/nouns/namespace/queries.js'
+import type { Store } from '../../protocol/store/store.js'
+import { type PurgeVerb, refuseDefault } from './handlers.js'
+import { volumeHolders } from './purge-plan.js'
+
+const namesMax = 100
+
+export function purgeHandlers(
+  store: Pick<Store, 'view' | 'time'>,
+  { submit, once }: Writer,
+  volumes: Handlers<'volumes.list'>,
+): Handlers<PurgeVerb> {
+  const view = () => store.view()
+  const listed = async (name: string, { seesAll: _, ...context }: CallContext): Promise<readonly NamespaceContent[]> => {
+    refuseDefault(name, 'removed')
+    findNamespace(view(), name)
+    // Only the engines know the volumes of global services.
+    const { items } = await volumes['volumes.list']({}, { ...context, namespace: name, isClusterWide: false })
+    const isDown = (node = ''): boolean => view().node(node)?.state === 'down'
+    const all = {
+      ...contentsOf(view(), name),
+      volumes: items.map((each) => (isDown(each.node) ? `${each.name} on ${each.nodeName} which is down` : each.name)),
+      'data on nodes that are away': volumeHolders(view(), name, store.time.now()).flatMap((node) =>
+        node.state === 'ready' ? [] : node.name,
+      ),
+      'histories of stacks': [...new Set(Array.from(view().releasesIn(name), ({ stack }) => stack))],
+      'access keys': Array.from(view().accessKeysIn(name), (key) => key.name),
+    }
+    return Object.entries(all).flatMap(([sort, names]) =>
+      names.length === 0 ? [] : { sort, count: names.length, names: names.slice(0, namesMax) },
+    )
+  }
+  return {
+    'namespaces.contents': ({ name }, context) => listed(name, context),
+    'namespaces.purge': async ({ name }, context) => {
+      let contents: readonly NamespaceContent[] = []
+      await once(context, async () => {
+        contents = await listed(name, context)
+        await submit([{ op: 'namespace.purge', name }], context)
+      })
+      return contents
+    },
+  }
+}

@@ -1,0 +1,143 @@
+/** Decides the next command of a namespace's purge. Pure. */
+
+import { engineDriverOf } from '../../model/driver-status.js'
+import { loginPlaceOf } from '../../model/image.js'
+import { nameKey } from '../../model/lease.js'
+import { defaultNetwork } from '../../model/network.js'
+import type { Node } from '../../model/node.js'
+import { jobStates } from '../../model/queue.js'
+import { isActive } from '../../model/transfer.js'
+import type { Op } from '../../protocol/store/command.js'
+import { isInUse, nodeOfSpare } from '../../protocol/store/nouns/transfer/queries.js'
+import { namespaceOfData } from '../../protocol/store/nouns/volume/queries.js'
+import type { RowKind } from '../../protocol/store/rows.js'
+import type { View } from '../../protocol/store/view.js'
+
+/** A larger command would hold the event loop of every manager for more than a few milliseconds. */
+const rowsPerCommand = 500
+
+/** Returns no operation once its rows are gone. */
+type Step = (view: View, namespace: string, wallMs: number) => readonly Op[] | 'wait'
+
+/**
+ * What a purge does with each kind of row, in order. A new kind does not compile without a line here.
+ * - `follows`: the row goes with a row of another kind, or with `namespace.remove`.
+ * - `engines`: the keeper has the nodes delete the data, after all steps.
+ * - `cluster`: the row belongs to no namespace, or outlives it.
+ */
+const fates: Readonly<Record<RowKind, Step | 'follows' | 'engines' | 'cluster'>> = {
+  service: (view, namespace) => first(view.servicesIn(namespace)).map(({ id }) => ({ op: 'service.retire', id })),
+  transfer: (view, namespace) =>
+    first([...view.transfers()].filter((each) => each.namespace === namespace)).map((each) =>
+      isActive(each)
+        ? { op: 'transfer.abandon', id: each.id, as: 'cancelled', reason: 'its namespace is removed' }
+        : { op: 'transfer.forget', id: each.id },
+    ),
+  // One lease may have thousands of keys and jobs.
+  lease: (view, namespace, wallMs) =>
+    first(view.leases.ofTenant(namespace), 1).map(({ id }) => ({ op: 'lease.end', lease: id, namespace, wallMs })),
+  tenantKey: (view, namespace) =>
+    first(view.keys('', undefined, namespace)).map(({ key }) => ({ op: 'kv.delete', key, namespace })),
+  queueJob: (view, namespace) =>
+    first(
+      [...view.queues.allIn(namespace)].filter((queue) => view.queues.index(nameKey(queue)).size > 0),
+      1,
+    ).map(({ name }) => ({ op: 'queue.purge', queue: name, states: [...jobStates], count: rowsPerCommand, namespace })),
+  machine: (view, namespace) => first(view.machines.allIn(namespace), 1).map(({ name }) => ({ op: 'machine.remove', name })),
+  registry: (view, namespace) =>
+    first([...view.registries()].filter((login) => loginPlaceOf(login).namespace === namespace)).map(({ id }) => ({
+      op: 'registry.logout',
+      id,
+    })),
+  imageTag: (view, namespace) => first(view.imageTagsIn(namespace)).map(({ name }) => ({ op: 'image.untag', name, namespace })),
+  // Each of these removals searches all services.
+  secret: (view, namespace) => first(view.secretsIn(namespace), 20).map(({ id }) => ({ op: 'secret.remove', id })),
+  config: (view, namespace) => first(view.configsIn(namespace), 20).map(({ id }) => ({ op: 'config.remove', id })),
+  spare: (view, namespace) =>
+    first([...view.spares()].filter((each) => each.namespace === namespace && !each.isDropped && !isInUse(view, each))).map(
+      ({ id, kind }) => ({ op: 'spare.drop', id, kind }),
+    ),
+  task: (view, namespace) => (first(view.servicesOfTasksIn(namespace), 1).length > 0 ? 'wait' : []),
+  network: (view, namespace) =>
+    first(
+      [...view.networksIn(namespace)].filter(({ name }) => name !== defaultNetwork.name),
+      20,
+    ).map(({ id }) => ({ op: 'network.remove', id })),
+  volume: 'engines',
+  spec: 'follows',
+  slot: 'follows',
+  claim: 'follows',
+  duty: 'follows',
+  queue: 'follows',
+  piece: 'follows',
+  page: 'follows',
+  blob: 'follows',
+  release: 'follows',
+  releasedSpec: 'follows',
+  stackFence: 'follows',
+  accessKey: 'follows',
+  event: 'follows',
+  notice: 'follows',
+  namespace: 'follows',
+  cluster: 'cluster',
+  counters: 'cluster',
+  request: 'cluster',
+  node: 'cluster',
+  kv: 'cluster',
+  audit: 'cluster',
+  revokedKey: 'cluster',
+  keyAnchor: 'cluster',
+  webhook: 'cluster',
+  hostCheck: 'cluster',
+  disk: 'cluster',
+}
+
+/** Empty when only volumes can be left. `wait`: tasks are still stopping. */
+export function nextPurgeOps(view: View, namespace: string, wallMs: number): ReturnType<Step> {
+  for (const fate of Object.values(fates)) {
+    const ops = typeof fate === 'function' ? fate(view, namespace, wallMs) : []
+    if (ops === 'wait' || ops.length > 0) return ops
+  }
+  return []
+}
+
+/** As long as a task on a node that is down is waited for. */
+const dataAwaitedMs = 24 * 3_600_000
+
+/** True if a purge forgets the data on this node, because no engine will delete it. */
+export function isDataGivenUp(view: View, id: string, nowMs: number): boolean {
+  const node = view.node(id)
+  if (node === undefined) return true
+  return node.state === 'down'
+    ? nowMs - node.stateAtMs >= dataAwaitedMs
+    : node.state === 'ready' && engineDriverOf(node) === undefined
+}
+
+/**
+ * The nodes that still have data which no list of volumes shows: copies that are being deleted, and the measured volumes on a
+ * node that is away. A copy on a node that is down is not awaited, because its record outlasts the namespace.
+ */
+export function awaitedNodes(view: View, namespace: string, nowMs: number): readonly Node[] {
+  const isOwn = (name: string): boolean => namespaceOfData(view, name) === namespace
+  const deleting = [...view.spares()]
+    .flatMap((spare) => (spare.isDropped && spare.names.some(isOwn) && nodeOfSpare(view, spare)) || [])
+    .filter(({ state }) => state === 'ready')
+  const away = volumeHolders(view, namespace, nowMs).filter(({ state }) => state !== 'ready')
+  return [...new Set([...deleting, ...away])].filter(({ id }) => !isDataGivenUp(view, id, nowMs))
+}
+
+/** The nodes on which volumes of the namespace were measured, unless their data is given up. */
+export function volumeHolders(view: View, namespace: string, nowMs: number): readonly Node[] {
+  return [...view.disks()]
+    .filter(
+      ({ node, sizes }) =>
+        !isDataGivenUp(view, node, nowMs) && sizes.some(({ name }) => namespaceOfData(view, name) === namespace),
+    )
+    .flatMap(({ node }) => view.node(node) ?? [])
+}
+
+function first<Item>(items: Iterable<Item>, count = rowsPerCommand): readonly Item[] {
+  const some: Item[] = []
+  for (const item of items) if (some.push(item) === count) break
+  return some
+}

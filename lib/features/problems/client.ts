@@ -1,0 +1,54 @@
+/** The public `problems`, `webhook` and `doctor`. */
+
+import { isOneOf, messageOf } from '../../base/errors.js'
+import { withoutUndefined } from '../../base/filled.js'
+import type { ClientWorld } from '../../control/client/calls.js'
+import { invalidOption } from '../../protocol/contract/call-options.js'
+import type { Cluster } from '../../protocol/contract/cluster.js'
+import type { Problem } from '../../protocol/contract/problems.js'
+
+const silences = ['ERR_SKEIN_UNREACHABLE', 'ERR_SKEIN_LINK_LOST', 'ERR_SKEIN_TIMEOUT'] as const
+
+export function problemsClient(world: ClientWorld): Pick<Cluster, 'problems' | 'webhook' | 'doctor'> {
+  const { call, clock, caller } = world
+  let silentSince: Date | undefined
+  let asOf: Date | undefined
+  return {
+    doctor: async (o) => await (await import('./doctor/doctor.js')).diagnose(world, o),
+    webhook: {
+      async set(spec, o) {
+        if (typeof spec !== 'object' || spec === null)
+          throw invalidOption('url', 'webhook.set: expected { url, secret? }', undefined)
+        return await call('webhook.set', withoutUndefined({ ...spec }), o)
+      },
+      get: async (o) => (await call('webhook.get', {}, o)) ?? undefined,
+      test: async (o) => void (await call('webhook.test', {}, o)),
+      remove: async (o) => void (await call('webhook.remove', {}, o)),
+    },
+    async problems(o) {
+      const askedAt = new Date(clock.wallMs())
+      try {
+        const list = await call('problems.list', {}, o, { name: 'problems' })
+        silentSince = undefined
+        asOf = list.asOf
+        return list
+      } catch (error) {
+        if (!isOneOf(error, silences) || caller.stopping?.aborted) throw error
+        silentSince ??= askedAt
+        return { items: [unreachable(error, silentSince)], omitted: 0, stale: true, ...(asOf && { asOf }) }
+      }
+    },
+  }
+}
+
+function unreachable(error: unknown, since: Date): Problem {
+  return {
+    id: 'unreachable',
+    kind: 'unreachable',
+    severity: 'critical',
+    title: 'No manager answers',
+    detail: `nothing is known about the cluster: ${messageOf(error)}`,
+    remedy: 'start the managers, or check the network between here and them',
+    since,
+  }
+}

@@ -1,0 +1,167 @@
+/** Gathers the facts for the list of problems on one manager, and remembers when it first saw each problem. */
+
+import type { Clock } from '../../base/clock.js'
+import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import type { End } from '../../control/manager/problem-answer.js'
+import type { Facts } from '../../control/manager/problem-facts.js'
+import type { Node } from '../../model/node.js'
+import type { ProblemList } from '../../protocol/contract/problems.js'
+import type { UsageWatch } from '../usage/usage-watch.js'
+import { type Audience, type Dated, findAll, listFor } from './list.js'
+import { ListenerWatch } from './listener-watch.js'
+import { findUnchecked } from './of-nodes.js'
+import { OpenProblems } from './open-problems.js'
+
+export interface DeskWorld extends FeatureWorld, Pick<Facts, 'workersOf'> {
+  readonly usage: Pick<UsageWatch, 'lately' | 'lastRequests' | 'unreported'>
+  judgeCertificates(): Facts['certificates']
+}
+
+const itemsMax = 500
+/** Longer than an election. */
+const outageMs = 10_000
+/** A look without a predecessor within this time cannot know whether a problem has lasted in between. */
+const rememberedMs = 60_000
+
+export class ProblemDesk {
+  /** Why the last delivery to the webhook failed. */
+  webhookFailure: string | undefined
+  readonly listeners: ListenerWatch
+  readonly #world: DeskWorld
+  readonly #certificates: () => Facts['certificates']
+  readonly #look: (key: string) => readonly Dated[]
+  #open: OpenProblems | undefined
+  #lookedAtMs = Number.NEGATIVE_INFINITY
+  #leaderlessSinceMs: number | undefined
+  #hadLeader = false
+  #regainedAtMs = Number.NEGATIVE_INFINITY
+
+  constructor(world: DeskWorld) {
+    this.#world = world
+    this.listeners = new ListenerWatch(world)
+    this.#certificates = rationed(world.clock, 100, () => world.judgeCertificates())
+    this.#look = rationed(world.clock, 20, () => this.#find())
+    this.#leaderlessSinceMs = world.clock.wallMs()
+  }
+
+  leaderIs(leader: string | undefined): void {
+    const { clock } = this.#world
+    const lackedMs = this.#hadLeader ? clock.wallMs() - (this.#leaderlessSinceMs ?? Infinity) : Infinity
+    if (leader !== undefined && lackedMs >= outageMs) this.#regainedAtMs = clock.now()
+    this.#hadLeader ||= leader !== undefined
+    this.#leaderlessSinceMs = leader === undefined ? (this.#leaderlessSinceMs ?? this.#world.clock.wallMs()) : undefined
+  }
+
+  /** True while this manager knows a leader, and that leader is not itself without a majority. */
+  get isLed(): boolean {
+    const { leader, leading, quorum } = this.#world.status()
+    return leader !== undefined && (!leading || 2 * quorum.reachable > quorum.voters)
+  }
+
+  /** When this manager last got a leader after its own start, or after more than an election. */
+  get regainedAtMs(): number {
+    return this.#regainedAtMs
+  }
+
+  get lacksVoter(): boolean {
+    const { all, answering } = this.#world.voters()
+    return all.some((id) => !answering.has(id))
+  }
+
+  /** Returns a test for the nodes that do not answer although no leader can record that. Undefined while there is a leader. */
+  unrecordedSilence(): ((node: Node) => boolean) | undefined {
+    return this.isLed ? undefined : this.#silence()
+  }
+
+  /** All problems, before they are folded. */
+  look(): readonly Dated[] {
+    return this.#look(`${this.isLed} ${this.webhookFailure}`)
+  }
+
+  /** The ids of all problems of the last look, including those within their grace time. */
+  seenIds(): Iterable<string> {
+    return this.#open?.seenIds() ?? []
+  }
+
+  endOf(id: string): End | undefined {
+    return this.#open?.endOf(id)
+  }
+
+  list(audience: Audience): ProblemList {
+    const problems = this.look()
+    const all = listFor(problems, audience)
+    const lost = problems.find(({ id }) => id === 'quorum')
+    const asOfMs = lost === undefined ? this.#world.clock.wallMs() : this.#hadLeader ? lost.sinceMs : undefined
+    const { store, load, usage } = this.#world
+    const unchecked =
+      audience.seesCluster && !lost
+        ? findUnchecked({ view: store.view(), nowMs: store.time.peek(), load }, usage.unreported())
+        : []
+    return {
+      items: all.slice(0, itemsMax),
+      omitted: Math.max(0, all.length - itemsMax),
+      stale: lost !== undefined,
+      ...(unchecked.length > 0 && { unchecked }),
+      ...(asOfMs !== undefined && { asOf: new Date(asOfMs) }),
+    }
+  }
+
+  /** A leader judges workers by their sessions. Without one, the failure detector is all that is left. */
+  #silence(): (node: Node) => boolean {
+    const { node: self, membership, voters } = this.#world
+    const [{ all, answering }, { isLed }] = [voters(), this]
+    return ({ id, raftId = 0 }) => {
+      if (id === self) return false
+      if (all.includes(raftId) && !answering.has(raftId)) return true
+      return !isLed && (membership?.member(id)?.state ?? 'alive') !== 'alive'
+    }
+  }
+
+  #find(): readonly Dated[] {
+    const { clock, store, node: self, load, pendingWhy, waitsFor, voters, usage } = this.#world
+    const [view, nowMs, wallMs, isSilent] = [store.view(), store.time.peek(), clock.wallMs(), this.#silence()]
+    const { all } = voters()
+    // A link outlives a frozen peer for a while, so the count of links is too high.
+    const silent = [...view.nodes()].filter((node) => all.includes(node.raftId ?? 0) && isSilent(node))
+    const facts: Facts = {
+      view,
+      nowMs,
+      wallMs,
+      self,
+      quorum: { voters: all.length, reachable: Math.min(voters().answering.size, all.length - silent.length) },
+      leaderlessSinceMs: this.isLed ? undefined : (this.#leaderlessSinceMs ?? wallMs),
+      isSilent,
+      load,
+      waitsFor: (task) => (task.observed === 'pending' ? pendingWhy(task) : waitsFor(task)),
+      requestsOf: (service) => usage.lately(service),
+      lastRequestsOf: (service) => usage.lastRequests(service),
+      listeningOf: (service) => this.listeners.of(service),
+      workersOf: this.#world.workersOf,
+      keepers: this.#world.keepers(),
+      dialOf: (node) => this.#world.survey.book.dialOf(node),
+      certificates: this.#certificates(),
+      webhookFailure: view.webhook() && this.webhookFailure,
+    }
+    const features = this.#world.features()
+    if (this.#open === undefined || clock.now() - this.#lookedAtMs >= rememberedMs)
+      this.#open = new OpenProblems(features.endings)
+    this.#lookedAtMs = clock.now()
+    return this.#open.look(facts, findAll(facts, features.all))
+  }
+}
+
+/** Below this cost a result is always fresh, so that a small cluster shows a change at once. */
+const freeMs = 10
+
+/** Reuses a result for `factor` times as long as it took, so that no number of callers can keep a manager busy. Another `key` ends that. */
+function rationed<T>(clock: Clock, factor: number, compute: () => T): (key?: string) => T {
+  let last: { readonly value: T; readonly key: string; readonly untilMs: number } | undefined
+  return (key = '') => {
+    const startMs = clock.now()
+    if (last?.key === key && startMs < last.untilMs) return last.value
+    const value = compute()
+    const costMs = clock.now() - startMs
+    last = { value, key, untilMs: clock.now() + Math.min(factor * Math.max(0, costMs - freeMs), factor * 200) }
+    return value
+  }
+}

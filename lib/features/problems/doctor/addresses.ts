@@ -1,0 +1,87 @@
+/** Judges who can dial whom, for the stop of a peer. Pure. */
+
+import {
+  closedRemedy,
+  type DialReport,
+  dependants,
+  describeCut,
+  dialLevel,
+  dialRemedy,
+  isFailed,
+  judgePairs,
+  spareVoters,
+} from '../../../model/dials.js'
+import { listOf } from '../../../model/host-measures.js'
+import { nodeLevelOf } from '../../../model/level.js'
+import type { Finding } from '../../../protocol/contract/doctor.js'
+import type { Node } from '../../../protocol/contract/nodes.js'
+import { type Facts, findingOf, namesOf, type Remark, unknown, watch } from './findings.js'
+
+/** Empty if a majority of the voters that stay are known to reach each other. */
+export function remarksOnLinks({ status, nodes, next, dials }: Facts): readonly Remark[] {
+  const text = 'not checked whether the others reach each other'
+  // An upgrade from an older release must be able to begin.
+  if ('remedy' in dials) return [{ ...unknown(text, dials.remedy), state: dials.isLasting ? 'watch' : 'stop' }]
+  const staying = dials.answering.filter((id) => id !== next)
+  const pairs = judgePairs(staying, dials.dials)
+  const needed = next === undefined ? 1 : 0
+  const { voters } = status.quorum
+  if (spareVoters(voters, staying, [...pairs.cut, ...pairs.unknown]) >= needed) return []
+  if (pairs.cut.length === 0 || spareVoters(voters, staying, pairs.cut) >= needed)
+    return [{ ...unknown(text, 'ask again'), state: 'stop' }]
+  const remedy = dialRemedy(among(nodes, pairs.cut.flat()))
+  return [{ state: 'stop', text: describeCut(pairs.cut, (id) => namesOf(among(nodes, [id]))), remedy }]
+}
+
+export function findAddresses(facts: Facts): Finding {
+  const { nodes, dials } = facts
+  if ('remedy' in dials) return findingOf('addresses', '', [unknown(`not checked: ${dials.why}`, dials.remedy)])
+  const untried = among(nodes, dials.untried)
+  const remedy = untried.every(isOlder) ? 'upgrade them' : 'ask again in a minute'
+  const fine = nodes.length === 1 ? 'there is no other node to dial' : 'the managers and the other nodes can dial each other'
+  return findingOf('addresses', nodes.some(({ address }) => address === '') ? `${fine}, where they listen` : fine, [
+    ...remarksOnDependants(facts, dials),
+    ...remarksOnClosed(facts, dials),
+    ...(untried.length === 0 ? [] : [unknown(`not every dial was tried for ${namesOf(untried)}`, remedy)]),
+  ])
+}
+
+/** The nodes that are up, and that some node has failed to dial. */
+export function undiallable({ nodes, dials }: Facts): readonly Node[] {
+  const ids = 'remedy' in dials ? [] : dials.dials.filter(isFailed).map(({ to }) => to)
+  return among(nodes, ids).filter(({ state }) => state !== 'down')
+}
+
+/** A worker without a manager counts as down, and its tasks are replaced. */
+function remarksOnDependants({ nodes, next }: Facts, { dials }: DialReport): readonly Remark[] {
+  const managers = nodes.filter(({ role, state }) => role === 'manager' && state !== 'down')
+  const ids = managers.map(({ id }) => id)
+  const byManager = dependants(ids, dials)
+  return managers.flatMap(({ id, name }): readonly Remark[] => {
+    const workers = among(nodes, byManager.get(id) ?? []).filter(
+      ({ availability, tasks }) => availability !== 'drain' || tasks > 0,
+    )
+    if (workers.length === 0 || (next ?? id) !== id) return []
+    const text = `${namesOf(workers)} can dial no manager but ${name}`
+    return [{ state: 'stop', text, remedy: `let ${namesOf(workers)} reach another manager, or drain first` }]
+  })
+}
+
+function remarksOnClosed(facts: Facts, { dials }: DialReport): readonly Remark[] {
+  const closed = undiallable(facts)
+  if (closed.length === 0) return []
+  const texts = closed.map(({ id, name, address }) => {
+    const diallers = dials.filter((dial) => dial.to === id && isFailed(dial)).map(({ from }) => from)
+    return `${name} cannot be dialled at ${address} (by ${namesOf(among(facts.nodes, diallers))})`
+  })
+  return [watch(listOf(texts), closedRemedy(closed))]
+}
+
+function isOlder(node: Node): boolean {
+  return nodeLevelOf(node) < dialLevel
+}
+
+function among(nodes: readonly Node[], ids: readonly string[]): readonly Node[] {
+  const wanted = new Set(ids)
+  return nodes.filter(({ id }) => wanted.has(id))
+}

@@ -1,0 +1,67 @@
+/** Names the stored images and files that lack copies, and the scheduled copies that failed. These are warnings, because the restart of a peer may be the cure. */
+
+import { isOneOf, isSkeinError, messageOf } from '../../../base/errors.js'
+import { qualifiedName } from '../../../model/namespace.js'
+import type { BlobReport } from '../../../protocol/contract/blobs.js'
+import type { Call } from '../../../protocol/contract/call.js'
+import type { Cluster } from '../../../protocol/contract/cluster.js'
+import type { Finding } from '../../../protocol/contract/doctor.js'
+import type { VolumeTransfers } from '../../../protocol/contract/transfers.js'
+
+const kinds = [
+  ['lost', 'no node that is up holds', 'bring back the nodes that are down, or deploy or push again'],
+  ['single', 'only one node holds', "a second copy should follow soon; if not, the leader's log says why"],
+] as const
+
+/** Each costs a line. */
+const failuresMax = 5
+
+export function findFailedCopies(cluster: Pick<VolumeTransfers, 'transfers'>, call: Call): Promise<readonly Finding[]> {
+  return checked(async () => {
+    const failed = (await cluster.transfers(call)).items.filter(({ isScheduled, phase }) => isScheduled && phase === 'failed')
+    const named = failed.slice(0, failuresMax).map((copy) => {
+      const names = copy.volumes.map((name) => qualifiedName(copy, name)).join(', ')
+      return warning(
+        `the last scheduled copy of ${names} has failed: ${copy.reason}`,
+        'mend that; skein volume copies shows the age of the others',
+      )
+    })
+    const more = failed.length - named.length
+    return more === 0 ? named : [...named, warning(`${more} more have failed`, 'see skein volume transfers --all-namespaces')]
+  })
+}
+
+export function findOverdueCopies(cluster: Pick<Cluster, 'problems'>, call: Call): Promise<readonly Finding[]> {
+  return checked(async () => {
+    const overdue = (await cluster.problems(call)).items.filter(({ kind, id }) => kind === 'copies' && id.endsWith('/overdue'))
+    return overdue
+      .slice(0, failuresMax)
+      .map(({ title, detail, remedy }) => warning(`${title.replace('The', 'the')}: ${detail}`, remedy))
+  })
+}
+
+export function findCopies(cluster: { checkBlobs(o: Call): Promise<BlobReport> }, call: Call): Promise<readonly Finding[]> {
+  return checked(async () => {
+    const report = await cluster.checkBlobs(call)
+    return kinds.flatMap(([kind, words, remedy]) => {
+      const { count, first } = report[kind]
+      const more = count > first.length ? ` and ${count - first.length} more` : ''
+      return count === 0 ? [] : warning(`${words} ${first.join(', ')}${more}`, remedy)
+    })
+  })
+}
+
+async function checked(find: () => Promise<readonly Finding[]>): Promise<readonly Finding[]> {
+  try {
+    return await find()
+  } catch (error) {
+    if (isSkeinError(error, 'ERR_SKEIN_ABORTED')) throw error
+    // Earlier releases store no blobs, and a worker may not ask about other namespaces.
+    if (isOneOf(error, ['ERR_SKEIN_UNKNOWN_METHOD', 'ERR_SKEIN_FORBIDDEN'])) return []
+    return [{ ...warning(`not checked: ${messageOf(error)}`, 'ask again'), unknown: true }]
+  }
+}
+
+function warning(text: string, remedy: string): Finding {
+  return { check: 'copies', state: 'watch', text, remedy }
+}

@@ -1,0 +1,106 @@
+/** The public `doctor`: gathers the facts that its neighbours judge. */
+
+import { isSkeinError, messageOf } from '../../../base/errors.js'
+import { type ClientWorld, callsOver, filterOf } from '../../../control/client/calls.js'
+import { callerIn } from '../../../control/client/namespaces.js'
+import { tasksOver } from '../../../control/client/tasks.js'
+import { Workflow } from '../../../control/client/workflow.js'
+import { engineDriverOf } from '../../../model/driver-status.js'
+import { uncheckedHost } from '../../../model/host-problem.js'
+import { allNamespaces } from '../../../model/namespace.js'
+import { headOf, invalidOption } from '../../../protocol/contract/call-options.js'
+import type { Cluster } from '../../../protocol/contract/cluster.js'
+import type { Diagnosis, DoctorOptions, Finding } from '../../../protocol/contract/doctor.js'
+import type { HostReport, Node } from '../../../protocol/contract/nodes.js'
+import { findCopies, findFailedCopies, findOverdueCopies } from './copies.js'
+import type { Facts } from './findings.js'
+import { findHosts } from './hosts.js'
+import { findSafety } from './safety.js'
+import { findServices, type ServiceReads } from './services.js'
+
+/** Reads over every namespace that the caller reaches. */
+type Everywhere = ServiceReads & Pick<Cluster['volumes'], 'transfers'> & Pick<Cluster, 'problems'>
+
+export async function diagnose(
+  world: ClientWorld,
+  o: DoctorOptions | undefined,
+  everywhere = everywhereOver(world),
+): Promise<Diagnosis> {
+  const own = ['node', 'only']
+  headOf('doctor', o, own)
+  const { node, only } = o ?? {}
+  if (only !== undefined && only !== 'hosts') throw invalidOption('only', 'doctor: only: expected hosts', only)
+  const flow = new Workflow(world, 'doctor', o, own)
+  const findings = only === 'hosts' ? findHosts(await checkHosts(flow, node)) : await findAll(flow, everywhere, node)
+  return { safe: findings.every(({ state }) => state !== 'stop'), findings }
+}
+
+function everywhereOver({ caller, clock, warnings }: ClientWorld): Everywhere {
+  const calls = callsOver(callerIn(allNamespaces, caller), clock, warnings)
+  return {
+    services: { list: (filter = {}, o) => calls.call('services.list', { filter: filterOf('services.list', filter) }, o) },
+    tasks: tasksOver(calls),
+    problems: (o) => calls.call('problems.list', {}, o),
+    transfers: (o) => calls.call('volumes.transfers', {}, o),
+  }
+}
+
+async function findAll(flow: Workflow, everywhere: Everywhere, ref: string | undefined): Promise<readonly Finding[]> {
+  const { cluster, calls, call } = flow
+  // Run the calls concurrently: without a leader, each of them waits for an election.
+  const [next, { items, stale }, authority, services, dials] = await Promise.all([
+    ref === undefined ? undefined : cluster.nodes.get(ref, call),
+    cluster.nodes.list(call),
+    cluster.ca.show(call),
+    findServices(everywhere, call),
+    calls.call('nodes.dials', {}, call).catch(withoutDials),
+  ])
+  const hosts = findHosts(await hostReports(flow, next === undefined ? items : [next], stale, next?.id))
+  const copies = stale
+    ? []
+    : (
+        await Promise.all([
+          findCopies({ checkBlobs: (o) => calls.call('blobs.check', {}, o) }, call),
+          findFailedCopies(everywhere, call),
+          findOverdueCopies(everywhere, call),
+        ])
+      ).flat()
+  // Ask for the status last. It never waits, and counts the managers that are reachable by now.
+  const status = await cluster.clusterStatus(call)
+  const nodes = items.map((node) => (node.id === next?.id ? next : node)) // a very long list omits some details of each node
+  const nowMs = flow.clock.wallMs()
+  return [
+    ...findSafety({ status, nodes, isStale: stale, authority, dials, next: next?.id, nowMs }),
+    ...hosts,
+    ...services,
+    ...copies,
+  ]
+}
+
+function withoutDials(error: unknown): Facts['dials'] {
+  if (isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD'))
+    return { why: 'the peer runs an older release', remedy: 'ask a manager that is upgraded', isLasting: true }
+  const isLasting = isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')
+  return { why: messageOf(error), remedy: isLasting ? "ask a manager, as the cluster's admin" : 'ask again', isLasting }
+}
+
+/** A host that cannot be checked is only a warning, like its other findings. */
+async function hostReports(
+  flow: Workflow,
+  nodes: readonly Node[],
+  isStale: boolean,
+  node?: string,
+): Promise<readonly HostReport[]> {
+  const hosts = nodes.filter((each) => each.state === 'ready' && engineDriverOf(each) !== undefined)
+  const unchecked = (why: string, remedy: string): readonly HostReport[] =>
+    hosts.map(({ id, name }) => ({ node: id, nodeName: name, problems: uncheckedHost(why, remedy) }))
+  if (hosts.length === 0 || isStale) return unchecked('the cluster has no quorum', 'ask again')
+  return await checkHosts(flow, node).catch((error: unknown) => {
+    if (isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) return unchecked('a manager runs an older release', 'upgrade it')
+    return unchecked(messageOf(error), 'ask again')
+  })
+}
+
+function checkHosts({ cluster, call }: Workflow, node: string | undefined): Promise<readonly HostReport[]> {
+  return cluster.nodes.checkHosts({ ...call, ...(node && { node }) })
+}

@@ -1,0 +1,35 @@
+/** Turns the reports of container hosts into findings. These are warnings, because an upgrade must not wait for them. Pure. */
+
+import { listOf } from '../../../model/host-measures.js'
+import { uncheckedWords } from '../../../model/host-problem.js'
+import type { Finding } from '../../../protocol/contract/doctor.js'
+import type { HostReport } from '../../../protocol/contract/nodes.js'
+
+const fine = {
+  rights: 'the engine, names and port 80 may be used',
+  firewall: 'containers reach their node',
+  names: 'they resolve in containers',
+} as const
+
+/** Hosts with the same problem share a line. Each remedy ends its line, so that a command can be copied. */
+export function findHosts(reports: readonly HostReport[]): readonly Finding[] {
+  if (reports.length === 0) return []
+  return (['rights', 'firewall', 'names'] as const).flatMap((check): readonly Finding[] => {
+    const groups = new Map<string, { readonly text: string; readonly remedy: string; readonly nodes: string[] }>()
+    for (const { nodeName, problems } of reports)
+      for (const { text, remedy } of problems.filter((problem) => problem.check === check)) {
+        const group = groups.get(`${text} ${remedy}`) ?? { text, remedy, nodes: [] }
+        groups.set(`${text} ${remedy}`, group)
+        group.nodes.push(nodeName)
+      }
+    if (groups.size === 0)
+      return [{ check, state: 'fine', text: `${fine[check]} on ${listOf(reports.map(({ nodeName }) => nodeName))}` }]
+    return [...groups.values()].map(({ text, remedy, nodes }) => ({
+      check,
+      state: 'watch',
+      ...(text.startsWith(uncheckedWords) && { unknown: true }),
+      text: `on ${listOf(nodes)}, ${text}`,
+      remedy,
+    }))
+  })
+}

@@ -1,0 +1,219 @@
+/**
+ * Decides whether a peer can safely be stopped now, for an upgrade or permanently. Pure: returns one finding per check.
+ *
+ * A finding is `stop` only if stopping would cause a problem or prevent its repair. A worker's problem blocks stopping that
+ * worker, but no other peer.
+ */
+
+import { memory } from '../../../base/size-text.js'
+import { portsOf } from '../../../model/dials.js'
+import { type HostMeasure, hostMeasures, isPast, listOf, span } from '../../../model/host-measures.js'
+import { findLevel, softwareOf } from '../../../model/level.js'
+import type { CertificateAuthority } from '../../../protocol/contract/authority.js'
+import type { Finding } from '../../../protocol/contract/doctor.js'
+import type { Node, NodeLoad } from '../../../protocol/contract/nodes.js'
+import { findAddresses, remarksOnLinks, undiallable } from './addresses.js'
+import { type Facts, findingOf, namesOf, type Remark, remarkOn, unknown, watch } from './findings.js'
+
+export function findSafety(given: Facts): readonly Finding[] {
+  // A manager of release 0.1.0 returns the nodes unsorted.
+  const facts = { ...given, nodes: [...given.nodes].sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true })) }
+  return [
+    findQuorum(facts),
+    findSilent(facts),
+    findAddresses(facts),
+    findReleases(facts),
+    findCertificates(facts),
+    findClocks(facts),
+    findSyncs(facts),
+    findDatagrams(facts),
+    findDisks(facts),
+  ]
+}
+
+/** More than half of the voters must answer while the peer is away. */
+function findQuorum(facts: Facts): Finding {
+  const { status, nodes, isStale, next } = facts
+  const { voters, reachable } = status.quorum
+  const needed = Math.floor(voters / 2) + 1
+  const text = `${reachable} of ${voters} managers answer, and ${needed} ${needed === 1 ? 'is' : 'are'} needed`
+  const stopping = nodes.find(({ id }) => id === next)
+  const isVoting = stopping?.raft === 'leader' || stopping?.raft === 'voter'
+  const isMissed = stopping === undefined || (isVoting && stopping.state !== 'down')
+  const isLed = !status.stale && !isStale
+  if (!isLed || reachable - Number(isMissed) < needed)
+    return { check: 'quorum', state: 'stop', text, remedy: quorumRemedy(facts, isLed && reachable === voters) }
+  const remarks = (isMissed ? remarksOnLinks(facts) : []).map((remark) => ({ ...remark, text: `${text}; ${remark.text}` }))
+  return findingOf('quorum', text, remarks)
+}
+
+/** @param isWhole All voters are reachable, but there are too few to spare one. */
+function quorumRemedy({ nodes, status }: Facts, isWhole: boolean): string {
+  const away = nodes.filter(({ role, state }) => role === 'manager' && state !== 'ready')
+  if (away.length > 0) return `bring back ${namesOf(away)}`
+  if (status.quorum.why !== undefined) return `${status.quorum.why}; see addresses`
+  if (!isWhole) return 'bring the others back, or wait until they are found'
+  const learners = nodes.filter(({ raft }) => raft === 'learner')
+  if (learners.length > 0) return `wait until ${namesOf(learners)} may vote`
+  return 'promote nodes until three managers vote (skein node promote), or accept that nothing can be changed meanwhile'
+}
+
+/** Finds nodes that are not ready, and nodes that report no health data for the other checks. */
+function findSilent({ nodes, isStale }: Facts): Finding {
+  const ready = nodes.filter(({ state }) => state === 'ready')
+  return findingOf('nodes', `${nodes.length} of ${nodes.length} are ready`, [
+    ...(isStale ? [unknown('their states are not known without a leader', 'see quorum')] : []),
+    ...remarkOn(
+      nodes.filter(({ state }) => state === 'down'),
+      'down',
+      'start what is down, or forget it (skein node rm)',
+    ),
+    ...remarkOn(
+      nodes.filter(({ state }) => state === 'degraded' || state === 'unknown'),
+      'not ready',
+      'wait a moment',
+    ),
+    ...remarkOn(
+      ready.filter((node) => node.load !== undefined && !isTelling(node.load) && softwareOf(node)?.level === 1),
+      'of a release that says nothing of certificate, clock, log and disk',
+      'look at these yourself',
+      unknown,
+    ),
+    ...remarkOn(
+      ready.filter(({ load }) => load === undefined),
+      'yet to report',
+      'ask again in a moment',
+      unknown,
+    ),
+  ])
+}
+
+function findReleases({ status: { level = 1 }, nodes }: Facts): Finding {
+  const byVersion = new Map<string, Node[]>()
+  for (const node of nodes) {
+    const version = softwareOf(node)?.version
+    if (version !== undefined) byVersion.set(version, [...(byVersion.get(version) ?? []), node])
+  }
+  const versions = [...byVersion].sort(([a], [b]) => a.localeCompare(b, 'en', { numeric: true }))
+  const finding = findLevel({ level }, nodes)
+  const holders = finding.type === 'stay' ? finding.because.filter(({ why }) => why === 'held') : []
+  const mixed = versions.map(([version, its]) => `${version} on ${namesOf(its)}`).join(', ')
+  return findingOf('releases', `all run ${versions[0]?.[0] ?? 'the same'}, level ${level}`, [
+    ...(versions.length < 2 ? [] : [watch(mixed, 'exchange the older ones too, managers first')]),
+    ...remarkOn(
+      nodes.filter((node) => softwareOf(node) === undefined),
+      'yet to register',
+      'see nodes',
+      unknown,
+    ),
+    ...(holders.length === 0 ? [] : [watch(`level ${level} is held`, 'skein level release, when no older release is to return')]),
+  ])
+}
+
+function findCertificates(facts: Facts): Finding {
+  const { authority, nodes } = facts
+  const renewing = nodes.filter(({ id }) => authority.waitingFor.includes(id))
+  return findMeasured(facts, {
+    check: 'certificates',
+    fine: (least) => `the first ends in ${span(least)}`,
+    without: 'none is shown',
+    more: [
+      ...(renewing.length === 0 ? [] : [watch(`${namesOf(renewing)} must renew for a new root`, 'wait for it (skein ca show)')]),
+      ...remarksOnRoutes(authority),
+    ],
+  })
+}
+
+function remarksOnRoutes({ routes = [] }: CertificateAuthority): readonly Remark[] {
+  const remedies = {
+    acme: 'mend the cause, then order again with skein certificate renew',
+    secret: 'name a new secret in the route',
+  }
+  return (['acme', 'secret'] as const).flatMap((source) => {
+    const problems = routes.flatMap((each) => (each.source === source ? (each.problem ?? []) : []))
+    return problems.length === 0 ? [] : [watch(listOf(problems), remedies[source])]
+  })
+}
+
+function findClocks(facts: Facts): Finding {
+  const missing = facts.nodes.filter(({ load }) => load !== undefined && isTelling(load) && load.clockAheadMs === undefined)
+  return findMeasured(facts, {
+    check: 'clocks',
+    fine: (most) => `within ${span(most)} of the leader's`,
+    without: 'not compared yet',
+    more: missing.length === 0 ? [] : [unknown(`not compared yet with ${namesOf(missing)}`, 'ask again in a minute')],
+  })
+}
+
+function findSyncs(facts: Facts): Finding {
+  return findMeasured(facts, {
+    check: 'log',
+    fine: (most) => `written and synced within ${span(most)}`,
+    without: 'nothing was written yet',
+  })
+}
+
+/** Blocked datagrams never prevent a stop. Peers fall back to their links and detect failures a little later. */
+function findDatagrams(facts: Facts): Finding {
+  const { nodes } = facts
+  const blocked = nodes.filter(({ load }) => load?.datagrams === false)
+  const isTcpClosed = undiallable(facts).some((node) => blocked.includes(node))
+  const remedy = isTcpClosed ? 'TCP is closed too; see addresses' : `open UDP port ${portsOf(blocked)} there`
+  if (blocked.length > 0) return findingOf('datagrams', '', [watch(`blocked at ${namesOf(blocked)}`, remedy)])
+  const isUsed = nodes.some(({ load }) => load?.datagrams !== undefined)
+  return findingOf('datagrams', isUsed ? 'they pass' : 'not used', remarksOnUntold(nodes))
+}
+
+function findDisks(facts: Facts): Finding {
+  return findMeasured(facts, {
+    check: 'disks',
+    fine: (least) => `at least ${memory(least)} free`,
+    without: 'nothing is kept on any',
+  })
+}
+
+interface Measure {
+  readonly check: keyof typeof hostMeasures
+  /** Describes the worst value when all values are acceptable. */
+  fine(worst: number): string
+  /** The text used when nodes report health data, but none reports this value. */
+  readonly without: string
+  readonly more?: readonly Remark[]
+}
+
+function findMeasured({ nodes, next, nowMs }: Facts, { check, fine, without, more = [] }: Measure): Finding {
+  const measure: HostMeasure = hostMeasures[check]
+  const { badness, value, words, remedy } = measure
+  const sign = badness === 'high' ? 1 : -1
+  const measured = nodes
+    .flatMap((node) => {
+      const its = node.load && value(node.load, nowMs)
+      return node.load === undefined || its === undefined ? [] : [{ node, load: node.load, value: its }]
+    })
+    .sort((a, b) => sign * (b.value - a.value))
+  const bad = measured.filter((each) => isPast(measure, each.value, 'watch'))
+  const isStop = bad.some(
+    (each) => isPast(measure, each.value, 'stop') && (each.node.role === 'manager' || each.node.id === next),
+  )
+  const text = listOf(bad.map((each) => `${each.node.name} ${words(each.value, each.load)}`))
+  const remarks: Remark[] = bad.length === 0 ? [] : [{ state: isStop ? 'stop' : 'watch', text, remedy }]
+  const [worst] = measured
+  const concerned = check === 'log' ? nodes.filter(({ role }) => role === 'manager') : nodes
+  return findingOf(check, worst === undefined ? without : fine(worst.value), [...remarks, ...remarksOnUntold(concerned), ...more])
+}
+
+/** A node that is down has its own line. */
+function remarksOnUntold(nodes: readonly Node[]): readonly Remark[] {
+  const up = nodes.filter(({ state }) => state !== 'down')
+  const untold = up.filter(({ load }) => load === undefined || !isTelling(load))
+  if (untold.length === up.length) return [unknown('not known of any node', 'see nodes')]
+  return untold.length === 0 ? [] : [unknown(`not known of ${namesOf(untold)}`, 'see nodes')]
+}
+
+/**
+ * Whether the load includes health data, which always has the certificate's expiry. Release 0.1.0 reports none, and very long
+ * node lists omit it for workers.
+ */
+function isTelling({ certificateEnds }: NodeLoad): boolean {
+  return certificateEnds !== undefined
+}

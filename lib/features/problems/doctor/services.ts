@@ -1,0 +1,69 @@
+/** Names the services that lack tasks, with the reason that `skein task why` gives. These are warnings, because the stop of a peer may be the cure. */
+
+import { SkeinError } from '../../../base/errors.js'
+import { listOf } from '../../../model/host-measures.js'
+import { type InNamespace, qualifiedName } from '../../../model/namespace.js'
+import type { Call } from '../../../protocol/contract/call.js'
+import type { Cluster } from '../../../protocol/contract/cluster.js'
+import type { Finding } from '../../../protocol/contract/doctor.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import type { Task } from '../../../protocol/contract/tasks.js'
+
+export type ServiceReads = Pick<Cluster, 'tasks'> & { readonly services: Pick<Cluster['services'], 'list'> }
+
+/** Each explanation costs two calls and a line. The services with the fewest running tasks come first. */
+const explainedMax = 5
+
+export async function findServices(cluster: ServiceReads, call: Call): Promise<readonly Finding[]> {
+  const services = (await cluster.services.list({}, call)).items.filter(({ job }) => job === undefined)
+  const short = services.filter(({ running, desired }) => running < desired).sort((a, b) => a.running - b.running)
+  const explained = short.slice(0, explainedMax).map(async (service) => {
+    const { name, running, desired } = service
+    const reason = service.why ?? (await explain(cluster, service, call))
+    return warning(
+      `${qualifiedName(service, name)} runs ${running} of ${desired}`,
+      reason ?? `see skein service ps ${name}${flagOf(service)}`,
+    )
+  })
+  const others = short.slice(explainedMax).map((service) => qualifiedName(service, service.name))
+  const list = short.some(({ namespace }) => namespace !== undefined) ? 'skein service ls --all-namespaces' : 'skein service ls'
+  const rest = others.length === 0 ? [] : [warning(`${listOf(others)} also lack tasks`, `see ${list}`)]
+  const unready = services.filter(({ running, desired, ready = running }) => running >= desired && ready < running)
+  const notReady = unready.map((service) =>
+    warning(`${qualifiedName(service, service.name)} has ${service.ready} of ${service.running} tasks ready`, service.why ?? ''),
+  )
+  return [...(await Promise.all(explained)), ...rest, ...notReady]
+}
+
+async function explain({ tasks }: ServiceReads, { id }: Service, call: Call): Promise<string | undefined> {
+  try {
+    const task = firstMissing((await tasks.list({ service: id }, call)).items)
+    if (task === undefined) return undefined
+    if (task.away && task.observed === 'running') return `${task.name} is on ${task.nodeName}, which is down`
+    const { text, history } = await tasks.why(task.id, call)
+    // A task that waits for its restart says only that. The attempt before it has the cause.
+    const failed = [task, ...history.slice(0, 1)].find(({ observed }) => observed === 'failed' || observed === 'rejected')
+    if (failed === undefined) return text
+    return `${text}${failed === task ? '' : `; the last attempt: ${failed.why}`} (skein task logs ${failed.id}${flagOf(failed)})`
+  } catch (error) {
+    // The task may be gone by now, or the quorum. The other findings still count.
+    if (error instanceof SkeinError && error.code !== 'ERR_SKEIN_ABORTED') return undefined
+    throw error
+  }
+}
+
+/** The newest task of the first slot in which nothing runs. `tasks` are sorted by slot, newest first. */
+function firstMissing(tasks: readonly Task[]): Task | undefined {
+  const served = new Set(
+    tasks.filter((task) => task.observed === 'running' && task.desired === 'running' && !task.away).map(({ slot }) => slot),
+  )
+  return tasks.find(({ slot }) => !served.has(slot))
+}
+
+function flagOf({ namespace }: InNamespace): string {
+  return namespace === undefined ? '' : ` --namespace ${namespace}`
+}
+
+function warning(text: string, remedy: string): Finding {
+  return { check: 'services', state: 'watch', text, remedy }
+}

@@ -1,0 +1,88 @@
+/** The verbs about problems and their webhook. */
+
+import { toBytes } from '../../base/bytes.js'
+import { isOneOf, SkeinError } from '../../base/errors.js'
+import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
+import { idFrom } from '../../control/manager/api/object-id.js'
+import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import { allNamespaces } from '../../model/namespace.js'
+import { webhookId } from '../../model/problem.js'
+import { homeOf } from '../../protocol/contract/principal.js'
+import type { ProblemList, problemVerbs, Webhook } from '../../protocol/contract/problems.js'
+import { noWebhook } from '../../protocol/store/nouns/problem/ops.js'
+import type { Lookout } from './lookout.js'
+
+/** A leader that needs longer is probably gone, and this manager's own answer is better than none. */
+const leaderAnswerMs = 3_000
+/** How many election timeouts a manager that reaches a majority waits for a leader, so that an ordinary election is no problem. */
+const elections = 3
+
+export function problemHandlers(world: FeatureWorld, lookout: Lookout): Handlers<keyof typeof problemVerbs> {
+  const [{ store }, { submit, once }] = [world, world.writer]
+  const shown = (): Webhook | null => {
+    const [record, spec, failure] = [store.view().webhook(), lookout.spec(), lookout.desk.webhookFailure]
+    if (record === undefined) return null
+    const url = spec === undefined ? '' : withoutPassword(spec.url)
+    return { url, isSigned: spec?.secret !== undefined, updatedAt: new Date(record.updatedAtMs), ...(failure && { failure }) }
+  }
+  return {
+    'problems.list': async ({ own }, context) => {
+      const { principal, namespace, isClusterWide } = context
+      const ofLeader = own ? undefined : await askLeader(world, context)
+      if (ofLeader !== undefined) return ofLeader
+      // A worker and its apps live in `default`, but may list the nodes.
+      const seesCluster = principal.key?.namespace === undefined && (isClusterWide === true || homeOf(principal) !== undefined)
+      return lookout.desk.list({ seesCluster, ...(!isClusterWide && { namespace }) })
+    },
+    'webhook.get': async () => shown(),
+    'webhook.set': async (spec, context) => {
+      const receiver = (lookout.spec()?.url === spec.url && store.view().webhook()?.receiver) || idFrom(context.requestId)
+      await submit([{ op: 'webhook.set', receiver, sealed: world.sealSecret(webhookId, toBytes(JSON.stringify(spec))) }], context)
+      return shown() ?? Promise.reject(noWebhook())
+    },
+    'webhook.remove': (_, context) => once(context, () => submit([{ op: 'webhook.remove' }], context)),
+    'webhook.test': async () => {
+      if (store.view().webhook() === undefined) throw noWebhook()
+      const failure = await lookout.test()
+      if (failure === undefined) return null
+      const words = `the webhook's test failed: ${failure}; check the URL, and that the managers reach it`
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'webhook' })
+    },
+    'webhook.alarm': () => lookout.alarm(),
+  }
+}
+
+/** Only the leader knows why tasks wait. Undefined if this manager has to answer. */
+async function askLeader(world: FeatureWorld, context: CallContext): Promise<ProblemList | undefined> {
+  const { clock, node, leaderNode } = world
+  const { requestId, principal, namespace, isClusterWide, signal } = context
+  const endMs = clock.now() + Math.min(context.deadlineMs / 2, elections * world.electionMs)
+  for (;;) {
+    const leader = leaderNode()
+    if (leader === node) return undefined
+    try {
+      const deadlineMs = Math.ceil(Math.min(leaderAnswerMs, context.deadlineMs / 2))
+      const head = {
+        requestId,
+        principal,
+        deadlineMs,
+        namespace: isClusterWide ? allNamespaces : namespace,
+        ...(signal && { signal }),
+      }
+      if (leader !== undefined) return await world.forward(leader, 'problems.list', { own: true }, head)
+    } catch (error) {
+      if (isOneOf(error, ['ERR_SKEIN_BAD_ACCESS_KEY', 'ERR_SKEIN_ABORTED'])) throw error
+      if (leaderNode() === leader) return undefined
+    }
+    const { voters, reachable } = world.status().quorum
+    if (2 * reachable <= voters || clock.now() >= endMs || signal?.aborted || world.isStopped()) return undefined
+    await world.leaderChange(endMs - clock.now(), signal)
+  }
+}
+
+function withoutPassword(text: string): string {
+  const url = new URL(text)
+  if (url.password === '') return text
+  url.password = '***'
+  return url.href
+}

@@ -1,0 +1,149 @@
+/** Makes the one list: finds every problem, folds effects into their causes, and puts the worst first. Pure. */
+
+import type { ManagerFeature } from '../../control/manager/feature.js'
+import { type Facts, type Found, joined } from '../../control/manager/problem-facts.js'
+import { inNamespace } from '../../model/namespace.js'
+import { withNamespaceFlag } from '../../model/namespace-flag.js'
+import type { Problem } from '../../protocol/contract/problems.js'
+
+export type Dated = Found & { readonly sinceMs: number }
+
+/** What a caller may see. Everybody sees the loss of the quorum, because it makes every answer stale. */
+export interface Audience {
+  /** Absent: all namespaces. */
+  readonly namespace?: string
+  readonly seesCluster: boolean
+}
+
+/** Among problems of one severity, causes come before what they may cause. */
+const kindsInOrder: readonly Problem['kind'][] = [
+  'quorum',
+  'node',
+  'tasks',
+  'volume',
+  'route',
+  'rollout',
+  'certificate',
+  'autoscale',
+  'job',
+  'duty',
+  'queue',
+  'copies',
+  'host',
+  'webhook',
+  'releases',
+]
+const effectsNamed = 5
+const affectsMax = 100
+/** Keeps the longest list within one message. */
+const textCharsMax = 1_000
+/** Only a cycle of dependencies makes a longer chain of causes. */
+const chainMax = 100
+
+export function findAll(facts: Facts, features: readonly ManagerFeature[]): readonly Found[] {
+  return features.flatMap(({ problems }) => problems?.finders ?? []).flatMap((find) => [...find(facts)])
+}
+
+/**
+ * Dates each problem, and leaves out those within their grace time.
+ * @param before The result `sinceMs` of the last look. Records alone would move the beginning, as old attempts are deleted.
+ */
+export function dated(found: readonly Found[], before: ReadonlyMap<string, number>, nowMs: number) {
+  const all = found.map((each): Dated => ({ ...each, sinceMs: Math.min(each.sinceMs ?? nowMs, before.get(each.id) ?? nowMs) }))
+  return {
+    problems: all.filter(({ sinceMs, graceMs = 0 }) => nowMs - sinceMs >= graceMs),
+    sinceMs: new Map<string, number>(all.map(({ id, sinceMs }) => [id, sinceMs])),
+  }
+}
+
+/** An effect whose cause the audience may not see keeps an entry of its own. */
+export function listFor(all: readonly Dated[], { namespace, seesCluster }: Audience): readonly Problem[] {
+  const isSeen = ({ id, scope }: Dated): boolean =>
+    scope === undefined ? seesCluster || id === 'quorum' : namespace === undefined || scope === namespace
+  const byId = new Map(all.filter(isSeen).map((each) => [each.id, each]))
+  const effects = new Map<Dated, Dated[]>()
+  for (const each of byId.values()) {
+    const root = rootOf(each, byId)
+    const its = effects.get(root) ?? []
+    effects.set(root, its)
+    if (root !== each) its.push(each)
+  }
+  const isStale = byId.has('quorum')
+  return [...effects]
+    .filter(([{ isOnlyCause }, its]) => !isOnlyCause || its.length > 0)
+    .sort(
+      ([a, ofA], [b, ofB]) => Number(b.id === 'quorum') - Number(a.id === 'quorum') || byWeight(worstOf(a, ofA), worstOf(b, ofB)),
+    )
+    .map(([root, its]) => present(worstOf(root, its), its.sort(byWeight), isStale))
+}
+
+function rootOf(problem: Dated, byId: ReadonlyMap<string, Dated>): Dated {
+  let root = problem
+  for (let steps = 0; steps < chainMax; steps++) {
+    // A problem that may be over must not hide one that is certain.
+    const cause = root.causes?.map((id) => byId.get(id)).find((each) => each !== undefined && (problem.unknown || !each.unknown))
+    if (cause === undefined) return root
+    root = cause
+  }
+  return problem
+}
+
+function worstOf(root: Dated, effects: readonly Dated[]): Dated {
+  return root.severity === 'warning' && effects.some(({ severity, unknown }) => severity === 'critical' && !unknown)
+    ? { ...root, severity: 'critical' }
+    : root
+}
+
+function byWeight(a: Dated, b: Dated): number {
+  return (
+    Number(!b.unknown) - Number(!a.unknown) ||
+    Number(b.severity === 'critical') - Number(a.severity === 'critical') ||
+    kindsInOrder.indexOf(a.kind) - kindsInOrder.indexOf(b.kind) ||
+    a.sinceMs - b.sinceMs ||
+    (a.id < b.id ? -1 : 1)
+  )
+}
+
+function present(root: Dated, effects: readonly Dated[], isStale: boolean): Problem {
+  const { id, kind, severity, title, scope, service, node, checkedAt } = root
+  const unknown = root.unknown ?? (isStale && !root.isLive && 'without a leader, the records may be out of date')
+  const crash = root.crash ?? effects.find((each) => each.service === service && each.crash)?.crash
+  // The title of the quorum's entry names the silent managers already.
+  const named = effects.filter((each) => each.kind !== 'node')
+  const more = named.length > effectsNamed && `and ${named.length - effectsNamed} more`
+  const detail = joined(
+    root.detail,
+    ...named
+      .slice(0, effectsNamed)
+      .map((each) => `${each.unknown ? 'last known: ' : ''}${withFlag(each.asEffect ?? each.title, each)}`),
+    more,
+  )
+  const affects = [...new Set(effects.flatMap((each) => (each.service === service ? [] : (each.service ?? []))))].slice(
+    0,
+    affectsMax,
+  )
+  return {
+    id,
+    kind,
+    severity,
+    title: shortened(title, textCharsMax),
+    detail: shortened(detail, textCharsMax),
+    remedy: shortened(withFlag(root.remedy, root), textCharsMax),
+    since: new Date(root.sinceMs),
+    ...inNamespace(scope),
+    ...(service !== undefined && { service }),
+    ...(node !== undefined && { node }),
+    ...(affects.length > 0 && { affects }),
+    ...(crash && { crash }),
+    ...(checkedAt && { checkedAt }),
+    ...(unknown && { stale: true, unknown }),
+  }
+}
+
+function withFlag(text: string, { scope }: Dated): string {
+  return withNamespaceFlag(text, inNamespace(scope)?.namespace)
+}
+
+export function shortened(text: string, charsMax: number): string {
+  return text.length <= charsMax ? text : `${text.slice(0, charsMax - 1).toWellFormed()}…`
+}

@@ -1,0 +1,95 @@
+/** Connects to the tasks of good services while no visitor shows that they still listen. The leader runs it. */
+
+import type { Clock } from '../../base/clock.js'
+import type { Listening } from '../../control/manager/problem-facts.js'
+import type { NodeAnswer, Proxies } from '../../control/manager/proxies.js'
+import { isFailing } from '../../model/health.js'
+import type { TaskPort } from '../../model/port.js'
+import { isProven } from '../../model/rollout.js'
+import type { ResolvedServiceSpec, Service } from '../../model/service.js'
+import { type Task, taskId } from '../../model/task.js'
+import { routedIn } from '../../protocol/store/nouns/service/port-wait.js'
+import type { View } from '../../protocol/store/view.js'
+import type { UsageWatch } from '../usage/usage-watch.js'
+
+export interface ListenerWorld {
+  readonly clock: Pick<Clock, 'wallMs'>
+  readonly store: { view(): View }
+  readonly proxies: Pick<Proxies, 'ask'>
+  readonly usage: Pick<UsageWatch, 'lastRequests'>
+}
+
+const restMs = { accepted: 15_000, unknown: 5_000, refused: 2_000 }
+const probesMax = { services: 20, tasks: 32 }
+
+export class ListenerWatch {
+  readonly #world: ListenerWorld
+  readonly #results = new Map<string, Listening>()
+  readonly #probing = new Set<string>()
+
+  constructor(world: ListenerWorld) {
+    this.#world = world
+  }
+
+  /** A served request counts like an accepted probe. */
+  of(service: string): Listening {
+    const result = this.#results.get(service) ?? { state: 'unknown', atMs: 0 }
+    const last = this.#world.usage.lastRequests(service)
+    const isServed = last !== undefined && (last.servedSince > 0 || last.isMixed) && last.atMs > result.atMs
+    return isServed ? { state: 'accepted', atMs: last.atMs } : result
+  }
+
+  forget(): void {
+    this.#results.clear()
+  }
+
+  /** Never rejects. @param problems The ids of the open problems. */
+  async step(problems: ReadonlySet<string>): Promise<void> {
+    const view = this.#world.store.view()
+    const watched = new Set([...view.services()].filter((each) => isWatched(view, each)).map(({ id }) => id))
+    for (const id of this.#results.keys()) if (!watched.has(id)) this.#results.delete(id)
+    const due = [...view.services()].filter((each) => watched.has(each.id) && this.#isDue(view, each, problems))
+    due.sort((a, b) => this.of(a.id).atMs - this.of(b.id).atMs)
+    await Promise.all(due.slice(0, probesMax.services - this.#probing.size).map(({ id }) => this.#probe(view, id)))
+  }
+
+  #isDue(view: View, { id, specVersion }: Service, problems: ReadonlySet<string>): boolean {
+    const [{ clock, usage }, { state, atMs }] = [this.#world, this.of(id)]
+    if (this.#probing.has(id) || Math.abs(clock.wallMs() - atMs) < restMs[state]) return false
+    // MySQL and sshd ban a host for empty connections, so a port without a route is tried only after a failure.
+    const hasFailed = state === 'refused' || problems.has(`listener/${id}`) || (usage.lastRequests(id)?.atMs ?? 0) > atMs
+    return hasFailed || routedIn(view.spec(id, specVersion)).length > 0
+  }
+
+  async #probe(view: View, id: string): Promise<void> {
+    const tasks = [...view.tasksOfService(id)].filter((task) => task.observed === 'running' && task.desired === 'running')
+    const answers: NodeAnswer[] = []
+    const isAccepted = (): boolean => answers.some(({ problem }) => problem === undefined)
+    this.#probing.add(id)
+    for (const task of tasks.slice(0, probesMax.tasks)) if (!isAccepted()) answers.push(...(await this.#ask(view, task)))
+    this.#probing.delete(id)
+    const [before, atMs, why] = [this.of(id), this.#world.clock.wallMs(), answers[0]?.problem]
+    if (isAccepted()) this.#results.set(id, { state: 'accepted', atMs })
+    else if (why === undefined || answers.some(({ isUnknown }) => isUnknown)) this.#results.set(id, { state: 'unknown', atMs })
+    else this.#results.set(id, { state: 'refused', atMs, why, sinceMs: before.state === 'refused' ? before.sinceMs : atMs })
+  }
+
+  async #ask(view: View, task: Task): Promise<readonly NodeAnswer[]> {
+    const [node, ports] = [view.node(task.node ?? ''), visitedPorts(view.spec(task.service, task.specVersion))]
+    if (node === undefined || node.state === 'down' || isFailing(task)) return []
+    return await Promise.all(ports.map((port) => this.#world.proxies.ask(node, { type: 'probe', task: taskId(task), port })))
+  }
+}
+
+/** A first version has the probes of its deploy. A connection would keep a service that may sleep awake. */
+export function isWatched(view: View, service: Service | undefined): boolean {
+  if (service === undefined || service.spec.update?.skipPortCheck || service.spec.autoscale?.min === 0) return false
+  const wasGood = isProven(service) || (service.kept ?? []).some(({ verdict }) => verdict === 'good')
+  return wasGood && visitedPorts(view.spec(service.id, service.specVersion)).length > 0
+}
+
+function visitedPorts(spec: ResolvedServiceSpec | undefined): readonly TaskPort[] {
+  const routed = routedIn(spec)
+  if (routed.length > 0 || spec?.mode.job !== undefined) return routed
+  return spec?.task.ports?.filter(({ protocol }) => protocol === 'tcp') ?? []
+}

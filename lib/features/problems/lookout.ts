@@ -1,0 +1,152 @@
+/** The loop of every manager that looks for problems unasked: to date them, to check hosts again, and to feed the webhook. */
+
+import { messageOf } from '../../base/errors.js'
+import { makeId } from '../../base/ids.js'
+import { pause, settlesWithin } from '../../base/pause.js'
+import { systemRandom } from '../../base/system.js'
+import { checkHosts } from '../../control/manager/engines/check-hosts.js'
+import type { AlarmState, WebhookSpec } from '../../protocol/contract/problems.js'
+import { type DeskWorld, ProblemDesk } from './desk.js'
+import type { Reporter } from './webhook/reporter.js'
+
+const lookMs = { withWebhook: 1_000, without: 10_000 } as const
+const askMs = 1_000
+/** A check starts two containers. So a host with findings is checked again after the age of those findings, within these bounds. */
+const recheckMs = { least: 30_000, most: 3_600_000 } as const
+const checkDeadlineMs = 60_000
+/** A leader that stops lets a delivery finish for this long. Its successor would repeat a message that is not on record. */
+const finishMs = 1_000
+
+export class Lookout {
+  readonly desk: ProblemDesk
+  readonly #world: DeskWorld
+  readonly #stopping = new AbortController()
+  readonly #ending = new AbortController()
+  #sleep = new AbortController()
+  #reporter: { readonly receiver: string; readonly opened: Promise<Reporter> } | undefined
+  #work: Promise<void> = Promise.resolve()
+  #checkAtMs = Number.NEGATIVE_INFINITY
+
+  constructor(world: DeskWorld) {
+    this.#world = world
+    this.desk = new ProblemDesk(world)
+  }
+
+  start(): void {
+    const unlisten = this.#world.store.onWrite(['webhook'], () => {
+      this.desk.webhookFailure = undefined
+      this.#sleep.abort()
+    })
+    this.#work = this.#run().finally(unlisten)
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort()
+    this.#sleep.abort()
+    const idle = this.#work.then(async () => await (await this.#reporter?.opened)?.idle)
+    if (this.#reporter !== undefined) await settlesWithin(idle, this.#world.clock, finishMs)
+    this.#ending.abort()
+  }
+
+  /** The stored webhook. */
+  spec(): WebhookSpec | undefined {
+    const record = this.#world.store.view().webhook()
+    try {
+      return record && (JSON.parse(Buffer.from(this.#world.openSecret(record)).toString()) as WebhookSpec)
+    } catch {
+      // Its deliveries fail with that reason, and setting the webhook again mends it.
+      return undefined
+    }
+  }
+
+  /** Sends a test message, and resolves with the reason of a failure. */
+  async test(): Promise<string | undefined> {
+    return await (await this.#openReporter())?.test()
+  }
+
+  async alarm(): Promise<AlarmState> {
+    const reporter = await this.#openReporter()
+    if (reporter?.hasRaisedAlarm) return 'raised'
+    return this.desk.isLed ? 'led' : reporter === undefined ? 'none' : 'ready'
+  }
+
+  async #run(): Promise<void> {
+    const { clock, store, logger, leading } = this.#world
+    for (;;) {
+      this.#sleep = new AbortController()
+      if (this.#stopping.signal.aborted) return
+      await pause(clock, store.view().webhook() === undefined ? lookMs.without : lookMs.withWebhook, this.#sleep.signal)
+      if (this.#stopping.signal.aborted) return
+      try {
+        // The failure of an earlier term says nothing about the next leader's deliveries.
+        if (this.desk.isLed && !leading()) this.desk.webhookFailure = undefined
+        if (leading()) this.#checkHostAgain()
+        if (leading()) void this.desk.listeners.step(new Set(this.desk.seenIds()))
+        else this.desk.listeners.forget()
+        const reporter = await this.#openReporter()
+        if (reporter !== undefined) await reporter.step()
+        else if (leading()) this.desk.look()
+      } catch (error) {
+        logger.error({ error: messageOf(error) }, 'the look for problems failed')
+      }
+    }
+  }
+
+  /** One host at a time. */
+  #checkHostAgain(): void {
+    const { clock, store, logger } = this.#world
+    if (clock.now() < this.#checkAtMs) return
+    const view = store.view()
+    const due = [...view.hostChecks()].find(({ node, sinceMs, checkedAtMs }) => {
+      const waitMs = Math.min(Math.max(checkedAtMs - sinceMs, recheckMs.least), recheckMs.most)
+      return view.node(node) === undefined || (view.node(node)?.state === 'ready' && store.time.peek() - checkedAtMs >= waitMs)
+    })
+    if (due === undefined) return
+    this.#checkAtMs = clock.now() + recheckMs.least
+    const head = { requestId: makeId(systemRandom), deadlineMs: checkDeadlineMs, signal: this.#ending.signal }
+    const work =
+      view.node(due.node) === undefined
+        ? store.submit([{ op: 'host.checked', node: due.node, findings: [] }], { by: 'leader' })
+        : checkHosts(this.#world, due.node, head)
+    work.catch((error: unknown) => logger.debug({ error: messageOf(error) }, 'a host could not be checked again'))
+  }
+
+  #openReporter(): Promise<Reporter> | undefined {
+    const receiver = this.#world.store.view().webhook()?.receiver
+    if (receiver !== this.#reporter?.receiver)
+      this.#reporter = receiver === undefined ? undefined : { receiver, opened: this.#open(receiver) }
+    return this.#reporter?.opened
+  }
+
+  async #open(receiver: string): Promise<Reporter> {
+    const [{ clock, store, storage, node, cluster, logger, leading, term }, { desk }] = [this.#world, this]
+    const { Reporter } = await import('./webhook/reporter.js')
+    const world = {
+      clock,
+      store,
+      storage,
+      node,
+      desk,
+      stopping: this.#ending.signal,
+      term: () => (leading() ? term() : undefined),
+      sender: () => ({ cluster, manager: store.view().node(node)?.name ?? node, wallMs: clock.wallMs() }),
+      spec: () => this.spec(),
+      alarmsOfOthers: () => this.#alarmsOfOthers(),
+      sent(failure: string | undefined): void {
+        if (store.view().webhook()?.receiver !== receiver) return
+        if (failure !== undefined && desk.webhookFailure === undefined) logger.warn({ reason: failure }, 'the webhook failed')
+        desk.webhookFailure = failure
+      },
+    }
+    return await Reporter.open(world, receiver)
+  }
+
+  async #alarmsOfOthers(): Promise<ReadonlyMap<string, AlarmState>> {
+    const { store, node: self, forward } = this.#world
+    const isSilent = this.desk.unrecordedSilence()
+    const others = [...store.view().nodes()].filter((node) => node.role === 'manager' && node.id !== self && !isSilent?.(node))
+    const head = { requestId: makeId(systemRandom), deadlineMs: askMs, signal: this.#stopping.signal }
+    const ask = async (id: string) => [id, await forward(id, 'webhook.alarm', {}, head).catch((): AlarmState => 'none')] as const
+    return new Map(await Promise.all(others.map(({ id }) => ask(id))))
+  }
+}

@@ -1,0 +1,42 @@
+/** Finds the nodes that must be dialled and cannot be. Pure. */
+
+import { askNode, closed, type Ending, recovered, unknown } from '../../control/manager/problem-answer.js'
+import type { Facts, Found } from '../../control/manager/problem-facts.js'
+import { closedRemedy, dialLevel } from '../../model/dials.js'
+import { nodeLevelOf } from '../../model/level.js'
+import type { Node } from '../../model/node.js'
+
+/** A new failure is tried again within this time. */
+const graceMs = 10_000
+
+export function* findDials(facts: Facts): Generator<Found> {
+  for (const node of facts.view.nodes()) {
+    const dial = mustBeDialled(node) && node.state === 'ready' && !facts.isSilent(node) ? facts.dialOf(node.id) : undefined
+    if (dial?.fault === undefined) continue
+    const [subject, effect] =
+      node.role === 'manager'
+        ? ['Manager', 'the loss of another manager may cost the quorum, or cut workers off']
+        : ['Node', 'other nodes do not reach its tasks until it is upgraded']
+    yield {
+      id: `dial/${node.id}`,
+      kind: 'host',
+      severity: 'warning',
+      node: node.id,
+      title: `${subject} ${node.name} cannot be dialled`,
+      detail: `from ${facts.view.node(dial.from)?.name ?? dial.from}, ${dial.fault}; ${effect}`,
+      remedy: closedRemedy([node]),
+      graceMs,
+    }
+  }
+}
+
+export const endOfDial: Ending = (facts, id) =>
+  askNode(facts, id, (node) => {
+    const dial = facts.dialOf(id)
+    if (dial !== undefined && dial.fault === undefined) return recovered
+    return mustBeDialled(node) ? unknown('its address has not been tried again') : closed('the worker opens its tunnels itself')
+  })
+
+function mustBeDialled(node: Node): boolean {
+  return node.role === 'manager' || (node.address !== '' && nodeLevelOf(node, dialLevel) < dialLevel)
+}

@@ -1,0 +1,213 @@
+/** Finds the problems of the quorum, of nodes and of their hosts. Pure. */
+
+import { type Answer, askNode, closed, headOf, isRetired, recovered, unknown } from '../../control/manager/problem-answer.js'
+import { type Facts, type Found, joined, nodeProblemId } from '../../control/manager/problem-facts.js'
+import { closedRemedy, portsOf } from '../../model/dials.js'
+import { driverTroubles } from '../../model/driver-status.js'
+import { type HostMeasure, hostMeasures, isPast, listOf, span } from '../../model/host-measures.js'
+import { findLevel, softwareOf } from '../../model/level.js'
+import type { Node } from '../../model/node.js'
+
+/** A new leader needs a moment to hear from every node. */
+const newLeaderMs = 3_000
+/** A node's first figures arrive within this time. */
+const firstReportMs = 10_000
+
+/** By node id, the nodes that do not answer or cannot run all tasks. */
+export function findNodes(facts: Facts): ReadonlyMap<string, Found> {
+  const found = new Map<string, Found>()
+  for (const node of facts.view.nodes()) {
+    const problem = ofNode(facts, node)
+    if (problem !== undefined) found.set(node.id, problem)
+  }
+  return found
+}
+
+function ofNode(facts: Facts, node: Node): Found | undefined {
+  const { id, name, state, message, stateAtMs } = node
+  const isManager = node.role === 'manager'
+  const common = { id: nodeProblemId(id), kind: 'node', severity: 'warning', node: id } as const
+  const subject = `${isManager ? 'Manager' : 'Node'} ${name}`
+  const isSilent = facts.isSilent(node)
+  const isUnheard = state === 'unknown' && facts.nowMs - stateAtMs < newLeaderMs
+  if ((state === 'ready' || isUnheard) && !isSilent) {
+    const detail = driverTroubles(node)
+    const remedy = `mend that on ${name}; skein doctor --host ${name} checks it again`
+    const isWarning = Object.values(node.description?.driverStatus ?? {}).some(({ warning }) => warning === detail)
+    const title = `${subject} ${isWarning ? 'cannot look after its tasks' : 'cannot run containers properly'}`
+    return detail === undefined ? undefined : { ...common, title, detail, remedy }
+  }
+  const { voters, reachable } = facts.quorum
+  const isLast = isManager && facts.leaderlessSinceMs === undefined && reachable < voters && 2 * (reachable - 1) <= voters
+  const hasRecord = state !== 'ready' && !isUnheard
+  return {
+    ...common,
+    ...(isLast && { severity: 'critical' }),
+    title: `${subject} ${state === 'down' ? 'is down' : 'does not answer'}`,
+    detail: joined(
+      hasRecord && message,
+      !hasRecord && facts.leaderlessSinceMs !== undefined && 'it may still answer the other managers',
+      isLast && 'the loss of one more manager stops all changes',
+    ),
+    remedy:
+      state === 'down'
+        ? `start the peer on ${name} again; if the host is gone for good, run skein node rm ${name}`
+        : `check the peer, the host and the network of ${name}`,
+    ...(hasRecord ? { sinceMs: stateAtMs } : { graceMs: facts.leaderlessSinceMs === undefined ? newLeaderMs : 0 }),
+    ...(isManager && isSilent && { causes: ['quorum'] }),
+    isOnlyCause: isRetired(node),
+    isLive: isSilent,
+  }
+}
+
+export function findQuorum(facts: Facts): readonly Found[] {
+  const { view, self, leaderlessSinceMs: sinceMs, quorum } = facts
+  if (sinceMs === undefined) return []
+  const silent = [...view.nodes()].filter((node) => node.role === 'manager' && facts.isSilent(node)).map(({ name }) => name)
+  const names = silent.sort().join(', ')
+  const needed = Math.floor(quorum.voters / 2) + 1
+  const isLost = quorum.reachable < needed
+  const own = view.node(self)?.name ?? self
+  // The managers out of reach may be a majority that works on.
+  const isCutOff = quorum.voters - quorum.reachable >= needed
+  const state = isCutOff
+    ? `${own} is cut off and reaches no quorum`
+    : isLost
+      ? 'The cluster has no quorum'
+      : `${own} has no leader`
+  const doubt = isCutOff ? 'it cannot know whether the others are down or work on without it; if they are down, ' : ''
+  const hasSleepers = [...view.services()].some(({ autoscaled }) => autoscaled?.replicas === 0)
+  const who = silent.length === 0 ? '' : `: ${names} ${silent.length === 1 ? 'does' : 'do'} not answer`
+  return [
+    {
+      id: 'quorum',
+      kind: 'quorum',
+      severity: 'critical',
+      title: `${state}${who}`,
+      detail: `${own} reaches ${quorum.reachable} of ${quorum.voters} managers, and needs ${needed}; ${doubt}running tasks go on, but nothing can be changed or replaced${hasSleepers ? ', and sleeping services cannot wake' : ''}`,
+      remedy: isLost
+        ? `run skein status on ${names || 'the other managers'}; then mend the network of ${own}, or bring them back; only if they are lost for good, see skein raft recover`
+        : "if no election succeeds within seconds, check the managers' network, disks and logs",
+      sinceMs,
+      isLive: true,
+    },
+  ]
+}
+
+/** A busy moment of the host raises the average time of a sync, and only later writes lower it again. */
+const slowLogMs = { watch: 300_000, stop: 30_000 } as const
+
+const measureTitles = {
+  certificates: (name: string) => `The certificate of ${name} is not renewed`,
+  clocks: (name: string) => `The clock of ${name} is wrong`,
+  log: (name: string) => `The disk of ${name} is slow`,
+  disks: (name: string) => `The disk of ${name} is nearly full`,
+} as const
+
+/** What `doctor` finds: the figures that nodes report, and the last check of each host. */
+export function* findHosts(facts: Facts, troubled: ReadonlyMap<string, Found>): Generator<Found> {
+  for (const node of facts.view.nodes()) {
+    if (node.state === 'down' || facts.isSilent(node)) continue
+    const { id, name } = node
+    const about = (check: string) => ({ id: `host/${id}/${check}`, kind: 'host', severity: 'warning', node: id }) as const
+    const load = facts.load(id)
+    for (const check of Object.keys(hostMeasures) as (keyof typeof hostMeasures)[]) {
+      const measure: HostMeasure = hostMeasures[check]
+      const value = load && measure.value(load, facts.wallMs)
+      if (load === undefined || value === undefined || !isPast(measure, value, 'watch')) continue
+      yield {
+        ...about(check),
+        ...(isPast(measure, value, 'stop') && { severity: 'critical' }),
+        title: measureTitles[check](name),
+        detail: `${name} ${measure.words(value, load)}`,
+        remedy: measure.remedy,
+        ...(check === 'log' && { graceMs: slowLogMs[isPast(measure, value, 'stop') ? 'stop' : 'watch'] }),
+        isLive: true,
+      }
+    }
+    // A node whose neighbours are all silent cannot tell them from a firewall.
+    if (load?.datagrams === false && troubled.size === 0)
+      yield {
+        ...about('datagrams'),
+        title: `Datagrams are blocked at ${name}`,
+        detail: 'failures are detected a little later',
+        remedy: facts.dialOf(id)?.fault === undefined ? `open UDP port ${portsOf([node])} there` : closedRemedy([node]),
+        causes: [`dial/${id}`],
+      }
+    const last = facts.view.hostCheck(id)
+    if (last === undefined) continue
+    yield {
+      ...about('check'),
+      title: `The host of ${name} fails the check of ${[...new Set(last.findings.map(({ check }) => check))].join(' and ')}`,
+      detail: joined(
+        ...last.findings.map(({ text }) => text),
+        `checked ${span(Math.max(1_000, facts.nowMs - last.checkedAtMs))} ago`,
+      ),
+      remedy: joined(...last.findings.map(({ remedy }) => remedy)),
+      sinceMs: last.sinceMs,
+      checkedAt: new Date(last.checkedAtMs),
+      causes: [nodeProblemId(id)],
+    }
+  }
+}
+
+export function endOfHost(facts: Facts, subject: string): Answer {
+  const [id, check] = headOf(subject)
+  return askNode(facts, id, ({ name, role }) => {
+    // Only a check without findings deletes the record.
+    if (check === 'check') return recovered
+    if (check === 'log' && role !== 'manager') return closed(`${name} is no longer a manager`)
+    if (check === 'clocks' && id === facts.self) return closed(`${name} leads now, so the other clocks are compared with its own`)
+    const [load, measure] = [facts.load(id), (hostMeasures as Record<string, HostMeasure>)[check]]
+    if (check === 'datagrams' && load && load.datagrams === undefined) return closed(`${name} no longer uses datagrams`)
+    // A router lets datagrams in for a while after the node has sent some, so the figure comes and goes.
+    if (check === 'datagrams' && facts.dialOf(id)?.fault !== undefined) return unknown(`${name} still cannot be dialled`)
+    const isGood = check === 'datagrams' ? load?.datagrams : load && measure?.value(load, facts.wallMs) !== undefined
+    return isGood ? recovered : unknown(`${name} has not reported a good figure`)
+  })
+}
+
+/**
+ * What could not be checked on nodes that have no entry for that reason.
+ * @param uncounted The nodes whose requests are not reported.
+ */
+export function findUnchecked(
+  { view, nowMs, load }: Pick<Facts, 'view' | 'nowMs' | 'load'>,
+  uncounted: readonly Node[],
+): readonly string[] {
+  const nodes = [...view.nodes()]
+  const line = (what: string, lacking: readonly Node[]): readonly string[] => {
+    const names = lacking.flatMap(({ name, state, stateAtMs }) =>
+      state === 'ready' && nowMs - stateAtMs >= firstReportMs ? name : [],
+    )
+    return names.length === 0 ? [] : [`the ${what} of ${listOf(names.sort())}`]
+  }
+  const [unmeasured, unlisted] = [nodes.filter(({ id }) => !load(id)), nodes.filter(({ id }) => !load(id)?.closedPorts)]
+  return [...line('disk, clock and certificate', unmeasured), ...line('ports', unlisted), ...line('requests', uncounted)]
+}
+
+export function endOfReleases(facts: Facts): Answer {
+  const own = facts.view.node(facts.self)
+  const version = own && softwareOf(own)?.version
+  const other = [...facts.view.nodes()].find((node) => (softwareOf(node)?.version ?? version) !== version && !isRetired(node))
+  return other === undefined ? recovered : unknown(`${other.name} is down, and ran another release`, nodeProblemId(other.id))
+}
+
+export function findReleases({ view }: Facts): readonly Found[] {
+  const byVersion = new Map<string, string[]>()
+  for (const node of view.nodes()) {
+    const version = node.state === 'down' ? undefined : softwareOf(node)?.version
+    if (version !== undefined && !byVersion.get(version)?.push(node.name)) byVersion.set(version, [node.name])
+  }
+  const common = { id: 'releases', kind: 'releases', severity: 'warning' } as const
+  if (byVersion.size > 1) {
+    const detail = joined(...[...byVersion].map(([version, names]) => `${version} on ${listOf(names.sort())}`).sort())
+    return [
+      { ...common, title: 'The nodes run different releases', detail, remedy: 'upgrade the older ones too, managers first' },
+    ]
+  }
+  const level = findLevel(view.cluster, view.nodes())
+  if (level.type !== 'stay' || !level.because.some(({ why }) => why === 'held')) return []
+  const remedy = 'run skein level release, when no older release is to return'
+  return [{ ...common, title: `Level ${level.level} is held`, detail: 'newer features are refused', remedy }]
+}

@@ -1,0 +1,140 @@
+/** Finds the ports that nodes cannot open, and the services that visitors cannot connect to. Pure. */
+
+import { presentService } from '../../control/manager/api/present.js'
+import {
+  type Answer,
+  askNode,
+  askService,
+  closed,
+  headOf,
+  isSwitchedOff,
+  recovered,
+  unknown,
+} from '../../control/manager/problem-answer.js'
+import { type Facts, type Found, joined } from '../../control/manager/problem-facts.js'
+import { type ClosedPort, closedPortsMax, everyPort, publishedName } from '../../model/closed-port.js'
+import { namespaceOf, qualifiedName } from '../../model/namespace.js'
+import type { Service as Shown } from '../../protocol/contract/service-state.js'
+import { isWatched } from './listener-watch.js'
+
+/** A port is closed for a moment while it changes hands, or while the proxy restarts. */
+const graceMs = 5_000
+
+/** For the name of a port that is closed on every node: one of those nodes, with its reason. */
+type ClosedEverywhere = (name: string) => (ClosedPort & { readonly node: string; readonly nodeName: string }) | undefined
+
+/** The names of the ports at which visitors from outside reach the service. */
+export function entrancesOf({ spec, ports = [] }: Shown): readonly string[] {
+  return [
+    ...(spec.routes ?? []).map(({ tls }) => (tls === undefined ? 'http' : 'https')),
+    ...ports.flatMap(({ mode, published, protocol }) =>
+      mode === 'ingress' && published ? publishedName(published, protocol) : [],
+    ),
+  ]
+}
+
+/** The nodes that answer. `ports` is undefined for a node that has not reported them. */
+function reports({ view, load, isSilent }: Facts) {
+  const nodes = [...view.nodes()].filter((node) => node.state !== 'down' && !isSilent(node))
+  return nodes.map(({ id, name }) => ({ node: id, nodeName: name, ports: load(id)?.closedPorts }))
+}
+
+function entryFor(name: string, ports: readonly ClosedPort[] | undefined): ClosedPort | undefined {
+  return ports?.find((port) => port.name === name || port.name === everyPort)
+}
+
+export function* findPorts(facts: Facts): Generator<Found> {
+  for (const { node, nodeName, ports = [] } of reports(facts))
+    for (const { name, why } of ports.filter(({ isIntended }) => !isIntended))
+      yield {
+        id: `ports/${node}/${name}`,
+        kind: 'route',
+        severity: 'warning',
+        title: `Node ${nodeName} cannot open its ${name === everyPort ? 'ports' : `${name} port`}`,
+        detail: why,
+        remedy: joined(
+          `mend that on ${nodeName}, which keeps trying`,
+          name.startsWith('http') && `its --${name}-port chooses another port, and 0 opens none`,
+        ),
+        node,
+        graceMs,
+        isLive: true,
+      }
+}
+
+export function endOfPorts(facts: Facts, subject: string): Answer {
+  const [{ view, load }, [id, name]] = [facts, headOf(subject)]
+  return askNode(facts, id, (node) => {
+    const ports = load(id)?.closedPorts
+    const entry = entryFor(name, ports)
+    if (entry?.isIntended) return closed(entry.why)
+    if (ports === undefined || entry !== undefined || ports.length >= closedPortsMax)
+      return unknown(`${node.name} has not reported that port`)
+    const used = [...view.services()].flatMap((service) => entrancesOf(presentService(view, service)))
+    // The port for http also redirects to https.
+    return name === everyPort || used.some((each) => each.startsWith(name))
+      ? recovered
+      : closed('no service uses that port any more')
+  })
+}
+
+export function closedEverywhere(facts: Facts): ClosedEverywhere {
+  const [all, known] = [reports(facts), new Map<string, ReturnType<ClosedEverywhere>>()]
+  const find: ClosedEverywhere = (name) => {
+    if (!all.every(({ ports }) => entryFor(name, ports))) return undefined
+    const entries = all.map(({ ports, ...at }) => ({ ...at, ...(entryFor(name, ports) as ClosedPort) }))
+    return entries.find(({ isIntended }) => !isIntended) ?? entries[0]
+  }
+  return (name) => (known.has(name) ? known : known.set(name, find(name))).get(name)
+}
+
+export function ofReach(shown: Shown, closedPorts: ClosedEverywhere): Found | undefined {
+  const port = entrancesOf(shown).map(closedPorts).find(Boolean)
+  if (port === undefined || isSwitchedOff(shown)) return undefined
+  return {
+    id: `reach/${shown.id}`,
+    kind: 'route',
+    severity: 'critical',
+    title: `No node takes the visitors of ${qualifiedName(shown, shown.name)}`,
+    detail: `on ${port.nodeName}: ${port.why}`,
+    remedy: "have the cluster's admin open that port on a node, or change the service's routes and ports",
+    scope: namespaceOf(shown),
+    service: shown.id,
+    graceMs,
+    causes: [`ports/${port.node}/${port.name}`],
+  }
+}
+
+export function ofListener({ listeningOf }: Facts, shown: Shown): Found | undefined {
+  const [{ id, name, running }, result] = [shown, listeningOf(shown.id)]
+  if (result.state !== 'refused' || result.atMs - result.sinceMs < graceMs || running === 0) return undefined
+  return {
+    id: `listener/${id}`,
+    kind: 'route',
+    severity: 'critical',
+    title: `${qualifiedName(shown, name)} runs, but accepts no connection`,
+    detail: result.why,
+    remedy: `read its output with skein service logs ${name}; skein service restart ${name} starts new tasks`,
+    scope: namespaceOf(shown),
+    service: id,
+    causes: [`tasks/${id}`, `route/${id}`],
+  }
+}
+
+export function endOfListener(facts: Facts, id: string, sinceMs: number): Answer {
+  return askService(facts, id, (_, service) => {
+    const { state, atMs } = facts.listeningOf(id)
+    if (state === 'accepted' && facts.wallMs - atMs <= facts.nowMs - sinceMs) return recovered
+    if (!isWatched(facts.view, service)) return closed('its ports are no longer tried')
+    return unknown('no task has accepted a connection since', `tasks/${id}`)
+  })
+}
+
+export function endOfReach(facts: Facts, id: string): Answer {
+  return askService(facts, id, (shown) => {
+    const [names, all] = [entrancesOf(shown), reports(facts)]
+    if (names.length === 0) return closed('the service no longer has a route or a published port')
+    const isOpen = (name: string): boolean => all.some(({ ports }) => ports !== undefined && !entryFor(name, ports))
+    return names.every(isOpen) ? recovered : unknown('no node has reported its port as open')
+  })
+}

@@ -1,0 +1,170 @@
+/** Finds the problems of services: of their rollouts, jobs, tasks and traffic. Pure. */
+
+import { presentService } from '../../control/manager/api/present.js'
+import { type Answer, askService, closed, recovered, unknown } from '../../control/manager/problem-answer.js'
+import { crashOf, type Facts, type Found, joined, tasksProblemId } from '../../control/manager/problem-facts.js'
+import { namespaceOf, qualifiedName } from '../../model/namespace.js'
+import { isOneOff } from '../../model/one-off.js'
+import { resolveDependency } from '../../model/order.js'
+import type { Service } from '../../model/service.js'
+import type { Service as Shown } from '../../protocol/contract/service-state.js'
+import { closedEverywhere, ofListener, ofReach } from './of-ports.js'
+import { endOfTasks, ofTasks } from './of-tasks.js'
+import { ofErrors } from './of-traffic.js'
+import { slotsForEach } from './slot-troubles.js'
+
+/** A rollout may lack room for a moment, while a stopped task ends. */
+const stuckMs = 10_000
+/** An ordinary wait for a dependency is over by then. A dependency also counts as stuck while its new task has no node yet. */
+const gateMs = 5_000
+
+/** @param nodes The problems of nodes, by node id. */
+export function* findServices(facts: Facts, nodes: ReadonlyMap<string, Found>): Generator<Found> {
+  const [slotsMax, closedPorts] = [slotsForEach(facts), closedEverywhere(facts)]
+  for (const service of facts.view.services()) {
+    // The caller of a one-off job gets its outcome, and a pre-deploy job shows in the gate of its service.
+    if (isOneOff(service.spec)) continue
+    const shown = presentService(facts.view, service)
+    const rollout = ofRollout(facts, service, shown) ?? ofPort(service, shown)
+    const mayHaveTasks = shown.job === undefined ? shown.desired > 0 : shown.job.state === 'running'
+    const tasks = mayHaveTasks ? ofTasks(facts, service, shown, nodes, slotsMax) : undefined
+    const isFromRollout = rollout !== undefined && shown.rollout?.phase !== 'rolled-back' && tasks?.causes === undefined
+    const found = [rollout, tasks && isFromRollout ? { ...tasks, causes: [rollout.id] } : tasks]
+    const others = [
+      ofJob(facts, service, shown),
+      ofNoNode(service, shown),
+      ofReach(shown, closedPorts),
+      ofListener(facts, shown),
+      ofErrors(facts, service, shown, nodes),
+    ]
+    for (const each of [...found, ...others]) if (each !== undefined) yield each
+  }
+}
+
+function about(service: Service, kind: 'rollout' | 'job' | 'tasks') {
+  return { id: `${kind}/${service.id}`, kind, severity: 'warning', scope: namespaceOf(service), service: service.id } as const
+}
+
+function ofRollout(
+  { view, nowMs }: Facts,
+  service: Service,
+  { name, rollout: shown, gate, why = '', running }: Shown,
+): Found | undefined {
+  const [common, subject, { rollout }] = [about(service, 'rollout'), qualifiedName(service, name), service]
+  const look = (task: string | undefined): string =>
+    task === undefined ? `see skein service ps ${name}` : `read the output with skein task logs ${task}`
+  const isOut = running === 0 && service.spec.mode?.job === undefined
+  if (gate !== undefined && (gate.state !== 'waiting' || isOut)) {
+    const isWaiting = gate.state === 'waiting'
+    const ahead = (service.spec.dependsOn ?? []).flatMap((each) => {
+      const other = view.serviceByName(resolveDependency(each).service, service.namespace)
+      return other !== undefined && why.split(/[ ,:]+/).includes(other.spec.name) ? other.id : []
+    })
+    return {
+      ...common,
+      ...(isOut && !isWaiting && { severity: 'critical' }),
+      title: `${running === 0 ? subject : `The new version of ${subject}`} ${isWaiting ? 'waits to start' : 'cannot start'}`,
+      detail: why,
+      ...crashOf(view.taskById(gate.failedTask ?? '')),
+      remedy: isWaiting
+        ? 'skein service ls shows what it waits for'
+        : `${look(gate.failedTask)}; mend the cause, and deploy again`,
+      // A restored service is older than its cluster.
+      sinceMs: isOut ? Math.max(service.updatedAtMs, view.cluster?.createdAtMs ?? 0) : undefined,
+      graceMs: gate.state === 'failed' ? 0 : gateMs,
+      causes: ahead.flatMap((id) => [tasksProblemId(id), `job/${id}`, `rollout/${id}`]),
+    }
+  }
+  if (rollout === undefined || shown === undefined) return undefined
+  const { phase, rollback, stuckSinceMs, phaseAtMs: sinceMs } = rollout
+  const failed = { ...common, detail: shown.reason, sinceMs, ...crashOf(view.taskById(rollout.failedTask ?? '')) }
+  if (phase === 'paused') {
+    const remedy = `${look(rollout.failedTask)}; then deploy a mended version, or run skein service rollback ${name}`
+    return rollout.isPausedByRequest
+      ? undefined
+      : { ...failed, title: `The rollout of ${subject} has failed and is paused`, remedy }
+  }
+  if (rollback?.failure !== undefined && !rollout.isDismissed) {
+    const title = `The update of ${subject} failed, and ${phase === 'rolled-back' ? 'was' : 'is being'} rolled back`
+    return {
+      ...failed,
+      title,
+      remedy: `${look(rollout.failedTask)}; the next deploy${service.spec.autoscale ? '' : ' or scale'} of ${name} clears this`,
+    }
+  }
+  if (stuckSinceMs === undefined || nowMs - stuckSinceMs < stuckMs || shown.endedAt !== undefined) return undefined
+  const remedy = `see skein rollout status ${name}; skein rollout abort ${name} returns to the last good version`
+  return { ...failed, sinceMs: stuckSinceMs, title: `The rollout of ${subject} is stuck`, remedy }
+}
+
+export function endOfRollout(facts: Facts, id: string): Answer {
+  return askService(facts, id, ({ gate, rollout, portCheck, running, job, asleep }, service) => {
+    if (gate !== undefined) return unknown('the new version waits to start')
+    if (service.rollout?.rollback !== undefined) return closed('the update was given up for the earlier version')
+    if (rollout?.phase === 'paused') return closed('the rollout was paused on request')
+    if (rollout?.canary?.state === 'waiting') return closed('a canary waits for its promotion')
+    if (asleep) return closed('the service has gone to sleep')
+    if (rollout !== undefined && rollout.phase !== 'completed') return unknown('a rollout is under way')
+    if (job !== undefined) return recovered
+    const tasks = running > 0 ? recovered : endOfTasks(facts, id)
+    return portCheck !== undefined || tasks.is === 'unknown' ? unknown('no task serves yet', tasksProblemId(id)) : tasks
+  })
+}
+
+/** A first version has no rollout that would fail. */
+function ofPort(service: Service, { name, portCheck, why = '' }: Shown): Found | undefined {
+  if (portCheck?.state !== 'failed') return undefined
+  return {
+    ...about(service, 'rollout'),
+    severity: 'critical',
+    title: `${qualifiedName(service, name)} does not serve its route`,
+    detail: why,
+    remedy: `read the output with skein service logs ${name}; mend the program or the route's port, and deploy again`,
+    sinceMs: service.portCheck?.atMs,
+  }
+}
+
+/** A failure stays until a later run succeeds. */
+function ofJob({ view }: Facts, service: Service, { name, job, gate, why }: Shown): Found | undefined {
+  if (job === undefined || gate?.state === 'failed') return undefined
+  const [common, subject, { runs = [], skipped }] = [about(service, 'job'), qualifiedName(service, name), service]
+  const failures = runs
+    .slice(runs.findLastIndex(({ state }) => state === 'succeeded') + 1)
+    .filter(({ state }) => state === 'failed' || state === 'timed-out')
+  const newest = runs.at(-1)
+  if (
+    job.state === 'running' &&
+    skipped &&
+    newest?.state === 'running' &&
+    skipped.toMs > (newest.scheduledForMs ?? newest.startedAtMs)
+  ) {
+    const remedy = `see skein service logs ${name}; mode.deadlineMs ends a run that hangs`
+    return { ...common, title: `Job ${subject} misses its schedule`, detail: skipped.why, remedy }
+  }
+  if (job.state === 'succeeded' || (job.state !== 'failed' && failures.length === 0)) return undefined
+  return {
+    ...common,
+    title: `Job ${subject} has failed${failures.length > 1 ? ` ${failures.length} times in a row` : ''}`,
+    detail: joined(
+      (job.state === 'failed' && why) || failures.at(-1)?.why,
+      job.lastSuccessAt && `it last succeeded at ${job.lastSuccessAt.toISOString()}`,
+    ),
+    remedy: `read its output with skein service logs ${name}; skein job run ${name} tries again`,
+    sinceMs: failures[0]?.endedAtMs,
+    ...crashOf([...view.census(service.id).failures].sort((a, b) => b.observedAtMs - a.observedAtMs)[0]),
+  }
+}
+
+export function endOfJob(facts: Facts, id: string, sinceMs: number): Answer {
+  return askService(facts, id, ({ job }, { succeededAtMs = 0 }) => {
+    if (job?.state === 'succeeded' || succeededAtMs > sinceMs) return recovered
+    return job === undefined ? closed('the service is no longer a job') : unknown('no run has succeeded since', `rollout/${id}`)
+  })
+}
+
+/** A global service that suits no node asks for no task. */
+function ofNoNode(service: Service, { name, desired, gate, job, why }: Shown): Found | undefined {
+  if (desired > 0 || why === undefined || gate !== undefined || job !== undefined || service.spec.autoscale) return undefined
+  const title = `${qualifiedName(service, name)} runs on no node`
+  return { ...about(service, 'tasks'), title, detail: why, remedy: 'add a node that suits it, or change its placement' }
+}

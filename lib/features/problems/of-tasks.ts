@@ -1,0 +1,172 @@
+/** Finds the one problem of a service whose tasks do not all work. Pure. */
+
+import { type Answer, askService, closed, recovered, unknown } from '../../control/manager/problem-answer.js'
+import {
+  counted,
+  crashOf,
+  type Facts,
+  type Found,
+  joined,
+  nodeProblemId,
+  tasksProblemId,
+} from '../../control/manager/problem-facts.js'
+import { namespaceOf, qualifiedName } from '../../model/namespace.js'
+import { keptNodeMessage } from '../../model/node.js'
+import type { Service } from '../../model/service.js'
+import { taskId } from '../../model/task.js'
+import type { Service as Shown } from '../../protocol/contract/service-state.js'
+import { activeTransferOf } from '../../protocol/store/nouns/transfer/queries.js'
+import { boundVolumesOfTask } from '../../protocol/store/nouns/volume/queries.js'
+import { holdProblemIds } from '../volumes/disks/problems.js'
+import { copyNote, homesNote } from '../volumes/transfers/homes-note.js'
+import { isServer, type SlotTrouble, slotsRead, troubleKinds, troublesOf } from './slot-troubles.js'
+
+/** How long tasks may start, while none serves and while others serve. The first is below the 10 s after which clients' failures need a cause. */
+const startMs = { alone: 5_000, beside: 120_000 } as const
+/** The scheduler's first reason may pass at once, as when the task before still holds a port. */
+const placeMs = 1_000
+/** Longer than `startMs.alone`, so that a known cause comes first. */
+const outageMs = 7_000
+
+/** @param nodes The problems of nodes, by node id. */
+export function ofTasks(
+  facts: Facts,
+  service: Service,
+  shown: Shown,
+  nodes: ReadonlyMap<string, Found>,
+  slotsMax: number,
+): Found | undefined {
+  const { view, nowMs } = facts
+  const { desired, name } = shown
+  const { troubles, finished } = troublesOf(facts, service, slotsMax, (node) => nodes.has(node))
+  const isJob = shown.job !== undefined
+  const away = awayTasks(facts, service, nodes)
+  const notReady = shown.running - (shown.ready ?? shown.running)
+  const unready = Math.max(notReady, troubles.filter(({ kind }) => kind === 'unhealthy').length)
+  const running = [...view.runningOfService(service.id).values()].reduce((sum, count) => sum + count, 0) - away.count
+  const isShort = isJob || running + finished < desired
+  const isOut = !isJob && desired > finished && running + away.mayServe <= notReady
+  const counts = ({ kind, sinceMs = nowMs, task, isOnTrial }: SlotTrouble): boolean => {
+    if (isOnTrial) return away.count === 0
+    if (kind === 'unhealthy' || kind === 'looping') return true
+    if (kind === 'pending' && nowMs - sinceMs >= placeMs && facts.waitsFor(task) !== undefined) return isShort
+    if (kind === 'pending' || kind === 'starting') return isShort && nowMs - sinceMs >= (isOut ? startMs.alone : startMs.beside)
+    return isShort
+  }
+  const order = ({ kind, isOnTrial }: SlotTrouble): number => (isOnTrial ? troubleKinds.length : troubleKinds.indexOf(kind))
+  const worst = troubles.sort((a, b) => order(a) - order(b)).find(counts)
+  const isAway = away.count > 0 && running < desired
+  if (worst === undefined && !isAway) return isOut || running === 0 ? ofOutage(facts, service, shown) : undefined
+  const isOfNodes = worst === undefined || worst.kind === 'node'
+  const causes = [...new Set([...(worst?.node === undefined ? [] : [worst.node]), ...away.nodes])]
+  const subject = qualifiedName(service, name)
+  const title = isJob
+    ? `Job ${subject} makes no progress`
+    : worst?.kind === 'looping' || (worst?.kind === 'failing' && !isShort)
+      ? `${subject} keeps crashing`
+      : `${subject} ${isAway && facts.leaderlessSinceMs !== undefined ? 'is known to run' : 'runs'} ${running} of ${counted(desired, 'task')}${unready === 0 ? '' : `, ${unready} not ${shown.ready === undefined ? 'healthy' : 'ready'}`}`
+  const { reason, remedy, ways } = worst === undefined ? { reason: '', remedy: '', ways: '' } : explain(facts, name, worst)
+  const holds = worst === undefined ? [] : holdProblemIds(facts, worst.task)
+  const isLoopOfAll = troubles.filter(({ kind }) => kind === 'looping').length >= running
+  const failsClients = isOut && !isFirstStart(service, worst, nowMs)
+  return {
+    id: tasksProblemId(service.id),
+    kind: isJob ? 'job' : worst?.kind === 'data' ? 'volume' : 'tasks',
+    severity: failsClients || (worst?.kind === 'looping' && isLoopOfAll && !isJob) ? 'critical' : 'warning',
+    title,
+    detail: joined(reason, ...causes.slice(0, 3).map((node) => nodes.get(node)?.title)),
+    remedy: ways || (isOfNodes ? "the cluster's admin can bring the node back; its tasks move if it stays away" : remedy),
+    scope: namespaceOf(service),
+    service: service.id,
+    sinceMs: worst === undefined ? nodes.get(causes[0] ?? '')?.sinceMs : worst.sinceMs,
+    relapseMs: isJob ? 0 : (worst?.relapseMs ?? 0),
+    ...(worst?.isOnTrial && { unknown: 'it has not run for long enough yet' }),
+    ...(holds.length > 0 && { causes: holds }),
+    ...(isOfNodes ? { causes: causes.map(nodeProblemId) } : crashOf(worst.task)),
+    asEffect: isOfNodes || holds.length > 0 ? `${title}${ways && ` (${ways})`}` : `${title}: ${reason}`,
+  }
+}
+
+/** The last rule, which needs no cause: a service with a route or a port has no task that serves. */
+function ofOutage({ view }: Facts, service: Service, { id, name, job, gate, why }: Shown): Found | undefined {
+  // A gate has an entry of its own.
+  if (job !== undefined || gate !== undefined || !isServer(service.spec)) return undefined
+  const last = [...view.tasksOfSlot(id, 1)].at(-1)
+  return {
+    id: tasksProblemId(id),
+    kind: 'tasks',
+    severity: 'critical',
+    title: `${qualifiedName(service, name)} has no task that serves`,
+    detail: why ?? (last === undefined ? '' : `${name}.1 is ${last.observed}: ${last.message}`),
+    remedy: `see skein service ps ${name}; skein service restart ${name} starts new tasks`,
+    scope: namespaceOf(service),
+    service: id,
+    graceMs: outageMs,
+    ...crashOf(last),
+  }
+}
+
+export function endOfTasks(facts: Facts, id: string): Answer {
+  return askService(facts, id, ({ asleep, job, desired, running, ready = running }, service) => {
+    if (asleep) return closed('the service has gone to sleep')
+    if (job?.state === 'succeeded') return recovered
+    if (job !== undefined && job.state !== 'running') return closed('the run has ended without success')
+    const { troubles, finished } = troublesOf(facts, service, slotsRead.most, () => false)
+    // The finder leaves the tasks of a troubled node to that node's entry.
+    const hidden = troubles.find(({ kind }) => kind === 'unhealthy' || kind === 'looping')
+    if (hidden !== undefined) return unknown('its node has trouble', nodeProblemId(hidden.task.node ?? ''))
+    if (ready >= (job === undefined ? desired : 1)) return recovered
+    if (job === undefined && ready + finished >= desired) return closed('its tasks have exited with 0')
+    return unknown('its new tasks do not all run yet', `rollout/${id}`)
+  })
+}
+
+/** A new service that pulls its image or warms up has no clients to fail yet. */
+function isFirstStart({ provenVersion, rollout }: Service, worst: SlotTrouble | undefined, nowMs: number): boolean {
+  if (provenVersion !== undefined || rollout !== undefined || worst?.kind !== 'starting') return false
+  return worst.task.generation === 1 && nowMs - (worst.sinceMs ?? nowMs) < startMs.beside
+}
+
+/** The tasks that are on record as running on nodes that do not answer. `mayServe` counts those that are not known to be gone. */
+function awayTasks({ view, isSilent }: Facts, { id }: Service, troubled: ReadonlyMap<string, Found>) {
+  const away = { count: 0, mayServe: 0, nodes: [] as string[] }
+  if (troubled.size === 0) return away
+  for (const [at, count] of view.runningOfService(id)) {
+    const node = troubled.has(at) ? view.node(at) : undefined
+    if (node === undefined || (node.state === 'ready' && !isSilent(node))) continue
+    away.count += count
+    if (node.state !== 'down' || node.message === keptNodeMessage) away.mayServe += count
+    away.nodes.push(at)
+  }
+  away.nodes.sort()
+  return away
+}
+
+/** `ways` are the ways out for a task that cannot reach its data. */
+function explain(facts: Facts, service: string, { kind, task }: SlotTrouble) {
+  const { view, nowMs } = facts
+  const name = `${service}.${task.slot}`
+  const where = task.node === undefined ? '' : ` on ${view.node(task.node)?.name ?? task.node}`
+  const logs = `read its output with skein task logs ${taskId(task)}`
+  if (kind === 'exhausted') {
+    const remedy = `${logs}; mend the cause, then run skein service restart ${service}`
+    return { reason: `${name} failed${where} and is not restarted: ${task.message}`, remedy, ways: '' }
+  }
+  if (kind === 'failing' || kind === 'looping')
+    return {
+      reason: `${name} ${task.observed === 'rejected' ? 'was rejected' : 'ended'}${where}: ${task.observed === 'complete' ? `${task.message} with code 0, but should keep running` : task.message}`,
+      remedy: logs,
+      ways: '',
+    }
+  if (kind === 'unhealthy') return { reason: `${name}${where}: ${task.message}`, remedy: logs, ways: '' }
+  const transfer = activeTransferOf(view, boundVolumesOfTask(view, task))
+  const why =
+    transfer === undefined || transfer.kind === 'copy'
+      ? (facts.waitsFor(task) ?? task.message)
+      : `the ${transfer.kind} of its volume to ${transfer.to.nodeName} is under way`
+  const notes = (task.observed === 'pending' ? homesNote(view, task, why) : '') + copyNote(view, task, nowMs)
+  const reason = `${name} is ${task.observed}${where}${why === task.observed || why === '' ? '' : `: ${why}`}`
+  const remedy =
+    kind === 'pending' ? `add a node, or change what it asks for; skein task why ${name} has more` : `see skein task why ${name}`
+  return { reason, remedy, ways: notes.slice('; '.length) }
+}

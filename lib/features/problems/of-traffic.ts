@@ -1,0 +1,83 @@
+/** Finds the services that answer with errors. Pure. */
+
+import {
+  type Answer,
+  askService,
+  closed,
+  isSwitchedOff,
+  recovered,
+  unknown,
+  unknownMsMax,
+} from '../../control/manager/problem-answer.js'
+import { type Facts, type Found, nodeProblemId, tasksProblemId } from '../../control/manager/problem-facts.js'
+import { listOf, span } from '../../model/host-measures.js'
+import { namespaceOf, qualifiedName } from '../../model/namespace.js'
+import type { Service } from '../../model/service.js'
+import type { Service as Shown } from '../../protocol/contract/service-state.js'
+import { servedMin } from '../usage/last-requests.js'
+import { entrancesOf } from './of-ports.js'
+
+/** Every site has some errors, and the loss of a task costs the requests that it held. */
+const errorsMin = 3
+const shareOfErrors = { warning: 0.05, critical: 0.5, ofFew: 0.25 } as const
+/** After this time without a request, earlier errors no longer tell the present state. */
+const silentMs = 60_000
+
+/** @param troubled The nodes that have a problem, by id. */
+export function ofErrors(facts: Facts, service: Service, shown: Shown, troubled: ReadonlyMap<string, Found>): Found | undefined {
+  const [{ view }, { id, spec }] = [facts, service]
+  const sample = recentErrors(facts, id) ?? lastErrors(facts, shown)
+  if (sample === undefined) return undefined
+  const { requests, errors, agoMs } = sample
+  const share = Math.min(1, errors / Math.max(requests, 1))
+  const hosts = [...new Set(spec.routes?.flatMap(({ host }) => host ?? []))]
+  const numbers = `${Math.round(100 * share)} % of ${Math.round(Math.max(requests, errors))} recent requests`
+  const nodes = troubled.size === 0 ? [] : [...view.runningOfService(id).keys()].filter((node) => troubled.has(node))
+  return {
+    id: `route/${id}`,
+    kind: 'route',
+    severity: share >= shareOfErrors.critical ? 'critical' : 'warning',
+    title: `${qualifiedName(service, spec.name)} answers with errors${hosts.length === 0 ? '' : ` at ${listOf(hosts)}`}`,
+    detail: `${numbers} ${hosts.length === 0 ? 'failed' : 'got a status of 500 or above, or no answer'}`,
+    remedy: `read its output with skein service logs ${spec.name}; skein why URL checks each step to a task`,
+    scope: namespaceOf(service),
+    service: id,
+    causes: [tasksProblemId(id), ...nodes.sort().map(nodeProblemId)],
+    asEffect: `${qualifiedName(service, spec.name)} failed ${numbers}`,
+    isLive: true,
+    ...(agoMs >= silentMs && { unknown: `no request has come for ${span(agoMs)}; send a few to find out` }),
+  }
+}
+
+function recentErrors({ requestsOf }: Facts, id: string) {
+  const { requests, errors } = requestsOf(id)
+  return Math.round(errors) >= errorsMin && errors >= shareOfErrors.warning * requests
+    ? { requests, errors, agoMs: 0 }
+    : undefined
+}
+
+/** A quiet service is judged by its last requests. A site whose last requests all failed stays listed through its silence. */
+function lastErrors({ lastRequestsOf, wallMs }: Facts, shown: Shown) {
+  const last = lastRequestsOf(shown.id)
+  if (last === undefined || Math.round(last.failed) < errorsMin || Math.round(last.servedSince) > 0) return undefined
+  const [requests, errors, agoMs] = [last.failed + last.served, last.failed, wallMs - last.atMs]
+  const keptMs = last.isMixed || entrancesOf(shown).length === 0 ? silentMs : unknownMsMax
+  return errors >= shareOfErrors.ofFew * requests && agoMs < keptMs && !isSwitchedOff(shown)
+    ? { requests, errors, agoMs }
+    : undefined
+}
+
+export function endOfErrors(facts: Facts, id: string): Answer {
+  return askService(facts, id, (shown) => {
+    const [{ requests, errors }, last] = [facts.requestsOf(id), facts.lastRequestsOf(id)]
+    const isLow = Math.round(errors) <= shareOfErrors.warning * requests
+    // A busy site may never have a moment without any error.
+    if (last && isLow && (Math.round(last.servedSince) >= servedMin || (last.isMixed && errors >= 1))) return recovered
+    if (entrancesOf(shown).length === 0 && !shown.ports?.length) return closed('the service no longer has a route or a port')
+    if (last === undefined || last.failed === 0) return unknown('this manager has seen too few of its requests')
+    const [agoMs, hasSuccess] = [facts.wallMs - last.atMs, last.isMixed || last.servedSince > 0]
+    if (agoMs < (hasSuccess || entrancesOf(shown).length === 0 ? silentMs : unknownMsMax))
+      return unknown('too few requests have succeeded since')
+    return closed(`too few requests have succeeded to tell, and none has come for ${span(agoMs)}`)
+  })
+}

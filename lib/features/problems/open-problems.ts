@@ -1,0 +1,93 @@
+/** Remembers the listed problems from look to look, and lets one go only with an answer. Pure. */
+
+import {
+  type Answer,
+  closed,
+  type End,
+  type Ending,
+  headOf,
+  unknown,
+  unknownMsMax,
+} from '../../control/manager/problem-answer.js'
+import type { Facts, Found, ProblemId, Topic } from '../../control/manager/problem-facts.js'
+import { namespaceOf } from '../../model/namespace.js'
+import type { Notice } from '../../model/problem.js'
+import type { Problem } from '../../protocol/contract/problems.js'
+import { type Dated, dated } from './list.js'
+
+interface Open {
+  readonly problem: Dated
+  readonly foundAtMs: number
+}
+
+export class OpenProblems {
+  readonly #open = new Map<string, Open>()
+  readonly #ends = new Map<string, End>()
+  readonly #endings: Record<Topic, Ending>
+  #sinceMs = new Map<string, number>()
+
+  constructor(endings: Record<Topic, Ending>) {
+    this.#endings = endings
+  }
+
+  /** The ids of all problems of the last look, including those within their grace time. */
+  seenIds(): Iterable<string> {
+    return this.#sinceMs.keys()
+  }
+
+  /** How a problem has ended. It is kept only while the webhook is owed that end. */
+  endOf(id: string): End | undefined {
+    return this.#ends.get(id)
+  }
+
+  /** Returns the problems that are found now, and the earlier ones whose state is unknown. */
+  look(facts: Facts, found: readonly Found[]): readonly Dated[] {
+    const notices = new Map(Array.from(facts.view.notices(), (notice) => [notice.id, notice]))
+    for (const [id, notice] of notices) if (!this.#open.has(id) && !this.#ends.has(id)) this.#inherit(facts, notice)
+    const cited = new Set(found.flatMap(({ causes = [] }) => causes))
+    const relevant = found
+      .filter(({ id, isOnlyCause }) => !isOnlyCause || cited.has(id))
+      .map((each) => (this.#open.has(each.id) ? { ...each, graceMs: 0 } : each))
+    const { problems, sinceMs } = dated(relevant, this.#sinceMs, facts.nowMs)
+    this.#sinceMs = sinceMs
+    for (const problem of problems) this.#open.set(problem.id, { problem, foundAtMs: facts.nowMs })
+    const doubted = [...this.#open.values()].flatMap((open) => (sinceMs.has(open.problem.id) ? [] : this.#follow(facts, open)))
+    for (const id of this.#ends.keys()) if (!notices.has(id) || this.#open.has(id)) this.#ends.delete(id)
+    return [...problems, ...doubted]
+  }
+
+  /** A notice does not tell `default` from the cluster itself, so only the notice of a service is shown in `default`. */
+  #inherit({ view, nowMs }: Facts, { id, kind, severity, title, sinceMs, namespace }: Notice): void {
+    const service = view.service(headOf(id)[1])
+    const problem: Dated = {
+      ...({ kind, severity } as Pick<Problem, 'kind' | 'severity'>),
+      id: id as ProblemId,
+      title,
+      detail: '',
+      remedy: "see the webhook's message about it",
+      sinceMs,
+      ...(service ? { scope: namespaceOf(service), service: service.id } : namespace && { scope: namespace }),
+    }
+    this.#open.set(id, { problem, foundAtMs: nowMs })
+    this.#sinceMs.set(id, sinceMs)
+  }
+
+  #follow(facts: Facts, open: Open): readonly Dated[] {
+    const [{ problem }, answer] = [open, answerFor(facts, open, this.#endings)]
+    if (answer.is === 'unknown') {
+      this.#sinceMs.set(problem.id, problem.sinceMs)
+      return [{ ...problem, unknown: answer.why, ...(answer.cause && { causes: [answer.cause] }) }]
+    }
+    this.#open.delete(problem.id)
+    this.#ends.set(problem.id, answer)
+    return []
+  }
+}
+
+function answerFor(facts: Facts, { problem, foundAtMs }: Open, endings: Record<Topic, Ending>): Answer {
+  const [[topic, subject], absentMs] = [headOf(problem.id), facts.nowMs - foundAtMs]
+  if (!Object.hasOwn(endings, topic)) return closed("the leader's release has no such check")
+  const answer = endings[topic as Topic](facts, subject, problem.sinceMs)
+  if (answer.is === 'unknown' && absentMs >= unknownMsMax) return closed(`nothing has been known for a day: ${answer.why}`)
+  return answer.is === 'recovered' && absentMs < (problem.relapseMs ?? 0) ? unknown('it has not run for long enough yet') : answer
+}

@@ -1,0 +1,109 @@
+/** Says why slots of a service have no working task. It reads the census, and never the steady slots without a failure. Pure. */
+
+import type { Facts } from '../../control/manager/problem-facts.js'
+import { isCurrent, isSuspended, slotEnd } from '../../control/orchestrator/index.js'
+import { isFailing } from '../../model/health.js'
+import type { Service } from '../../model/service.js'
+import { endedWithNode, isTerminal, ranAtMostMs, rank, settledMs, type Task, wasDisplaced } from '../../model/task.js'
+import { waitsForData } from '../../model/volume.js'
+import { homesOfTask } from '../../protocol/store/nouns/volume/queries.js'
+
+/** The most telling first. `looping`: the task runs now, but its last attempts have crashed. `node`: a node is the cause. */
+export const troubleKinds = ['exhausted', 'failing', 'data', 'unhealthy', 'looping', 'pending', 'node', 'starting'] as const
+
+export interface SlotTrouble {
+  readonly kind: (typeof troubleKinds)[number]
+  /** The attempt that shows the reason. */
+  readonly task: Task
+  readonly sinceMs?: number
+  /** For the kind `node`. */
+  readonly node?: string
+  /** For a loop: the present task has outlived its predecessor, but has not settled yet. */
+  readonly isOnTrial?: boolean
+  /** For repeated crashes: how long a task must run to outlive them. */
+  readonly relapseMs?: number
+}
+
+/** Bounds the slots of one look, which cost 2 µs each. A service gets an equal share of them, within its own bounds. */
+export const slotsRead = { all: 10_000, least: 20, most: 1_000 } as const
+/** Crashes that lie further apart are no loop. */
+const loopMs = 600_000
+/** A task in a loop may have recovered once it has run this much longer than twice its last attempt. After `settledMs` it has. */
+const outlivedMs = 10_000
+/** Work that repeats on purpose runs, or pauses, at least this long. */
+const repeatMs = 10_000
+
+export function slotsForEach({ view }: Facts): number {
+  const unsettled = [...view.services()].filter(({ id }) => view.census(id).unsteady.size > slotsRead.least).length
+  return Math.max(slotsRead.least, Math.min(slotsRead.most, slotsRead.all / Math.max(1, unsettled)))
+}
+
+/**
+ * Slots with a recent failure are read first, so that a mass start hides none.
+ * @param isTroubled Whether a node has a problem of its own.
+ */
+export function troublesOf(facts: Facts, service: Service, slotsMax: number, isTroubled: (node: string) => boolean) {
+  const { failures, unsteady } = facts.view.census(service.id)
+  const slots = new Set<number>()
+  for (const { slot, observedAtMs } of failures)
+    if (facts.nowMs - observedAtMs < loopMs && slots.add(slot).size >= slotsMax) break
+  for (const slot of unsteady) if (slots.add(slot).size >= 2 * slotsMax) break
+  const all = [...slots].sort((a, b) => a - b).map((slot) => ofSlot(facts, service, slot, isTroubled))
+  return { troubles: all.filter((each) => typeof each === 'object'), finished: all.filter((each) => each === 'finished').length }
+}
+
+function ofSlot(
+  { view, nowMs }: Facts,
+  service: Service,
+  slot: number,
+  isTroubled: (node: string) => boolean,
+): SlotTrouble | 'finished' | undefined {
+  const tasks = [...view.tasksOfSlot(service.id, slot)]
+  const live = tasks.filter(({ observed, desired }) => !isTerminal(observed) && rank(desired) <= rank('running'))
+  const task = live.find(({ observed }) => observed === 'running') ?? live.at(-1) ?? tasks.at(-1)
+  if (task === undefined || task.desired === 'remove' || isSuspended(view, task)) return undefined
+  const isLive = live.length > 0
+  const earlier = tasks.filter(({ generation }) => generation < task.generation || (!isLive && generation === task.generation))
+  const crashes = earlier.slice(
+    earlier.findLastIndex(
+      (each) => !hasCrashed(each, service) || (each.specVersion !== task.specVersion && !isCurrent(view, each)),
+    ) + 1,
+  )
+  const [first, last] = [crashes[0], crashes.at(-1)]
+  const isLoop =
+    last !== undefined && crashes.filter(({ observed }) => observed !== 'rejected').length > 1 && ranAtMostMs(last) < loopMs
+  const relapseMs = isLoop ? 2 * ranAtMostMs(last) : 0
+  if (isLive && task.observed === 'running') {
+    if (isTroubled(task.node ?? '')) return undefined
+    if (isFailing(task)) return { kind: 'unhealthy', task }
+    const beyondMs = nowMs - task.observedAtMs - relapseMs
+    if (!isLoop || beyondMs > settledMs) return undefined
+    const loop = { kind: 'looping', task: last, sinceMs: (first ?? last).observedAtMs } as const
+    return beyondMs > outlivedMs ? { ...loop, isOnTrial: true } : { ...loop, relapseMs }
+  }
+  const end = isLive ? undefined : slotEnd(view, service.id, slot)
+  if (end?.kind === 'finished') return 'finished'
+  if (end !== undefined) return { kind: 'exhausted', task: end.task, sinceMs: (first ?? end.task).observedAtMs }
+  const sinceMs = isLive ? task.createdAtMs : task.observedAtMs
+  const homes = task.node === undefined || !isLive ? homesOfTask(view, task).map(({ node }) => node) : []
+  const node = [task.node, earlier.at(-1)?.node, ...homes].find((each) => each !== undefined && isTroubled(each))
+  if (node !== undefined) return { kind: 'node', task, node, sinceMs }
+  if (waitsForData(task.message)) return { kind: 'data', task, sinceMs }
+  if (first !== undefined && last !== undefined && (task.observed !== 'pending' || task.desired === 'ready'))
+    return { kind: 'failing', task: last, sinceMs: first.observedAtMs, relapseMs }
+  // A task that completes and is restarted repeats on purpose.
+  if (earlier.at(-1)?.observed === 'complete' && task.desired === 'ready') return 'finished'
+  return { kind: task.observed === 'pending' ? 'pending' : 'starting', task, sinceMs }
+}
+
+/** True if an attempt ended through its own fault. A server has no reason to exit, even with 0. */
+function hasCrashed(attempt: Task, { spec }: Service): boolean {
+  if (wasDisplaced(attempt) || endedWithNode(attempt)) return false
+  if (attempt.observed !== 'complete') return attempt.observed === 'failed' || attempt.observed === 'rejected'
+  if (spec.mode?.job !== undefined) return false
+  return isServer(spec) || Math.max(ranAtMostMs(attempt), spec.restart?.delayMs ?? 0) < repeatMs
+}
+
+export function isServer({ ports = [], routes = [] }: Service['spec']): boolean {
+  return ports.length + routes.length > 0
+}

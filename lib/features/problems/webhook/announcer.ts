@@ -1,0 +1,79 @@
+/** Sends the changes that are due, one message at a time, and records each delivery. */
+
+import type { Clock } from '../../../base/clock.js'
+import type { Notice } from '../../../model/problem.js'
+import type { Problem } from '../../../protocol/contract/problems.js'
+import { type Change, Episodes, noticeOf } from './episodes.js'
+
+/** Where the problems are recorded whose end the receiver is owed. */
+export interface NoticeBook {
+  notices(): readonly Notice[]
+  record(began: readonly Notice[], ended: readonly string[]): Promise<unknown>
+}
+
+export interface AnnouncerWorld {
+  readonly clock: Clock
+  readonly book: NoticeBook
+  /** Resolves with whether the receiver has taken the message. Never rejects. */
+  send(changes: readonly Change[]): Promise<boolean>
+}
+
+/** The pause after a message. It doubles with each failure in a row. Slack takes one message a second. */
+const pauseMs = { first: 2_000, max: 60_000 } as const
+
+export class Announcer {
+  readonly #world: AnnouncerWorld
+  readonly #episodes: Episodes
+  /** Delivered, and not on record yet. Only the record is tried again, so that the receiver gets no repeat. */
+  #unrecorded: readonly Change[] = []
+  #work: Promise<void> | undefined
+  #failures = 0
+  #nextAtMs = Number.NEGATIVE_INFINITY
+
+  constructor(world: AnnouncerWorld) {
+    this.#world = world
+    this.#episodes = new Episodes(world.clock.now())
+  }
+
+  /** Resolves when no delivery is under way. */
+  get idle(): Promise<void> {
+    return this.#work ?? Promise.resolve()
+  }
+
+  /** Returns at once, however slow the receiver is. The parameters are those of `Episodes.observe` and `Episodes.due`. */
+  step(listed: readonly Problem[], present: ReadonlySet<string>, reasons?: ReadonlyMap<string, string>): void {
+    const { clock, book } = this.#world
+    this.#episodes.observe(listed, present, book.notices(), clock.now())
+    if (this.#work !== undefined || clock.now() < this.#nextAtMs) return
+    const changes = this.#episodes.due(book.notices(), reasons)
+    if (changes.length === 0 && this.#unrecorded.length === 0) return
+    this.#work = this.#deliver(changes).then((isDone) => {
+      this.#failures = isDone ? 0 : this.#failures + 1
+      this.#nextAtMs = clock.now() + Math.min(pauseMs.first * 2 ** Math.max(0, this.#failures - 1), pauseMs.max)
+      this.#work = undefined
+    })
+  }
+
+  /** Ends the pause after a failure, because the receiver has just taken a test. */
+  retrySoon(): void {
+    this.#nextAtMs = Number.NEGATIVE_INFINITY
+  }
+
+  async #deliver(changes: readonly Change[]): Promise<boolean> {
+    if (this.#unrecorded.length === 0) {
+      if (!(await this.#world.send(changes))) return false
+      this.#unrecorded = changes
+    }
+    const began = this.#unrecorded.flatMap((change) => (change.type === 'began' ? noticeOf(change.problem) : []))
+    const ended = this.#unrecorded.flatMap((change) => (change.type === 'ended' ? change.notice.id : []))
+    try {
+      await this.#world.book.record(began, ended)
+    } catch {
+      // The leader has lost its majority, or the disk is full. The next step tries again.
+      return false
+    }
+    this.#episodes.close(ended)
+    this.#unrecorded = []
+    return true
+  }
+}

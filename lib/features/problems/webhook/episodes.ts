@@ -1,0 +1,119 @@
+/**
+ * Decides when the webhook learns of a problem's beginning and of its end. Pure.
+ *
+ * An episode begins once its problem has been present for `beginMs` in all, and ends once the problem has been absent for a hold
+ * time. The hold time doubles with each return of the problem, so a flapping problem soon is one long episode.
+ */
+
+import type { Notice } from '../../../model/problem.js'
+import type { Problem } from '../../../protocol/contract/problems.js'
+
+export const times = {
+  /** Longer than a restart of a task or an election, which need nobody's attention. */
+  beginMs: 10_000,
+  holdMs: 10_000,
+  holdMsMax: 600_000,
+  /** A problem that stays away this long has stopped flapping. */
+  calmMs: 1_800_000,
+  /** A new leader must learn again what its predecessor knew, such as the errors of routes, before absence means anything. */
+  warmUpMs: 20_000,
+  /** An episode that is over, and whose beginning could not be delivered, is dropped after this time. */
+  undeliveredMs: 3_600_000,
+} as const
+
+/** Bounds the memory while the receiver is down, and the notices in the store. Further problems wait for a place. */
+export const episodesMax = 2_000
+const changesMax = 50
+
+export type Change =
+  | { readonly type: 'began'; readonly problem: Problem }
+  | { readonly type: 'ended'; readonly notice: Notice; readonly absentForMs: number; readonly reason?: string | undefined }
+
+interface Episode {
+  /** Undefined for a notice of an earlier leader, until the problem is seen. */
+  problem: Problem | undefined
+  presentMs: number
+  /** How long the problem has been critical since it last was a warning. */
+  criticalMs?: number
+  lastSeenMs: number
+}
+
+export class Episodes {
+  readonly #open = new Map<string, Episode>()
+  /** The problems that have ended lately, with the hold time of their next episode. */
+  readonly #ended = new Map<string, { readonly atMs: number; readonly holdMs: number }>()
+  readonly #warmAtMs: number
+  #lookedAtMs: number
+
+  constructor(nowMs: number) {
+    this.#warmAtMs = nowMs + times.warmUpMs
+    this.#lookedAtMs = nowMs
+  }
+
+  /**
+   * @param listed The list of problems.
+   * @param present The ids of all problems, including those that are now part of another entry. They have not ended.
+   */
+  observe(listed: readonly Problem[], present: ReadonlySet<string>, notices: readonly Notice[], nowMs: number): void {
+    const noticed = new Set(notices.map(({ id }) => id))
+    for (const id of noticed) if (!this.#open.has(id)) this.#open.set(id, { problem: undefined, presentMs: 0, lastSeenMs: nowMs })
+    for (const problem of listed) {
+      const episode = this.#open.get(problem.id)
+      if (episode === undefined) {
+        if (this.#open.size < episodesMax) this.#open.set(problem.id, { problem, presentMs: 0, lastSeenMs: nowMs })
+        continue
+      }
+      episode.problem = problem
+      // Doubt keeps an episode open, but wakes nobody.
+      const lastedMs = episode.lastSeenMs === this.#lookedAtMs && problem.unknown === undefined ? nowMs - this.#lookedAtMs : 0
+      episode.presentMs += lastedMs
+      episode.criticalMs = problem.severity === 'critical' ? (episode.criticalMs ?? 0) + lastedMs : 0
+    }
+    for (const [id, episode] of this.#open) {
+      if (present.has(id)) episode.lastSeenMs = nowMs
+      const keptMs = episode.presentMs >= times.beginMs ? times.undeliveredMs : times.holdMs
+      if (!noticed.has(id) && nowMs - episode.lastSeenMs >= keptMs) this.#open.delete(id)
+    }
+    for (const [id, { atMs }] of this.#ended) if (nowMs - atMs > times.calmMs && !this.#open.has(id)) this.#ended.delete(id)
+    this.#lookedAtMs = nowMs
+  }
+
+  /**
+   * What the next message should say. It stays due until `notices` shows its delivery.
+   * @param reasons By id, why problems were closed without evidence of recovery.
+   */
+  due(notices: readonly Notice[], reasons?: ReadonlyMap<string, string>): readonly Change[] {
+    const nowMs = this.#lookedAtMs
+    const sentAs = new Map(notices.map(({ id, severity }) => [id, severity]))
+    const began = [...this.#open].flatMap(([id, { problem, presentMs, criticalMs = 0 }]): Change[] => {
+      // A receiver may wake somebody only for critical problems, so a warning that turns critical begins again.
+      const unsentMs = !sentAs.has(id) ? presentMs : sentAs.get(id) === 'critical' ? 0 : criticalMs
+      return problem !== undefined && unsentMs >= times.beginMs ? [{ type: 'began', problem }] : []
+    })
+    const ended = notices.flatMap((notice): Change[] => {
+      const absentForMs = nowMs - (this.#open.get(notice.id)?.lastSeenMs ?? nowMs)
+      return nowMs >= this.#warmAtMs && absentForMs >= this.#holdMs(notice.id)
+        ? [{ type: 'ended', notice, absentForMs, reason: reasons?.get(notice.id) }]
+        : []
+    })
+    const isCritical = (change: Change): number => Number(change.type === 'began' && change.problem.severity === 'critical')
+    return [...began.sort((a, b) => isCritical(b) - isCritical(a)), ...ended].slice(0, changesMax)
+  }
+
+  /** Call once the ends of these problems are on record. */
+  close(ids: readonly string[]): void {
+    for (const id of ids) {
+      const holdMs = Math.min(2 * this.#holdMs(id), times.holdMsMax)
+      this.#open.delete(id)
+      if (this.#ended.size < episodesMax || this.#ended.has(id)) this.#ended.set(id, { atMs: this.#lookedAtMs, holdMs })
+    }
+  }
+
+  #holdMs(id: string): number {
+    return this.#ended.get(id)?.holdMs ?? times.holdMs
+  }
+}
+
+export function noticeOf({ id, kind, severity, title, since, namespace }: Problem): Notice {
+  return { id, kind, severity, title, sinceMs: since.getTime(), ...(namespace !== undefined && { namespace }) }
+}

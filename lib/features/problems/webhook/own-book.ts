@@ -1,0 +1,40 @@
+/** The notice of a lost quorum. The store cannot take it then, so the manager that sent it keeps it on its own disk. */
+
+import { makeKey, type Storage } from '../../../base/storage/index.js'
+import type { Notice } from '../../../model/problem.js'
+import type { NoticeBook } from './announcer.js'
+
+const key = makeKey('webhook', 'quorum')
+
+export class OwnBook implements NoticeBook {
+  readonly #storage: Storage
+  readonly #receiver: string
+  #notices: readonly Notice[] = []
+
+  private constructor(storage: Storage, receiver: string) {
+    this.#storage = storage
+    this.#receiver = receiver
+  }
+
+  /** A record that cannot be read, or that is for another receiver, counts as none. */
+  static async open(storage: Storage, receiver: string): Promise<OwnBook> {
+    const book = new OwnBook(storage, receiver)
+    const stored = await storage
+      .get(key)
+      .then((bytes) => bytes && (JSON.parse(Buffer.from(bytes).toString()) as { receiver: string; notices: Notice[] }))
+      .catch(() => undefined)
+    if (stored?.receiver === receiver) book.#notices = stored.notices
+    return book
+  }
+
+  notices(): readonly Notice[] {
+    return this.#notices
+  }
+
+  /** There is only one such problem, so a delivery either begins it or ends it. */
+  async record(began: readonly Notice[]): Promise<void> {
+    this.#notices = began
+    const value = Buffer.from(JSON.stringify({ receiver: this.#receiver, notices: began }))
+    await this.#storage.batch([began.length === 0 ? { type: 'delete', key } : { type: 'put', key, value }], { sync: true })
+  }
+}

@@ -1,0 +1,146 @@
+/**
+ * Reports to one receiver from one manager. The leader reports all problems, and records each delivery in the store for its
+ * successor. The loss of the quorum is reported by the surviving manager with the lowest id, which also sends its end. If that
+ * manager may be gone, the next leader sends the end.
+ */
+
+import type { Clock } from '../../../base/clock.js'
+import type { Storage } from '../../../base/storage/index.js'
+import type { AlarmState, WebhookSpec } from '../../../protocol/contract/problems.js'
+import type { Store } from '../../../protocol/store/store.js'
+import type { ProblemDesk } from '../desk.js'
+import { listFor } from '../list.js'
+import { Announcer, type NoticeBook } from './announcer.js'
+import { type Change, times } from './episodes.js'
+import { messageOfChanges, type Sender, testMessage } from './message.js'
+import { OwnBook } from './own-book.js'
+import { post } from './post.js'
+
+export interface ReporterWorld {
+  readonly clock: Clock
+  readonly store: Pick<Store, 'view' | 'submit'>
+  readonly storage: Storage
+  readonly desk: Pick<ProblemDesk, 'isLed' | 'look' | 'seenIds' | 'endOf' | 'regainedAtMs' | 'lacksVoter'>
+  readonly node: string
+  readonly stopping: AbortSignal
+  /** Aborts when this manager's leadership ends. Undefined unless it leads. */
+  term(): AbortSignal | undefined
+  sender(): Sender
+  spec(): WebhookSpec | undefined
+  /** The answers of the other managers that can be reached, by node id. Never rejects. */
+  alarmsOfOthers(): Promise<ReadonlyMap<string, AlarmState>>
+  /** Receives the outcome of each message. */
+  sent(failure: string | undefined): void
+}
+
+const everything = { seesCluster: true }
+
+export class Reporter {
+  readonly receiver: string
+  readonly #world: ReporterWorld
+  readonly #ownBook: OwnBook
+  readonly #alarm: Announcer
+  /** The end of an outage whose sender is not among the managers that answer. */
+  #unclaimedAtMs: number | undefined
+  #leading: { readonly term: AbortSignal; readonly announcer: Announcer } | undefined
+
+  private constructor(world: ReporterWorld, receiver: string, book: OwnBook) {
+    this.#world = world
+    this.receiver = receiver
+    this.#ownBook = book
+    this.#alarm = this.#announcer(book)
+  }
+
+  static async open(world: ReporterWorld, receiver: string): Promise<Reporter> {
+    return new Reporter(world, receiver, await OwnBook.open(world.storage, receiver))
+  }
+
+  get hasRaisedAlarm(): boolean {
+    return this.#ownBook.notices().length > 0
+  }
+
+  get idle(): Promise<unknown> {
+    return Promise.all([this.#alarm.idle, this.#leading?.announcer.idle])
+  }
+
+  async step(): Promise<void> {
+    const { desk, store } = this.#world
+    const term = this.#world.term()
+    if (!desk.isLed) {
+      const isMine = this.hasRaisedAlarm || (await this.#isFirstSurvivor())
+      const lost = isMine ? listFor(desk.look(), everything).filter(({ id }) => id === 'quorum') : []
+      return this.#alarm.step(lost, new Set(lost.map(({ id }) => id)))
+    }
+    this.#alarm.step([], new Set())
+    if (term === undefined) return
+    const isNewTerm = this.#leading?.term !== term
+    if (this.#leading?.term !== term) this.#leading = { term, announcer: this.#announcer(this.#storeBook(term)) }
+    const all = desk.look().filter(({ id }) => id !== 'webhook')
+    const listed = listFor(all, everything)
+    const [present, reasons] = [new Set(desk.seenIds()), new Map<string, string>()]
+    for (const { id } of store.view().notices()) {
+      const end = desk.endOf(id)
+      if (end === undefined) present.add(id)
+      else if (end.is === 'closed') reasons.set(id, end.reason)
+    }
+    this.#leading.announcer.step(listed, present, reasons)
+    await this.#adoptAlarm(isNewTerm)
+  }
+
+  /** Resolves with the reason of a failure. */
+  async test(): Promise<string | undefined> {
+    const failure = await this.#post(testMessage(this.#world.sender()))
+    if (failure === undefined) this.#leading?.announcer.retrySoon()
+    return failure
+  }
+
+  /**
+   * Only its sender knows of an alarm. If a manager stays away after an outage, the leader assumes that this manager has raised one.
+   * An end without a beginning harms less than an alarm that never ends.
+   */
+  async #adoptAlarm(isNewTerm: boolean): Promise<void> {
+    const { clock, desk, alarmsOfOthers } = this.#world
+    if (isNewTerm) {
+      const mayBeOwed = clock.now() - desk.regainedAtMs < times.holdMs && desk.lacksVoter && !this.hasRaisedAlarm
+      const isUnclaimed = mayBeOwed && ![...(await alarmsOfOthers()).values()].includes('raised')
+      this.#unclaimedAtMs = isUnclaimed ? clock.now() : undefined
+    }
+    if (this.#unclaimedAtMs === undefined || clock.now() - this.#unclaimedAtMs < times.warmUpMs) return
+    const sinceMs = clock.wallMs() - (clock.now() - this.#unclaimedAtMs)
+    this.#unclaimedAtMs = undefined
+    if (desk.lacksVoter)
+      await this.#ownBook.record([
+        { id: 'quorum', kind: 'quorum', severity: 'critical', title: 'The cluster has no quorum', sinceMs },
+      ])
+  }
+
+  /** A manager that still has a leader shows that only this one is cut off, which the leader reports. */
+  async #isFirstSurvivor(): Promise<boolean> {
+    const others = [...(await this.#world.alarmsOfOthers())]
+    return !others.some(
+      ([node, state]) => state === 'led' || state === 'raised' || (state === 'ready' && node < this.#world.node),
+    )
+  }
+
+  #announcer(book: NoticeBook): Announcer {
+    const { clock, sender } = this.#world
+    const send = async (changes: readonly Change[]) => (await this.#post(messageOfChanges(changes, sender()))) === undefined
+    return new Announcer({ clock, book, send })
+  }
+
+  #storeBook(signal: AbortSignal): NoticeBook {
+    const [{ store }, { receiver }] = [this.#world, this]
+    return {
+      notices: () => [...store.view().notices()],
+      record: (began, ended) => store.submit([{ op: 'webhook.delivered', receiver, began, ended }], { by: 'leader', signal }),
+    }
+  }
+
+  async #post(body: string): Promise<string | undefined> {
+    const { clock, stopping, spec, sent } = this.#world
+    const target = spec()
+    const failure = target === undefined ? 'the stored URL cannot be read' : await post(target, body, clock, stopping)
+    if (!stopping.aborted) sent(failure)
+    return failure
+  }
+}

@@ -1,0 +1,155 @@
+/** Sends the jobs of one queue object. One call is in flight at a time, which keeps their order and gathers the next call. */
+import { whenAborted } from '../../base/abort.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { makeId } from '../../base/ids.js'
+import type { NewJob } from '../../model/queue.js'
+import type { CallHead } from '../../protocol/contract/call.js'
+import type { Result } from '../../protocol/contract/control.js'
+import { callClockOf, type HolderWorld } from '../coordination/world.js'
+import { fitting, soon } from './batch.js'
+import type { KeyChanges, Weight } from './input.js'
+
+/** What is added atomically. */
+export interface Addition extends Weight {
+  readonly jobs: readonly NewJob[]
+  /** Whether each job replaces its namesake. */
+  readonly replaces: readonly boolean[]
+  readonly keys: KeyChanges | undefined
+  readonly head: CallHead
+  /** It needs a command of its own, because it has keys or the app's request id. */
+  readonly isAlone: boolean
+}
+
+interface Pending extends Weight {
+  readonly addition: Addition
+  readonly endMs: number
+  isAlone: boolean
+  state: 'unsent' | 'sent' | 'settled'
+  settle(outcome: { readonly news: readonly boolean[] } | { readonly error: unknown }): void
+}
+
+export class Adder {
+  readonly #world: HolderWorld
+  readonly #queue: string
+  #pending: Pending[] = []
+  #isSending = false
+  #knowsReplace = false
+
+  constructor(world: HolderWorld, queue: string) {
+    this.#world = { ...world, clock: callClockOf(world) }
+    this.#queue = queue
+  }
+
+  /** Resolves with whether each job is new. */
+  add(addition: Addition): Promise<readonly boolean[]> {
+    const [{ clock }, { items, bytes, isAlone, head }] = [this.#world, addition]
+    return new Promise((resolve, reject) => {
+      let unlisten: (() => void) | undefined
+      const settle: Pending['settle'] = (outcome) => {
+        pending.state = 'settled'
+        cancel()
+        unlisten?.()
+        if ('news' in outcome) resolve(outcome.news)
+        else reject(outcome.error)
+      }
+      const pending: Pending = { addition, items, bytes, isAlone, endMs: clock.now() + head.deadlineMs, state: 'unsent', settle }
+      const cancel = clock.after(head.deadlineMs, () => settle({ error: this.#late(pending) }))
+      if (head.signal !== undefined) unlisten = whenAborted(head.signal, () => settle({ error: this.#aborted(head) }))
+      this.#pending.push(pending)
+      if (this.#isSending) return
+      this.#isSending = true
+      soon(() => void this.#sendAll())
+    })
+  }
+
+  async #sendAll(): Promise<void> {
+    const batch = this.#pending.splice(0, this.#nextLength()).filter(({ state }) => state === 'unsent')
+    if (batch.length > 0) await this.#send(batch)
+    // The callers that were just answered may add again, and belong into the next call.
+    if (this.#pending.length > 0) soon(() => void this.#sendAll())
+    else this.#isSending = false
+  }
+
+  /** A manager of 0.5.0 refuses a whole call that has `replace`. So other jobs share such a call only after one has succeeded. */
+  #nextLength(): number {
+    const length = fitting(this.#pending)
+    if (this.#knowsReplace) return length
+    const kinds = this.#pending.slice(0, length).map(({ addition }) => addition.replaces.includes(true))
+    return kinds.includes(!kinds[0]) ? kinds.indexOf(!kinds[0]) : length
+  }
+
+  async #send(batch: readonly Pending[]): Promise<void> {
+    const { caller, clock, random } = this.#world
+    const commands = commandsOf(batch)
+    const entries = commands.map((parts) => {
+      const { head, keys } = (parts[0] as Pending).addition
+      const jobs = parts.flatMap(({ addition }) => addition.jobs)
+      const replace = positionsToReplace(parts)
+      return {
+        requestId: parts[0]?.isAlone ? head.requestId : makeId(random),
+        jobs,
+        ...(keys && { keys }),
+        ...(replace && { replace }),
+      }
+    })
+    for (const pending of batch) pending.state = 'sent'
+    const deadlineMs = Math.max(1, Math.max(...batch.map(({ endMs }) => endMs)) - clock.now())
+    try {
+      const answers = await caller.call('queues.add', { queue: this.#queue, entries }, { requestId: makeId(random), deadlineMs })
+      this.#knowsReplace ||= entries.some(({ replace }, at) => replace !== undefined && Array.isArray(answers[at]))
+      const again = commands.flatMap((parts, at) => deliver(parts, answers[at] as Result<'queues.add'>[number]))
+      if (again.length > 0) this.#pending = [...again, ...this.#pending]
+    } catch (error) {
+      const isOpen = isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN')
+      for (const pending of batch) pending.settle({ error: isOpen ? this.#unknown(pending, error) : error })
+    }
+  }
+
+  #late(pending: Pending): SkeinError {
+    if (pending.state === 'sent') return this.#unknown(pending)
+    const timeoutMs = pending.addition.head.deadlineMs
+    const words = `queue ${this.#queue}: add: earlier jobs were still being sent after ${timeoutMs} ms; nothing was added`
+    return new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'queues.add', timeoutMs })
+  }
+
+  #unknown({ addition }: Pending, cause?: unknown): SkeinError {
+    const { requestId } = addition.head
+    const words = `queue ${this.#queue}: add: no answer came; it may have happened. A retry with requestId ${requestId} is safe`
+    return new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', words, { requestId }, { cause })
+  }
+
+  #aborted({ signal }: CallHead): SkeinError {
+    const cause: unknown = signal?.reason
+    return new SkeinError('ERR_SKEIN_ABORTED', `queue ${this.#queue}: add: aborted`, { what: 'queues.add' }, { cause })
+  }
+}
+
+function positionsToReplace(parts: readonly Pending[]): readonly number[] | undefined {
+  if (!parts.some(({ addition }) => addition.replaces.includes(true))) return undefined
+  return parts.flatMap(({ addition }) => addition.replaces).flatMap((replaces, at) => (replaces ? at : []))
+}
+
+/** Neighbours share a command, unless they must be alone. */
+function commandsOf(batch: readonly Pending[]): readonly (readonly Pending[])[] {
+  const commands: Pending[][] = []
+  for (const pending of batch) {
+    const last = commands.at(-1)
+    if (last === undefined || pending.isAlone || last[0]?.isAlone) commands.push([pending])
+    else last.push(pending)
+  }
+  return commands
+}
+
+/** Returns the parts to send again. When a shared command is refused, some of its parts may still fit by themselves. */
+function deliver(parts: readonly Pending[], answer: Result<'queues.add'>[number]): readonly Pending[] {
+  if (!('code' in answer)) {
+    let at = 0
+    for (const { addition, settle } of parts) {
+      settle({ news: answer.slice(at, at + addition.jobs.length) })
+      at += addition.jobs.length
+    }
+    return []
+  }
+  if (parts.length === 1) parts[0]?.settle({ error: new SkeinError(answer.code, answer.message, answer.detail) })
+  return parts.filter(({ state }) => state === 'sent').map((part) => Object.assign(part, { isAlone: true, state: 'unsent' }))
+}

@@ -1,0 +1,258 @@
+/** Runs a handler once, and decides how its attempt has ended. */
+
+import { AsyncResource } from 'node:async_hooks'
+import type { Clock } from '../../base/clock.js'
+import { messageOf, SkeinError } from '../../base/errors.js'
+import { packData, unpackData } from '../../base/wire/job-data.js'
+import { commitBytesMax, resultBytesMax } from '../../model/queue.js'
+import type { Params } from '../../protocol/contract/control.js'
+import type { Revocation, TakenJob } from '../../protocol/contract/queues.js'
+import { unexpected } from '../coordination/duty-options.js'
+import type { HeldLease } from '../coordination/held-lease.js'
+import { errorText, stackText } from './error-text.js'
+import { isFinal } from './final-error.js'
+import { type KeyChanges, keyChangesOf, tooLarge, weightOfKeys } from './input.js'
+import { JobSignal } from './job-signal.js'
+import type { Starter } from './starter.js'
+import type { Stopwatch } from './stopwatches.js'
+import type { Job } from './types.js'
+
+export type Ending = Omit<Params<'queues.exchange'>['ends'][number], 'id' | 'turn'>
+
+export interface AttemptWorld {
+  readonly queue: string
+  readonly clock: Clock
+  readonly starter: Starter
+  readonly handler: (job: Job<never>) => unknown
+  /** The async context in which `work` was called. */
+  readonly scope: AsyncResource
+  /** @param kind Warnings of one kind are limited in rate. */
+  readonly warn: (kind: string, id: string, words: string, stack?: string) => void
+}
+
+/** How long an aborted handler may take to return. Its job and its slot wait for that, so a longer time delays the retry. */
+export const graceMs = 1_000
+/** The same for a handler that has not seen the loss of its lease. It may still succeed, unless its own worker takes the job again. */
+const lateGraceMs = 5_000
+
+/** `over`: the handler has returned. */
+type AbortCause = 'timeout' | 'stop' | 'lease' | 'revoked' | 'over'
+
+const signalOf = Symbol('signal')
+/** All jobs share this getter. One in each object literal would cost more than the rest of an attempt. */
+const lazySignal = {
+  enumerable: true,
+  configurable: true,
+  get(this: { [signalOf](): AbortSignal }): AbortSignal {
+    return this[signalOf]()
+  },
+}
+
+export class Attempt {
+  readonly taken: TakenJob
+  readonly turn: string
+  /** A context of its own, because `AsyncLocalStorage.enterWith` changes the context in which it is called. */
+  readonly scope: AsyncResource
+  readonly #world: AttemptWorld
+  readonly #lease: HeldLease
+  readonly #ended: (attempt: Attempt, ending: Ending) => void
+  /** Made on first use, because a signal costs more than the rest of an attempt. */
+  #signal: JobSignal | undefined
+  #aborted: { readonly reason: unknown; readonly cause: AbortCause } | undefined
+  #keys: KeyChanges | undefined
+  #thrown: unknown
+  #watch: Stopwatch | undefined
+  #timers: (() => void)[] | undefined
+  #phase: 'new' | 'running' | 'over' = 'new'
+  #revokedAs: Revocation[2] | undefined
+
+  /** @param ended Called once, and again if the handler succeeds after its lease and its grace have ended. */
+  constructor(
+    world: AttemptWorld,
+    taken: TakenJob,
+    turn: string,
+    lease: HeldLease,
+    ended: (attempt: Attempt, ending: Ending) => void,
+  ) {
+    this.taken = taken
+    this.turn = turn
+    this.scope = world.scope.runInAsyncScope(newScope)
+    this.#world = world
+    this.#lease = lease
+    this.#ended = ended
+  }
+
+  /** Why the attempt has failed. */
+  get error(): unknown {
+    return this.#aborted?.cause === 'timeout' ? this.#aborted.reason : this.#thrown
+  }
+
+  start(): void {
+    // An earlier handler may have blocked the event loop beyond the lease.
+    if (!this.#lease.isLive()) this.withdraw()
+    if (this.#phase !== 'new') return
+    this.#phase = 'running'
+    void this.scope.runInAsyncScope(this.#run, this)
+  }
+
+  /** The handler has returned, or waits for the first time. */
+  started(): void {
+    this.#world.starter.stopwatches.charge(this.#watch, 'start')
+  }
+
+  /** Hands the job back, unless its handler has started. */
+  withdraw(): void {
+    if (this.#phase === 'new') this.#end({ outcome: 'unstarted' })
+  }
+
+  /** The attempt ends when the handler returns, or after its grace. */
+  abort(reason: unknown, cause: AbortCause): void {
+    this.withdraw()
+    if (this.#phase === 'over') return
+    this.#abortSignal(reason, cause)
+    const waitMs = cause === 'lease' && this.#maySucceed() ? lateGraceMs : graceMs
+    this.#after(waitMs, () => {
+      this.#warnOfHandler(waitMs, this.#maySucceed() ? 'the job may run again beside it' : 'its result and writes are dropped')
+      this.#end(this.#abortedEnding(', and the handler ignored its signal'))
+    })
+  }
+
+  /** A replacement, or the next job of a group, must not overlap with this handler. After the grace, only `hung` is called. */
+  revoke(why: Revocation[2], hung: () => void): void {
+    this.withdraw()
+    if (this.#phase === 'over' || this.#revokedAs === why) return
+    this.#revokedAs = why
+    const [{ queue }, [id, , , group]] = [this.#world, this.taken]
+    const reason = new SkeinError('ERR_SKEIN_JOB_CANCELLED', `the job was ${why}`, { queue, id })
+    this.#abortSignal(reason, 'revoked')
+    if (why === 'cancelled' && group === '') this.abort(reason, 'revoked')
+    else
+      this.#after(graceMs, () => {
+        this.#warnOfHandler(graceMs, `its ${group === '' ? 'replacement' : 'group'} waits for it, until a cancel with force`)
+        hung()
+      })
+  }
+
+  /** Never rejects. */
+  async #run(): Promise<void> {
+    const [{ handler, starter }, [id, data, attempt, group, timeoutMs]] = [this.#world, this.taken]
+    this.#watch = starter.stopwatches.begin(timeoutMs)
+    if (timeoutMs > 0) this.#timeOutAfter(timeoutMs)
+    try {
+      const job = {
+        id,
+        data: unpackData(data) as never,
+        attempt,
+        group: group === '' ? undefined : group,
+        commit: (...[checks, writes]: Parameters<Job['commit']>) => this.#stage({ checks, writes }),
+        [signalOf]: () => this.#ownSignal(),
+      }
+      const value = await handler(Object.defineProperty(job, 'signal', lazySignal) as typeof job & Job<never>)
+      starter.stopwatches.charge(this.#watch, 'unknown')
+      // A handler that blocks the event loop returns before the timer can fire.
+      const isOverdue = this.#leftMs() < 0
+      if (isOverdue) this.#timeOut()
+      this.#end(!isOverdue && this.#maySucceed() ? this.#completion(value) : this.#abortedEnding())
+    } catch (error) {
+      starter.stopwatches.charge(this.#watch, 'unknown')
+      this.#end(this.#maySucceed() ? this.#failure(error) : this.#abortedEnding())
+    }
+  }
+
+  #maySucceed(): boolean {
+    return this.#aborted === undefined || (this.#aborted.cause === 'lease' && !this.#signal?.isSeen)
+  }
+
+  #after(delayMs: number, act: () => void): void {
+    this.#timers ??= []
+    this.#timers.push(this.#world.clock.after(delayMs, act))
+  }
+
+  #leftMs(): number {
+    return this.#watch === undefined
+      ? Number.POSITIVE_INFINITY
+      : this.taken[4] - this.#world.starter.stopwatches.elapsedMs(this.#watch)
+  }
+
+  #timeOutAfter(delayMs: number): void {
+    this.#after(delayMs, () => (this.#leftMs() >= 1 ? this.#timeOutAfter(this.#leftMs()) : this.#timeOut()))
+  }
+
+  #timeOut(): void {
+    const timeoutMs = this.taken[4]
+    const words = `the attempt took longer than its timeoutMs of ${timeoutMs}`
+    this.abort(new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'job', timeoutMs }), 'timeout')
+  }
+
+  #ownSignal(): AbortSignal {
+    this.#signal ??= new JobSignal(() => {
+      if (!this.#lease.isLive() && this.#phase === 'running') this.#abortSignal(this.#lease.signal.reason, 'lease')
+    })
+    if (this.#aborted !== undefined) this.#signal.abort(this.#aborted.reason)
+    return this.#signal.signal
+  }
+
+  #abortSignal(reason: unknown, cause: AbortCause): void {
+    if (this.#aborted !== undefined) return
+    this.#aborted = { reason, cause }
+    this.scope.runInAsyncScope(() => this.#signal?.abort(reason))
+  }
+
+  #warnOfHandler(afterMs: number, consequence: string): void {
+    const words = `the handler ignores its signal: it still runs ${afterMs} ms after the abort (${messageOf(this.#aborted?.reason)})`
+    this.#world.warn('ignored', this.taken[0], `${words}; ${consequence}`)
+  }
+
+  #stage(changes: Parameters<typeof keyChangesOf>[1]): void {
+    const label = `queue ${this.#world.queue}: commit`
+    if (this.#phase === 'over' && (this.#aborted === undefined || this.#aborted.cause === 'over')) {
+      const words = `${label}: the handler of job ${this.taken[0]} has already returned; await the work that calls commit`
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'attempt is over' })
+    }
+    // A write also has the shape of a check, so `commit(writes)` would fail later as a conflict.
+    if (changes.writes === undefined)
+      throw unexpected(label, 'writes', 'expected two arrays, as in commit([], writes)', undefined)
+    const keys = keyChangesOf(label, changes, this.#keys)
+    const { bytes } = weightOfKeys(keys)
+    if (bytes > commitBytesMax) throw tooLarge(label, 'bytes of keys and values', bytes, commitBytesMax, 'write less in one job')
+    this.#keys = keys
+  }
+
+  /** A value that cannot be stored does not fail the attempt. A retry would repeat work that has succeeded. */
+  #completion(value: unknown): Ending {
+    const ending: Ending = this.#keys === undefined ? { outcome: 'completed' } : { outcome: 'completed', keys: this.#keys }
+    if (value === undefined) return ending
+    const result = packData(value, 'result', resultBytesMax)
+    if (result instanceof Uint8Array) return { ...ending, result }
+    const error = errorText(result.words)
+    this.#world.warn('completed', this.taken[0], `completed without its ${error}`)
+    return { ...ending, error }
+  }
+
+  #failure(thrown: unknown): Ending {
+    this.#thrown = thrown
+    const stack = this.taken[5] === undefined ? '' : stackText(thrown)
+    return { outcome: isFinal(thrown) ? 'final' : 'failed', error: errorText(thrown), ...(stack && { stack }) }
+  }
+
+  #abortedEnding(remark = ''): Ending {
+    if (this.#aborted?.cause !== 'timeout') return { outcome: 'released' }
+    return { outcome: 'timeout', error: errorText(messageOf(this.#aborted.reason) + remark) }
+  }
+
+  #end(ending: Ending): void {
+    if (this.#phase === 'over' && ending.outcome !== 'completed') return
+    if (this.#phase === 'running') this.#world.starter.stopwatches.end(this.#watch)
+    this.#phase = 'over'
+    if (this.#timers !== undefined) for (const cancel of this.#timers) cancel()
+    // The job may go to another worker, and work that the handler left behind must not overlap with that.
+    if (ending.outcome !== 'completed' || ending.keys !== undefined) this.#abortSignal(attemptOver, 'over')
+    this.#ended(this, ending)
+  }
+}
+
+export function newScope(): AsyncResource {
+  return new AsyncResource('skein.job')
+}
+
+const attemptOver = new SkeinError('ERR_SKEIN_ABORTED', 'the handler has returned, so its attempt is over', { what: 'job' })

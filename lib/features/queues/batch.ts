@@ -1,0 +1,22 @@
+/** How the parts of a request are gathered. */
+
+import { queueMicrotask, real } from '../../base/timers.js'
+import { transactionBytesMax } from '../../model/kv.js'
+import { jobsPerCommand } from '../../model/queue.js'
+import type { Weight } from './input.js'
+
+/** Runs `act` after the promises that can settle now, without the delay of a timer. */
+export function soon(act: () => void): void {
+  queueMicrotask(() => real.nextTick(act))
+}
+
+/** How many of the parts from `from` on fit into one request. The first always does. */
+export function fitting(parts: readonly Weight[], from = 0): number {
+  let [items, bytes] = [0, 0]
+  for (let at = from; at < parts.length; at++) {
+    items += (parts[at] as Weight).items
+    bytes += (parts[at] as Weight).bytes
+    if (at > from && (items > jobsPerCommand || bytes > transactionBytesMax)) return at - from
+  }
+  return parts.length - from
+}

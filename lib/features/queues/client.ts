@@ -1,0 +1,79 @@
+/** The public `queues` object. */
+
+import { unpackData } from '../../base/wire/job-data.js'
+import type { Calls } from '../../control/client/calls.js'
+import { settingNames } from '../../model/queue.js'
+import type { Call } from '../../protocol/contract/call.js'
+import { invalidOption, refuseUnknown } from '../../protocol/contract/call-options.js'
+import type { Cluster } from '../../protocol/contract/cluster.js'
+import type { Params } from '../../protocol/contract/control.js'
+import type { QueueStatus, Queues } from '../../protocol/contract/queues.js'
+
+/** A million jobs take a thousand commands. */
+const wholeQueueMs = 300_000
+
+export function queuesClient({ call }: Calls): Pick<Cluster, 'queues'> {
+  const configure = async (name: string, params: Params<'queues.configure'>, o: Call | undefined): Promise<void> => {
+    await call('queues.configure', params, o, { name })
+  }
+  const queues: Queues = {
+    async list(o) {
+      const list = await call('queues.list', {}, o)
+      return { ...list, items: list.items.map(withAllCounts) }
+    },
+    get: async (queue, o) => withAllCounts(await call('queues.get', { queue }, o)),
+    jobs(queue, o) {
+      const { state, after, limit = 100 } = o ?? {}
+      const params = { queue, limit, ...(state !== undefined && { state }), ...(after !== undefined && { after }) }
+      return call('queues.jobs', params, o, { own: ['state', 'limit', 'after'] })
+    },
+    async job(queue, id, o) {
+      const job = await call('queues.job', { queue, id }, o)
+      return job === null ? undefined : { ...job, data: unpackData(job.data), result: unpackData(job.result) }
+    },
+    async retry(queue, o) {
+      const ids = o?.ids
+      return await call('queues.retry', { queue, ...(ids !== undefined && { ids }) }, patient('queues.retry', o), {
+        own: ['ids'],
+      })
+    },
+    async cancel(queue, ids, o) {
+      const { force = false, requestId } = o ?? {}
+      if (typeof force !== 'boolean') throw invalidOption('force', 'queues.cancel: force: expected true or false', force)
+      const cancelled = await call('queues.cancel', { queue, ids }, o, { own: ['force'] })
+      if (!force) return cancelled
+      // A worker hears of a cancel only while its hold exists, so ending the hold is a second step.
+      const second = { ...o, ...(requestId !== undefined && { requestId: `${requestId}!` }) }
+      return Math.max(cancelled, await call('queues.cancel', { queue, ids, force }, second, { own: ['force'] }))
+    },
+    async purge(queue, o) {
+      const ids = o?.ids
+      const states = o?.states ?? [
+        'completed',
+        'dead',
+        ...(ids === undefined ? [] : (['waiting', 'delayed', 'blocked'] as const)),
+      ]
+      const params = { queue, states, ...(ids !== undefined && { ids }) }
+      return await call('queues.purge', params, patient('queues.purge', o), { own: ['ids', 'states'] })
+    },
+    pause: (queue, o) => configure('queues.pause', { queue, isPaused: true, settings: {} }, o),
+    resume: (queue, o) => configure('queues.resume', { queue, isPaused: false, settings: {} }, o),
+    async configure(queue, given, o) {
+      refuseUnknown('queues.configure', given, settingNames)
+      const settings = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined))
+      await configure('queues.configure', { queue, settings }, o)
+    },
+  }
+  return { queues }
+}
+
+/** A manager of 0.5.0 knows no cancelled jobs. */
+function withAllCounts(status: QueueStatus): QueueStatus {
+  return { ...status, counts: { ...status.counts, cancelled: status.counts.cancelled ?? 0 } }
+}
+
+/** Refuses an id in the place of the options, which would otherwise choose all jobs. */
+function patient(name: string, o: Call | undefined): Call {
+  if (typeof o !== 'object' || Array.isArray(o)) refuseUnknown(name, o === undefined ? o : String(o), ['ids'])
+  return { ...o, deadlineMs: o?.deadlineMs ?? wholeQueueMs }
+}

@@ -1,0 +1,78 @@
+/** Tells the log and `onFailed` of a worker's failed attempts, after the cluster has heard of them. */
+import { isError, SkeinError } from '../../base/errors.js'
+import { makeId } from '../../base/ids.js'
+import { unpackData } from '../../base/wire/job-data.js'
+import { isFailure } from '../../model/queue.js'
+import type { HolderWorld } from '../coordination/world.js'
+import type { Attempt, AttemptWorld, Ending } from './attempt.js'
+import { errorText, stackText } from './error-text.js'
+import type { WorkOptions } from './types.js'
+
+export type FailureWorld = Pick<AttemptWorld, 'queue' | 'warn'> &
+  Pick<HolderWorld, 'caller' | 'random'> &
+  Pick<WorkOptions<never>, 'onFailed'>
+
+const deadlineMs = 5_000
+
+export class Failures {
+  readonly #world: FailureWorld
+  readonly #pending = new Set<Promise<unknown>>()
+
+  constructor(world: FailureWorld) {
+    this.#world = world
+  }
+
+  /** @param lateReport Given if the lease was lost before the cluster answered. Only the job's record then says what counted. */
+  ended(attempt: Attempt, ending: Ending, lateReport?: Promise<unknown>): void {
+    if (isFailure(ending)) {
+      const failuresLeft = ending.outcome === 'final' ? 1 : attempt.taken[5]
+      this.#track(lateReport?.then(() => this.#failed(attempt, undefined)) ?? this.#failed(attempt, failuresLeft))
+    } else if (ending.keys !== undefined && this.#world.onFailed !== undefined) this.#track(this.#checkCommit(attempt))
+  }
+
+  async settled(): Promise<void> {
+    await Promise.all(this.#pending)
+  }
+
+  #track(work: Promise<void>): void {
+    const tracked: Promise<unknown> = work.then(() => this.#pending.delete(tracked))
+    this.#pending.add(tracked)
+  }
+
+  async #failed(attempt: Attempt, failuresLeft: number | undefined): Promise<void> {
+    const isDead = failuresLeft === undefined ? (await this.#storedError(attempt))?.isDead === true : failuresLeft === 1
+    await this.#tell(attempt, attempt.error, isDead)
+  }
+
+  /** Only the job's record says whether its commit was refused. */
+  async #checkCommit(attempt: Attempt): Promise<void> {
+    const stored = await this.#storedError(attempt)
+    if (stored?.reason === 'commit')
+      await this.#tell(attempt, new SkeinError('ERR_SKEIN_PRECONDITION', stored.message, { what: 'commit' }), stored.isDead)
+  }
+
+  async #storedError({ taken: [id, , attempt] }: Attempt) {
+    const { caller, random, queue } = this.#world
+    const job = await caller.call('queues.job', { queue, id }, { requestId: makeId(random), deadlineMs }).catch(() => null) // no leader
+    const error = job?.errors.findLast((each) => each.attempt === attempt)
+    return error && { ...error, isDead: job?.state === 'dead' && job.attempts === attempt }
+  }
+
+  async #tell({ taken: [id, data, attempt, group], scope }: Attempt, thrown: unknown, isDead: boolean): Promise<void> {
+    const [{ warn, onFailed }, text] = [this.#world, errorText(thrown)]
+    warn(
+      isDead ? 'dead' : 'failed',
+      id,
+      `attempt ${attempt} failed: ${text}${isDead ? '; the job is dead' : ''}`,
+      stackText(thrown),
+    )
+    if (onFailed === undefined) return
+    try {
+      const error = isError(thrown) ? thrown : new Error(text, { cause: thrown })
+      const job = { id, data: unpackData(data) as never, attempt, group: group === '' ? undefined : group, isDead }
+      await scope.runInAsyncScope(() => onFailed(error, job))
+    } catch (error) {
+      warn('onFailed', id, `onFailed threw: ${errorText(error)}`, stackText(error))
+    }
+  }
+}

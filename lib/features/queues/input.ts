@@ -1,0 +1,110 @@
+/** Validates what an app passes to a queue. Every error starts with a label, such as `queue mail: add`. Pure. */
+import * as v from 'valibot'
+import { toBytes } from '../../base/bytes.js'
+import { SkeinError } from '../../base/errors.js'
+import { packData } from '../../base/wire/job-data.js'
+import { dataBytesMax, isInRange, isName, type NewJob, nameWords, type ranges, rangeWords } from '../../model/queue.js'
+import { invalidOption, refuseUnknown } from '../../protocol/contract/call-options.js'
+import type { Params } from '../../protocol/contract/control.js'
+import { keyChangesSchema } from '../../protocol/contract/queues.js'
+import { unexpected } from '../coordination/duty-options.js'
+import type { JobDefaults, JobKeys, JobOptions, JobWrite } from './types.js'
+
+export type KeyChanges = NonNullable<Params<'queues.add'>['entries'][number]['keys']>
+
+export const defaultOptions = ['priority', 'attemptsMax', 'backoffMs', 'backoffMaxMs', 'timeoutMs']
+export const jobOptions = ['id', 'replace', 'delayMs', 'group', ...defaultOptions]
+
+export function numberOf(label: string, option: keyof typeof ranges, value: unknown, byDefault: number): number {
+  if (value === undefined) return byDefault
+  // A time is often computed, as with a random share.
+  const whole = typeof value === 'number' && value > 0 && option.endsWith('Ms') ? Math.ceil(value) : value
+  if (isInRange(option, whole)) return whole
+  throw unexpected(label, option, rangeWords(option), value)
+}
+
+export function nameOf(label: string, option: string, value: unknown): string {
+  if (isName(value)) return value
+  throw unexpected(label, option, nameWords, value)
+}
+
+/** @param id The id of a job that names none. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_TOO_LARGE */
+export function newJobOf(label: string, data: unknown, o: JobOptions, defaults: JobDefaults, id: string): NewJob {
+  const backoffMs = numberOf(label, 'backoffMs', o.backoffMs ?? defaults.backoffMs, 1_000)
+  return [
+    nameOf(label, 'id', o.id === undefined ? id : o.id),
+    dataOf(label, data),
+    numberOf(label, 'delayMs', o.delayMs, 0),
+    numberOf(label, 'priority', o.priority ?? defaults.priority, 0),
+    o.group === undefined ? '' : nameOf(label, 'group', o.group),
+    [
+      numberOf(label, 'attemptsMax', o.attemptsMax ?? defaults.attemptsMax, 5),
+      backoffMs,
+      numberOf(label, 'backoffMaxMs', o.backoffMaxMs ?? defaults.backoffMaxMs, Math.max(backoffMs, 3_600_000)),
+      numberOf(label, 'timeoutMs', o.timeoutMs ?? defaults.timeoutMs, 0),
+    ],
+  ]
+}
+
+export function isReplacing(label: string, { id, replace = false }: JobOptions): boolean {
+  if (typeof replace !== 'boolean') throw unexpected(label, 'replace', 'expected true or false', replace)
+  if (replace && id === undefined) throw unexpected(label, 'id', 'expected the id of the job to replace', id)
+  return replace
+}
+
+function dataOf(label: string, data: unknown): Uint8Array {
+  const packed = packData(data, 'data', dataBytesMax)
+  if (packed instanceof Uint8Array) return packed
+  if (packed.sizeBytes === undefined) throw invalidOption('data', `${label}: ${packed.words}`, undefined)
+  const words = `${label}: ${packed.words}; store it elsewhere, and give the job its name`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'data', size: packed.sizeBytes, limit: dataBytesMax })
+}
+
+/** Undefined if there is neither a check nor a write. @param earlier Comes before the new changes. */
+export function keyChangesOf(label: string, { checks = [], writes = [] }: JobKeys, earlier?: KeyChanges): KeyChanges | undefined {
+  for (const [option, items] of Object.entries({ checks, writes }))
+    if (!Array.isArray(items)) throw unexpected(label, option, 'expected an array, which may be empty', items)
+  if (checks.length + writes.length === 0) return earlier
+  const result = v.safeParse(keyChangesSchema, {
+    checks: [...(earlier?.checks ?? []), ...checks.map(withOwnBytes)],
+    writes: [...(earlier?.writes ?? []), ...writes.map((write, at) => writeOf(label, write, at))],
+  })
+  if (result.success) return result.output as KeyChanges
+  const option = v.getDotPath(result.issues[0]) ?? 'writes'
+  throw invalidOption(option, `${label}: ${option}: ${result.issues[0].message}`, undefined)
+}
+
+function writeOf(label: string, write: JobWrite, at: number): unknown {
+  refuseUnknown(`${label}: writes.${at}`, write, ['key', 'value', 'increment', 'delete', 'ttlMs'])
+  const { delete: isDelete, ...rest }: { delete?: unknown; value?: unknown; increment?: unknown } = { ...write }
+  if (Number(isDelete === true) + Number(rest.value !== undefined) + Number(rest.increment !== undefined) === 1)
+    return withOwnBytes(rest)
+  const words = `${label}: writes.${at}: expected { key, value }, { key, increment } or { key, delete: true }`
+  throw invalidOption(`writes.${at}`, words, undefined)
+}
+
+/** The app may reuse a buffer as soon as its call has returned. */
+function withOwnBytes(item: object): unknown {
+  const { value }: { value?: unknown } = { ...item }
+  if (typeof value === 'string') return { ...item, value: toBytes(value) }
+  return value instanceof Uint8Array ? { ...item, value: Buffer.from(value) } : item
+}
+
+/** What a part adds to a request. Each job, check and write is one item. */
+export interface Weight {
+  readonly items: number
+  readonly bytes: number
+}
+
+export function weightOfKeys(keys: KeyChanges | undefined): Weight {
+  const all = keys === undefined ? [] : [...keys.checks, ...keys.writes]
+  return { items: all.length, bytes: all.reduce((sum, { key, value }) => sum + Buffer.byteLength(key) + (value?.length ?? 0), 0) }
+}
+
+export function bytesOfJob([id, data, , , group]: NewJob): number {
+  return Buffer.byteLength(id) + data.length + Buffer.byteLength(group)
+}
+
+export function tooLarge(label: string, what: string, size: number, limit: number, remedy: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_TOO_LARGE', `${label}: ${size} ${what}, at most ${limit}; ${remedy}`, { what, size, limit })
+}

@@ -1,0 +1,42 @@
+import { whenAborted } from '../../../base/abort.js'
+import { deferred } from '../../../base/deferred.js'
+
+/** The leader's end of a stream that sends an item whenever it is poked. Pokes that the reader has not caught up with merge. */
+export class Feed {
+  #isPoked = false
+  #isOver = false
+  #wake: (() => void) | undefined
+
+  poke(): void {
+    this.#isPoked = true
+    this.#wake?.()
+  }
+
+  end(): void {
+    this.#isOver = true
+    this.#wake?.()
+  }
+
+  /** @param release Must be idempotent. It also runs on abort, because an abandoned generator never reaches `finally`. */
+  async *read<Item>(signal: AbortSignal | undefined, item: () => Item, release: () => void): AsyncGenerator<Item> {
+    const unlisten = whenAborted(signal, () => {
+      this.end()
+      release()
+    })
+    try {
+      while (!this.#isOver) {
+        if (this.#isPoked) {
+          this.#isPoked = false
+          yield item()
+          continue
+        }
+        const woken = deferred()
+        this.#wake = woken.resolve
+        await woken.promise
+      }
+    } finally {
+      unlisten()
+      release()
+    }
+  }
+}

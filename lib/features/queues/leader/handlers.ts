@@ -1,0 +1,118 @@
+/** The verbs of job queues. */
+
+import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
+import { requestIdIn } from '../../../control/manager/api/sight.js'
+import type { ControlWorld } from '../../../control/manager/api/world.js'
+import { submissionOf } from '../../../control/manager/api/writer.js'
+import { keyIn, nameKey } from '../../../model/lease.js'
+import { inNamespace } from '../../../model/namespace.js'
+import { asBytes, jobsPerCommand, type QueueJobState, type QueueRecord } from '../../../model/queue.js'
+import type { Params } from '../../../protocol/contract/control.js'
+import type { queueVerbs } from '../../../protocol/contract/queues.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { namespacesSeen } from '../../../protocol/store/nouns/namespace/queries.js'
+import { emptyQueue } from '../../../protocol/store/nouns/queue/moves.js'
+import { hasJobControl } from '../../../protocol/store/nouns/queue/queries.js'
+import { answersOf } from '../../kv/handlers.js'
+import { pageOfJobs, presentJob, presentQueue, takenJob, takenJobOfLevel5 } from './present.js'
+import type { QueueKeeper } from './queue-keeper.js'
+
+export interface QueueWorld extends Pick<ControlWorld, 'leaderWaitMs' | 'leading' | 'linearizable' | 'store'> {
+  /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
+  queueKeeper(): QueueKeeper
+}
+
+type QueueOp = Extract<Op, { op: `queue.${string}` }>
+
+/** Blocked jobs go first, because removing the head of a group would let its next job start. */
+const purgeOrder = ['blocked', 'waiting', 'delayed', 'completed', 'dead'] as const
+
+export function queueHandlers(world: QueueWorld): Handlers<keyof typeof queueVerbs> {
+  const { store } = world
+  const submit = (op: QueueOp, context: CallContext) =>
+    store.submit([{ ...op, ...inNamespace(context.namespace) }], submissionOf(context))
+  const indexOf = (queue: string, { namespace }: CallContext) => store.view().queues.index(keyIn(namespace, queue))
+  const keeper = () => (world.leading() ? world.queueKeeper() : undefined)
+  const shown = (record: QueueRecord) =>
+    presentQueue(record, store.view(), store.time.peek(), keeper()?.workersOf(nameKey(record)) ?? 0)
+
+  const add = async (queue: string, { requestId, ...entry }: Params<'queues.add'>['entries'][number], context: CallContext) => {
+    const own = { ...context, requestId: requestIdIn(store.view(), context.namespace, requestId) }
+    const submitted = submit({ op: 'queue.add', queue, ...entry }, own)
+    if (entry.jobs.some(([, , delayMs, , group]) => delayMs === 0 && group === ''))
+      keeper()?.proposed(keyIn(context.namespace, queue))
+    const { result: firstSeq = 0 } = await submitted
+    const [index, seen] = [indexOf(queue, context), new Set<string>()]
+    const replacing = new Set(entry.replace)
+    return entry.jobs.map(
+      ([id], at) => (seen.size < seen.add(id).size && (index.get(id)?.seq ?? firstSeq) >= firstSeq) || replacing.has(at),
+    )
+  }
+
+  /** Repeats an operation for the jobs that are in `states` now, so that jobs which keep arriving cannot prolong the call. */
+  const sweep = async (
+    op: Extract<QueueOp, { op: 'queue.retry' | 'queue.purge' }>,
+    states: readonly QueueJobState[],
+    context: CallContext,
+  ): Promise<number> => {
+    if (op.ids !== undefined) return (await submit(op, context)).result ?? 0
+    await world.linearizable(world.leaderWaitMs)
+    let left = states.reduce((sum, state) => sum + indexOf(op.queue, context).count(state), 0)
+    for (let step = 0, total = 0; ; step++) {
+      const own = { ...context, requestId: `${context.requestId}.${step}`, audit: step === 0 ? context.audit : undefined }
+      // The steps of an earlier attempt of this call are already missing from `left`.
+      const isRepeated = store.view().outcomeOf(own.requestId) !== undefined
+      if (!isRepeated && step > 0 && left <= 0) return total
+      const { result = 0 } = await submit({ ...op, count: Math.min(left, jobsPerCommand) }, own)
+      total += result
+      if (!isRepeated) left = result === 0 ? 0 : left - result
+    }
+  }
+
+  return {
+    // Without the signal: aborting cannot undo a proposal, and Node warns of so many listeners.
+    'queues.add': async ({ queue, entries }, { signal: _, ...context }) =>
+      answersOf('queues.add', await Promise.allSettled(entries.map((entry) => add(queue, entry, context))), context),
+    'queues.exchange': async ({ worker, ...exchange }, context) => {
+      await submit({ op: 'queue.exchange', ...exchange }, context)
+      const jobs = store.view().queues.takenIn(exchange.lease, exchange.turn)
+      keeper()?.exchanged(keyIn(context.namespace, exchange.queue), worker, exchange.take - jobs.length)
+      return jobs.map(hasJobControl(store.view()) ? takenJob : takenJobOfLevel5)
+    },
+    'queues.endLate': async (report, context) => {
+      await submit({ op: 'queue.endLate', ...report }, context)
+      return null
+    },
+    'queues.cancel': async (which, context) => (await submit({ op: 'queue.cancel', ...which }, context)).result ?? 0,
+    'queues.follow': (request, { namespace, signal }) =>
+      world.queueKeeper().follow(keyIn(namespace, request.queue), request, signal),
+    async *'queues.results'({ queue, ids }, { namespace, signal }) {
+      // A new leader may not have applied a job yet that its predecessor acknowledged.
+      await world.linearizable(world.leaderWaitMs)
+      yield* world.queueKeeper().results(keyIn(namespace, queue), ids, signal)
+    },
+    'queues.list': async (_, context) => {
+      const view = store.view()
+      const records = namespacesSeen(view, context).flatMap((namespace) => [...view.queues.allIn(namespace)])
+      return { items: records.map(shown), version: view.version, stale: false }
+    },
+    'queues.get': async ({ queue }, { namespace }) =>
+      shown(store.view().queues.record(keyIn(namespace, queue)) ?? emptyQueue(queue, namespace)),
+    'queues.jobs': async ({ queue, ...filter }, { namespace }) => pageOfJobs(store, keyIn(namespace, queue), filter),
+    'queues.job': async ({ queue, id }, context) => {
+      const job = indexOf(queue, context).get(id)
+      return job === undefined ? null : { ...presentJob(store, job), data: asBytes(job.data), result: asBytes(job.result) }
+    },
+    'queues.retry': (params, context) => sweep({ op: 'queue.retry', ...params, count: 0 }, ['dead'], context),
+    'queues.purge': (params, context) => {
+      const states: QueueJobState[] = purgeOrder.filter((state) => params.states.includes(state))
+      if (hasJobControl(store.view()) && (states.includes('completed') || params.states.includes('cancelled')))
+        states.push('cancelled')
+      return sweep({ op: 'queue.purge', ...params, states, count: 0 }, states, context)
+    },
+    'queues.configure': async (change, context) => {
+      await submit({ op: 'queue.configure', ...change }, context)
+      return null
+    },
+  }
+}

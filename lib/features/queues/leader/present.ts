@@ -1,0 +1,128 @@
+/** Turns the records of queues and jobs into what users and workers receive. Pure. */
+
+import { nameKey } from '../../../model/lease.js'
+import { inNamespace } from '../../../model/namespace.js'
+import {
+  asBytes,
+  defaultKeep,
+  isRevoked,
+  type JobError,
+  type JobRecord,
+  jobStates,
+  jobsPerCommand,
+  listedState,
+  type QueueJobState,
+  type QueueRecord,
+} from '../../../model/queue.js'
+import type {
+  JobEnding,
+  QueueJobPage,
+  QueueJobSummary,
+  QueueStatus,
+  Revocation,
+  TakenJob,
+} from '../../../protocol/contract/queues.js'
+import type { Store } from '../../../protocol/store/store.js'
+import type { View } from '../../../protocol/store/view.js'
+
+type Source = Pick<Store, 'view' | 'time'>
+
+/** @param nowMs In the leader's time. */
+export function presentQueue(record: QueueRecord, view: View, nowMs: number, workers: number): QueueStatus {
+  const { name, namespace, isPaused, settings, added, completed, failed, lost, dead } = record
+  const index = view.queues.index(nameKey(record))
+  return {
+    name,
+    ...inNamespace(namespace),
+    counts: Object.fromEntries(jobStates.map((state) => [state, index.count(state)])) as QueueStatus['counts'],
+    oldestWaitingMs: Math.max(0, nowMs - (index.first('waiting')?.atMs ?? nowMs)),
+    sizeBytes: index.sizeBytes,
+    workers,
+    isPaused,
+    ...defaultKeep,
+    ...settings,
+    totals: { added, completed, failed, lost, dead },
+  }
+}
+
+export function presentJob(store: Source, job: JobRecord, errors = withStacks(job.tries.errors)): QueueJobSummary {
+  const dateOf = (atMs: number): Date => new Date(store.time.onWallClock(atMs))
+  const nameOf = (node: string): string => store.view().node(node)?.name ?? node
+  return {
+    id: job.id,
+    state: job.state,
+    priority: job.priority,
+    ...(job.group !== '' && { group: job.group }),
+    attempts: job.tries.attempt,
+    attemptsMax: job.policy[0],
+    addedAt: dateOf(job.addedAtMs),
+    at: dateOf(job.atMs),
+    ...(job.hold && { node: nameOf(job.hold.node) }),
+    sizeBytes: job.data.length,
+    errors: errors.map(({ atMs, node, ...error }) => ({ ...error, at: dateOf(atMs), node: nameOf(node) })),
+  }
+}
+
+function withStacks(errors: readonly JobError[]): readonly JobError[] {
+  return errors.map((error, at) =>
+    error.stack === '' ? { ...error, stack: errors.slice(at).find(({ stack }) => stack)?.stack ?? '' } : error,
+  )
+}
+
+/** A client of 0.5.0 accepts only the states up to 5 in a place, so state 6 is written as 5 with zeros before the time. */
+const sixthState = '5:00'
+
+/** `after` is the place of the page's first job: the number of its state, its time and its `seq`. */
+export function pageOfJobs(
+  store: Source,
+  key: string,
+  { state: only, limit, after = '0:0:0' }: { readonly state?: QueueJobState; readonly limit: number; readonly after?: string },
+): QueueJobPage {
+  const [first = 0, atMs = 0, seq = 0] = after.replace(sixthState, '6:').split(':').map(Number)
+  const index = store.view().queues.index(key)
+  const jobs = jobStates.flatMap((state, number) =>
+    number < first || (only ?? state) !== state
+      ? []
+      : index.slice(state, limit + 1, number === first ? { atMs, seq } : undefined),
+  )
+  const next = jobs[limit]
+  return {
+    items: jobs.slice(0, limit).map((job) =>
+      presentJob(
+        store,
+        job,
+        job.tries.errors.slice(-1).map(({ stack: _, ...error }) => error),
+      ),
+    ),
+    ...(next && { next: `${jobStates.indexOf(listedState(next))}:${next.atMs}:${next.seq}`.replace(/^6:/, sixthState) }),
+  }
+}
+
+/** A revoked job is sent too: only its worker knows whether an earlier answer arrived, and so only the worker can end the hold. */
+export function takenJob(job: JobRecord): TakenJob {
+  const { id, data, tries, group, policy } = job
+  return [id, asBytes(data), Math.max(1, tries.attempt), group, policy[3], isRevoked(job) ? 0 : policy[0] - tries.failures]
+}
+
+export function takenJobOfLevel5({ id, data, tries, group, policy }: JobRecord): TakenJob {
+  return [id, asBytes(data), tries.attempt, group, policy[3]]
+}
+
+/** As many as fit into a message. The rest follow with the stream's marks. */
+export function revocationsFor(lease: string, revoked: Iterable<JobRecord>): readonly Revocation[] {
+  return [...revoked]
+    .flatMap(({ id, state, hold }): Revocation[] =>
+      hold?.lease === lease ? [[id, hold.turn, state === 'cancelled' ? state : 'replaced']] : [],
+    )
+    .slice(0, jobsPerCommand)
+}
+
+/** @param job Finished, or undefined if it is not kept. */
+export function endingOf(id: string, job: JobRecord | undefined): JobEnding {
+  if (job === undefined) return { id, state: 'gone' }
+  if (job.state === 'cancelled') return { id, state: 'cancelled' }
+  const last = job.tries.errors.at(-1)
+  if (job.state === 'dead') return { id, state: 'dead', error: last?.message ?? '', ...(last?.stack && { stack: last.stack }) }
+  if (last?.reason === 'result') return { id, state: 'completed', error: last.message }
+  return { id, state: 'completed', ...(job.result !== '' && { result: asBytes(job.result) }) }
+}

@@ -1,0 +1,82 @@
+/** Finds the queues that have dead jobs, hung handlers, or jobs that no worker takes. Pure. */
+
+import { type Answer, closed, headOf, recovered, unknown } from '../../../control/manager/problem-answer.js'
+import { counted, type Facts, type Found } from '../../../control/manager/problem-facts.js'
+import { autoscaleDefaults } from '../../../model/autoscale.js'
+import { nameKey } from '../../../model/lease.js'
+import { inNamespace, namespaceOf, qualifiedName } from '../../../model/namespace.js'
+import type { QueueRecord } from '../../../model/queue.js'
+
+/** Workers are absent for a shorter time during an election or a restart. */
+const absentMs = 10_000
+/** Time for an aborted handler to clean up. */
+const hungMs = 30_000
+
+export const queueProblems = { finders: [findQueues], endings: { queue: endOfQueue } }
+
+export function* findQueues(facts: Facts): Generator<Found> {
+  for (const queue of facts.view.queues.all())
+    yield* [ofDeadJobs(facts, queue), ofHungHandlers(facts, queue), ofNoWorker(facts, queue)].filter((each) => !!each)
+}
+
+function ofDeadJobs({ view }: Facts, queue: QueueRecord): Found | undefined {
+  const index = view.queues.index(nameKey(queue))
+  const [oldest, name] = [index.first('dead'), asArgument(queue)]
+  if (oldest === undefined) return undefined
+  // A viewer reads the problems, but may not read jobs. So the entry quotes neither an id nor an error.
+  return {
+    ...about(queue, 'dead', `has ${counted(index.count('dead'), 'dead job')}`),
+    detail: 'a dead job has used up its attempts, or kept losing its worker',
+    remedy: `skein queue jobs ${name} --state dead shows the errors; then run skein queue retry ${name}, or skein queue purge ${name} --state dead`,
+    sinceMs: oldest.atMs,
+  }
+}
+
+function ofHungHandlers({ view, nowMs }: Facts, queue: QueueRecord): Found | undefined {
+  const [{ revoked }, name] = [view.queues.index(nameKey(queue)), asArgument(queue)]
+  const hung = [...revoked].filter(({ hold }) => nowMs - (hold?.revokedAtMs ?? nowMs) >= hungMs)
+  if (hung.length === 0) return undefined
+  return {
+    ...about(queue, 'hung', `still runs ${counted(hung.length, 'cancelled or replaced job')}`),
+    detail: 'a handler ignores its signal, and its group and its replacement wait for it',
+    remedy: `skein queue jobs ${name} --state active shows the node; restart that worker, or run skein queue cancel ${name} ID --force`,
+  }
+}
+
+function ofNoWorker({ view, workersOf }: Facts, queue: QueueRecord): Found | undefined {
+  const key = nameKey(queue)
+  const waiting = view.queues.index(key).count('waiting')
+  if (waiting === 0 || queue.isPaused || workersOf(key) !== 0) return undefined
+  const scaled = [...view.servicesIn(namespaceOf(queue))].find(({ spec }) => spec.autoscale?.queue?.name === queue.name)?.spec
+  const start = scaled
+    ? `check that the tasks of ${scaled.name} call work() on this queue`
+    : 'start a process that calls work() on it'
+  return {
+    ...about(queue, 'workers', 'has no worker'),
+    detail: `${counted(waiting, 'job')} ${waiting === 1 ? 'waits' : 'wait'}`,
+    remedy: `${start}; if the jobs are meant to wait, run skein queue pause ${asArgument(queue)}`,
+    graceMs: scaled ? Math.max(absentMs, scaled.autoscale?.wakeTimeoutMs ?? autoscaleDefaults.wakeTimeoutMs) : absentMs,
+  }
+}
+
+function endOfQueue({ view, workersOf }: Facts, subject: string): Answer {
+  const [what, path] = headOf(subject)
+  const [namespace, name] = headOf(path)
+  const key = nameKey({ ...inNamespace(namespace), name })
+  const [queue, workers] = [view.queues.record(key), workersOf(key)]
+  if (queue === undefined) return closed('the queue was removed')
+  if (what === 'dead') return closed('its dead jobs were retried or deleted')
+  if (what === 'hung') return closed('those handlers have ended, or were given up')
+  if (workers === undefined) return unknown('only the leader knows the workers')
+  return workers > 0 ? recovered : closed(queue.isPaused ? 'the queue was paused' : 'no job waits any more')
+}
+
+function about(queue: QueueRecord, what: string, words: string) {
+  const [scope, title] = [namespaceOf(queue), `Queue ${qualifiedName(queue, queue.name)} ${words}`]
+  return { id: `queue/${what}/${scope}/${queue.name}`, kind: 'queue', severity: 'warning', title, scope } as const
+}
+
+/** A remedy may be pasted into a shell. */
+function asArgument({ name }: QueueRecord): string {
+  return /^\w[-\w.:/]*$/.test(name) ? name : 'NAME'
+}

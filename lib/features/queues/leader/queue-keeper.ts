@@ -1,0 +1,241 @@
+/**
+ * The leader's side of queues: wakes idle workers, ends delays, drops old jobs and sends results. It keeps nothing that a new
+ * leader cannot learn from the tables and from the streams that workers open again.
+ */
+
+import type { Clock } from '../../../base/clock.js'
+import { messageOf } from '../../../base/errors.js'
+import type { Logger } from '../../../base/logger.js'
+import { queueMicrotask } from '../../../base/timers.js'
+import type { Keeper } from '../../../control/manager/keepers/leadership.js'
+import { nameKey } from '../../../model/lease.js'
+import { inNamespace } from '../../../model/namespace.js'
+import { isRevoked, jobsPerCommand } from '../../../model/queue.js'
+import type { Params } from '../../../protocol/contract/control.js'
+import { type JobEnding, queueMarkMs, type WorkerNotice } from '../../../protocol/contract/queues.js'
+import { noLease } from '../../../protocol/store/nouns/queue/job.js'
+import { nextFor, nextToDrop, startable } from '../../../protocol/store/nouns/queue/queries.js'
+import { moreStartsAtMs } from '../../../protocol/store/nouns/queue/rate.js'
+import type { QueueView } from '../../../protocol/store/nouns/queue/tables.js'
+import type { Store } from '../../../protocol/store/store.js'
+import { Feed } from './feed.js'
+import { revocationsFor } from './present.js'
+import { ResultFeeds } from './result-feeds.js'
+
+export interface QueueKeeperWorld {
+  readonly store: Pick<Store, 'view' | 'submit' | 'time'>
+  readonly clock: Clock
+  readonly logger: Pick<Logger, 'debug'>
+}
+
+interface Follower {
+  readonly lease: string
+  readonly feed: Feed
+  /** The slots that its last exchange left empty. 0 once it was woken. */
+  free: number
+  /** Jobs count as given to it until this time. */
+  woken: { readonly jobs: number; readonly untilMs: number; readonly isAhead?: true } | undefined
+}
+
+interface Timer {
+  readonly atMs: number
+  readonly cancel: () => void
+}
+
+/** If a woken worker has not asked within this time, the next one is woken. A shorter time wakes several for one job. */
+const answerMs = 100
+/** Jobs that are due within this time share a command. */
+const gatherMs = 5
+/** Old jobs are dropped this much later, so that many share a command. */
+const dropLateMs = 1_000
+/** The leader's time can jump ahead of a timer, for example after a suspend. */
+const sleepMsMax = 60_000
+const retryMs = 500
+
+export class QueueKeeper implements Keeper {
+  readonly name = 'queues'
+  readonly #world: QueueKeeperWorld
+  /** By the queue's key, then by worker. The worker that has been idle longest comes first. */
+  readonly #followers = new Map<string, Map<string, Follower>>()
+  readonly #results = new ResultFeeds()
+  readonly #changed = new Set<string>()
+  readonly #timers = new Map<string, Timer>()
+  readonly #tidying = new Set<string>()
+  #unobserve: (() => void) | undefined
+  #cancelMarks: (() => void) | undefined
+  #isStopped = false
+
+  constructor(world: QueueKeeperWorld) {
+    this.#world = world
+  }
+
+  start(): void {
+    this.#unobserve = this.#queues.observe((queue, id, job) => {
+      if (id !== undefined) this.#results.written(queue, id, job)
+      if (job !== undefined && isRevoked(job))
+        for (const { lease, feed } of this.#followers.get(queue)?.values() ?? []) if (lease === job.hold?.lease) feed.poke()
+      this.#lookSoon(queue)
+    })
+    for (const record of this.#queues.all()) this.#lookSoon(nameKey(record))
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true
+    this.#unobserve?.()
+    this.#cancelMarks?.()
+    for (const { cancel } of this.#timers.values()) cancel()
+    for (const feed of this.#feeds()) feed.end()
+  }
+
+  workersOf(queue: string): number {
+    return this.#followers.get(queue)?.size ?? 0
+  }
+
+  /** Each item has all that the worker must know. So a mark also makes up for an item that was lost. */
+  async *follow(queue: string, request: Params<'queues.follow'>, signal: AbortSignal | undefined): AsyncGenerator<WorkerNotice> {
+    if (this.#isStopped) return
+    const { lease, worker, concurrency } = request
+    const follower: Follower = { lease, feed: new Feed(), free: concurrency, woken: undefined }
+    const followers = this.#followers.get(queue) ?? new Map<string, Follower>()
+    followers.get(worker)?.feed.end()
+    this.#followers.set(queue, followers.set(worker, follower))
+    this.#startMarks()
+    follower.feed.poke()
+    const notice = () => this.#noticeFor(queue, follower)
+    yield* follower.feed.read(signal, notice, () => {
+      if (followers.get(worker) !== follower) return
+      followers.delete(worker)
+      if (followers.size === 0) this.#followers.delete(queue)
+      this.#lookSoon(queue)
+    })
+  }
+
+  /** The tables must include every job that was acknowledged before the call. */
+  async *results(queue: string, ids: readonly string[], signal: AbortSignal | undefined): AsyncGenerator<JobEnding[]> {
+    if (this.#isStopped) return
+    this.#startMarks()
+    yield* this.#results.follow(this.#queues, queue, ids, signal)
+  }
+
+  /**
+   * A job without a delay or a group was proposed. On a queue at rest, a worker is woken now: its exchange follows the job in the log,
+   * so the two commits overlap.
+   */
+  proposed(queue: string): void {
+    const index = this.#queues.index(queue)
+    if (index.count('waiting') + index.count('active') > 0 || this.#queues.record(queue)?.isPaused) return
+    const followers = [...(this.#followers.get(queue)?.values() ?? [])]
+    const follower = followers.every(({ woken }) => woken === undefined) ? followers.find(({ free }) => free > 0) : undefined
+    if (follower === undefined) return
+    follower.woken = { jobs: 1, untilMs: this.#world.store.time.now() + answerMs, isAhead: true }
+    follower.free = 0
+    follower.feed.poke()
+  }
+
+  /** A worker's exchange was applied, and left `free` of its slots empty. */
+  exchanged(queue: string, worker: string, free: number): void {
+    const followers = this.#followers.get(queue)
+    const follower = followers?.get(worker)
+    if (followers === undefined || follower === undefined) return
+    follower.free = free
+    follower.woken = undefined
+    followers.delete(worker)
+    followers.set(worker, follower)
+    this.#lookSoon(queue)
+  }
+
+  get #queues(): QueueView {
+    return this.#world.store.view().queues
+  }
+
+  #noticeFor(queue: string, { lease, woken }: Follower): WorkerNotice {
+    const [queues, nowMs] = [this.#queues, this.#world.store.time.now()]
+    const isReady = woken?.isAhead ?? (startable(queues, queue, nowMs) > 0 && nextFor(queues, queue, lease) !== undefined)
+    const revoked = revocationsFor(lease, queues.index(queue).revoked)
+    return revoked.length === 0 ? isReady : { isReady, revoked }
+  }
+
+  #feeds(): readonly Feed[] {
+    const followers = [...this.#followers.values()].flatMap((each) => [...each.values()])
+    return [...followers.map(({ feed }) => feed), ...this.#results.feeds()]
+  }
+
+  #startMarks(): void {
+    this.#cancelMarks ??= this.#world.clock.every(queueMarkMs, () => {
+      for (const feed of this.#feeds()) feed.poke()
+    })
+  }
+
+  #lookSoon(queue: string): void {
+    if (this.#changed.size === 0) queueMicrotask(() => this.#look())
+    this.#changed.add(queue)
+  }
+
+  #look(): void {
+    const queues = [...this.#changed]
+    this.#changed.clear()
+    if (this.#isStopped) return
+    this.#results.flush()
+    for (const queue of queues) {
+      const nowMs = this.#world.store.time.now()
+      const [tidyMs, wakeMs] = [
+        this.#tidyAtMs(queue),
+        Math.min(this.#wake(queue, nowMs), moreStartsAtMs(this.#queues.record(queue), nowMs)),
+      ]
+      if (tidyMs <= nowMs) void this.#tidy(queue)
+      this.#lookAt(queue, tidyMs <= nowMs ? wakeMs : Math.min(tidyMs, wakeMs), nowMs)
+    }
+  }
+
+  /** Wakes as many idle workers as the jobs need. Returns when to look again. */
+  #wake(queue: string, nowMs: number): number {
+    let jobs = startable(this.#queues, queue, nowMs)
+    const followers = jobs === 0 ? [] : [...(this.#followers.get(queue)?.values() ?? [])]
+    for (const { woken } of followers) if (woken !== undefined && woken.untilMs > nowMs) jobs -= woken.jobs
+    for (const follower of followers) {
+      if (follower.free === 0 || nextFor(this.#queues, queue, follower.lease) === undefined) continue
+      if (jobs <= 0) return nowMs + answerMs
+      follower.woken = { jobs: Math.min(jobs, follower.free), untilMs: nowMs + answerMs }
+      jobs -= follower.free
+      follower.free = 0
+      follower.feed.poke()
+    }
+    return Number.POSITIVE_INFINITY
+  }
+
+  #tidyAtMs(queue: string): number {
+    if (this.#tidying.has(queue)) return Number.POSITIVE_INFINITY
+    if (this.#queues.countHeldBy(noLease) > 0 && this.#queues.index(queue).revoked.size > 0) return 0
+    const dueMs = this.#queues.index(queue).first('delayed')?.atMs ?? Number.POSITIVE_INFINITY
+    return Math.min(dueMs, (nextToDrop(this.#queues, queue)?.atMs ?? Number.POSITIVE_INFINITY) + dropLateMs)
+  }
+
+  #lookAt(queue: string, wantedMs: number, nowMs: number): void {
+    if (wantedMs === Number.POSITIVE_INFINITY) return
+    const waitMs = Math.min(Math.max(wantedMs - nowMs, gatherMs), sleepMsMax)
+    const timer = this.#timers.get(queue)
+    if (timer !== undefined && timer.atMs <= nowMs + waitMs) return
+    timer?.cancel()
+    const cancel = this.#world.clock.after(waitMs, () => {
+      this.#timers.delete(queue)
+      this.#lookSoon(queue)
+    })
+    this.#timers.set(queue, { atMs: nowMs + waitMs, cancel })
+  }
+
+  async #tidy(queue: string): Promise<void> {
+    const [{ store, logger }, record] = [this.#world, this.#queues.record(queue)]
+    if (record === undefined) return
+    this.#tidying.add(queue)
+    try {
+      const op = { op: 'queue.tidy', queue: record.name, count: jobsPerCommand, ...inNamespace(record.namespace) } as const
+      await store.submit([op], { by: 'leader' })
+      this.#tidying.delete(queue)
+      this.#lookSoon(queue)
+    } catch (error) {
+      logger.debug({ queue: record.name, error: messageOf(error) }, 'delayed or old jobs could not be moved; trying again')
+      this.#tidying.delete(queue)
+      if (!this.#isStopped) this.#lookAt(queue, store.time.now() + retryMs, store.time.now())
+    }
+  }
+}

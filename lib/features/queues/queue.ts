@@ -1,0 +1,167 @@
+/** The public `Queue` object. */
+import { customAlphabet } from 'nanoid'
+import { setImmediate } from '../../base/timers.js'
+import { transactionBytesMax } from '../../model/kv.js'
+import { jobsMax, jobsPerCommand, type NewJob } from '../../model/queue.js'
+import type { Call, CallHead } from '../../protocol/contract/call.js'
+import { headOf, refuseUnknown, sharedOptions } from '../../protocol/contract/call-options.js'
+import type { Cluster } from '../../protocol/contract/cluster.js'
+import type { QueueJob } from '../../protocol/contract/queues.js'
+import { termsOf, unexpected } from '../coordination/duty-options.js'
+import { type Holder, holderOf } from '../coordination/holder.js'
+import { Adder } from './adder.js'
+import { fitting } from './batch.js'
+import {
+  bytesOfJob,
+  defaultOptions,
+  isReplacing,
+  jobOptions,
+  type KeyChanges,
+  keyChangesOf,
+  nameOf,
+  newJobOf,
+  numberOf,
+  tooLarge,
+  weightOfKeys,
+} from './input.js'
+import { Results } from './results.js'
+import type { AddedJob, JobDefaults, JobKeys, Queue, QueueCall, QueueWorker, ResultOptions, WorkOptions } from './types.js'
+import { Worker, type WorkerTerms } from './worker.js'
+
+/** 82 bits. A collision with any of a million kept jobs would drop the new job, so the 62 bits of other ids are too few. */
+const newId = customAlphabet('0123456789abcdefghijklmnopqrstuvwxyz', 16)
+const addOptions = [...jobOptions, 'checks', 'writes', ...sharedOptions]
+const manyOptions = ['checks', 'writes', ...sharedOptions]
+const itemOptions = ['data', ...jobOptions]
+
+/**
+ * Makes an object for the queue with this name. Sends nothing: a queue exists from its first job on.
+ * @param cluster A peer, a client, or one of their namespaces
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
+ * @example
+ * import { createQueue } from 'skein/queue'
+ *
+ * const mail = createQueue<{ to: string }>(cluster, 'mail')
+ * mail.work(async ({ data }) => console.log(`sending to ${data.to}`), { concurrency: 10 })
+ * await mail.add({ to: 'user@example.com' })
+ */
+export function createQueue<Data = unknown, Result = unknown>(
+  cluster: Pick<Cluster, 'duties' | 'queues'>,
+  name: string,
+  defaults: JobDefaults = {},
+): Queue<Data, Result> {
+  const holder = holderOf(cluster)
+  if (holder === undefined) throw unexpected('createQueue', 'cluster', 'expected a peer or a client', typeof cluster)
+  const label = `queue ${nameOf('createQueue', 'name', name)}`
+  refuseUnknown(label, defaults, defaultOptions)
+  newJobOf(label, undefined, {}, defaults, 'id')
+  const [{ queues }, adder, results] = [cluster, new Adder(holder.world, name), new Results(holder, name)]
+  const [addLabel, manyLabel] = [`${label}: add`, `${label}: addMany`]
+
+  const result = async (id: string, o?: ResultOptions): Promise<Result> => {
+    refuseUnknown(`${label}: result`, o, ['signal', 'timeoutMs'])
+    const timeoutMs = numberOf(`${label}: result`, 'timeoutMs', o?.timeoutMs, 0)
+    return (await results.of(nameOf(`${label}: result`, 'id', id), o?.signal, timeoutMs)) as Result
+  }
+  /** @param replaces One for each job. */
+  const send = async (
+    jobs: readonly NewJob[],
+    replaces: readonly boolean[],
+    keys: KeyChanges | undefined,
+    head: CallHead,
+    o: QueueCall | undefined,
+  ) => {
+    const weight = weightOfKeys(keys)
+    const bytes = jobs.reduce((sum, job) => sum + bytesOfJob(job), weight.bytes)
+    const remedy = 'add less together with checks and writes'
+    if (jobs.length > jobsPerCommand) throw tooLarge(label, 'jobs', jobs.length, jobsPerCommand, remedy)
+    if (bytes > transactionBytesMax) throw tooLarge(label, 'bytes', bytes, transactionBytesMax, remedy)
+    const isAlone = keys !== undefined || o?.requestId !== undefined
+    const news = await adder.add({ jobs, replaces, keys, head, isAlone, items: jobs.length + weight.items, bytes })
+    return jobs.map(([id], at): AddedJob<Result> => ({ id, isNew: news[at] === true, result: (o) => result(id, o) }))
+  }
+
+  return {
+    name,
+    async add(data, o) {
+      const head = headFor(addLabel, o, addOptions)
+      const job = newJobOf(addLabel, data, o ?? {}, defaults, head.requestId)
+      const [added] = await send([job], [isReplacing(addLabel, o ?? {})], keysOf(addLabel, o), head, o)
+      return added as AddedJob<Result>
+    },
+    async addMany(items, o) {
+      const [head, keys] = [headFor(manyLabel, o, manyOptions), keysOf(manyLabel, o)]
+      if (!Array.isArray(items as unknown)) throw unexpected(manyLabel, 'jobs', 'expected an array of { data }', items)
+      if (items.length > jobsMax) throw tooLarge(manyLabel, 'jobs', items.length, jobsMax, 'a cluster holds no more')
+      const jobs: NewJob[] = []
+      const replaces: boolean[] = []
+      for (const [at, item] of items.entries()) {
+        // Encoding a long list at once would keep this process from renewing its leases.
+        if (at > 0 && at % (10 * jobsPerCommand) === 0) await setImmediate()
+        const own = `${manyLabel}: jobs.${at}`
+        if (typeof item !== 'object' || item === null || !('data' in item))
+          throw unexpected(own, 'data', 'expected { data }', item)
+        refuseUnknown(own, item, itemOptions)
+        replaces.push(isReplacing(own, item))
+        jobs.push(newJobOf(own, item.data, item, defaults, `${head.requestId}.${at}`))
+      }
+      const weights = jobs.map((job) => ({ items: 1, bytes: bytesOfJob(job) }))
+      if (keys !== undefined || fitting(weights) === jobs.length)
+        return jobs.length === 0 ? [] : await send(jobs, replaces, keys, head, o)
+      // The ids of the jobs make a repetition safe, so the parts need no request ids.
+      const added: AddedJob<Result>[] = []
+      while (added.length < jobs.length) {
+        const part = jobs.slice(added.length, added.length + fitting(weights, added.length))
+        added.push(...(await send(part, replaces.slice(added.length, added.length + part.length), undefined, head, undefined)))
+      }
+      return added
+    },
+    result,
+    work: (handler, o) => startWorker(holder, name, handler, o),
+    status: (o) => queues.get(name, o),
+    get: (id, o) => queues.job(name, id, o) as Promise<QueueJob<Data, Result> | undefined>,
+    list: (o) => queues.jobs(name, o),
+    cancel: async (id, o) => (await queues.cancel(name, [nameOf(`${label}: cancel`, 'id', id)], o)) > 0,
+    remove: async (id, o) => (await queues.purge(name, { deadlineMs: 10_000, ...o, ids: [id] })) > 0,
+    retry: (o) => queues.retry(name, o),
+    purge: (o) => queues.purge(name, o),
+    pause: (o) => queues.pause(name, o),
+    resume: (o) => queues.resume(name, o),
+    configure: (settings, o) => queues.configure(name, settings, o),
+  }
+}
+
+function headFor(label: string, o: QueueCall | undefined, known: readonly string[]): CallHead {
+  if (typeof o === 'number') throw unexpected(label, 'options', 'expected an object, such as { delayMs }', o)
+  refuseUnknown(label, o, known)
+  const { requestId = newId(), deadlineMs, signal } = o ?? {}
+  return headOf(label, { requestId, deadlineMs, signal } as Call)
+}
+
+function keysOf(label: string, o: JobKeys | undefined): KeyChanges | undefined {
+  return o?.checks === undefined && o?.writes === undefined ? undefined : keyChangesOf(label, o)
+}
+
+function startWorker(
+  holder: Holder,
+  queue: string,
+  handler: WorkerTerms['handler'],
+  o: WorkOptions<never> | undefined,
+): QueueWorker {
+  const label = `queue ${queue}: work`
+  if (typeof handler !== 'function') throw unexpected(label, 'handler', 'expected a function', handler)
+  if (typeof o === 'number') throw unexpected(label, 'options', 'expected an object, such as { concurrency }', o)
+  refuseUnknown(label, o, ['concurrency', 'leaseMs', 'stopMs', 'onFailed'])
+  const onFailed = o?.onFailed
+  if (onFailed !== undefined && typeof onFailed !== 'function')
+    throw unexpected(label, 'onFailed', 'expected a function', onFailed)
+  const [concurrency, stopMs] = [numberOf(label, 'concurrency', o?.concurrency, 1), numberOf(label, 'stopMs', o?.stopMs, 30_000)]
+  const lease = termsOf(label, o?.leaseMs === undefined ? {} : { leaseMs: o.leaseMs })
+  const worker = new Worker(holder, { queue, handler, onFailed, concurrency, lease, stopMs })
+  worker.start()
+  const stop: QueueWorker['stop'] = async (o) => {
+    refuseUnknown(`queue ${queue}: stop`, o, ['timeoutMs'])
+    await worker.stop(o?.timeoutMs === 0 ? 0 : numberOf(`queue ${queue}: stop`, 'timeoutMs', o?.timeoutMs, stopMs))
+  }
+  return { stop, [Symbol.asyncDispose]: () => stop() }
+}

@@ -1,0 +1,169 @@
+/** A worker's time under one lease. One exchange is in flight at a time: it reports the ended attempts and takes the next jobs. */
+import { whenAborted } from '../../base/abort.js'
+import { deferred } from '../../base/deferred.js'
+import { messageOf, SkeinError } from '../../base/errors.js'
+import { makeId } from '../../base/ids.js'
+import { settlesWithin } from '../../base/pause.js'
+import { isFailure, jobsPerCommand } from '../../model/queue.js'
+import type { Params } from '../../protocol/contract/control.js'
+import type { Revocation, TakenJob, WorkerNotice } from '../../protocol/contract/queues.js'
+import type { HeldLease } from '../coordination/held-lease.js'
+import type { HolderWorld } from '../coordination/world.js'
+import { Attempt, type AttemptWorld, type Ending } from './attempt.js'
+import { fitting } from './batch.js'
+import type { Failures } from './failures.js'
+import { type Weight, weightOfKeys } from './input.js'
+
+export type End = Params<'queues.exchange'>['ends'][number]
+
+export interface ShiftWorld extends AttemptWorld, Pick<HolderWorld, 'random' | 'caller'> {
+  readonly failures: Failures
+  /** Takes the ends that the lease can no longer report. Never rejects. */
+  readonly reportLate: (ends: readonly End[], after?: Promise<void>) => Promise<void>
+}
+
+interface Report extends Weight {
+  readonly attempt: Attempt
+  readonly end: End
+}
+
+/** Without a leader, the next handler starts after this time. */
+const roundTripMs = 1_000
+/** Without a leader, the log and `onFailed` wait this long for the report of a failure. */
+const lateReportMs = 5_000
+
+export class Shift {
+  readonly id: string
+  readonly #world: ShiftWorld
+  readonly #lease: HeldLease
+  readonly #concurrency: number
+  readonly #running = new Set<Attempt>()
+  /** The revoked attempts in `#running` that ignore their signals. They keep their holds, but not their slots. */
+  readonly #hung = new Set<Attempt>()
+  readonly #reports: Report[] = []
+  readonly #done = deferred()
+  readonly #unlisten: () => void
+  /** By job. A revocation can overtake the answer that brings its job. */
+  #revoked: ReadonlyMap<string, Revocation> | undefined
+  #turns = 0
+  #isWoken = false
+  #isExchanging = false
+  #isClosing = false
+
+  constructor(world: ShiftWorld, lease: HeldLease, concurrency: number) {
+    this.id = makeId(world.random)
+    this.#world = world
+    this.#lease = lease
+    this.#concurrency = concurrency
+    this.#unlisten = lease.signal.aborted
+      ? () => undefined
+      : whenAborted(lease.signal, () => this.abort(lease.signal.reason, 'lease'))
+  }
+
+  /** Resolves after `close`, as that does. */
+  get done(): Promise<void> {
+    return this.#done.promise
+  }
+
+  receive(notice: WorkerNotice): void {
+    if (typeof notice === 'object') {
+      this.#revoked = new Map(notice.revoked.map((each) => [each[0], each]))
+      for (const attempt of this.#running) this.#checkRevoked(attempt)
+    }
+    if (!(typeof notice === 'object' ? notice.isReady : notice)) return
+    this.#isWoken = true
+    this.#exchangeSoon()
+  }
+
+  /** Takes no more jobs. Resolves when every attempt has ended, and is reported or has lost its lease. */
+  close(): Promise<void> {
+    this.#isClosing = true
+    for (const attempt of this.#running) attempt.withdraw()
+    this.#exchangeSoon()
+    return this.#done.promise
+  }
+
+  abort(reason: unknown, cause: 'stop' | 'lease'): void {
+    for (const attempt of this.#running) attempt.abort(reason, cause)
+  }
+
+  #exchangeSoon(): void {
+    if (this.#isExchanging) return
+    this.#isExchanging = true
+    this.#world.starter.atBreak(() => void this.#exchange())
+  }
+
+  async #exchange(): Promise<void> {
+    if (!this.#lease.isLive()) while (this.#reports.length > 0) this.#reportLate(this.#nextReports())
+    const reports = this.#nextReports()
+    const ends = reports.map(({ end }) => end)
+    const used = this.#running.size - this.#hung.size + this.#reports.length
+    const free = this.#isClosing || this.#lease.signal.aborted ? 0 : this.#concurrency - used
+    if (ends.length === 0 && !(this.#isWoken && free > 0)) {
+      this.#isExchanging = false
+      if (!this.#isClosing || this.#running.size > 0) return
+      this.#unlisten()
+      return this.#done.resolve()
+    }
+    const take = Math.min(free, jobsPerCommand)
+    this.#isWoken = false
+    const [{ queue }, turn] = [this.#world, `${this.id}.${this.#turns++}`]
+    try {
+      const jobs = await this.#lease.call('queues.exchange', { queue, lease: this.#lease.id, worker: this.id, turn, ends, take })
+      // The leader wakes only a worker whose last exchange left a slot empty.
+      this.#isWoken ||= jobs.length === take && take < free
+      for (const { attempt, end } of reports) this.#world.failures.ended(attempt, end)
+      for (const job of jobs) this.#start(job, turn)
+    } catch (error) {
+      // Renewals would keep the unreported jobs for ever.
+      const words = `the lease is lost: the report of queue ${queue} was refused: ${messageOf(error)}`
+      void this.#lease.close(new SkeinError('ERR_SKEIN_LEASE_LOST', words, { leaseMs: 0 }, { cause: error }))
+      this.#reportLate(reports)
+    }
+    this.#world.starter.atBreak(() => void this.#exchange())
+  }
+
+  #nextReports(): readonly Report[] {
+    return this.#reports.splice(0, fitting(this.#reports))
+  }
+
+  #reportLate(reports: readonly Report[]): void {
+    const [{ reportLate, failures, clock }, ends] = [this.#world, reports.map(({ end }) => end)]
+    void reportLate(ends.filter(({ outcome }) => outcome === 'completed'))
+    // A failure follows the end of the lease, because that decides whether the job is dead.
+    const reported = settlesWithin(reportLate(ends.filter(isFailure), this.#lease.close(undefined)), clock, lateReportMs)
+    for (const { attempt, end } of reports) failures.ended(attempt, end, reported)
+  }
+
+  #start(job: TakenJob, turn: string): void {
+    const attempt = new Attempt(this.#world, job, turn, this.#lease, this.#ended)
+    this.#running.add(attempt)
+    this.#checkRevoked(attempt)
+    if (this.#isClosing || job[5] === 0) attempt.withdraw()
+    else this.#world.starter.add({ attempt, roundTrip: this.#roundTrip })
+  }
+
+  #checkRevoked(attempt: Attempt): void {
+    const revocation = this.#revoked?.get(attempt.taken[0])
+    if (revocation?.[1] !== attempt.turn) return
+    attempt.revoke(revocation[2], () => {
+      this.#hung.add(attempt)
+      this.receive(true)
+    })
+  }
+
+  readonly #ended = (attempt: Attempt, ending: Ending): void => {
+    const [id, { items, bytes }] = [attempt.taken[0], weightOfKeys(ending.keys)]
+    const own = 3 * (id.length + (ending.error?.length ?? 0) + (ending.stack?.length ?? 0)) + (ending.result?.length ?? 0)
+    this.#running.delete(attempt)
+    this.#hung.delete(attempt)
+    this.#reports.push({ attempt, end: { id, turn: attempt.turn, ...ending }, items: items + 1, bytes: bytes + own })
+    this.#exchangeSoon()
+  }
+
+  readonly #roundTrip = (): Promise<unknown> => {
+    const { caller, clock, random, queue } = this.#world
+    const ask = async () => await caller.call('queues.get', { queue }, { requestId: makeId(random), deadlineMs: roundTripMs })
+    return settlesWithin(ask(), clock, roundTripMs)
+  }
+}

@@ -1,0 +1,87 @@
+/**
+ * Starts the handlers of all workers of a process, one after another. Each runs until it waits for I/O before the next begins,
+ * so its time limit does not count its neighbours' work. After busy handlers, the event loop gets time to renew leases.
+ */
+import type { Clock } from '../../base/clock.js'
+import { pause } from '../../base/pause.js'
+import { soon } from './batch.js'
+import { Stopwatches } from './stopwatches.js'
+
+export interface Start {
+  readonly attempt: { start(): void; started(): void }
+  /** Asks the leader something. A renewal that was sent earlier has its answer by then. Never rejects. */
+  readonly roundTrip: () => Promise<unknown>
+}
+
+/** The loop turns after this much work. Each turn costs a millisecond, and splits the reports of quick jobs. */
+const turnAfterMs = 50
+/** A renewal needs several turns, so a round trip follows this much work. It must be well below the shortest lease. */
+const roundTripAfterMs = 250
+
+const starters = new WeakMap<Clock, Starter>()
+
+/** Peers and clients that share an event loop also share their clock. */
+export function starterOf(clock: Clock): Starter {
+  const starter = starters.get(clock) ?? new Starter(clock)
+  starters.set(clock, starter)
+  return starter
+}
+
+export class Starter {
+  readonly stopwatches: Stopwatches
+  readonly #clock: Clock
+  readonly #starts: Start[] = []
+  readonly #atBreak: (() => void)[] = []
+  #state: 'idle' | 'starting' | 'resting' = 'idle'
+  #sinceTurnMs = 0
+  #sinceRoundTripMs = 0
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+    this.stopwatches = new Stopwatches(clock)
+  }
+
+  add(start: Start): void {
+    this.#starts.push(start)
+    if (this.#state !== 'idle') return
+    this.#state = 'starting'
+    soon(() => this.#next(this.#clock.now()))
+  }
+
+  /** Runs `act` once no further handler starts in this turn, so that quick jobs are reported together. */
+  atBreak(act: () => void): void {
+    if (this.#state === 'starting') this.#atBreak.push(act)
+    else soon(act)
+  }
+
+  #next(beganMs: number): void {
+    const start = this.#starts.shift()
+    this.#enter(start === undefined ? 'idle' : 'starting')
+    if (start === undefined) return
+    start.attempt.start()
+    soon(() => {
+      const nowMs = this.#clock.now()
+      start.attempt.started()
+      this.#sinceTurnMs += nowMs - beganMs
+      if (this.#sinceTurnMs < turnAfterMs) this.#next(nowMs)
+      else void this.#rest(start)
+    })
+  }
+
+  async #rest({ roundTrip }: Start): Promise<void> {
+    this.#enter('resting')
+    this.#sinceRoundTripMs += this.#sinceTurnMs
+    this.#sinceTurnMs = 0
+    await pause(this.#clock, 1)
+    if (this.#sinceRoundTripMs >= roundTripAfterMs) {
+      this.#sinceRoundTripMs = 0
+      await roundTrip()
+    }
+    this.#next(this.#clock.now())
+  }
+
+  #enter(state: 'idle' | 'starting' | 'resting'): void {
+    this.#state = state
+    if (state !== 'starting') for (const act of this.#atBreak.splice(0)) act()
+  }
+}

@@ -1,0 +1,67 @@
+/** Times the attempts of a process that have a limit. Time for which one handler blocks the event loop does not count for the others. */
+import type { Clock } from '../../base/clock.js'
+
+export interface Stopwatch {
+  readonly startMs: number
+  /** The excused time that this attempt cannot claim: from before its start, or of its own making. */
+  ownMs: number
+}
+
+/** The loop was blocked if twice this time passes without a tick. */
+const tickMs = 50
+/** Without this bound, a hung job would never time out on a worker that is always busy. */
+const excusedMsMax = 60_000
+
+export class Stopwatches {
+  readonly #clock: Clock
+  #handlers = 0
+  #watches = 0
+  #excusedMs = 0
+  #lookedMs = 0
+  #cancelTicks: (() => void) | undefined
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** A handler begins. Only a handler with a limit gets a stopwatch. */
+  begin(timeoutMs: number): Stopwatch | undefined {
+    this.#share()
+    this.#handlers++
+    if (timeoutMs === 0) return undefined
+    if (this.#watches++ === 0) {
+      this.#lookedMs = this.#clock.now()
+      this.#cancelTicks = this.#clock.every(tickMs, () => this.#share())
+    }
+    return { startMs: this.#lookedMs, ownMs: this.#excusedMs }
+  }
+
+  /** A handler has just run: from its start until it waits, or from an unknown moment until it returns. */
+  charge(watch: Stopwatch | undefined, from: 'start' | 'unknown'): void {
+    const blockedMs = this.#blockedMs(from === 'start' ? 0 : 2 * tickMs)
+    this.#excusedMs += blockedMs
+    if (watch !== undefined) watch.ownMs += blockedMs
+  }
+
+  end(watch: Stopwatch | undefined): void {
+    this.#handlers--
+    if (watch !== undefined && --this.#watches === 0) this.#cancelTicks?.()
+  }
+
+  elapsedMs({ startMs, ownMs }: Stopwatch): number {
+    this.#share()
+    return this.#clock.now() - startMs - Math.min(this.#excusedMs - ownMs, excusedMsMax)
+  }
+
+  /** Any handler may have blocked between two waits, so each bears an equal share. */
+  #share(): void {
+    if (this.#watches > 0) this.#excusedMs += this.#blockedMs(2 * tickMs) * (1 - 1 / this.#handlers)
+  }
+
+  #blockedMs(leastMs: number): number {
+    if (this.#watches === 0) return 0
+    const gapMs = this.#clock.now() - this.#lookedMs
+    this.#lookedMs += gapMs
+    return gapMs > leastMs ? gapMs : 0
+  }
+}

@@ -1,0 +1,176 @@
+/** The public types of `skein/queue`. */
+import type { Call } from '../../protocol/contract/call.js'
+import type { KeyCheck } from '../../protocol/contract/kv.js'
+import type {
+  QueueJob,
+  QueueJobFilter,
+  QueueJobPage,
+  QueuePurge,
+  QueueSettings,
+  QueueStatus,
+} from '../../protocol/contract/queues.js'
+
+/** As `Call`. */
+export interface QueueCall {
+  /** Ends the call with ERR_SKEIN_ABORTED. A job that was sent may still be added. */
+  readonly signal?: AbortSignal | undefined
+  /** Milliseconds from now that the call may take. Default 10,000. */
+  readonly deadlineMs?: number | undefined
+  /** Makes the call safe to repeat. A job without `id` takes its id from this. */
+  readonly requestId?: string | undefined
+}
+
+/** What a queue object gives to each job that it adds, unless the job says otherwise. */
+export interface JobDefaults {
+  /** Among the waiting jobs, a higher priority runs first. May be negative. Default 0. */
+  readonly priority?: number | undefined
+  /** The job is dead after this many failed attempts. Default 5. */
+  readonly attemptsMax?: number | undefined
+  /** The wait before the first retry. It doubles with each failure. Default 1,000. */
+  readonly backoffMs?: number | undefined
+  /** The longest wait before a retry. Default: an hour, or `backoffMs` if that is longer. */
+  readonly backoffMaxMs?: number | undefined
+  /** An attempt that takes longer is aborted, and has failed. Default: no limit. */
+  readonly timeoutMs?: number | undefined
+}
+
+/** The id, delay and group of one job, and its changes to the queue's defaults. */
+export interface JobOptions extends JobDefaults {
+  /** While a job with this id is kept, adding another changes nothing. Default: a new id. */
+  readonly id?: string | undefined
+  /** This job takes the place of the job with its `id`, in any state. A running handler is aborted, and ends first. */
+  readonly replace?: boolean | undefined
+  /** The job starts no earlier than this many milliseconds from now. At most a year. */
+  readonly delayMs?: number | undefined
+  /** The jobs of one group run one at a time, in the order in which they were added. */
+  readonly group?: string | undefined
+}
+
+/** A write of `kv.transaction`, or the sum of `kv.increment`. */
+export type JobWrite =
+  | { readonly key: string; readonly value: Uint8Array | string; readonly ttlMs?: number | undefined }
+  | { readonly key: string; readonly increment: number; readonly ttlMs?: number | undefined }
+  | { readonly key: string; readonly delete: true }
+
+/** Changes of `kv` that commit together with adding. They are skipped if the call adds no new job. */
+export interface JobKeys {
+  /** If one fails, nothing is added or written. */
+  readonly checks?: readonly KeyCheck[] | undefined
+  /** Applied in order. */
+  readonly writes?: readonly JobWrite[] | undefined
+}
+
+/** All that `Queue.add` takes: the job's settings, the keys that go with it, and the limits of the call. */
+export interface AddOptions extends JobOptions, JobKeys, QueueCall {}
+
+/** Ends the wait for a job's result. The job itself goes on. */
+export interface ResultOptions {
+  /** Ends the wait with ERR_SKEIN_ABORTED. The job goes on. */
+  readonly signal?: AbortSignal | undefined
+  /** Ends the wait with ERR_SKEIN_TIMEOUT. Default: no limit. */
+  readonly timeoutMs?: number | undefined
+}
+
+/** The id of a job that a queue has accepted, and a way to wait for its result. */
+export interface AddedJob<Result = unknown> {
+  /** The given id, or the one that was made. */
+  readonly id: string
+  /** False if a job with this id was already kept, and stays. */
+  readonly isNew: boolean
+  /** As `Queue.result`. */
+  result(o?: ResultOptions): Promise<Result>
+}
+
+/** One attempt, as its handler sees it. */
+export interface Job<Data = unknown> {
+  /** The same in every attempt, so it serves as an idempotency key for other systems. */
+  readonly id: string
+  /** As it was added. */
+  readonly data: Data
+  /** Counts from 1. */
+  readonly attempt: number
+  /** Undefined if the job has none. */
+  readonly group: string | undefined
+  /** Aborts when the job is cancelled or replaced, and before it can go to another worker. A handler that sees this completes nothing. */
+  readonly signal: AbortSignal
+  /**
+   * Stages changes of `kv`. They commit together with the job's completion, once the handler has returned. If a check fails
+   * then, the attempt has failed. Several calls add up.
+   */
+  readonly commit: (checks: readonly KeyCheck[], writes: readonly JobWrite[]) => void
+}
+
+/** An attempt that has failed, as `onFailed` sees it. */
+export interface FailedJob<Data = unknown> extends Pick<Job<Data>, 'id' | 'data' | 'attempt' | 'group'> {
+  /** True if no retry follows. */
+  readonly isDead: boolean
+}
+
+/** How many jobs a worker runs at once, under which lease, and how it stops and reports failures. */
+export interface WorkOptions<Data = unknown> {
+  /** The most jobs that this worker runs at once. Default 1. */
+  readonly concurrency?: number | undefined
+  /** A worker that is silent for this long loses its jobs. Raise it for handlers that block the event loop. Default 10,000. */
+  readonly leaseMs?: number | undefined
+  /** How long a stop lets running jobs finish, also the stop of the peer or client. Default 30,000. */
+  readonly stopMs?: number | undefined
+  /** Called after each attempt of this worker that threw, ran out of time, or had its commit refused. A stop awaits it. */
+  readonly onFailed?: ((error: Error, job: FailedJob<Data>) => unknown) | undefined
+}
+
+/** Takes jobs from a queue and runs them in this process, until it is stopped. */
+export interface QueueWorker extends AsyncDisposable {
+  /**
+   * Takes no more jobs, and lets the running ones finish within `timeoutMs` (default: `stopMs`). The rest are aborted and wait
+   * for another worker, which costs them no attempt.
+   */
+  stop(o?: { readonly timeoutMs?: number | undefined }): Promise<void>
+}
+
+/** An app's handle for adding jobs under one name, and for working on them. */
+export interface Queue<Data = unknown, Result = unknown> {
+  /** The same name means the same queue on every peer and client of a namespace. */
+  readonly name: string
+  /**
+   * Resolves once a majority of managers has the job. The jobs of one queue object are added in the order of the calls.
+   * @throws ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_VERSION_CONFLICT if a check fails, ERR_SKEIN_NO_QUORUM
+   * @example
+   * import { createQueue } from 'skein/queue'
+   *
+   * const mail = createQueue<{ to: string }>(cluster, 'mail')
+   * await mail.add({ to: 'user@example.com' }, { id: 'welcome/42', delayMs: 60_000 })
+   */
+  add(data: Data, o?: AddOptions): Promise<AddedJob<Result>>
+  /** Adds up to 1,000 jobs and 1.25 MiB atomically. A longer list is added in such parts, and cannot have checks or writes. */
+  addMany(jobs: readonly (JobOptions & { readonly data: Data })[], o?: JobKeys & QueueCall): Promise<AddedJob<Result>[]>
+  /**
+   * Waits until the job has finished, and resolves with what its handler returned.
+   * @throws ERR_SKEIN_JOB_FAILED if the job is dead, ERR_SKEIN_JOB_CANCELLED, ERR_SKEIN_NOT_FOUND if it is not kept
+   */
+  result(id: string, o?: ResultOptions): Promise<Result>
+  /** Runs jobs in this process until the worker, the peer or the client stops. A handler that throws has failed its attempt. */
+  work(handler: (job: Job<Data>) => Result | Promise<Result>, o?: WorkOptions<Data>): QueueWorker
+  /** The counts and the settings. */
+  status(o?: Call): Promise<QueueStatus>
+  /** Resolves with undefined if the job is not kept. */
+  get(id: string, o?: Call): Promise<QueueJob<Data, Result> | undefined>
+  /** Lists a page of jobs, without their data. */
+  list(o?: Call & QueueJobFilter): Promise<QueueJobPage>
+  /**
+   * Ends a job for good, and aborts its handler if it runs. Resolves with false if the job has finished, or is not kept. With
+   * `force`, its group goes on although the handler may still run.
+   */
+  cancel(id: string, o?: Call & { readonly force?: boolean | undefined }): Promise<boolean>
+  /** Deletes a job, which frees its id. Resolves with false if it is active, or not kept. */
+  remove(id: string, o?: Call): Promise<boolean>
+  /** Gives dead jobs their attempts again, by default all of them. Resolves with their number. */
+  retry(o?: Call & { readonly ids?: readonly string[] | undefined }): Promise<number>
+  /** Removes jobs, by default the finished ones. Resolves with their number. */
+  purge(o?: Call & QueuePurge): Promise<number>
+  /** Starts no further job on any worker. Active jobs go on. */
+  pause(o?: Call): Promise<void>
+  /** Ends a pause. */
+  resume(o?: Call): Promise<void>
+  /** Changes the given settings for the whole cluster. */
+  configure(settings: QueueSettings, o?: Call): Promise<void>
+}

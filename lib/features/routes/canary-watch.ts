@@ -1,0 +1,97 @@
+import { abortable } from '../../base/abort.js'
+import { type KeeperLoop, type KeeperWorld, keeper, type Next, type Round } from '../../control/manager/keepers/keeper.js'
+import type { Proxies } from '../../control/manager/proxies.js'
+import type { Traffic } from '../../control/orchestrator/index.js'
+import { type CanaryReport, openCanaryOf, periodOf, promotionAtMs, type RequestCount } from '../../model/canary.js'
+import { trafficFault } from '../../model/canary-traffic.js'
+import { isUnderWay } from '../../model/rollout.js'
+import type { Service } from '../../model/service.js'
+import type { Store } from '../../protocol/store/store.js'
+
+interface CanaryWatchWorld extends KeeperWorld {
+  readonly store: KeeperWorld['store'] & Pick<Store, 'time'>
+  readonly proxies: Pick<Proxies, 'askAll'>
+  /** Called after each round whose counts may end a canary. */
+  replan(): void
+}
+
+interface Counted {
+  readonly traffic: Traffic
+  /** The last report of each proxy, also of those that have ended since. */
+  readonly reports: ReadonlyMap<string, CanaryReport>
+}
+
+/** A longer pause lets a bad canary fail more requests. Each round costs a call to every node. */
+const roundMs = 1_000
+
+/** Collects the proxies' counts of requests while any service has a canary. The planner judges them. */
+export class CanaryWatch {
+  readonly loop: KeeperLoop
+  readonly #world: CanaryWatchWorld
+  /** By service id. */
+  #counted = new Map<string, Counted>()
+
+  constructor(world: CanaryWatchWorld) {
+    this.#world = world
+    this.loop = keeper(world, {
+      name: 'canaries',
+      wakeOn: (change) => change.kind === 'service' && change.type === 'set' && isCounted(change.object),
+      round: (round) => this.#round(round),
+    })
+  }
+
+  trafficOf(service: string): Traffic | undefined {
+    return this.#counted.get(service)?.traffic
+  }
+
+  async #round({ view, signal }: Round): Promise<Next> {
+    const services = [...view.services()].filter(isCounted)
+    this.#counted = services.length === 0 ? new Map() : await abortable(this.#count(services), signal, 'canaries')
+    if (services.some((service) => isDecisive(service, this.trafficOf(service.id)))) this.#world.replan()
+    return services.length === 0 ? undefined : { restMs: roundMs }
+  }
+
+  /** A node that does not answer keeps its last counts. */
+  async #count(services: readonly Service[]): Promise<Map<string, Counted>> {
+    const { store, proxies } = this.#world
+    const askedAtMs = store.time.now()
+    const answers = (await proxies.askAll({ type: 'canaries' })).map(({ node, canaries = [] }) => ({
+      node,
+      byService: new Map(canaries.map((report) => [report.service, report])),
+    }))
+    const counted = services.map((service): [string, Counted] => {
+      const [period, last] = [periodOf(service), this.#counted.get(service.id)]
+      const reports = new Map(last?.traffic.period === period ? last.reports : [])
+      for (const { node, byService } of answers) {
+        const report = byService.get(service.id)
+        if (report?.period === period) reports.set(`${node.id} ${report.counter}`, report)
+      }
+      const [canary, old] = [sumOf(reports.values(), 'canary'), sumOf(reports.values(), 'old')]
+      return [service.id, { reports, traffic: { period, askedAtMs, canary, old } }]
+    })
+    return new Map(counted)
+  }
+}
+
+function isCounted(service: Service): boolean {
+  return openCanaryOf(service) !== undefined && isUnderWay(service.rollout) && Boolean(service.spec.routes?.length)
+}
+
+/** A manual canary may wait for weeks, and must not make the leader plan every second. */
+function isDecisive(service: Service, traffic: Traffic | undefined): boolean {
+  const canary = openCanaryOf(service)
+  if (canary === undefined || traffic === undefined) return false
+  const atMs = promotionAtMs(service, canary) ?? Number.POSITIVE_INFINITY
+  return traffic.askedAtMs >= atMs || trafficFault(traffic, canary.maxErrorRate) !== undefined
+}
+
+function sumOf(reports: Iterable<CanaryReport>, version: 'canary' | 'old'): RequestCount {
+  const sum = { requests: 0, errors: 0 }
+  let unanswered = 0
+  for (const report of reports) {
+    sum.requests += report[version].requests
+    sum.errors += report[version].errors
+    unanswered += report[version].unanswered ?? 0
+  }
+  return { ...sum, ...(unanswered > 0 && { unanswered }) }
+}

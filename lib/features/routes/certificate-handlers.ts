@@ -1,0 +1,58 @@
+/** The verbs about the certificates of routes. */
+
+import { X509Certificate } from 'node:crypto'
+import { SkeinError } from '../../base/errors.js'
+import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
+import type { ControlWorld } from '../../control/manager/api/world.js'
+import { plainHost } from '../../model/http-route.js'
+import { sees } from '../../model/namespace.js'
+import type { Certificate, certificateVerbs } from '../../protocol/contract/routes.js'
+import type { AcmeKeeper } from './acme-keeper.js'
+import { certificateWorld, renewalMs } from './certificates.js'
+import { judgeRouteCertificates } from './route-certificates.js'
+
+export function certificateHandlers(
+  world: ControlWorld,
+  acmeKeeper: () => AcmeKeeper | undefined,
+): Handlers<keyof typeof certificateVerbs> {
+  const list = (context: CallContext): readonly Certificate[] => {
+    const keeper = acmeKeeper()
+    return judgeRouteCertificates(certificateWorld(world), (host) => keeper?.failureOf(host))
+      .filter((each) => sees(context, each))
+      .map(({ changesAtMs: _, pem, ...each }) => ({
+        ...each,
+        ...(each.notAfter && pem !== undefined && detailsOf(pem, each.source)),
+        ...(each.source === 'acme' && keeper?.isRenewing(each.host) && { renewing: true }),
+      }))
+      .sort((a, b) => a.host.localeCompare(b.host))
+  }
+  return {
+    'certificates.list': async (_params, context) => ({
+      items: list(context),
+      version: world.store.view().version,
+      stale: false,
+    }),
+    'certificates.renew': async ({ host: given }, context) => {
+      const host = plainHost(given)
+      const all = list(context).filter((each) => each.host === host)
+      const found = all.find(({ source }) => source === 'acme')
+      if (all.length === 0) {
+        const words = `no route has a certificate for ${host}; see skein certificate ls`
+        throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'certificate', ref: host })
+      }
+      const refusal = (why: string) =>
+        new SkeinError('ERR_SKEIN_PRECONDITION', `the certificate for ${host} cannot be ordered: ${why}`, { what: 'certificate' })
+      if (found === undefined) throw refusal('it comes from a secret; name a new secret in the route')
+      const keeper = acmeKeeper()
+      const obstacle = keeper === undefined ? 'the leader has just changed; try again' : keeper.renew(host)
+      if (obstacle !== undefined) throw refusal(obstacle)
+      return { ...found, renewing: true }
+    },
+  }
+}
+
+function detailsOf(pem: string, source: Certificate['source']): Pick<Certificate, 'issuer' | 'serial' | 'renewsAt'> {
+  const { issuer = '', serialNumber: serial } = new X509Certificate(pem)
+  const name = /^CN=(.*)$/m.exec(issuer)?.[1] ?? issuer.replaceAll('\n', ', ')
+  return { issuer: name.slice(0, 200), serial, ...(source === 'acme' && { renewsAt: new Date(renewalMs(pem)) }) }
+}

@@ -1,0 +1,44 @@
+import { type KeeperLoop, type KeeperWorld, keeper } from '../../control/manager/keepers/keeper.js'
+import { clipped, type EventFacts } from '../../model/event.js'
+import { inNamespace } from '../../model/namespace.js'
+import type { Judged } from './route-certificates.js'
+
+/** Timers do not follow a wall clock that is set, so no wait is longer than this. */
+const lookMs = 3_600_000
+/** Changes within this time share one look, because each look parses every certificate. */
+const settleMs = 500
+/** Keeps one command small. Further events follow with the next look. */
+const eventsMax = 100
+
+/** Records an event when a route's certificate gets a problem, or a worse one. A new leader records lasting problems again. */
+export function certificateWatch(world: KeeperWorld, judge: () => readonly Judged[]): KeeperLoop {
+  /** The problems that have their event. */
+  let recorded = new Set<string>()
+  return keeper(world, {
+    name: 'certificates',
+    wakeOn: (change) => change.kind === 'service' && change.type === 'set' && !!change.object.spec.routes?.some(({ tls }) => tls),
+    gatherMs: settleMs,
+    retryMs: 5_000,
+    async round({ submit }) {
+      const all = judge()
+      const troubled = all.filter(({ problem }) => problem !== undefined)
+      recorded = new Set(troubled.map(keyOf).filter((key) => recorded.has(key)))
+      const fresh = troubled.filter((each) => !recorded.has(keyOf(each))).slice(0, eventsMax)
+      if (fresh.length > 0) await submit([{ op: 'events.add', events: fresh.map(eventOf) }])
+      for (const each of fresh) recorded.add(keyOf(each))
+      // The ACME keeper has logged each failed order already.
+      for (const { host, state, problem = '' } of fresh) if (state !== 'failing') world.logger.warn({ host }, problem)
+      const waitMs = all.reduce((least, { changesAtMs }) => Math.min(least, changesAtMs - world.clock.wallMs()), lookMs)
+      return all.length === 0 ? undefined : { againMs: fresh.length === eventsMax ? settleMs : Math.max(settleMs, waitMs) }
+    },
+  })
+}
+
+function keyOf({ host, source, state, notAfter }: Judged): string {
+  return `${host} ${source} ${state} ${notAfter?.getTime()}`
+}
+
+/** The kind is `service`, because managers of earlier releases refuse an unknown kind. */
+function eventOf({ service, namespace, state, problem = '' }: Judged): EventFacts {
+  return { kind: 'service', action: `certificate-${state}`, name: service, detail: clipped(problem), ...inNamespace(namespace) }
+}

@@ -1,0 +1,59 @@
+/** The verbs that ask the nodes' proxies. They write nothing to the log. */
+
+import { SkeinError } from '../../base/errors.js'
+import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
+import { taskHandlers } from '../../control/manager/api/tasks.js'
+import type { ControlWorld } from '../../control/manager/api/world.js'
+import { isReachable } from '../../model/port.js'
+import { type Task, taskId } from '../../model/task.js'
+import { targetOf } from '../../model/url-target.js'
+import type { routeVerbs } from '../../protocol/contract/routes.js'
+import { findService } from '../../protocol/store/index.js'
+import { within } from '../../protocol/store/within.js'
+import { certificateWorld } from './certificates.js'
+
+export function routeHandlers(
+  world: ControlWorld,
+  acmeFailure: (host: string) => string | undefined,
+): Handlers<keyof typeof routeVerbs> {
+  const { store, proxies } = world
+  const errorsOf = (service: string): string | undefined => {
+    const problem = world.features().offers.openProblem(`route/${service}`)
+    return problem && `${problem.unknown ? 'last known: ' : ''}${problem.detail || problem.title}`
+  }
+  const tasks = taskHandlers(world)
+  return {
+    'routes.hold': async ({ ref, forMs }, context) => {
+      const { id, spec, specVersion } = findService(within(store.view(), context), ref)
+      if (!isReachable(store.view().spec(id, specVersion)?.task ?? {})) {
+        const words = `service ${spec.name} has no routes or ports, so there are no requests to hold`
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'hold' })
+      }
+      const answers = await proxies.askAll({ type: 'hold', service: id, forMs })
+      const missed = answers.filter(({ node, problem }) => problem !== undefined && node.state !== 'down')
+      return { service: spec.name, unconfirmed: missed.map(({ node }) => node.name) }
+    },
+    'routes.why': async ({ url, addresses }, given) => {
+      // A URL names no namespace, so the cluster's admin follows it into any.
+      const context: CallContext = given.isClusterWide ? { ...given, seesAll: true } : given
+      const { walkUrl } = await import('./walk-url.js')
+      const explain = async (task: Task): Promise<string> => (await tasks['tasks.why']({ ref: taskId(task) }, context)).text
+      const steps = await walkUrl(
+        {
+          ...certificateWorld(world),
+          sight: context,
+          proxies,
+          isUndiallable: (node) => world.survey.book.isUndiallable(node),
+          hasLeader: world.leaderNode() !== undefined,
+          acmeFailure,
+          explain,
+          errorsOf,
+        },
+        targetOf(url),
+        addresses,
+      )
+      const broken = steps.find(({ state }) => state === 'broken')
+      return { url, steps, ...(broken && { broken }) }
+    },
+  }
+}

@@ -1,0 +1,74 @@
+/** What `skein why` says about the options that may answer a request before a task gets it. Pure. */
+
+import { isFailing } from '../../model/health.js'
+import { nodeLevelOf } from '../../model/level.js'
+import { namespaceOf } from '../../model/namespace.js'
+import { routeOptionFields } from '../../model/route-option-fields.js'
+import { isOutside, type RateLimit, resolveRateLimit } from '../../model/route-options.js'
+import type { Service } from '../../model/service.js'
+import { stackLabel } from '../../model/stack-label.js'
+import type { PathStep } from '../../protocol/contract/routes.js'
+import type { OwnedRoute } from '../../protocol/store/nouns/service/http-routes.js'
+import type { View } from '../../protocol/store/view.js'
+
+const step = (text: string, state: PathStep['state'] = 'ok'): PathStep => ({ step: 'option', state, text })
+const listed = (ranges: readonly string[]): string => ranges.slice(0, 5).join(', ') + (ranges.length > 5 ? ', …' : '')
+
+export function optionSteps(
+  view: View,
+  { allow, deny, redirectTo, rateLimit, basicAuth, forwardAuth, service }: OwnedRoute,
+): readonly PathStep[] {
+  return [
+    allow && step(`only clients from ${listed(allow)} are served; others get 403`),
+    deny?.length ? step(`clients from ${listed(deny)} get 403`) : undefined,
+    redirectTo === undefined ? undefined : step(`requests are redirected to ${redirectTo}`),
+    rateLimit && judgeRateLimit(view, rateLimit),
+    basicAuth && step(`only the users in secret ${basicAuth.secret} are served; others get 401`),
+    forwardAuth && judgeForwardAuth(view, service, new URL(forwardAuth.url)),
+  ].filter((each) => each !== undefined)
+}
+
+function judgeRateLimit(view: View, limit: RateLimit): PathStep {
+  const { requests, periodMs, burst } = resolveRateLimit(limit)
+  const words = `each node has a rate limit for each client: ${requests} in ${periodMs / 1000} s, and ${burst} at once; further requests get 429`
+  const { level } = routeOptionFields.rateLimit
+  const older = [...view.nodes()].filter((node) => node.state !== 'down' && nodeLevelOf(node, level) < level)
+  if (older.length === 0) return step(words)
+  return step(
+    `${words}; nodes of an earlier release apply no limit, so upgrade ${listed(older.map(({ name }) => name))}`,
+    'warning',
+  )
+}
+
+function judgeForwardAuth(view: View, asker: Service, url: URL): PathStep {
+  if (isOutside(url)) return step(`forward auth asks ${url.origin} about each request; that server is not checked here`)
+  const service = findService(view, asker, url.hostname)
+  if (service === undefined)
+    return step(`forward auth asks ${url.hostname}, and no service has that name; requests get 503`, 'broken')
+  const words = `forward auth asks service ${service.spec.name}`
+  const isServing = [...view.tasksOfService(service.id)].some(
+    (task) => task.desired === 'running' && task.observed === 'running' && !isFailing(task),
+  )
+  return isServing ? step(`${words} about each request`) : step(`${words}, which has no healthy task; requests get 503`, 'broken')
+}
+
+/** In the order in which a proxy looks: in the asker's stack, by full name, and on the asker's networks. */
+function findService(view: View, asker: Service, name: string): Service | undefined {
+  const all = [...view.servicesIn(namespaceOf(asker))]
+  const named = (wanted: string) => all.find(({ spec }) => spec.name.toLowerCase() === wanted.toLowerCase())
+  const networksOf = ({ spec }: Service): readonly string[] => (spec.task.networks?.length ? spec.task.networks : ['default'])
+  const isNeighbour = (other: Service): boolean => {
+    const { name: own, labels, task } = other.spec
+    const shared = networksOf(other).filter((each) => networksOf(asker).includes(each))
+    const aliases = Object.entries(task.container?.aliases ?? {}).flatMap(([network, names]) =>
+      shared.includes(network) ? names : [],
+    )
+    const isShortName = shared.length > 0 && own.toLowerCase() === `${labels?.[stackLabel]}_${name}`.toLowerCase()
+    return isShortName || aliases.some((alias) => alias.toLowerCase() === name)
+  }
+  return (
+    named(`${asker.spec.labels?.[stackLabel] ?? ''}_${name}`) ??
+    named(name.split('.').reverse().join('_')) ??
+    all.find(isNeighbour)
+  )
+}

@@ -1,0 +1,70 @@
+/** The state of each certificate that a route needs. Events, gauges and `doctor` all report it. Pure. */
+
+import { inNamespace } from '../../model/namespace.js'
+import type { RouteCertificate } from '../../protocol/contract/routes.js'
+import { allRoutes, pemOf } from '../../protocol/store/nouns/service/http-routes.js'
+import { type CertificateWorld, readValidity, type Validity } from './certificates.js'
+
+/** Somebody has to renew a certificate from a secret, which may take days. */
+const secretWarningMs = 14 * 86_400_000
+
+export interface Judged extends RouteCertificate {
+  /** When the state next changes by time alone. */
+  readonly changesAtMs: number
+  /** With the private key, so no answer may hold it. */
+  readonly pem?: string | undefined
+}
+
+/** One for each host and source. @param failureOf Why the last ACME order for a host failed. */
+export function judgeRouteCertificates(
+  { view, open, wallMs }: CertificateWorld,
+  failureOf: (host: string) => string | undefined,
+): readonly Judged[] {
+  const judged = new Map<string, Judged>()
+  for (const route of allRoutes(view)) {
+    const { host, tls, service } = route
+    const key = JSON.stringify([host, tls])
+    if (tls === undefined || judged.has(key)) continue
+    const source = tls === 'acme' ? 'acme' : 'secret'
+    const failure = source === 'acme' ? failureOf(host) : 'its secret cannot be read'
+    const pem = pemOf(view, route, route.service.namespace, open)
+    const validity = readValidity(pem)
+    const facts = { source, validity, failure: source === 'acme' || validity === undefined ? failure : undefined } as const
+    judged.set(key, {
+      host,
+      service: service.spec.name,
+      ...inNamespace(service.namespace),
+      source,
+      pem,
+      ...judgeCertificate(host, facts, wallMs),
+    })
+  }
+  return [...judged.values()]
+}
+
+interface Facts {
+  readonly source: RouteCertificate['source']
+  readonly validity: Validity | undefined
+  readonly failure: string | undefined
+}
+
+export function judgeCertificate(
+  host: string,
+  { source, validity, failure }: Facts,
+  wallMs: number,
+): Omit<Judged, 'host' | 'service' | 'source'> {
+  const never = Number.POSITIVE_INFINITY
+  if (validity === undefined) {
+    if (failure === undefined) return { state: 'ordered', changesAtMs: never }
+    return { state: 'failing', problem: `could not get a certificate for ${host}: ${failure}`, changesAtMs: never }
+  }
+  const { fromMs, toMs } = validity
+  const notAfter = new Date(toMs)
+  // ACME renews with a third of the life left, so at a sixth the renewal is long overdue.
+  const warnsAtMs = toMs - (source === 'acme' ? (toMs - fromMs) / 6 : secretWarningMs)
+  const state = wallMs >= toMs ? 'expired' : wallMs >= warnsAtMs ? 'expiring' : failure === undefined ? 'valid' : 'failing'
+  const changesAtMs = [warnsAtMs, toMs].find((atMs) => atMs > wallMs) ?? never
+  if (state === 'valid') return { state, notAfter, changesAtMs }
+  const end = `the certificate for ${host} ${state === 'expired' ? 'expired' : 'expires'} at ${notAfter.toISOString()}`
+  return { state, notAfter, problem: failure === undefined ? end : `${end}, and its renewal failed: ${failure}`, changesAtMs }
+}

@@ -1,0 +1,47 @@
+/** The step of `skein why` between the node that takes a request and the node of its task. */
+
+import type { NodeAnswer, Proxies } from '../../control/manager/proxies.js'
+import { dialLevel, dialRemedy } from '../../model/dials.js'
+import { listOf } from '../../model/host-measures.js'
+import { nodeLevelOf } from '../../model/level.js'
+import type { Node } from '../../model/node.js'
+import type { TaskPort } from '../../model/port.js'
+import type { PathStep } from '../../protocol/contract/routes.js'
+
+export interface TunnelWorld {
+  readonly proxies: Pick<Proxies, 'ask'>
+  /** True if a dial of the node has failed. */
+  isUndiallable(node: string): boolean
+}
+
+/** On each side. Every pair costs a tunnel, so the nodes that cannot be dialled come first. */
+const nodesMax = 4
+
+/** Empty if every connection passes. @param tasks Those that accept a connection from their own node. */
+export async function tunnelSteps(
+  { proxies, isUndiallable }: TunnelWorld,
+  entries: readonly Node[],
+  tasks: readonly { readonly task: string; readonly node: Node }[],
+  port: TaskPort,
+): Promise<readonly PathStep[]> {
+  const isClosed = ({ id, address }: Node): boolean => address === '' || isUndiallable(id)
+  const some = (nodes: readonly Node[]) => nodes.toSorted((a, b) => Number(isClosed(b)) - Number(isClosed(a))).slice(0, nodesMax)
+  const taskOn = new Map(tasks.map(({ node, task }) => [node, task]))
+  const ask = async (from: Node, to: Node): Promise<NodeAnswer> => {
+    if (from.id === to.id) return { node: from }
+    if (nodeLevelOf(from) < dialLevel) return { node: from, problem: 'it runs an older release', isUnknown: true }
+    return await proxies.ask(from, { type: 'tunnel', task: taskOn.get(to) ?? '', port })
+  }
+  const ways = await Promise.all(
+    some(entries).flatMap((from) => some([...taskOn.keys()]).map(async (to) => ({ ...(await ask(from, to)), to }))),
+  )
+  const failed = ways.filter(({ problem, isUnknown }) => problem !== undefined && !isUnknown)
+  const named = failed.length > 0 ? failed : ways.filter(({ isUnknown }) => isUnknown)
+  if (named.length === 0) return []
+  const words = `${listOf(named.map(({ node, to }) => `from ${node.name} to ${to.name}`))}: ${named[0]?.problem}`
+  if (failed.length === 0) return [{ step: 'tunnel', state: 'warning', unknown: true, text: `not checked ${words}` }]
+  const listening = [...new Set(failed.map(({ to }) => to))].filter(({ address }) => address !== '')
+  const remedy = listening.length > 0 ? dialRemedy(listening) : 'of two nodes, one must be able to dial the other'
+  const state = failed.length === entries.length * taskOn.size ? 'broken' : 'warning'
+  return [{ step: 'tunnel', state, text: `no connection passes ${words}; ${remedy}` }]
+}

@@ -1,0 +1,218 @@
+/** `skein why URL`: checks each step of a request's path. It goes on past a broken step where the next one can be judged. */
+
+import { parseHostPort } from '../../base/host-port.js'
+import { presentMode } from '../../control/manager/api/present-mode.js'
+import { listProblems, type NodeAnswer, type Proxies } from '../../control/manager/proxies.js'
+import { unreadyTasksOf } from '../../control/orchestrator/index.js'
+import { openCanaryOf } from '../../model/canary.js'
+import { isContainer } from '../../model/driver-abilities.js'
+import { isFailing } from '../../model/health.js'
+import { RouteIndex } from '../../model/http-route.js'
+import { defaultNamespace, type Sight, sees } from '../../model/namespace.js'
+import type { Node } from '../../model/node.js'
+import type { ResolvedPort, TaskPort } from '../../model/port.js'
+import type { Service } from '../../model/service.js'
+import type { Task } from '../../model/task.js'
+import { taskId } from '../../model/task.js'
+import type { UrlTarget } from '../../model/url-target.js'
+import type { PathStep } from '../../protocol/contract/routes.js'
+import { allRoutes, type OwnedRoute, pemOf } from '../../protocol/store/nouns/service/http-routes.js'
+import type { View } from '../../protocol/store/view.js'
+import { type NamespaceView, within } from '../../protocol/store/within.js'
+import { type CertificateWorld, certificateFault, validityOf } from './certificates.js'
+import { optionSteps } from './option-steps.js'
+import { type TunnelWorld, tunnelSteps } from './tunnel-step.js'
+
+export interface WalkWorld extends CertificateWorld, TunnelWorld {
+  /** Routes, ports and services that the caller may not see count as missing. */
+  readonly sight: Sight
+  readonly proxies: Pick<Proxies, 'ask' | 'askAll'>
+  /** Waking a service is a write, so it needs a leader. */
+  readonly hasLeader: boolean
+  acmeFailure(host: string): string | undefined
+  explain(task: Task): Promise<string>
+  /** What the list of problems says about the service's requests. */
+  errorsOf(service: string): string | undefined
+}
+
+interface Backend {
+  readonly service: Service
+  readonly port: TaskPort
+}
+
+const probedTasksMax = 32
+
+const found = (step: PathStep['step'], state: PathStep['state'], text: string): PathStep => ({ step, state, text })
+
+export async function walkUrl(world: WalkWorld, target: UrlTarget, addresses: readonly string[]): Promise<readonly PathStep[]> {
+  const { view, proxies, sight } = world
+  const [seen, routes] = [within(view, sight), allRoutes(view).filter(({ service }) => sees(sight, service))]
+  const { scheme, host, port, path } = target
+  const index = new RouteIndex(routes)
+  const route = index.find(host, path)
+  const inner = addresses.length === 0 && route?.host !== host ? namedBackend(view, seen, target) : undefined
+  if (inner !== undefined)
+    return [
+      found('name', 'ok', `${host} names service ${inner.service.spec.name}, for tasks and apps only`),
+      ...(await walkTasks(
+        world,
+        inner,
+        [...view.nodes()].filter(({ state }) => state === 'ready'),
+      )),
+    ]
+
+  const published = publishedBackend(view, seen, port)
+  const asked = await proxies.askAll({ type: 'listener', scheme, port, ...(published && { service: published.service.id }) })
+  const answers = sight.namespace === defaultNamespace ? asked : asked.map(withoutHolder)
+  const reached = answers.filter((answer) => addresses.some((address) => isAt(answer, address)))
+  const doors = reached.length > 0 ? reached : answers
+  const entries = doors.flatMap(({ node, problem }) => (problem === undefined ? node : []))
+  const steps = [judgeName(host, addresses, reached), markUnknown(judgeListeners(port, doors), doors)]
+  if (published !== undefined) {
+    steps.push(found('route', 'ok', `port ${port} is published by service ${published.service.spec.name}`))
+    return [...steps, ...(await walkTasks(world, published, published.port.mode === 'host' ? [] : entries))]
+  }
+  if (route === undefined) return [...steps, missingRoute(target, [...index.ofHost(host), ...routes], sight)]
+
+  const { service, portIndex } = route
+  const isRedirected = scheme === 'http' && index.redirects(host, route)
+  steps.push(
+    found(
+      'route',
+      'ok',
+      `${route.host}${route.path} goes to service ${service.spec.name}${isRedirected ? ', after a redirect to HTTPS' : ''}`,
+    ),
+  )
+  if (scheme === 'https' || isRedirected) steps.push(judgeCertificate(world, host, index.ofHost(host)))
+  steps.push(...optionSteps(view, route))
+  if (route.redirectTo !== undefined && route.redirectTo !== host) return steps
+  return [...steps, ...(await walkTasks(world, { service, port: portsOf(view, service)[portIndex] as TaskPort }, entries))]
+}
+
+function portsOf(view: View, { id, specVersion }: Service): readonly ResolvedPort[] {
+  return view.spec(id, specVersion)?.ports ?? []
+}
+
+/** The service that `web` or `web.stack` names within the cluster. */
+function namedBackend(view: View, seen: NamespaceView, { host, port }: UrlTarget): Backend | undefined {
+  const service = seen.serviceByName(host.split('.').reverse().join('_'))
+  if (service === undefined) return undefined
+  const declared = !isContainer(service.spec.task) ? portsOf(view, service).filter(({ protocol }) => protocol === 'tcp') : []
+  return { service, port: declared.find(({ target }) => target === port) ?? declared[0] ?? { protocol: 'tcp', target: port } }
+}
+
+function publishedBackend(view: View, seen: NamespaceView, number: number): (Backend & { port: ResolvedPort }) | undefined {
+  for (const service of seen.services()) {
+    const port = portsOf(view, service).find(({ published, protocol }) => published === number && protocol === 'tcp')
+    if (port !== undefined) return { service, port }
+  }
+  return undefined
+}
+
+/** A proxy names the service that has taken the port of the routes. */
+function withoutHolder(answer: NodeAnswer): NodeAnswer {
+  return { ...answer, problem: answer.problem?.replace(/by service \S+/, 'by a service') }
+}
+
+function isAt({ node, addresses }: NodeAnswer, address: string): boolean {
+  return addresses?.includes(address) ?? parseHostPort(node.address)?.host === address
+}
+
+function judgeName(host: string, addresses: readonly string[], reached: readonly NodeAnswer[]): PathStep {
+  if (addresses.length === 0) return found('name', 'broken', `${host} does not resolve; add a DNS record that points to a node`)
+  const words = `${host} is ${addresses.join(', ')}`
+  if (reached.length > 0) return found('name', 'ok', `${words}: node ${reached.map(({ node }) => node.name).join(', ')}`)
+  return found(
+    'name',
+    'warning',
+    `${words}, where no node listens; that is right only if a balancer or router there forwards to a node`,
+  )
+}
+
+function judgeListeners(port: number, answers: readonly NodeAnswer[]): PathStep {
+  const count = answers.filter(({ problem }) => problem === undefined).length
+  if (count === 0) return found('listening node', 'broken', `no node listens on port ${port}: ${listProblems(answers)}`)
+  const words = `port ${port} is open on ${count} of ${answers.length} nodes`
+  return count === answers.length
+    ? found('listening node', 'ok', words)
+    : found('listening node', 'warning', `${words}; ${listProblems(answers)}`)
+}
+
+function missingRoute({ host, path, port }: UrlTarget, others: readonly OwnedRoute[], { namespace }: Sight): PathStep {
+  const known = [...new Set(others.map((route) => route.host + route.path))].slice(0, 5)
+  const words = `no route takes ${host}${path}, and no service publishes port ${port}${namespace === defaultNamespace ? '' : ` in namespace ${namespace}`}`
+  return found('route', 'broken', known.length === 0 ? words : `${words}; there are routes for ${known.join(', ')}`)
+}
+
+function judgeCertificate({ view, open, wallMs, acmeFailure }: WalkWorld, host: string, routes: readonly OwnedRoute[]): PathStep {
+  if (!routes.some(({ tls }) => tls)) return found('certificate', 'broken', `${host} has no certificate; set tls on its route`)
+  const pem = routes.map((route) => pemOf(view, route, route.service.namespace, open)).find((each) => each !== undefined)
+  const failure = acmeFailure(routes.find(({ tls }) => tls === 'acme')?.host ?? host)
+  if (pem === undefined)
+    return found('certificate', 'broken', `${host} has no certificate yet: ${failure ?? 'it is being ordered'}`)
+  const fault = certificateFault(pem, host, wallMs)
+  const words = `the certificate ${fault ?? `is valid until ${new Date(validityOf(pem).toMs).toISOString()}`}`
+  return found(
+    'certificate',
+    fault ? 'broken' : failure ? 'warning' : 'ok',
+    failure ? `${words}; its renewal failed: ${failure}` : words,
+  )
+}
+
+/** @param entries The nodes that take the request. */
+async function walkTasks(world: WalkWorld, { service, port }: Backend, entries: readonly Node[]): Promise<readonly PathStep[]> {
+  const { view, proxies, explain, hasLeader } = world
+  if (service.autoscaled?.replicas === 0)
+    return [
+      hasLeader
+        ? found('healthy task', 'ok', `service ${service.spec.name} is asleep, and the next request wakes it`)
+        : found(
+            'healthy task',
+            'broken',
+            `service ${service.spec.name} is asleep, and cannot wake without a quorum; see skein status`,
+          ),
+    ]
+  const tasks = [...view.tasksOfService(service.id)]
+  const canary = openCanaryOf(service)
+  const withheldFrom = canary?.percent === 0 ? canary.fromVersion : Number.POSITIVE_INFINITY
+  const [unready, ...alsoUnready] = unreadyTasksOf(view, service.id)
+  const healthy = tasks.flatMap((task) => {
+    const node = view.node(task.node ?? '')
+    const isServing =
+      task.desired === 'running' && task.observed === 'running' && !isFailing(task) && task.specVersion < withheldFrom
+    return isServing && node !== undefined && node.state !== 'down' ? [{ task: taskId(task), node }] : []
+  })
+  if (healthy.length === 0) {
+    const latest = unready ?? tasks.findLast(({ desired }) => desired === 'running') ?? tasks.at(-1)
+    const why = latest === undefined ? (presentMode(view, service).why ?? 'it has no tasks; scale it up') : await explain(latest)
+    return [found('healthy task', 'broken', `service ${service.spec.name} has no healthy task: ${why}`)]
+  }
+  const probes = healthy.slice(0, probedTasksMax).map(({ task, node }) => proxies.ask(node, { type: 'probe', task, port }))
+  const answers = await Promise.all(probes)
+  const accepting = healthy.filter((_, at) => answers[at]?.problem === undefined)
+  // After a wait for a silent node, a third round of questions would miss the call's deadline.
+  const asked = answers.some(({ isUnknown }) => isUnknown) ? [] : entries
+  const errors = accepting.length === 0 ? undefined : world.errorsOf(service.id)
+  const has = `service ${service.spec.name} has ${healthy.length}`
+  return [
+    unready === undefined
+      ? found('healthy task', 'ok', has)
+      : found('healthy task', 'warning', `${has}, and ${alsoUnready.length + 1} not ready: ${await explain(unready)}`),
+    markUnknown(judgeProbes(answers), answers),
+    ...(await tunnelSteps(world, asked, accepting, port)),
+    ...(errors === undefined ? [] : [found('answer', 'warning', `${errors}; see skein status`)]),
+  ]
+}
+
+function judgeProbes(answers: readonly NodeAnswer[]): PathStep {
+  const count = answers.filter(({ problem }) => problem === undefined).length
+  if (count === 0) return found('port', 'broken', listProblems(answers.slice(0, 1)))
+  const words = `${count} of ${answers.length} tasks accept a connection`
+  return count === answers.length ? found('port', 'ok', words) : found('port', 'warning', `${words}; ${listProblems(answers)}`)
+}
+
+/** A step is unknown if all that speaks against it is the silence of nodes. */
+function markUnknown(step: PathStep, answers: readonly NodeAnswer[]): PathStep {
+  const isUnknown = step.state !== 'ok' && answers.every(({ problem, isUnknown }) => problem === undefined || isUnknown)
+  return isUnknown ? { ...step, unknown: true, text: `not checked on ${listProblems(answers)}` } : step
+}

@@ -1,0 +1,78 @@
+/** The steps of `why` that run on the caller's machine: the look-up of the host, and a connection to it. */
+import { lookup } from 'node:dns/promises'
+import { once } from 'node:events'
+import { connect } from 'node:net'
+import type { PathStep, UrlWhy } from '../../protocol/contract/routes.js'
+
+export interface Attempt {
+  readonly address: string
+  /** `own`: the address is this machine's, so no firewall was passed. `untried`: this machine has no route, or no time was left. */
+  readonly outcome: 'open' | 'own' | 'refused' | 'silent' | 'untried'
+}
+
+/** Allows for two lost SYNs. */
+const connectMs = 4_000
+const addressesMax = 16
+const loopback = /^(127\.|::1$)/
+
+/** Empty if the name does not resolve. */
+export async function addressesOf(host: string): Promise<readonly string[]> {
+  if (host.endsWith('.localhost')) return ['127.0.0.1'] // browsers and curl do not look these up (RFC 6761 §6.3)
+  const found = await lookup(host.replace(/^\[|\]$/g, ''), { all: true }).catch(() => [])
+  return found.map(({ address }) => address)
+}
+
+/** Adds the caller's connection to the step `listening node`. A step of its own would move those that programs read by position. */
+export async function withConnection(
+  answer: UrlWhy,
+  addresses: readonly string[],
+  port: number,
+  attempt: (address: string) => Promise<Attempt>,
+): Promise<UrlWhy> {
+  const [name, listener, route, task] = answer.steps
+  if (addresses.length === 0 || listener?.step !== 'listening node' || listener.state === 'broken') return answer
+  // Managers of earlier releases say this only in words.
+  const wouldWake = route?.text.includes(' is published by ') && task?.text.includes(' is asleep')
+  const found = wouldWake
+    ? unknown('no connection was tried, because it would wake the service')
+    : judge(await Promise.all(addresses.slice(0, addressesMax).map(attempt)), port, name?.state === 'ok' ? 'node' : 'other')
+  const worse = listener.state === 'ok' || found.state === 'broken' ? found : listener
+  const steps = answer.steps.with(1, { step: listener.step, ...worse, text: `${listener.text}; ${found.text}` })
+  const broken = steps.find(({ state }) => state === 'broken')
+  return { ...answer, steps, ...(broken && { broken }) }
+}
+
+/** Sends nothing. Never rejects. */
+export async function tryConnection(address: string, port: number, leftMs: number, signal?: AbortSignal): Promise<Attempt> {
+  const socket = connect({ host: address, port, timeout: Math.max(1, Math.min(connectMs, leftMs)) })
+  socket.on('timeout', () => socket.destroy(Object.assign(new Error('no answer'), leftMs >= connectMs && { code: 'ETIMEDOUT' })))
+  try {
+    await once(socket, 'connect', { signal })
+    return { address, outcome: socket.localAddress === socket.remoteAddress && !loopback.test(address) ? 'own' : 'open' }
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException
+    if (code === 'ETIMEDOUT') return { address, outcome: 'silent' }
+    return { address, outcome: code === 'ECONNREFUSED' || code === 'EHOSTUNREACH' ? 'refused' : 'untried' }
+  } finally {
+    socket.destroy()
+  }
+}
+
+function judge(attempts: readonly Attempt[], port: number, owner: 'node' | 'other'): Omit<PathStep, 'step'> {
+  const at = (...outcomes: readonly Attempt['outcome'][]): string =>
+    attempts.flatMap(({ address, outcome }) => (outcomes.includes(outcome) ? address : [])).join(', ')
+  const closed = at('refused', 'silent')
+  if (closed !== '') {
+    const how = at('silent') === '' ? 'is refused' : 'gets no answer'
+    const text = `a connection from here to port ${port} of ${closed} ${how}; open the port in the firewall of the host (ufw allow ${port}/tcp) and of its provider`
+    if (at('open', 'own') !== '') return { state: 'warning', text }
+    return owner === 'node' ? { state: 'broken', text } : unknown(`${text}, or ask from outside if a router forwards it`)
+  }
+  if (at('untried') !== '') return unknown(`this machine has no route to ${at('untried')}, or no time was left to try`)
+  if (at('own') !== '') return unknown(`${at('own')} is this machine; ask from another to check the firewall`)
+  return { state: 'ok', text: `port ${port} of ${at('open')} accepts a connection from here` }
+}
+
+function unknown(text: string): Omit<PathStep, 'step'> {
+  return { state: 'warning', unknown: true, text }
+}

@@ -1,0 +1,38 @@
+import { pathTo } from '../../../model/validate.js'
+import { type Field, readFlag, readText, wrong } from './fields.js'
+import type { Findings } from './notes.js'
+import { mapOf, type Values } from './readers.js'
+import { isNothing } from './source.js'
+import type { Source } from './source-tree.js'
+
+/** The entries under a top-level key. They are read first, because services earlier in the file may refer to them. */
+export function definitionsOf(
+  root: Source,
+  key: 'secrets' | 'configs' | 'networks' | 'volumes',
+  findings: Findings,
+): readonly (Field & { readonly key: string })[] {
+  const entry = root.kind === 'map' ? root.entries.find((each) => each.key === key) : undefined
+  if (entry === undefined || isNothing(entry.value)) return []
+  if (entry.value.kind !== 'map') {
+    wrong({ path: key, line: entry.line, source: entry.value }, `a map of ${key}`, findings)
+    return []
+  }
+  return entry.value.entries.map(({ key: name, line, value }) => ({ key: name, path: pathTo(key, name), line, source: value }))
+}
+
+/** The keys that every definition has. `external: {name: NAME}` is the older syntax for both. */
+export const identityKeys = {
+  name: readText,
+  external: (field: Field, findings: Findings) =>
+    field.source.kind === 'map' ? mapOf({ name: readText })(field, findings) : (readFlag(field, findings) ?? true),
+}
+
+/** A definition's name in the cluster, and whether the object must already exist there. */
+export function identityOf(
+  { name, external = false }: Values<typeof identityKeys>,
+  key: string,
+  stack: string,
+): { readonly name: string; readonly isExternal: boolean } {
+  if (external === false) return { name: name ?? `${stack}_${key}`, isExternal: false }
+  return { name: name ?? (external === true ? key : (external.name ?? key)), isExternal: true }
+}

@@ -1,0 +1,59 @@
+/** What is different for a stack that is given as text: it has only the files that came with it, and perhaps no directory. */
+import { relative, resolve, sep } from 'node:path'
+import type { StackBuild } from '../../../model/stacks/build-settings.js'
+import type { Place } from '../../../model/stacks/note.js'
+import { valueBytes } from './budget.js'
+import { type Findings, refuse, warn } from './notes.js'
+
+export interface Enclosure {
+  /** The made-up or given directory at which the paths of the text start. It is never read. */
+  readonly root: string
+  /** By absolute path. */
+  readonly files: ReadonlyMap<string, Uint8Array>
+  /** True if `root` is a directory on the nodes. */
+  readonly hasDirectory: boolean
+}
+
+/** The code of the error for a file that did not come with the text. */
+export const notEnclosed = 'NOT_ENCLOSED'
+export const notEnclosedWords = 'it is not among the `files` that came with the text'
+
+/** Refuses a relative path on the nodes if there is no directory for it to start at, and returns whether it did. */
+export function lacksDirectory(path: string, at: Place, enclosure: Enclosure | undefined, findings: Findings): boolean {
+  if (enclosure === undefined || path.startsWith('/')) return false
+  if (/^~(?:\/|$)/.test(path)) {
+    refuse(at, `${path} starts at a home directory; pass HOME in \`env\`, or use a named volume or an absolute path`, findings)
+    return true
+  }
+  if (enclosure.hasDirectory) return false
+  const remedy = 'use a named volume or an absolute path, or pass `dir`'
+  refuse(at, `${path} is relative, and a stack that is given as text has no directory; ${remedy}`, findings)
+  return true
+}
+
+/** Gives a build its files and its Dockerfile, so that it needs no disk. Without a Dockerfile, a named image is pulled instead. */
+export function enclosedBuild(
+  build: StackBuild,
+  at: Place,
+  { root, files }: Enclosure,
+  findings: Findings,
+): StackBuild | undefined {
+  const { context, dockerfile = 'Dockerfile', dockerfileInline, hasImage } = build
+  const path = resolve(context, dockerfile)
+  const data = files.get(path)
+  if (dockerfileInline === undefined && data === undefined) {
+    const why = `${path} cannot be read (${notEnclosedWords})`
+    return hasImage
+      ? warn(at, `${why}; the image is pulled instead`, findings)
+      : refuse(at, `${why}; add it, or give \`image\``, findings)
+  }
+  const prefix = context.endsWith(sep) ? context : `${context}${sep}`
+  const inside = [...files].filter(([each]) => each.startsWith(prefix))
+  findings.budget.spend(valueBytes * files.size, at)
+  return {
+    ...build,
+    context: relative(root, context) || '.',
+    dockerfileInline: dockerfileInline ?? new TextDecoder().decode(data),
+    files: Object.fromEntries(inside.map(([each, bytes]) => [each.slice(prefix.length).replaceAll(sep, '/'), bytes])),
+  }
+}

@@ -1,0 +1,23 @@
+/**
+ * compose: turns a stack file into service specs, or into one error that lists all its problems.
+ *
+ * May import: base, model. Must never know: clusters, peers, how a spec is carried out.
+ * Pure except `load.ts` and `load-env-file.ts`, which hand the disk to the loader and read `--env-file`.
+ * Source: the Compose specification for the keys; Docker's `stack deploy` for names and labels.
+ * @module
+ */
+export type { StackBuild } from '../../../model/stacks/build-settings.js'
+export type { Stack, StackConfig, StackNetwork, StackPath } from '../../../model/stacks/loaded-stack.js'
+export type { Note } from '../../../model/stacks/note.js'
+export { type ConfigPlan, configPlan } from './config-plan.js'
+export { type DeployPlan, deployPlan, namespaceLabel } from './deploy-plan.js'
+export { parseDurationMs } from './duration.js'
+export { type EnvFile, parseEnvFile } from './env-file.js'
+export { type Environment, type Interpolation, interpolate } from './interpolate.js'
+export { type LoadStackOptions, loadStack } from './load.js'
+export { loadEnvFile } from './load-env-file.js'
+export { type LoadStackTextOptions, loadStackText } from './load-text.js'
+export { parseMemoryBytes } from './memory.js'
+export { nearest } from './nearest.js'
+export { parseStack } from './stack.js'
+export { splitWords, type Words } from './words.js'

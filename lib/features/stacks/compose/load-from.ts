@@ -1,0 +1,319 @@
+/** The loader. It has no way to a file or a variable except the `Supply` that it is handed. */
+
+import { basename, dirname, join, resolve, sep } from 'node:path'
+import { decodeText } from '../../../base/decode-text.js'
+import { codeOf, SkeinError } from '../../../base/errors.js'
+import { visible } from '../../../base/visible.js'
+import { abilitiesOf, type Declarations, defaultImageDriver, driverOf } from '../../../model/driver-abilities.js'
+import { declarationsForFiles } from '../../../model/driver-status.js'
+import type { Node } from '../../../model/node.js'
+import { checkPayload, type PayloadKind, payloadBytesMax } from '../../../model/payload.js'
+import type { ServiceSpec } from '../../../model/service.js'
+import type { StackBuild } from '../../../model/stacks/build-settings.js'
+import type { Stack, StackConfig, StackOutline } from '../../../model/stacks/loaded-stack.js'
+import type { Note } from '../../../model/stacks/note.js'
+import { containersAmong, type Destination, undecidedIn } from './built-containers.js'
+import { askModel } from './check-spec.js'
+import { type Content, Contents, type ReadFile, whyUnreadable } from './contents.js'
+import { type Enclosure, notEnclosed } from './enclosure.js'
+import { envFileBytesMax } from './env-file.js'
+import type { Environment } from './interpolate.js'
+import type { Findings } from './notes.js'
+import type { DesiredPayload } from './payloads.js'
+import { placeOf, type Setting } from './places.js'
+import { printStack } from './print-stack.js'
+import { textOf } from './services.js'
+import type { SourceMap } from './source-tree.js'
+import { type ParsedStack, readStack } from './stack.js'
+import type { StackText } from './stack-source.js'
+import { Variables } from './variables.js'
+
+/** Lists a cluster's nodes, as `async () => (await cluster.nodes.list()).items` does. */
+export type ListNodes = () => Promise<readonly Pick<Node, 'description'>[]>
+
+/** Lists a cluster's services, as `async () => (await cluster.services.list()).items` does. */
+export type ListServices = () => Promise<readonly { readonly spec: ServiceSpec }[]>
+
+/** All that a stack can read. */
+export interface Supply {
+  readonly stack: string | undefined
+  readonly env: Environment
+  /** Absolute. */
+  readonly cwd: string
+  readonly read: ReadFile
+  /** Set for a stack that is given as text. */
+  readonly enclosure?: Enclosure
+  readonly nodes?: ListNodes | undefined
+  readonly destination?: (() => Promise<Destination>) | undefined
+}
+
+export function destinationOf(nodes: ListNodes | undefined, services: ListServices | undefined): Supply['destination'] {
+  if (nodes === undefined || services === undefined) return undefined
+  return async () => ({
+    hasEngine: (await nodes()).some(({ description }) => description?.drivers.includes(defaultImageDriver)),
+    running: (await services()).map(({ spec }) => spec),
+  })
+}
+
+const stackNameForm = /^[A-Za-z0-9][-_A-Za-z0-9]{0,62}$/
+const sizeBytesMax = 1_048_576
+const problemsShownMax = 200
+export const standardInput = '-'
+/** Paths of pipes and devices, as `/dev/stdin` and those of `<(…)`. */
+const deviceForm = /^\/(?:dev|proc)\//
+
+/** Many definitions can name one file, and each is read and sent to the managers. */
+const payloadsBytesMax = 64 * 2 ** 20
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_STACK, ERR_SKEIN_INVALID_OPTION */
+export async function loadFrom(files: readonly string[], supply: Supply): Promise<Stack> {
+  const { read } = supply
+  const parsed = await parseFiles(files, supply)
+  const payloads = { secrets: [] as StackConfig[], configs: [] as StackConfig[] }
+  let totalBytes = 0
+  for (const kind of ['secret', 'config'] as const)
+    for (const desired of parsed[`${kind}s`]) {
+      if (totalBytes > payloadsBytesMax) break
+      const payload = await readPayload(kind, desired, parsed.findings, read)
+      payloads[`${kind}s`].push(payload)
+      totalBytes += payload.data.length
+      const why = `the secrets and configs hold more than ${payloadsBytesMax / 2 ** 20} MiB in all; split the stack`
+      if (totalBytes > payloadsBytesMax) parsed.findings.problems.push({ path: desired.at.path, line: desired.at.line, why })
+    }
+  const { paths } = parsed
+  const ofSecrets = parsed.secrets.flatMap(({ from }) => (from.type === 'text' ? [] : from.path))
+  const withheld = [...files.map((file) => resolve(supply.cwd, file)), ...ofSecrets]
+  const stack = { ...accepted(parsed), ...payloads, ...(paths && { paths, withheld }) }
+  origins.set(stack.warnings, originFrom(parsed))
+  return stack
+}
+
+/** Where a stack was read from. */
+export interface Origin {
+  readonly files: readonly string[]
+  /** The directory at which the relative paths of the first file start. */
+  readonly dir: string
+  placeOf(setting: Setting): Omit<Problem, 'why'>
+}
+
+/** A stack is plain data. The key is a part of it that changed copies still share. */
+const origins = new WeakMap<Stack['warnings'], Origin>()
+
+export function originOf(stack: Pick<Stack, 'warnings'>): Origin | undefined {
+  return origins.get(stack.warnings)
+}
+
+export function originFrom({ name, source, services, files, lines, named }: ParsedFiles): Origin {
+  return {
+    files,
+    dir: lines.dirOf(1),
+    placeOf(setting) {
+      const found = placeOf(source as SourceMap, name, services, setting)
+      const { file, line } = lines.placeOf(found.line)
+      return { path: found.path, line, file: named(file) }
+    },
+  }
+}
+
+export async function outlineFrom(files: readonly string[], supply: Supply): Promise<StackOutline & { readonly text: string }> {
+  const destination = supply.destination ?? (async () => ({ hasEngine: true, running: [], isAssumed: true }))
+  const parsed = await parseFiles(files, { ...supply, destination })
+  return { ...accepted(parsed), text: printStack(parsed.source as SourceMap, parsed.lines) }
+}
+
+export interface ParsedFiles extends ParsedStack {
+  /** As the caller named them. */
+  readonly files: readonly string[]
+  readonly file: Stack['file']
+  /** Rewrites the paths in a text as the caller knows them. */
+  readonly named: (text: string) => string
+}
+
+export async function parseFiles(files: readonly string[], supply: Supply): Promise<ParsedFiles> {
+  const { stack, cwd, read, enclosure } = supply
+  if (stack !== undefined && !(typeof stack === 'string' && stackNameForm.test(stack))) {
+    const rule = 'letters, digits, - and _, at most 63, the first a letter or digit'
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `stack: expected ${rule}, got "${stack}"`, { option: 'stack', got: stack })
+  }
+  const [first] = files
+  if (first === undefined) throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'file: expected a stack file', { option: 'file' })
+  const isPipe = first === standardInput || deviceForm.test(resolve(cwd, first))
+  const dir = isPipe ? cwd : dirname(resolve(cwd, first))
+  const texts: StackText[] = []
+  for (const each of files) texts.push({ file: each, text: await readText(each, cwd, read) })
+  const named = (text: string): string => (enclosure === undefined ? text : text.replaceAll(join(cwd, sep), ''))
+  const file = first === standardInput ? first : named(resolve(cwd, first))
+  return { ...(await readForDestination(texts, dir, supply)), files, file, named }
+}
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_STACK */
+export function accepted({
+  name,
+  file,
+  files,
+  services,
+  builds,
+  secrets,
+  configs,
+  networks,
+  leftOut,
+  routedByLabels,
+  findings,
+  lines,
+  named,
+}: ParsedFiles): StackOutline {
+  const located = (note: Note): Problem => {
+    const place = lines.placeOf(note.line)
+    return { ...note, why: named(note.why), line: place.line, file: named(place.file) }
+  }
+  if (findings.problems.length > 0)
+    throw refusalOfStack(files, [...findings.problems].sort((a, b) => a.line - b.line).map(located))
+  const placed = (note: Note): Note =>
+    lines.placeOf(note.line).file === files[0] ? { ...note, why: named(note.why) } : located(note)
+  const [notHonoured, warnings] = [findings.notHonoured.map(placed), findings.warnings.map(placed)]
+  const heads = (payloads: readonly DesiredPayload[]) => payloads.map(({ name, labels }) => ({ name, labels }))
+  return {
+    name,
+    file,
+    services,
+    builds,
+    secrets: heads(secrets),
+    configs: heads(configs),
+    networks,
+    leftOut,
+    ...(routedByLabels && { routedByLabels }),
+    notHonoured,
+    warnings,
+  }
+}
+
+/** Asks the cluster only about a service that may be a process or a container. */
+async function readForDestination(texts: readonly StackText[], dir: string, supply: Supply): Promise<ParsedStack> {
+  const known = new Map<string, Content>()
+  const readWith = (containers: readonly { readonly key: string }[]) =>
+    readWhole(texts, dir, supply, known, new Set(containers.map(({ key }) => key)))
+  const parsed = await readWith([])
+  const undecided = undecidedIn(parsed)
+  if (undecided.length === 0 || supply.destination === undefined) return parsed
+  const buildable = new Set<string>()
+  for (const build of (await readWith(undecided)).builds)
+    if (await hasDockerfile(build, supply.read)) buildable.add(build.service)
+  const candidates = undecided
+    .map((each) => ({ ...each, hasDockerfile: buildable.has(each.name) }))
+    .filter((each) => each.hasDockerfile || each.hasVolumes)
+  if (candidates.length === 0) return parsed
+  const destination = await supply.destination()
+  const decided = await readWith(containersAmong(candidates, destination))
+  return destination.isAssumed && decided.findings.problems.length > 0 ? parsed : decided
+}
+
+async function hasDockerfile(
+  { context, dockerfile = 'Dockerfile', dockerfileInline }: StackBuild,
+  read: ReadFile,
+): Promise<boolean> {
+  if (dockerfileInline !== undefined) return true
+  const content = await readContent(resolve(context, dockerfile), read)
+  return 'text' in content || !content.isAbsent
+}
+
+/** Reads the stack repeatedly, loading the missing files after each pass, until none is missing. */
+async function readWhole(
+  texts: readonly StackText[],
+  dir: string,
+  { stack, env, read, enclosure, nodes }: Supply,
+  known: Map<string, Content>,
+  containers: ReadonlySet<string>,
+): Promise<ParsedStack> {
+  let shell = env
+  let drivers: Declarations | undefined
+  for (;;) {
+    const contents = new Contents(known)
+    const variables = new Variables(shell, { path: join(dir, '.env'), contents }, enclosure === undefined ? 'warn' : 'refuse')
+    const parsed = readStack(texts, { stack, dir, home: env.HOME, enclosure, variables, contents, drivers, containers })
+    const hasOtherDriver = parsed.services.some(({ task }) => abilitiesOf(driverOf(task)).isAssumed)
+    if (hasOtherDriver && drivers === undefined && nodes !== undefined) drivers = declarationsForFiles(await nodes())
+    else if (contents.wanted.size === 0) {
+      if (!variables.missed.has('COMPOSE_PROJECT_NAME')) return parsed
+      // Compose provides this variable. Its value may come from the file, so it takes another pass.
+      shell = { ...env, COMPOSE_PROJECT_NAME: parsed.name }
+    }
+    for (const path of contents.wanted) known.set(path, await readContent(path, read))
+  }
+}
+
+async function readContent(path: string, read: ReadFile): Promise<Content> {
+  try {
+    const bytes = await read(path, envFileBytesMax + 1)
+    if (bytes.length <= envFileBytesMax) return decodeText(bytes)
+    return { why: `is larger than ${envFileBytesMax} bytes`, isAbsent: false }
+  } catch (error) {
+    // A directory counts as absent, because `.env` is often a Python virtual environment.
+    const isAbsent = ['ENOENT', 'ENOTDIR', 'EISDIR', notEnclosed].includes(String(codeOf(error)))
+    return { why: `cannot be read (${whyUnreadable(error)})`, isAbsent }
+  }
+}
+
+export async function readPayload(
+  kind: PayloadKind,
+  { name, labels, from, at }: DesiredPayload,
+  findings: Findings,
+  read: ReadFile,
+): Promise<StackConfig> {
+  const data =
+    from.type === 'text'
+      ? Buffer.from(from.text)
+      : await readPayloadFile(from.path, payloadBytesMax[kind], { at, findings, read })
+  if (data === undefined) return { name, labels, data: new Uint8Array() }
+  askModel(at, () => checkPayload(kind, data), findings)
+  return { name, labels, data }
+}
+
+/** Undefined when the file cannot be used; the findings then say why. */
+async function readPayloadFile(
+  path: string,
+  bytesMax: number,
+  { at, findings, read }: { readonly at: DesiredPayload['at']; readonly findings: Findings; readonly read: ReadFile },
+): Promise<Uint8Array | undefined> {
+  try {
+    const data = await read(path, bytesMax + 1)
+    if (data.length <= bytesMax) return data
+    findings.problems.push({ ...at, why: `${path} is larger than ${bytesMax} bytes` })
+  } catch (error) {
+    findings.problems.push({ ...at, why: `${path} cannot be read (${whyUnreadable(error)})` })
+  }
+  return undefined
+}
+
+async function readText(file: string, cwd: string, read: ReadFile): Promise<string> {
+  const refuse = (why: string, cause?: unknown): SkeinError =>
+    new SkeinError('ERR_SKEIN_INVALID_STACK', `${shown(file)}: ${why}; nothing was created`, { file }, { cause })
+  let bytes: Uint8Array
+  try {
+    bytes = await read(file === standardInput ? file : resolve(cwd, file), sizeBytesMax + 1)
+  } catch (error) {
+    throw refuse(`cannot be read (${whyUnreadable(error)})`, error)
+  }
+  if (bytes.length > sizeBytesMax) throw refuse(`larger than ${sizeBytesMax} bytes`)
+  const text = textOf(decodeText(bytes))
+  if (typeof text === 'string') return text
+  throw refuse(text.why)
+}
+
+type Problem = Note & { readonly file: string }
+
+export function refusalOfStack(files: readonly string[], sorted: readonly Problem[]): SkeinError<'ERR_SKEIN_INVALID_STACK'> {
+  const problems = sorted.slice(0, problemsShownMax).map(({ file, line, path, why }) => ({ file, line, path, why }))
+  const words = problems.map(({ file, path, line, why }) =>
+    visible(`  ${basename(shown(file))}:${line}  ${path === '' ? '' : `${path}: `}${why}`),
+  )
+  if (sorted.length > words.length) words.push(`  and ${sorted.length - words.length} more`)
+  const count = sorted.length === 1 ? '1 problem' : `${sorted.length} problems`
+  const { file, path, line } = sorted[0] as Problem
+  const detail = path === '' ? { file, line } : { file, path, line }
+  const message = `${files.map(shown).join(', ')}: ${count}, nothing was created\n${words.join('\n')}`
+  return new SkeinError('ERR_SKEIN_INVALID_STACK', message, { ...detail, problems })
+}
+
+function shown(file: string): string {
+  return file === standardInput ? 'standard input' : file
+}

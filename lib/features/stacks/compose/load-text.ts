@@ -1,0 +1,70 @@
+/** Loads a stack from memory. Nothing that this file imports can reach the disk or the variables of this process. */
+import { isAbsolute, resolve } from 'node:path'
+import { types } from 'node:util'
+import { invalidOption, refuseUnknown } from '../../../model/options.js'
+import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import type { ReadFile } from './contents.js'
+import { notEnclosed, notEnclosedWords } from './enclosure.js'
+import type { Environment } from './interpolate.js'
+import { destinationOf, type ListNodes, type ListServices, loadFrom } from './load-from.js'
+import { checkVariables, isRecord } from './load-options.js'
+
+/** The name, variables and other files of a stack that is loaded without a disk. */
+export interface LoadStackTextOptions {
+  /** The stack's name: services become `STACK_name`. Letters, digits, `-` and `_`, at most 63. */
+  readonly stack: string
+  /** Variables for `${NAME}`; they win over a `.env` in `files`. Default none. */
+  readonly env?: Environment | undefined
+  /** The files that the text refers to, by their paths. Default none. */
+  readonly files?: Readonly<Record<string, string | Uint8Array>> | undefined
+  /** An absolute directory on the nodes, for relative bind mounts and working directories. Without it they are refused. */
+  readonly dir?: string | undefined
+  /** Called if `x-skein-driver` names a driver that is not built in, to learn whether it runs images. Default: it runs none. */
+  readonly nodes?: ListNodes | undefined
+  /** With `nodes`, lets a new service with a Dockerfile, a command and volumes be a container. Default: only the file decides. */
+  readonly services?: ListServices | undefined
+}
+
+/** Stands in for `dir`. Messages leave it out. */
+const noDirectory = '/(stack)'
+
+/**
+ * Reads a stack from a text, or from several as one. The text can read no file and no variable, except those in `options`.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_STACK with every problem, among them each missing file and variable; ERR_SKEIN_INVALID_OPTION
+ */
+export async function loadStackText(text: string | readonly string[], options: LoadStackTextOptions): Promise<Stack> {
+  refuseUnknown('loadStackText', options, ['stack', 'env', 'files', 'dir', 'nodes', 'services'])
+  const { stack, env, files: given = {}, dir, nodes, services } = options ?? {}
+  const texts = [text].flat()
+  if (texts.length === 0 || texts.some((each) => typeof each !== 'string'))
+    throw invalidOption('text', 'text: expected the YAML of a stack file, or a list of such texts', undefined)
+  if (stack === undefined) throw invalidOption('stack', 'a stack that is given as text needs a name', undefined)
+  if (dir !== undefined && !(typeof dir === 'string' && isAbsolute(dir)))
+    throw invalidOption('dir', 'dir: expected an absolute path on the nodes', dir)
+  if (!isRecord(given)) throw invalidOption('files', 'files: expected an object of paths and contents', undefined)
+  const root = resolve(dir ?? noDirectory)
+  const own = texts.map((each, index) => [index === 0 ? 'compose.yaml' : `compose-${index + 1}.yaml`, each] as const)
+  const files = new Map([...Object.entries(given), ...own].map(([path, data]) => [resolve(root, path), bytesOf(path, data)]))
+  const read: ReadFile = async (path, bytesMax) => {
+    const data = files.get(resolve(root, path))
+    if (data === undefined) throw Object.assign(new Error(notEnclosedWords), { code: notEnclosed })
+    return data.subarray(0, bytesMax)
+  }
+  const enclosure = { root, files, hasDirectory: dir !== undefined }
+  const names = own.map(([name]) => name)
+  return await loadFrom(names, {
+    stack,
+    env: checkVariables('loadStackText', env),
+    cwd: root,
+    read,
+    enclosure,
+    nodes,
+    destination: destinationOf(nodes, services),
+  })
+}
+
+function bytesOf(path: string, data: string | Uint8Array): Uint8Array {
+  if (typeof data === 'string') return Buffer.from(data)
+  if (types.isUint8Array(data)) return data
+  throw invalidOption('files', `files: ${path}: expected a text or bytes`, undefined)
+}

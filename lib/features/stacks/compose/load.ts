@@ -1,0 +1,73 @@
+/** Loads a stack from this host. Only here does the loader meet the disk, standard input and the working directory. */
+
+import { readStreamAtMost } from '../../../base/read-stream.js'
+import { refuseUnknown } from '../../../model/options.js'
+import type { Stack, StackOutline } from '../../../model/stacks/loaded-stack.js'
+import type { ReadFile } from './contents.js'
+import type { Environment } from './interpolate.js'
+import {
+  destinationOf,
+  type ListNodes,
+  type ListServices,
+  loadFrom,
+  outlineFrom,
+  type Supply,
+  standardInput,
+} from './load-from.js'
+import { readAtMost } from './read-at-most.js'
+
+/** The name, variables and directory with which `loadStack` reads its files. */
+export interface LoadStackOptions {
+  /** The stack's name: services become `STACK_name`. Letters, digits, `-` and `_`, at most 63. Default: as in Compose. */
+  readonly stack?: string | undefined
+  /** Variables for `${NAME}`; they win over the `.env` in the stack's directory. Default none. */
+  readonly env?: Environment | undefined
+  /** The absolute base for relative file names, and for paths in a stack read from a pipe. Default: `process.cwd()`. */
+  readonly cwd?: string | undefined
+  /** How files are read; default: from the disk, a pipe until it ends. The name `-` is standard input. */
+  readonly read?: ReadFile | undefined
+  /** Called if `x-skein-driver` names a driver that is not built in, to learn whether it runs images. Default: it runs none. */
+  readonly nodes?: ListNodes | undefined
+  /** With `nodes`, lets a new service with a Dockerfile, a command and volumes be a container. Default: only the file decides. */
+  readonly services?: ListServices | undefined
+}
+
+/**
+ * Reads a stack file, or several as one: a later file adds to the ones before, and wins. Also reads what they refer to: `.env`, env files,
+ * files that services extend, and the files of secrets and configs. Relative paths start at the directory of the first file.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_STACK with every problem of the files in one message: file, line, key path, remedy;
+ *   ERR_SKEIN_INVALID_OPTION for the stack's name, and without a file
+ * @see Compose specification; Docker's `stack deploy` for merging, names and labels
+ * @example
+ * import { loadStack } from 'skein/compose'
+ *
+ * const stack = await loadStack(['compose.yaml', 'production.yaml'], { stack: 'shop', env: process.env })
+ * for (const spec of stack.services) console.log(spec.name, spec.task.image)
+ */
+export async function loadStack(file: string | readonly string[], options: LoadStackOptions): Promise<Stack> {
+  refuseUnknown('loadStack', options, ['stack', 'env', 'cwd', 'read', 'nodes', 'services'])
+  return await loadFrom([file].flat(), supplyOf(options))
+}
+
+/** Like `loadStack`, but does not read the files of secrets and configs. `text` is the merged stack file. */
+export async function outlineStack(
+  file: string | readonly string[],
+  options: LoadStackOptions,
+): Promise<StackOutline & { readonly text: string }> {
+  return await outlineFrom([file].flat(), supplyOf(options))
+}
+
+/** @internal */
+export function supplyOf({
+  stack,
+  env = {},
+  read = readFileOrStdin,
+  cwd = process.cwd(),
+  nodes,
+  services,
+}: LoadStackOptions): Supply {
+  return { stack, env, read, cwd, nodes, destination: destinationOf(nodes, services) }
+}
+
+const readFileOrStdin: ReadFile = (file, bytesMax) =>
+  file === standardInput ? readStreamAtMost(process.stdin, bytesMax) : readAtMost(file, bytesMax)

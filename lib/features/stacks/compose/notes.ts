@@ -1,0 +1,41 @@
+import type { Note, Place } from '../../../model/stacks/note.js'
+import { Budget } from './budget.js'
+
+/** All notes on a stack. Reading continues after a problem, so that one run reports every problem. */
+export interface Findings {
+  /** Errors that make the file invalid. */
+  readonly problems: Note[]
+  /** Keys of the Compose specification this version does not carry out. */
+  readonly notHonoured: Note[]
+  /** Valid but possibly surprising input. */
+  readonly warnings: Note[]
+  readonly budget: Budget
+}
+
+export function noFindings(): Findings {
+  return { problems: [], notHonoured: [], warnings: [], budget: new Budget() }
+}
+
+/** Records an error that makes the file invalid. */
+export function refuse({ path, line }: Place, why: string, findings: Findings): undefined {
+  findings.problems.push({ path, line, why })
+}
+
+/** Records that a valid setting has no effect. */
+export function report({ path, line }: Place, reason: string, findings: Findings): undefined {
+  findings.notHonoured.push({ path, line, why: `not honoured by this version: ${reason}` })
+}
+
+/** Like `report`, for a setting that costs the service some routes. */
+export function withhold(
+  { path, line }: Place,
+  reason: string,
+  withheld: NonNullable<Note['withheld']>,
+  findings: Findings,
+): void {
+  findings.notHonoured.push({ path, line, why: `not honoured by this version: ${reason}`, withheld })
+}
+
+export function warn({ path, line }: Place, why: string, findings: Findings): undefined {
+  findings.warnings.push({ path, line, why })
+}

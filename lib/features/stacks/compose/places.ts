@@ -1,0 +1,57 @@
+/** Finds the place in a stack's files of something that a cluster refuses after the files were read. */
+
+import type { ServiceSpec } from '../../../model/service.js'
+import type { Place } from '../../../model/stacks/note.js'
+import { pathTo } from '../../../model/validate.js'
+import { keyPathOf } from './check-spec.js'
+import type { Field } from './fields.js'
+import { fieldAt } from './readers.js'
+import { serviceName } from './service.js'
+import { entryOf } from './source.js'
+import type { Source } from './source-tree.js'
+
+/** A setting by its names in the cluster. A build has the name of its service. */
+export interface Setting {
+  readonly kind: 'service' | 'build' | 'network' | 'secret' | 'config'
+  readonly name: string
+  /** As in a spec. Empty for the whole object. */
+  readonly path: string
+}
+
+const networkKeys: Readonly<Record<string, string>> = { 'engine.subnet': 'ipam', 'engine.driverOptions': 'driver_opts' }
+
+/** Falls back to the nearest key that the files have. */
+export function placeOf(source: Source, stack: string, specs: readonly ServiceSpec[], { kind, name, path }: Setting): Place {
+  const section = fieldAt({ path: '', line: 1, source }, kind === 'build' ? 'services' : `${kind}s`)
+  const isIt = ({ key, value }: { readonly key: string; readonly value: Source }): boolean => {
+    const given = entryOf(value, 'name')?.value
+    return (given?.kind === 'scalar' ? given.text : serviceName(stack, key)) === name
+  }
+  const key = section.source.kind === 'map' ? section.source.entries.find(isIt)?.key : undefined
+  if (key === undefined) return section
+  const object = fieldAt(section, key)
+  if (kind === 'build') return within(object, ['build', path])
+  const spec = kind === 'service' ? specs.find((each) => each.name === name) : undefined
+  return spec === undefined ? within(object, [networkKeys[path] ?? '']) : placeInService(object, spec, path)
+}
+
+function placeInService(service: Field, spec: ServiceSpec, path: string): Place {
+  const [, list, index] = /^(task\.mounts|ports|routes)\[(\d+)\]/.exec(path) ?? []
+  const keys = keyPathOf(path).split(/[.[]/)
+  if (list === undefined) return within(service, keys)
+  if (list === 'routes' && entryOf(service.source, 'x-skein-routes') === undefined)
+    return within(service, entryOf(service.source, 'labels') === undefined ? ['deploy', 'labels'] : ['labels'])
+  const items = (list === 'task.mounts' ? ['volumes', 'tmpfs'] : keys.slice(0, 1)).flatMap((key) => itemsOf(service, key))
+  const { length } = (list === 'task.mounts' ? spec.task.mounts : spec[list as 'ports' | 'routes']) ?? []
+  // Merged files and ranges change the numbering.
+  return (items.length === length ? items[Number(index)] : undefined) ?? within(service, keys.slice(0, 1))
+}
+
+function itemsOf(service: Field, key: string): readonly Place[] {
+  const { path, source } = fieldAt(service, key)
+  return source.kind === 'list' ? source.items.map(({ line }, index) => ({ path: pathTo(path, index), line })) : []
+}
+
+function within(field: Field, [key = '', ...rest]: readonly string[]): Place {
+  return entryOf(field.source, key) === undefined ? field : within(fieldAt(field, key), rest)
+}

@@ -1,0 +1,78 @@
+/** Finds the paths of a stack that may travel to the nodes. The deploy decides, because it knows the disk and the cluster. Pure. */
+import { relative, sep } from 'node:path'
+import type { Mount } from '../../../model/mount.js'
+import type { StackPath } from '../../../model/stacks/loaded-stack.js'
+import type { Place } from '../../../model/stacks/note.js'
+import { valueBytes } from './budget.js'
+import { type Enclosure, notEnclosedWords } from './enclosure.js'
+import { type Field, readFlag } from './fields.js'
+import type { FileContext } from './file-context.js'
+import { type Findings, refuse } from './notes.js'
+import { defined, fieldAt } from './readers.js'
+import { entryOf, isNothing } from './source.js'
+
+interface Sender {
+  readonly name: string
+  readonly field: Field
+  readonly given: { readonly 'x-skein-send'?: boolean; readonly 'x-skein-files'?: string }
+}
+
+/** What the file says about a bind mount, beyond the mount itself. */
+const notes = new WeakMap<Mount, Pick<StackPath, 'send' | 'files'> & { readonly isRelative: boolean }>()
+
+/** Records how a bind mount was written. Returns whether its files came with the text. */
+export function noteBind(
+  mount: Mount & { readonly source: string },
+  field: Field,
+  context: FileContext,
+  findings: Findings,
+): boolean {
+  const source = field.source.kind === 'map' ? entryOf(field.source, 'source')?.value : field.source
+  const setting = entryOf(field.source, 'x-skein-send')?.value
+  const send =
+    setting === undefined || isNothing(setting)
+      ? undefined
+      : readFlag({ ...fieldAt(field, 'x-skein-send'), source: setting }, findings)
+  const files = context.enclosure && enclosedAt(mount.source, context.enclosure, field, findings)
+  notes.set(mount, { isRelative: source?.kind === 'scalar' && !/^[/~]/.test(source.text), ...defined({ send, files }) })
+  return files !== undefined && send !== false
+}
+
+export function pathsOf(
+  { name: service, field, given }: Sender,
+  mounts: readonly Mount[],
+  context: FileContext,
+  findings: Findings,
+) {
+  const { dir, enclosure } = context
+  const pathOf = (path: string) => ({ service, path, name: relative(dir, path).replaceAll(sep, '/') || '.' })
+  const paths = mounts.flatMap((mount): StackPath[] => {
+    const note = notes.get(mount)
+    if (mount.type !== 'bind' || note === undefined || !(note.isRelative || note.send)) return []
+    // Without a directory, there is no path on the nodes to fall back to.
+    const send = enclosure?.hasDirectory === false ? true : (note.send ?? given['x-skein-send'])
+    const files = enclosure && (note.files ?? null)
+    return [{ ...pathOf(mount.source), target: mount.target, ...defined({ send }), ...(files !== undefined && { files }) }]
+  })
+  const code = given['x-skein-files']
+  if (code === undefined) return paths
+  const at = fieldAt(field, 'x-skein-files')
+  const files = enclosure && enclosedAt(code, enclosure, at, findings)
+  if (enclosure !== undefined && files === undefined) refuse(at, `${code} cannot be read (${notEnclosedWords})`, findings)
+  return [...paths, { ...pathOf(code), ...(enclosure && { files: files ?? null }) }]
+}
+
+/** The file at a path, or the files below it. */
+function enclosedAt(
+  path: string,
+  { root, files }: Enclosure,
+  at: Place,
+  findings: Findings,
+): NonNullable<StackPath['files']> | undefined {
+  findings.budget.spend(valueBytes * files.size, at)
+  const prefix = path.endsWith(sep) ? path : `${path}${sep}`
+  if (!prefix.startsWith(root.endsWith(sep) ? root : `${root}${sep}`)) return files.get(path)
+  const inside = [...files].filter(([each]) => each.startsWith(prefix))
+  if (inside.length === 0) return files.get(path)
+  return Object.fromEntries(inside.map(([each, bytes]) => [each.slice(prefix.length).replaceAll(sep, '/'), bytes]))
+}

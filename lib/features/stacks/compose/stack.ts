@@ -1,0 +1,261 @@
+import { basename } from 'node:path'
+import { isContainer } from '../../../model/driver-abilities.js'
+import { secretsOfRoutes } from '../../../model/http-route.js'
+import type { ServiceSpec } from '../../../model/service.js'
+import type { StackBuild } from '../../../model/stacks/build-settings.js'
+import type { StackNetwork, StackPath } from '../../../model/stacks/loaded-stack.js'
+import { pathTo } from '../../../model/validate.js'
+import { OverBudget } from './budget.js'
+import { checkSpec } from './check-spec.js'
+import { Contents } from './contents.js'
+import { enclosedBuild } from './enclosure.js'
+import { type Field, readMap, readText, readTexts, wrong } from './fields.js'
+import type { FileContext } from './file-context.js'
+import type { Environment } from './interpolate.js'
+import { knownTopLevelKeys } from './keys.js'
+import { LineBook } from './line-book.js'
+import { readStackNetworks, stackDefaultNetwork } from './networks.js'
+import { type Findings, noFindings, refuse } from './notes.js'
+import { type DesiredPayload, readStackPayloads } from './payloads.js'
+import { fieldAt } from './readers.js'
+import type { Reading } from './reading.js'
+import { withRelations } from './relations.js'
+import { pathsOf } from './sending.js'
+import { driverChooser, readService, serviceName } from './service.js'
+import { specOf } from './service-spec.js'
+import { entryOf, isNothing } from './source.js'
+import type { SourceMap } from './source-tree.js'
+import { readSources, type StackText } from './stack-source.js'
+import { Middlewares } from './traefik-middlewares.js'
+import { Variables } from './variables.js'
+import { readStackVolumes } from './volumes.js'
+
+interface ServiceContext {
+  /** The stack's name: services become `STACK_name` and carry it as a label. */
+  readonly stack: string
+  /** Absolute; relative paths start here. */
+  readonly dir: string
+  /** Variables, also for `environment` keys without a value. */
+  readonly env: Environment
+}
+
+export interface ParsedStack {
+  readonly name: string
+  /** The merged files. Undefined if they cannot be parsed. */
+  readonly source: SourceMap | undefined
+  readonly services: readonly ServiceSpec[]
+  readonly builds: readonly StackBuild[]
+  readonly paths?: readonly StackPath[]
+  readonly routedByLabels?: readonly string[]
+  readonly secrets: readonly DesiredPayload[]
+  readonly configs: readonly DesiredPayload[]
+  readonly networks: readonly StackNetwork[]
+  /** Names in the cluster of services whose profiles are not active. */
+  readonly leftOut: readonly string[]
+  readonly findings: Findings
+  /** Finds the file of a note's line. */
+  readonly lines: LineBook
+}
+
+/**
+ * Parses a stack file into service specs and findings. Pure, so references to other files are errors. The specs may be deployed
+ * only if `findings.problems` is empty.
+ * @example
+ * import { parseStack } from 'skein/compose'
+ *
+ * const { services, findings } = parseStack('services: { web: { image: nginx } }', { stack: 'shop', dir: '/srv/shop', env: {} })
+ * console.log(findings.problems.length === 0 ? services : findings.problems)
+ */
+export function parseStack(
+  text: string,
+  { stack, dir, env }: ServiceContext,
+): Omit<ParsedStack, 'name' | 'source' | 'paths' | 'routedByLabels' | 'leftOut' | 'lines' | 'findings'> & {
+  readonly findings: Omit<Findings, 'budget'>
+} {
+  const contents = new Contents()
+  const { services, builds, secrets, configs, networks, findings } = readStack([{ file: '', text }], {
+    stack,
+    dir,
+    home: env.HOME,
+    variables: new Variables(env),
+    contents,
+  })
+  for (const path of contents.wanted)
+    findings.problems.push({ path: '', line: 1, why: `refers to ${path}; read it with loadStack` })
+  const { budget: _, ...notes } = findings
+  return { services, builds, secrets, configs, networks, findings: notes }
+}
+
+/** Reads the files of a stack. Pure. The result is incomplete while `contents.wanted` is not empty. */
+export function readStack(texts: readonly StackText[], given: StackContext): ParsedStack {
+  const unread: ParsedStack = {
+    name: given.stack ?? 'stack',
+    source: undefined,
+    services: [],
+    builds: [],
+    secrets: [],
+    configs: [],
+    networks: [],
+    leftOut: [],
+    findings: noFindings(),
+    lines: new LineBook(),
+  }
+  try {
+    return readWithinBudget(texts, given, unread)
+  } catch (error) {
+    if (!(error instanceof OverBudget)) throw error
+    given.contents.wanted.clear()
+    return { ...unread, findings: { ...noFindings(), problems: [{ ...error.place, why: error.message }] } }
+  }
+}
+
+/** @throws {OverBudget} */
+function readWithinBudget(texts: readonly StackText[], given: StackContext, unread: ParsedStack): ParsedStack {
+  const { dir, home, enclosure, variables, contents, drivers, containers } = given
+  const { findings, lines } = unread
+  const source = readSources(texts, dir, { variables, contents, findings, lines })
+  const stack = given.stack ?? defaultName(source, given, findings)
+  let parsed: ParsedStack = { ...unread, name: stack, source }
+  if (source === undefined) return parsed
+  const base = { stack, dir, home, enclosure, variables, contents, lines }
+  const secrets = readStackPayloads(source, 'secret', base, findings)
+  const configs = readStackPayloads(source, 'config', base, findings)
+  const networks = readStackNetworks(source, stack, findings)
+  const context = {
+    ...base,
+    secrets: secrets.names,
+    configs: configs.names,
+    networks,
+    drivers,
+    containers,
+    volumes: readStackVolumes(source, stack, findings),
+  }
+  const readAlready = (): void => undefined
+  readMap(
+    { path: '', line: 1, source },
+    {
+      version: (field) => {
+        if (field.source.kind !== 'scalar') wrong(field, 'a text', findings)
+      },
+      name: (field) => noteName(readText(field, findings), field, stack, findings),
+      services: (field) => {
+        const { active, others } = byProfile(field, variables, findings)
+        parsed = { ...parsed, ...readServices(active, context, findings), leftOut: others.map((key) => serviceName(stack, key)) }
+      },
+      secrets: readAlready,
+      configs: readAlready,
+      networks: readAlready,
+      volumes: readAlready,
+    },
+    knownTopLevelKeys,
+    findings,
+  )
+  if (entryOf(source, 'services') === undefined)
+    findings.problems.push({ path: 'services', line: 1, why: 'missing; a stack file names at least one service' })
+  return {
+    ...parsed,
+    secrets: [...secrets.desired, ...parsed.secrets],
+    configs: configs.desired,
+    networks: networksUsed(parsed.services, context),
+  }
+}
+
+interface StackContext
+  extends Pick<Reading, 'variables' | 'contents'>,
+    Pick<FileContext, 'home' | 'enclosure' | 'drivers' | 'containers'> {
+  readonly stack: string | undefined
+  /** Absolute; relative paths start here. */
+  readonly dir: string
+}
+
+/** As in Compose: COMPOSE_PROJECT_NAME, the file's `name`, or the name of its directory. */
+function defaultName(source: SourceMap | undefined, { variables, dir }: StackContext, findings: Findings): string {
+  const named = source && entryOf(source, 'name')?.value
+  const given =
+    variables.valueOf('COMPOSE_PROJECT_NAME', { path: 'name', line: 1 }, findings) || (named?.kind === 'scalar' && named.text)
+  return (given || basename(dir).toLowerCase()).replace(/^[\W_]+|[^-\w]/g, '') || 'stack'
+}
+
+function networksUsed(services: readonly ServiceSpec[], { stack, networks }: FileContext): readonly StackNetwork[] {
+  const used = new Set(services.flatMap(({ task }) => task.networks ?? []))
+  const ofContainers = new Set(services.flatMap(({ task }) => (isContainer(task) ? (task.networks ?? []) : [])))
+  const implicit = stackDefaultNetwork(stack)
+  // Two names in the file may stand for one network.
+  const byName = new Map<string, StackNetwork | undefined>([[implicit.name, implicit]])
+  for (const { name, brought } of networks.values()) byName.set(name, brought ?? byName.get(name))
+  return [...byName.values()]
+    .flatMap((network) => (network !== undefined && used.has(network.name) ? [network] : []))
+    .map((network) => (ofContainers.has(network.name) ? network : { name: network.name, labels: network.labels }))
+}
+
+/** Services with `profiles` run only when COMPOSE_PROFILES names one of them, as in Compose. */
+function byProfile(
+  field: Field,
+  variables: Variables,
+  findings: Findings,
+): { readonly active: Field; readonly others: readonly string[] } {
+  const { source } = field
+  if (source.kind !== 'map') return { active: field, others: [] }
+  if (source.entries.length === 0) refuse(field, 'expected a map of services, and it is empty', findings)
+  const others: string[] = []
+  const entries = source.entries.filter(({ key, value }) => {
+    const given = entryOf(value, 'profiles')
+    if (given === undefined || isNothing(given.value)) return true
+    const at = { path: pathTo(pathTo(field.path, key), 'profiles'), line: given.line, source: given.value }
+    const profiles = readTexts(at, findings) ?? []
+    if (profiles.length === 0) return true
+    const wanted = (variables.valueOf('COMPOSE_PROFILES', at, findings) ?? '').split(',').map((each) => each.trim())
+    const isActive = wanted.some((each) => each === '*' || profiles.includes(each))
+    if (!isActive) others.push(key)
+    return isActive
+  })
+  return { active: { ...field, source: { ...source, entries } }, others }
+}
+
+function noteName(name: string | undefined, { path, line }: Field, stack: string, findings: Findings): void {
+  if (name === undefined || name === stack) return
+  findings.warnings.push({ path, line, why: `the stack is deployed as ${stack}; this name is not used` })
+}
+
+function readServices(
+  field: Field,
+  context: FileContext,
+  findings: Findings,
+): Pick<ParsedStack, 'services' | 'builds' | 'paths' | 'routedByLabels' | 'secrets'> {
+  if (field.source.kind !== 'map') return wrong(field, 'a map of services', findings) ?? { services: [], builds: [], secrets: [] }
+  const { entries } = field.source
+  const driverOf = driverChooser(
+    entries.map(({ value }) => value),
+    context.drivers,
+    context.containers,
+  )
+  const read = entries.map(({ key, line, value: source }) => {
+    const own: Findings = { ...findings, problems: [] }
+    return { ...readService(key, { path: pathTo(field.path, key), line, source }, driverOf(source, key), context, own), own }
+  })
+  const middlewares = new Middlewares(read, context, findings)
+  const names = new Set<string>()
+  const paths: StackPath[] = []
+  const routedByLabels: string[] = []
+  const services = withRelations(read, findings).map((service) => {
+    const { own, name } = service
+    const spec = specOf(service, context, middlewares, own)
+    checkSpec(spec, service.field, own, [...own.problems])
+    if (names.has(name)) refuse(service.field, `another service is called ${name} in the cluster; rename one of them`, own)
+    names.add(name)
+    if (spec.routes !== undefined && service.given['x-skein-routes'] === undefined) routedByLabels.push(name)
+    paths.push(...pathsOf(service, spec.task.mounts ?? [], context, own))
+    for (const problem of own.problems) findings.problems.push(problem)
+    return spec
+  })
+  const builds = read.flatMap(({ name, field: at, given: { build, image } }) => {
+    if (build === undefined) return []
+    const planned = { ...build, service: name, hasImage: image !== undefined }
+    return context.enclosure === undefined
+      ? planned
+      : (enclosedBuild(planned, fieldAt(at, 'build'), context.enclosure, findings) ?? [])
+  })
+  const used = new Set(services.flatMap(({ routes }) => secretsOfRoutes(routes)))
+  const secrets = [...middlewares.secrets.values()].filter(({ name }) => used.has(name))
+  return { services, builds, secrets, ...(paths.length > 0 && { paths }), ...(routedByLabels.length > 0 && { routedByLabels }) }
+}

@@ -1,0 +1,93 @@
+/** Reads a stack for an export: with its configs, without the files of its secrets, and with what no spec holds. */
+
+import type { PayloadKind } from '../../../model/payload.js'
+import type { StackOutline, StackPath } from '../../../model/stacks/loaded-stack.js'
+import type { Note } from '../../../model/stacks/note.js'
+import type { Field } from './fields.js'
+import { type LoadStackOptions, supplyOf } from './load.js'
+import { accepted, originFrom, parseFiles, readPayload } from './load-from.js'
+import type { DesiredPayload } from './payloads.js'
+import { fieldAt } from './readers.js'
+import { serviceName } from './service.js'
+import { entryOf } from './source.js'
+import type { Source, SourceMap } from './source-tree.js'
+
+type Origin = { readonly file: string } | { readonly variable: string }
+
+export interface StackSurvey {
+  readonly stack: StackOutline
+  readonly paths: readonly StackPath[]
+  readonly configs: ReadonlyMap<string, Uint8Array>
+  /** Data that stands in the stack file has no origin. */
+  readonly origins: Readonly<Record<PayloadKind, ReadonlyMap<string, Origin>>>
+  /** The values of the secrets that come from variables or stand in the stack file. */
+  readonly secretTexts: readonly string[]
+  /** The entries of `expose`, by service. */
+  readonly exposed: ReadonlyMap<string, readonly string[]>
+  /** Finds the key and line of a path in a service's spec. */
+  placeOf(service: string, path: string): Omit<Note, 'why'>
+}
+
+/** Keys that an export names, but that no error of a spec does. The first that the service has applies. */
+const keysOfPath: Readonly<Record<string, readonly string[]>> = {
+  restart: ['deploy.restart_policy', 'restart'],
+  mode: ['deploy.mode'],
+  'placement.strategy': ['deploy.placement.x-skein-strategy'],
+  'placement.rebalance': ['deploy.placement.x-skein-rebalance'],
+  'update.onFailure': ['deploy.update_config.failure_action'],
+  'task.image': ['image', 'build'],
+  'task.resources.limit.pids': ['deploy.resources.limits.pids', 'pids_limit'],
+  'task.resources.reserve.generic': ['gpus', 'deploy.resources.reservations'],
+}
+
+/** @throws {SkeinError} as `loadStack` */
+export async function surveyStack(files: readonly string[], options: LoadStackOptions): Promise<StackSurvey> {
+  const supply = { ...supplyOf(options), destination: async () => ({ hasEngine: true, running: [] }) }
+  const parsed = await parseFiles(files, supply)
+  const configs = new Map<string, Uint8Array>()
+  for (const desired of parsed.configs)
+    configs.set(desired.name, (await readPayload('config', desired, parsed.findings, supply.read)).data)
+  const stack = accepted(parsed)
+  const root = { path: '', line: 1, source: parsed.source as SourceMap }
+  const section = fieldAt(root, 'services')
+  const services = new Map(entriesOf(section.source).map(({ key }) => [serviceName(stack.name, key), fieldAt(section, key)]))
+  const origin = originFrom(parsed)
+  const originsOf = (payloads: readonly DesiredPayload[]) =>
+    new Map(payloads.flatMap((payload) => originOf(payload, root).map((each) => [payload.name, each] as const)))
+  return {
+    stack,
+    paths: parsed.paths ?? [],
+    configs,
+    origins: { secret: originsOf(parsed.secrets), config: originsOf(parsed.configs) },
+    secretTexts: parsed.secrets.flatMap(({ from }) => (from.type === 'text' ? from.text : [])),
+    exposed: new Map([...services].map(([name, { source }]) => [name, textsOf(entryOf(source, 'expose')?.value)])),
+    placeOf(name, path) {
+      const service = services.get(name) ?? section
+      const keys = path.startsWith('autoscale') ? ['deploy.x-skein-autoscale'] : (keysOfPath[path] ?? [])
+      const found = keys.map((key) => within(service, key.split('.'))).find((field) => field !== undefined)
+      return found === undefined
+        ? origin.placeOf({ kind: 'service', name, path })
+        : { path: found.path, ...parsed.lines.placeOf(found.line) }
+    },
+  }
+}
+
+function originOf({ from, at }: DesiredPayload, root: Field): Origin[] {
+  if (from.type === 'file') return [{ file: from.path }]
+  const [, section = '', key] = /^(secrets|configs)\.(.+)\.environment$/.exec(at.path) ?? []
+  const source = key === undefined ? undefined : within(root, [section, key, 'environment'])?.source
+  return source?.kind === 'scalar' && /^[A-Za-z_]\w*$/.test(source.text) ? [{ variable: source.text }] : []
+}
+
+function within(field: Field, [key, ...rest]: readonly string[]): Field | undefined {
+  if (key === undefined) return field
+  return entryOf(field.source, key) && within(fieldAt(field, key), rest)
+}
+
+function entriesOf(source: Source): SourceMap['entries'] {
+  return source.kind === 'map' ? source.entries : []
+}
+
+function textsOf(source: Source | undefined): readonly string[] {
+  return source?.kind === 'list' ? source.items.flatMap((item) => (item.kind === 'scalar' ? item.text : [])) : []
+}

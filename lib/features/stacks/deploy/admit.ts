@@ -1,0 +1,123 @@
+/** Asks whether a stack's namespace admits a deploy, before any of it is written. */
+
+import { basename, dirname, relative } from 'node:path'
+import { isSkeinError, SkeinError } from '../../../base/errors.js'
+import type { Workflow } from '../../../control/client/workflow.js'
+import type { Mount } from '../../../model/mount.js'
+import { defaultNamespace, type InNamespace } from '../../../model/namespace.js'
+import type { PayloadKind } from '../../../model/payload.js'
+import type { ServiceSpec } from '../../../model/service.js'
+import type { Stack, StackConfig } from '../../../model/stacks/loaded-stack.js'
+import { refuseObjections } from '../../../model/wall.js'
+import type { ClosedSetting } from '../../../protocol/contract/namespaces.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import { type DeployPlan, namespaceLabel } from '../compose/deploy-plan.js'
+import { originOf, refusalOfStack } from '../compose/load-from.js'
+import type { Setting } from '../compose/places.js'
+import type { PayloadPlan } from './payloads.js'
+import { dataVolumeOf, writablePaths } from './travel.js'
+
+interface Writes extends Pick<Stack, 'networks'> {
+  readonly stack: Stack
+  readonly services: DeployPlan<Service>
+  readonly secrets: PayloadPlan
+  readonly configs: PayloadPlan
+}
+
+/** Undefined in `default`. An access key implies its namespace, so only the cluster's objects tell. */
+export async function namespaceOfDeploy(flow: Workflow, current: readonly InNamespace[]): Promise<string | undefined> {
+  return (current[0] ?? (await flow.cluster.networks.list({}, flow.call)).items[0])?.namespace
+}
+
+/** The specs that a deploy writes, and the names that it prunes. */
+export function serviceChangesOf({ stack, services: plan }: Pick<Writes, 'stack' | 'services'>) {
+  const changed = new Map([...plan.create, ...plan.update.map(({ spec }) => spec)].map((spec) => [spec.name, spec]))
+  return { services: stack.services.flatMap(({ name }) => changed.get(name) ?? []), removed: plan.remove.map(({ name }) => name) }
+}
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_STACK, or ERR_SKEIN_NOT_ALLOWED for a stack without files; ERR_SKEIN_OVER_QUOTA */
+export async function admitDeploy(flow: Workflow, namespace: string | undefined, writes: Writes): Promise<void> {
+  const problems = await (namespace === undefined ? problemsInDefault(flow, writes) : problemsInNamespace(flow, writes))
+  const [first] = problems
+  if (first === undefined) return
+  const origin = originOf(writes.stack)
+  if (origin === undefined) refuseObjections(namespace ?? defaultNamespace, `${first.kind} ${first.name}`, problems)
+  else
+    throw refusalOfStack(
+      origin.files,
+      problems.map((problem) => ({ ...origin.placeOf(problem), why: adviceOn(problem, origin) })).sort((a, b) => a.line - b.line),
+    )
+}
+
+/** A file without containers runs `build` with `command` as a process. A tenant needs no rights for the container that was meant. */
+function adviceOn({ kind, name, path, why }: ClosedSetting, origin: NonNullable<ReturnType<typeof originOf>>): string {
+  const isBuilt =
+    kind === 'service' && path === 'task.driver' && origin.placeOf({ kind: 'build', name, path: '' }).path.endsWith('.build')
+  return isBuilt && why.includes('needs process')
+    ? '`build` with `command` and no `image` is read as a process; add `x-skein-driver: docker` or an `image` to build and run a container'
+    : why
+}
+
+/** Only the hosts and ports of other namespaces bind `default`. */
+async function problemsInDefault(flow: Workflow, writes: Writes): Promise<readonly ClosedSetting[]> {
+  const services = serviceChangesOf(writes).services.filter(({ ports, routes }) => ports?.length || routes?.length)
+  if (services.length === 0) return []
+  // An older manager lacks the verb, and a worker's key may not call it. Each write is checked in any case.
+  return await flow.cluster.namespaces.check({ services }, flow.call).catch(() => [])
+}
+
+async function problemsInNamespace(flow: Workflow, writes: Writes): Promise<readonly ClosedSetting[]> {
+  const { stack } = writes
+  const sized = ({ name, data, labels }: StackConfig) => ({
+    name,
+    sizeBytes: data.length + Buffer.byteLength(Object.entries(labels).flat().join('')),
+  })
+  const change = {
+    ...serviceChangesOf(writes),
+    networks: writes.networks,
+    builds: stack.builds.map(({ service, labels, network }) => ({ image: service, labels, network })),
+    secrets: writes.secrets.create.map(sized),
+    configs: writes.configs.create.map(sized),
+  }
+  const origin = originOf(stack)
+  return await flow.cluster.namespaces.check(change, flow.call).catch((error: unknown) => {
+    if (!isSkeinError(error, 'ERR_SKEIN_OVER_QUOTA')) throw error
+    const [kind, name = ''] = error.detail.subject.split(' ')
+    const place = origin?.placeOf({ kind: kind as Setting['kind'], name, path: '' })
+    const where = place === undefined ? '' : `${basename(place.file)}:${place.line}  `
+    const hint = kind === 'secret' || kind === 'config' ? earlierValues(kind, writes[`${kind}s`]) : ''
+    throw new SkeinError(error.code, `${where}${error.message}${hint}; nothing was changed`, error.detail)
+  })
+}
+
+/** Only the user can give up the values of the last good release, or any earlier value below level 6. */
+function earlierValues(kind: PayloadKind, { spare, outdated }: PayloadPlan): string {
+  const [oldest] = spare
+  if (outdated.length === 0) return ''
+  if (oldest === undefined) return `; a new value needs room beside the ${kind} that it replaces`
+  const names = `${spare.slice(0, 5).join(', ')}${spare.length > 5 ? ' and others' : ''}`
+  return `; earlier values are kept for rollbacks and count too (${names}): skein ${kind} rm ${oldest} makes room, and gives up the rollbacks that need it`
+}
+
+/**
+ * A namespace has no directories on the nodes. A writable directory below the stack's own, such as `./data`, becomes a volume,
+ * also for the services that only read it. That does not depend on `host-paths`, so opening the group moves no data.
+ */
+export function withDataInVolumes(flow: Workflow, stack: Stack, spec: ServiceSpec, current: readonly Service[]): ServiceSpec {
+  const was = current.find(({ name }) => name === spec.name)?.spec
+  const dir = originOf(stack)?.dir ?? dirname(stack.file)
+  const written = writablePaths(stack.services)
+  const moved = (mount: Mount): Mount => {
+    if (mount.type !== 'bind' || !mount.createSource || !written.includes(mount.source)) return mount
+    const path = relative(dir, mount.source)
+    if (!/^(?!\.\.(?:\/|$))[-\w./]+$/.test(path)) return mount
+    const source = dataVolumeOf(stack.name, path)
+    const isNew = !was?.task.mounts?.some((other) => other.type === 'volume' && other.source === source)
+    if (isNew) flow.note('volume', `${spec.name}: in a namespace, ./${path} is kept in the volume ${source}`)
+    const labels = { [namespaceLabel]: stack.name }
+    const { target, readOnly, shared } = mount
+    return { type: 'volume', source, target, labels, ...(readOnly && { readOnly }), ...(shared && { shared }) }
+  }
+  const { mounts } = spec.task
+  return mounts === undefined ? spec : { ...spec, task: { ...spec.task, mounts: mounts.map(moved) } }
+}

@@ -1,0 +1,85 @@
+/** What a deploy has done so far. Its result is made from this record, also after a failure. */
+
+import { ServiceOutcomes } from '../../../control/client/waiting/service-outcomes.js'
+import type { Workflow } from '../../../control/client/workflow.js'
+import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import type { StackChange } from '../../../protocol/contract/releases.js'
+import type { DeployResult, StackEvent } from '../../../protocol/contract/stacks.js'
+import type { GoalOutcome } from '../../../protocol/contract/waiting.js'
+import type { OpenRelease } from './open-release.js'
+
+export class DeployRecord {
+  readonly outcomes: ServiceOutcomes
+  readonly release: OpenRelease
+  readonly unchanged: string[] = []
+  readonly ended: GoalOutcome[] = []
+  /** By the name of the service. */
+  readonly addresses = new Map<string, readonly string[]>()
+  readonly #flow: Workflow<StackEvent>
+  readonly #stack: Stack
+  readonly rollbackTo: number | undefined
+  readonly #changes = new Map<string, StackChange>()
+
+  constructor(flow: Workflow<StackEvent>, stack: Stack, release: OpenRelease, rollbackTo: number | undefined) {
+    this.release = release
+    this.rollbackTo = rollbackTo
+    this.outcomes = new ServiceOutcomes(flow)
+    this.#flow = flow
+    this.#stack = stack
+  }
+
+  /** A service that is written twice counts once. */
+  add(kind: StackChange['kind'], action: StackChange['action'], name: string): void {
+    const key = `${kind} ${action} ${name}`
+    if (this.#changes.has(key)) return
+    this.#changes.set(key, { kind, action, name })
+    this.#flow.emit({ type: 'change', kind, action, name })
+  }
+
+  has(action: StackChange['action'], service: string): boolean {
+    return this.#changes.has(`service ${action} ${service}`)
+  }
+
+  /** Records that the opposite write has taken back the creation or the removal of a service. */
+  takeBack(action: 'create' | 'remove', name: string): void {
+    if (!this.#changes.delete(`service ${action} ${name}`)) return
+    this.#flow.emit({ type: 'change', kind: 'service', action: action === 'create' ? 'remove' : 'create', name })
+  }
+
+  /** Runs a series of writes, and reports how far the deploy got if one fails. */
+  async writing(writes: () => Promise<void>): Promise<void> {
+    try {
+      await writes()
+    } catch (error) {
+      this.#flow.emit({ type: 'halted', result: this.result() })
+      throw error
+    }
+  }
+
+  result(): DeployResult {
+    const names = (kind: StackChange['kind'], action: StackChange['action']): readonly string[] =>
+      [...this.#changes.values()].filter((each) => each.kind === kind && each.action === action).map(({ name }) => name)
+    const services = this.outcomes.entries().map((each) => ({ ...each, addresses: this.addresses.get(each.service.name) ?? [] }))
+    return {
+      stack: this.#stack.name,
+      ...(this.release.number !== undefined && { release: this.release.number }),
+      ...(this.rollbackTo !== undefined && { rollbackTo: this.rollbackTo }),
+      networksCreated: names('network', 'create'),
+      secretsCreated: names('secret', 'create'),
+      secretsUpdated: names('secret', 'update'),
+      configsCreated: names('config', 'create'),
+      configsUpdated: names('config', 'update'),
+      created: names('service', 'create'),
+      updated: names('service', 'update'),
+      unchanged: [...this.unchanged],
+      removed: names('service', 'remove'),
+      secretsRemoved: names('secret', 'remove'),
+      configsRemoved: names('config', 'remove'),
+      notHonoured: this.#stack.notHonoured,
+      warnings: this.#stack.warnings,
+      converged: services.length === this.#stack.services.length && services.every(({ state }) => state === 'converged'),
+      services,
+      ended: [...this.ended],
+    }
+  }
+}

@@ -1,0 +1,209 @@
+/** `stacks.deploy`: compares a stack with what the cluster has, and carries out the difference. */
+
+import { isSkeinError, SkeinError } from '../../../base/errors.js'
+import type { ClientWorld } from '../../../control/client/calls.js'
+import { addressesOf } from '../../../control/client/waiting/addresses.js'
+import { warnOfImageVolumes } from '../../../control/client/waiting/image-volumes.js'
+import { warnOfKeptFiles } from '../../../control/client/waiting/kept-files.js'
+import { noteUnreachableNames } from '../../../control/client/waiting/unreachable-names.js'
+import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
+import type { ServiceSpec } from '../../../model/service.js'
+import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import type { Call } from '../../../protocol/contract/call.js'
+import { invalidOption } from '../../../protocol/contract/call-options.js'
+import type { RollbackTarget } from '../../../protocol/contract/releases.js'
+import type { DeployOptions, DeployResult, StackEvent, StackSource } from '../../../protocol/contract/stacks.js'
+import { serviceChangesOf } from './admit.js'
+import { DeployRecord } from './deploy-record.js'
+import { withImagesBuilt } from './images.js'
+import { OpenRelease } from './open-release.js'
+import { removeOutdated } from './payloads.js'
+import { isOutdated, takePlace } from './place.js'
+import { diffOf, versionOf } from './plan.js'
+import { type PreparedDeploy, prepareDeploy } from './prepare.js'
+import { ServiceWriter } from './service-writer.js'
+import { loadSource } from './source.js'
+import { sendFiles } from './stack-files.js'
+
+const kinds = ['secret', 'config'] as const
+/** A deploy starts over each time another deploy of the stack has written first. Each of those costs it about two attempts. */
+const beginAttemptsMax = 50
+
+export async function deployStack(world: ClientWorld, source: StackSource, o: DeployOptions | undefined): Promise<DeployResult> {
+  const flow = new Workflow<StackEvent>(world, 'stacks.deploy', o, ['prune', 'build', 'wait', 'ifVersion', 'confirm'])
+  const options = checkDeployOptions(flow, o)
+  const place = takePlace(flow)
+  // A mistake in the files is reported first, and without a wait for the cluster.
+  place.catch(() => undefined)
+  return await deployLoaded(flow, await loadSource(flow, source), { ...options, place: await place })
+}
+
+type CheckedOptions = ReturnType<typeof checkDeployOptions> & { readonly place: number | undefined }
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export function checkDeployOptions(flow: Workflow, o: DeployOptions | undefined) {
+  const { prune = false, build = true, wait = true, ifVersion, confirm } = o ?? {}
+  refuseNonFlags(flow.name, { prune, build, wait })
+  if (ifVersion !== undefined && !Number.isInteger(ifVersion))
+    throw invalidOption('ifVersion', `${flow.name}: ifVersion: expected the version of a plan`, ifVersion)
+  if (confirm !== undefined && typeof confirm !== 'function')
+    throw invalidOption('confirm', `${flow.name}: confirm: expected a function`, undefined)
+  return { prune, build, wait, ifVersion, confirm }
+}
+
+/** @param target The release that `given` was made from, in a rollback. */
+export async function deployLoaded(
+  flow: Workflow<StackEvent>,
+  given: Stack,
+  o: CheckedOptions,
+  target?: RollbackTarget,
+): Promise<DeployResult> {
+  const { ifVersion, confirm } = o
+  const first = await prepareDeploy(flow, given, o)
+  refuseChangedStack(first, ifVersion)
+  if (
+    confirm !== undefined &&
+    (await flow.within(confirm({ ...diffOf(first), ...(target && { rollbackTo: target.number }) }))) !== true
+  )
+    throw new SkeinError('ERR_SKEIN_ABORTED', `the deploy of ${given.name} was not confirmed; nothing was changed`, {
+      what: 'confirm',
+    })
+  const { builds } = first.stack
+  const built = builds.length > 0 ? await withImagesBuilt(flow, { ...given, builds }, o.place) : given
+  // Builds can take minutes, so the cluster is read again afterwards.
+  let prepared = built === given ? first : await prepareDeploy(flow, built, o)
+  refuseChangedStack(prepared, ifVersion)
+  for (let attempt = 1; ; attempt++) {
+    const outcome = await attemptDeploy(flow, prepared, o, target)
+    if ('result' in outcome) return outcome.result
+    if (attempt === beginAttemptsMax) throw outcome.conflict
+    // What was confirmed, and the choice of a rollback's target, hold only for the state that was read.
+    const expected = confirm === undefined && target === undefined ? ifVersion : versionOf(prepared)
+    prepared = await prepareDeploy(flow, built, o)
+    refuseChangedStack(prepared, expected)
+  }
+}
+
+/** Resolves with a conflict if another deploy has written first, without overtaking this deploy. Nothing was changed then. */
+async function attemptDeploy(
+  flow: Workflow<StackEvent>,
+  prepared: PreparedDeploy,
+  o: CheckedOptions,
+  target: RollbackTarget | undefined,
+): Promise<{ readonly result: DeployResult } | { readonly conflict: unknown }> {
+  flow.throwIfOver()
+  await sendFiles(flow, prepared.files.parcels)
+  let release: OpenRelease
+  try {
+    release = await beginRelease(flow, prepared, o.place, target)
+  } catch (conflict) {
+    if (isOutdated(conflict)) return { conflict }
+    throw conflict
+  }
+  const record = new DeployRecord(flow, prepared.stack, release, target?.number)
+  try {
+    await carryOut(flow, prepared, record, o)
+    return { result: record.result() }
+  } catch (cause) {
+    // Another deploy's write shows in many ways, such as a service that is gone.
+    const conflict = isSkeinError(cause, 'ERR_SKEIN_ABORTED') ? undefined : await release.conflict()
+    const error = conflict ?? cause
+    await release.fail(isOutdated(conflict) ? conflict : cause)
+    if (isOutdated(conflict)) {
+      flow.note(
+        'rollout',
+        `an earlier deploy or removal has changed ${prepared.stack.name} meanwhile, so the files are compared again`,
+      )
+      return { conflict }
+    }
+    flow.emit({ type: 'failed', error, result: record.result() })
+    throw error
+  }
+}
+
+/** A rollback to an earlier release is recorded even if nothing differs, so that the history says which release runs. */
+async function beginRelease(
+  flow: Workflow,
+  prepared: PreparedDeploy,
+  place: number | undefined,
+  target: RollbackTarget | undefined,
+): Promise<OpenRelease> {
+  const { stack, since } = prepared
+  const attempt = { stack: stack.name, since, ...(place !== undefined && { place }) }
+  const unopened = new OpenRelease(flow, attempt)
+  await reserveData(flow, stack.services, unopened.aside)
+  if (!diffOf(prepared).hasChanges && target?.isNewest !== false) return unopened
+  const scaled = target?.scaled ?? stack.services.filter(({ mode }) => mode?.replicas !== undefined).map(({ name }) => name)
+  return await OpenRelease.begin(flow, {
+    ...attempt,
+    scaled,
+    ...(prepared.namespace !== undefined && serviceChangesOf(prepared)),
+    ...(target && { rollbackTo: target.number }),
+  })
+}
+
+/** @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if a service of the stack was written since the plan was made */
+function refuseChangedStack(prepared: PreparedDeploy, expected: number | undefined): void {
+  const version = versionOf(prepared)
+  if (expected === undefined || expected === version) return
+  const words = `stack ${prepared.stack.name} has changed since the plan of version ${expected}; plan again; nothing was changed`
+  throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, { expected, current: { id: prepared.stack.name, version } })
+}
+
+/** Runs before the first write, so that a volume that is on several nodes stops the whole deploy. */
+async function reserveData(flow: Workflow, specs: readonly ServiceSpec[], call: Call): Promise<void> {
+  const mounting = specs.filter(({ task }) => task.mounts?.some(({ type }) => type !== 'tmpfs'))
+  if (mounting.length === 0) return
+  try {
+    await flow.cluster.volumes.reserve(mounting, call)
+  } catch (error) {
+    // Managers of release 0.4.0 bind each volume with its first task.
+    if (!isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) throw error
+  }
+}
+
+async function carryOut(
+  flow: Workflow<StackEvent>,
+  prepared: PreparedDeploy,
+  record: DeployRecord,
+  o: { readonly wait: boolean },
+): Promise<void> {
+  await record.writing(() => writeDefinitions(flow, prepared, record))
+  try {
+    await new ServiceWriter(flow, prepared, record).deploy(o)
+  } finally {
+    // These remarks may explain a failure, and must not replace its error.
+    await noteUnreachableNames(flow, record.outcomes.services).catch(() => undefined)
+    await warnOfKeptFiles(flow, record.outcomes.services).catch(() => undefined)
+    await warnOfImageVolumes(flow, record.outcomes.services).catch(() => undefined)
+  }
+  const { release } = record
+  const { hasChanges } = diffOf(prepared)
+  if (!hasChanges) await release.succeedUnchanged()
+  await release.finish(record.result().converged)
+  const conflict = hasChanges && o.wait ? await release.conflict() : undefined
+  if (conflict !== undefined) throw conflict
+  const { services } = record.outcomes
+  for (const kind of kinds)
+    for (const name of await removeOutdated(flow, kind, prepared.stack.name, prepared[`${kind}s`], services, release.aside))
+      record.add(kind, 'remove', name)
+  for (const service of services) record.addresses.set(service.name, await addressesOf(flow, service))
+}
+
+async function writeDefinitions(flow: Workflow, prepared: PreparedDeploy, record: DeployRecord): Promise<void> {
+  const { cluster } = flow
+  for (const network of prepared.networks) {
+    await cluster.networks.create(network, await record.release.claim())
+    record.add('network', 'create', network.name)
+  }
+  for (const kind of kinds) {
+    for (const payload of prepared[`${kind}s`].create) {
+      await cluster[`${kind}s`].create(payload, await record.release.claim())
+      record.add(kind, 'create', payload.name)
+    }
+    for (const { current, labels } of prepared[`${kind}s`].relabel) {
+      await cluster[`${kind}s`].update(current.id, { labels }, await record.release.claim())
+      record.add(kind, 'update', current.name)
+    }
+  }
+}

@@ -1,0 +1,147 @@
+/** The images of a deploy: builds them, and resolves their tags so that specs can be compared with those that run. */
+
+import { existsSync } from 'node:fs'
+import { timerMaxMs } from '../../../base/clock.js'
+import { SkeinError } from '../../../base/errors.js'
+import { limited } from '../../../base/limited.js'
+import type { Workflow } from '../../../control/client/workflow.js'
+import type { DeployFence } from '../../../model/release.js'
+import type { ServiceSpec } from '../../../model/service.js'
+import type { StackBuild } from '../../../model/stacks/build-settings.js'
+import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import { withFence } from '../../../protocol/contract/call-options.js'
+import type { BuildSpec, BuiltImage } from '../../../protocol/contract/images.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import type { StackEvent } from '../../../protocol/contract/stacks.js'
+
+/**
+ * The builds that a deploy will run. Stack files are often copied without their sources, so a named image is pulled instead.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_STACK if there is neither a directory nor an image
+ */
+export function possibleBuilds(flow: Workflow, { builds, file }: Stack): readonly StackBuild[] {
+  return builds.filter(({ service, context, files, hasImage }) => {
+    if (files !== undefined || existsSync(context)) return true
+    const words = `${service}: the directory ${context} of \`build\` does not exist`
+    if (!hasImage)
+      throw new SkeinError('ERR_SKEIN_INVALID_STACK', `${words}; create it or give \`image\`; nothing was changed`, { file })
+    flow.note('image', `${words}; its image is pulled instead`)
+    return false
+  })
+}
+
+/** Resolves the tags of all specs. A service that is still to be built keeps the image that it runs. */
+export async function withImagesPinned(
+  flow: Workflow,
+  { services, builds }: Stack,
+  current: readonly Service[],
+): Promise<readonly ServiceSpec[]> {
+  const toBuild = new Set(
+    services.filter((spec) => builds.some(({ service }) => service === spec.name)).map(({ task }) => task.image),
+  )
+  const running = new Map(current.map(({ name, spec }) => [name, spec]))
+  const inTurn = limited(pinsAtOnceMax)
+  return await Promise.all(
+    services.map(async (spec) =>
+      spec.task.image !== undefined && toBuild.has(spec.task.image)
+        ? withImageOf(running.get(spec.name), spec)
+        : await inTurn(() => withImagePinned(flow, spec)),
+    ),
+  )
+}
+
+/** A registry that does not answer delays each look-up by seconds. More at once would run into its rate limit. */
+const pinsAtOnceMax = 8
+
+/**
+ * Resolves the spec's tag, and warns if the registry did not deliver. Only the fields that decide about the image are sent, so
+ * that the whole spec travels to the leader once, when it is written.
+ */
+async function withImagePinned(flow: Workflow, spec: ServiceSpec): Promise<ServiceSpec> {
+  const { name, mode, placement } = spec
+  const { localImage, ...task } = spec.task
+  const { image, driver, mounts } = task
+  if (image === undefined) return spec
+  const asked = {
+    name,
+    ...(mode && { mode }),
+    ...(placement && { placement }),
+    task: { image, ...(driver && { driver }), ...(localImage && { localImage }), ...(mounts && { mounts }) },
+  }
+  const pinned = await flow.cluster.images.pin(asked, { ...flow.call, onWarning: (words) => flow.warn('image', words) })
+  return { ...spec, task: { ...task, ...pinned.task } }
+}
+
+/** Builds the stack's images, and returns the stack that uses them. Several services may name the image that one of them builds. */
+export async function withImagesBuilt(flow: Workflow<StackEvent>, stack: Stack, place: number | undefined): Promise<Stack> {
+  const fence = place === undefined ? undefined : { stack: stack.name, place }
+  const specs = new Map(stack.services.map((spec) => [spec.name, spec]))
+  const builders = new Set(stack.builds.map(({ service }) => service))
+  for (const { service, hasImage: _, context, files, ...settings } of stack.builds) {
+    const { image = service, container: { platform } = {} } = (specs.get(service) as ServiceSpec).task
+    const built = await build(flow, service, fence, {
+      ...settings,
+      context: files ?? context,
+      image,
+      ...(platform && { platform }),
+    })
+    const users = stack.services.filter(({ name, task }) => name === service || (task.image === image && !builders.has(name)))
+    for (const user of users) {
+      const { image: name, stored } = built
+      const spec = { ...user, task: { ...user.task, image: name, ...(stored && { localImage: { name, ids: {}, stored } }) } }
+      const stays = !built.isPushed && stored === undefined
+      // Pinned at once, because the next build may move the same tag.
+      specs.set(spec.name, await withImagePinned(flow, stays ? constrained(spec, `${onNode}${built.node}`) : spec))
+      const remedy = 'to run it anywhere, name a registry in `image`'
+      if (stays) flow.note('image', `${spec.name} stays on ${built.nodeName}, which built its image; ${remedy}`)
+    }
+  }
+  return { ...stack, services: [...specs.values()], builds: [] }
+}
+
+/** A caller that enforces the deadline with its own signal gets this long to do so first, and to report its own error. */
+const buildGraceMs = 1_000
+
+/** `images.build` has no deadline, so the deadline of the deploy aborts it. @throws {SkeinError} ERR_SKEIN_TIMEOUT */
+async function build(
+  flow: Workflow<StackEvent>,
+  service: string,
+  fence: DeployFence | undefined,
+  spec: BuildSpec,
+): Promise<BuiltImage> {
+  const { remainingMs: timeoutMs = timerMaxMs, call, clock } = flow
+  const late = new AbortController()
+  const cancel = clock.after(Math.min(timeoutMs + buildGraceMs, timerMaxMs), () => late.abort())
+  const signal = call.signal === undefined ? late.signal : AbortSignal.any([call.signal, late.signal])
+  try {
+    return await flow.cluster.images.build(spec, {
+      ...withFence({ signal }, fence),
+      onOutput: (line) => flow.emit({ type: 'build', service, line }),
+      onProgress: (doneBytes, sizeBytes) =>
+        flow.emit({ type: 'transfer', service, what: `image ${spec.image}`, doneBytes, sizeBytes }),
+    })
+  } catch (error) {
+    if (!late.signal.aborted) throw error
+    const words = `the image of ${service} was not built within the deadline; nothing was changed`
+    throw new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'build', timeoutMs }, { cause: error })
+  } finally {
+    cancel()
+  }
+}
+
+const onNode = 'node.id == '
+
+function withImageOf(running: ServiceSpec | undefined, spec: ServiceSpec): ServiceSpec {
+  const { image, localImage } = running?.task ?? {}
+  if (image === undefined) return spec
+  const same = { ...spec, task: { ...spec.task, image, ...(localImage && { localImage }) } }
+  const constraint =
+    localImage && localImage.stored === undefined && running?.placement?.constraints?.findLast((each) => each.startsWith(onNode))
+  return constraint ? constrained(same, constraint) : same
+}
+
+function constrained(spec: ServiceSpec, constraint: string): ServiceSpec {
+  return {
+    ...spec,
+    placement: { ...spec.placement, constraints: [...new Set([...(spec.placement?.constraints ?? []), constraint])] },
+  }
+}

@@ -1,0 +1,131 @@
+/** The release that a deploy is making. While the deploy writes, other deploys of the stack wait. */
+
+import { isSkeinError, messageOf } from '../../../base/errors.js'
+import { isPromotionError } from '../../../control/client/follow/canary-wait.js'
+import type { Workflow } from '../../../control/client/workflow.js'
+import { clipped } from '../../../model/event.js'
+import { claimMs, type ReleaseStage } from '../../../model/release.js'
+import type { Call } from '../../../protocol/contract/call.js'
+import { withFence } from '../../../protocol/contract/call-options.js'
+import type { Params } from '../../../protocol/contract/control.js'
+import { releasesOver, withoutHistory } from '../releases.js'
+
+/** The last report has its own deadline, because that of the deploy may be used up. An aborted caller waits for it. */
+const lastReportWithinMs = 800
+
+/** A deploy of a stack, which has read the store at the version `since`. */
+type Attempt = Pick<Params<'releases.begin'>, 'stack' | 'since' | 'place'>
+
+export class OpenRelease {
+  /** Undefined where the cluster keeps no releases, and for a deploy that changes nothing. */
+  number: number | undefined
+  readonly #flow: Workflow
+  readonly #attempt: Attempt
+  readonly #ref: { readonly stack: string; readonly id: string } | undefined
+  #stage: ReleaseStage = 'writing'
+  #claimedAtMs: number
+  #hasEnded = false
+
+  /** @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if another deploy of the stack has written since it was read */
+  static async begin(flow: Workflow, params: Params<'releases.begin'>): Promise<OpenRelease> {
+    const begun = await releasesOver(flow.calls).begin(params, flow.call).catch(withoutHistory)
+    return new OpenRelease(flow, params, begun ?? undefined)
+  }
+
+  constructor(flow: Workflow, attempt: Attempt, begun?: { readonly id: string; readonly number: number }) {
+    this.number = begun?.number
+    this.#flow = flow
+    this.#attempt = attempt
+    this.#ref = begun && { stack: attempt.stack, id: begun.id }
+    this.#claimedAtMs = flow.clock.wallMs()
+  }
+
+  /** The options for a write. @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if a later deploy or a removal has taken over */
+  async claim(call = this.#flow.call, handover?: readonly string[]): Promise<Call> {
+    const [{ calls, clock }, { place }] = [this.#flow, this.#attempt]
+    // The claim also ages during a block of the app, which `now` may leave out.
+    const askedAtMs = clock.wallMs()
+    if (this.#ref !== undefined && (this.#stage !== 'writing' || Math.abs(askedAtMs - this.#claimedAtMs) >= claimMs / 3)) {
+      const report = { ...this.#ref, stage: 'writing', ...(place !== undefined && { place }) } as const
+      // The wait must outlast the claim of a deploy that has died.
+      this.number = (await releasesOver(calls).report(report, { deadlineMs: 3 * claimMs, ...call })) ?? this.number
+      this.#claimedAtMs = askedAtMs
+      this.#stage = 'writing'
+    }
+    return this.fenced(call, handover)
+  }
+
+  /** The options for a write that keeps no other deploy waiting. */
+  fenced(call: Call, handover?: readonly string[]): Call {
+    const { stack, place } = this.#attempt
+    return withFence(
+      call,
+      place === undefined
+        ? undefined
+        : { stack, place, ...(this.#ref && { release: this.#ref.id }), ...(handover && { handover }) },
+    )
+  }
+
+  /** The options for a write that changes no spec. It is refused once the deploy is overtaken, but overtakes nobody. */
+  get aside(): Call {
+    const { stack, place } = this.#attempt
+    return withFence(this.#flow.call, place === undefined ? undefined : { stack, place })
+  }
+
+  /** Overtakes the earlier deploys. @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if another deploy has written meanwhile */
+  async succeedUnchanged(): Promise<void> {
+    await this.#leave({ isUnchanged: true })
+  }
+
+  /** The error that names another deploy which has written meanwhile. Never rejects. */
+  async conflict(): Promise<unknown> {
+    return await this.#leave({ isUnchanged: false }).catch((error: unknown) =>
+      isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT') ? error : undefined,
+    )
+  }
+
+  async #leave(o: { readonly isUnchanged: boolean }): Promise<void> {
+    const { stack, since, place } = this.#attempt
+    if (place !== undefined) await releasesOver(this.#flow.calls).leave({ stack, since, place, ...o }, this.#lastCall)
+  }
+
+  /** Call before a long wait. Lets other deploys in, so that a fix need not wait for a rollout that hangs. */
+  async rest(stage: Exclude<ReleaseStage, 'writing'>): Promise<void> {
+    if (this.#ref === undefined || this.#stage !== 'writing') return
+    try {
+      await releasesOver(this.#flow.calls).report({ ...this.#ref, stage }, this.#flow.call)
+      this.#stage = stage
+    } catch {
+      // The wait outlasts a lost quorum, and the last report makes up for this one.
+    }
+  }
+
+  /** @param hasConverged False after a deploy that did not wait. The cluster then judges the release. */
+  async finish(hasConverged: boolean): Promise<void> {
+    if (hasConverged || this.#stage === 'writing')
+      await this.#end({ stage: 'written', ...(hasConverged && { outcome: 'succeeded' }) })
+  }
+
+  async fail(error: unknown): Promise<void> {
+    const isAborted = isSkeinError(error, 'ERR_SKEIN_ABORTED')
+    // The cluster goes on with what was written.
+    if ((isAborted || isPromotionError(error)) && this.#stage === 'written') return
+    const outcome = isAborted ? 'interrupted' : isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT') ? 'superseded' : 'failed'
+    const [firstLine = ''] = messageOf(error).split('\n', 1)
+    await this.#end({ stage: 'partial', outcome, reason: isAborted ? '' : clipped(firstLine) })
+  }
+
+  /** Never rejects. Without this report, the cluster judges the release by its services. */
+  async #end(report: Omit<Params<'releases.report'>, 'stack' | 'id'>): Promise<void> {
+    if (this.#ref === undefined || this.#hasEnded) return
+    this.#hasEnded = true
+    await releasesOver(this.#flow.calls)
+      .report({ ...this.#ref, ...report }, this.#lastCall)
+      .catch(() => undefined)
+  }
+
+  get #lastCall(): Call {
+    const { call, remainingMs = lastReportWithinMs } = this.#flow
+    return remainingMs >= lastReportWithinMs && !call.signal?.aborted ? call : { deadlineMs: lastReportWithinMs }
+  }
+}

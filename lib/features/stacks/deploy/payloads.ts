@@ -1,0 +1,119 @@
+/** The secrets and configs of a deploy. */
+
+import { isSkeinError, SkeinError } from '../../../base/errors.js'
+import type { Workflow } from '../../../control/client/workflow.js'
+import type { PayloadKind } from '../../../model/payload.js'
+import type { Stack, StackConfig } from '../../../model/stacks/loaded-stack.js'
+import type { Call } from '../../../protocol/contract/call.js'
+import type { Secret } from '../../../protocol/contract/payloads.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import { type ConfigPlan, configPlan } from '../compose/config-plan.js'
+import { asGeneration, generationsOf, namesUsed, nextName } from '../compose/generations.js'
+import { releasesOver, withoutHistory } from '../releases.js'
+import { isOvertaken } from './place.js'
+
+type Stored = Pick<Secret, 'id' | 'name' | 'labels'>
+
+export interface PayloadPlan extends Pick<ConfigPlan<Stored>, 'create' | 'relabel'> {
+  /** Maps the name that the file gives to the generation that holds the file's data. */
+  readonly names: ReadonlyMap<string, string>
+  /** The other generations. */
+  readonly outdated: readonly Stored[]
+  /** The names of the outdated generations that no service uses now, oldest first for each name. */
+  readonly spare: readonly string[]
+}
+
+/** @throws {SkeinError} ERR_SKEIN_ALREADY_EXISTS if a name belongs to someone else, ERR_SKEIN_NOT_FOUND for a missing external one */
+export async function planPayloads(
+  flow: Workflow,
+  kind: PayloadKind,
+  stack: Stack,
+  services: readonly Service[],
+): Promise<PayloadPlan> {
+  const { cluster } = flow
+  const given = stack[`${kind}s`]
+  const isNeeded = given.length > 0 || stack.services.some((spec) => namesUsed(spec, kind).length > 0)
+  const stored: readonly Stored[] = isNeeded ? (await cluster[`${kind}s`].list({}, flow.call)).items : []
+  const taken = new Set([...stored, ...given].map(({ name }) => name))
+  refuseMissing(kind, stack, taken)
+  const inUse = new Set(services.flatMap(({ spec }) => namesUsed(spec, kind)))
+  const names = new Map<string, string>()
+  const kept: (Stored & StackConfig)[] = []
+  const outdated: Stored[] = []
+  for (const payload of given) {
+    const generations = generationsOf(payload, stored)
+    // After a rollback, the generation in use is not the newest.
+    const candidates = generations.filter(({ name }, index) => index === 0 || inUse.has(name))
+    const matches = await Promise.all(candidates.map(({ id }) => holds(flow, { kind, id }, payload.data)))
+    const same = candidates[matches.indexOf(true)]
+    const [newest] = generations
+    if (newest === undefined && stored.some(({ name }) => name === payload.name)) throw foreign(kind, payload.name)
+    const name = same?.name ?? (newest === undefined ? payload.name : nextName(payload.name, newest, taken))
+    taken.add(name)
+    names.set(payload.name, name)
+    if (same !== undefined) kept.push({ ...same, data: payload.data })
+    outdated.push(...generations.filter((each) => each !== same))
+  }
+  const desired = given.map((payload) => asGeneration(payload, names.get(payload.name) ?? payload.name))
+  const { create, relabel } = configPlan(kept, { name: stack.name, configs: desired })
+  const spare = outdated.flatMap(({ name }) => (inUse.has(name) ? [] : name)).reverse()
+  return { create, relabel, names, outdated, spare }
+}
+
+/** Removes the outdated generations that no kept version of these services and no kept release needs, and returns their names. */
+export async function removeOutdated(
+  flow: Workflow,
+  kind: PayloadKind,
+  stack: string,
+  { outdated }: PayloadPlan,
+  services: readonly Service[],
+  write: Call,
+): Promise<readonly string[]> {
+  if (outdated.length === 0) return []
+  const { cluster } = flow
+  const needed = new Set(
+    services.flatMap(({ spec, previous = spec }) => [spec, previous].flatMap((each) => namesUsed(each, kind))),
+  )
+  for (const { id, rollout } of services) {
+    // A service without a rollout has no kept versions, and an older manager lacks the verb.
+    const versions = rollout === undefined ? [] : await cluster.services.versions(id, flow.call)
+    for (const name of versions.flatMap((version) => version[`${kind}s`])) needed.add(name)
+  }
+  const history = await releasesOver(flow.calls).history(stack, flow.call).catch(withoutHistory)
+  for (const name of history?.items.flatMap((release) => release[`${kind}s`]) ?? []) needed.add(name)
+  const removed: string[] = []
+  for (const { id, name } of outdated.filter((each) => !needed.has(each.name))) {
+    try {
+      await cluster[`${kind}s`].remove(id, write)
+      removed.push(name)
+    } catch (error) {
+      if (isOvertaken(error)) break
+      // A service of another stack uses it, or another deploy was faster.
+      if (!isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && !isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
+    }
+  }
+  return removed
+}
+
+async function holds(
+  { cluster, call }: Workflow,
+  { kind, id }: { readonly kind: PayloadKind; readonly id: string },
+  data: Uint8Array,
+): Promise<boolean> {
+  if (kind === 'secret') return await cluster.secrets.matches(id, data, call)
+  return Buffer.compare((await cluster.configs.get(id, call)).data, data) === 0
+}
+
+function refuseMissing(kind: PayloadKind, { services }: Stack, known: ReadonlySet<string>): void {
+  for (const spec of services) {
+    const missing = namesUsed(spec, kind).find((name) => !known.has(name))
+    if (missing === undefined) continue
+    const words = `${spec.name}: the cluster has no ${kind} ${missing}; create it with \`skein ${kind} create ${missing} FILE\`; nothing was changed`
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind, ref: missing })
+  }
+}
+
+function foreign(kind: PayloadKind, name: string): SkeinError {
+  const words = `${kind} ${name} is there, and not of this stack; use it by \`external: true\`, or give yours another \`name\`; nothing was changed`
+  return new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind, name })
+}

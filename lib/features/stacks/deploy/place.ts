@@ -1,0 +1,22 @@
+/** A deploy's place in the line of its stack's deploys. `protocol/store/nouns/release/fence-ops` has the rules. */
+
+import { isSkeinError } from '../../../base/errors.js'
+import type { Workflow } from '../../../control/client/workflow.js'
+import { releasesOver, withoutHistory } from '../releases.js'
+
+/** Undefined below level 6, and for a caller that may not write. Such a caller can still wait for an unchanged stack. */
+export async function takePlace({ calls, call }: Workflow): Promise<number | undefined> {
+  return await releasesOver(calls)
+    .enter(call)
+    .catch((error: unknown) => (isSkeinError(error, 'ERR_SKEIN_FORBIDDEN') ? undefined : withoutHistory(error)))
+}
+
+/** A deploy that began later has won. */
+export function isOvertaken(error: unknown): boolean {
+  return isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT') && error.detail.overtakenBy !== undefined
+}
+
+/** The stack has changed since it was read, and the deploy may compare its files again. */
+export function isOutdated(error: unknown): boolean {
+  return isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT') && !isOvertaken(error)
+}

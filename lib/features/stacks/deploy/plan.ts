@@ -1,0 +1,68 @@
+/** `stacks.plan`: what a deploy would do. Changes nothing. */
+
+import { createHash } from 'node:crypto'
+import type { ClientWorld } from '../../../control/client/calls.js'
+import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
+import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import type { StackChange } from '../../../protocol/contract/releases.js'
+import type { PlanOptions, StackDiff, StackEvent, StackPlan, StackSource } from '../../../protocol/contract/stacks.js'
+import { type PreparedDeploy, type PrepareOptions, prepareDeploy } from './prepare.js'
+import { loadSource } from './source.js'
+
+export async function planStack(world: ClientWorld, source: StackSource, o: PlanOptions | undefined): Promise<StackPlan> {
+  const flow = new Workflow<StackEvent>(world, 'stacks.plan', o, ['prune', 'build'])
+  const { prune = false, build = true } = o ?? {}
+  refuseNonFlags(flow.name, { prune, build })
+  return await planLoaded(flow, await loadSource(flow, source), { prune, build })
+}
+
+export async function planLoaded(flow: Workflow, given: Stack, o: PrepareOptions): Promise<StackPlan> {
+  const prepared = await prepareDeploy(flow, given, o)
+  const { stack, services } = prepared
+  const changed = new Map([...services.create, ...services.update.map(({ spec }) => spec)].map((spec) => [spec.name, spec]))
+  // An image that has yet to be built cannot be pinned, so its service cannot be rehearsed.
+  const built = stack.builds.map(({ service }) => service)
+  // An unchanged service that lacks tasks may be one that cannot be placed.
+  const lacking = services.unchanged.filter(({ running, desired }) => running < desired || desired === 0)
+  const rehearsed = new Map([...lacking.map(({ name, spec }) => [name, spec] as const), ...changed])
+  const specs = stack.services.flatMap((spec) => (built.includes(spec.name) ? [] : (rehearsed.get(spec.name) ?? [])))
+  // The quotas were judged with all services, so those that are left out here must not count with their old size.
+  const removed = [...services.remove.map(({ name }) => name), ...built]
+  const all = await flow.cluster.services.planAll(specs, { ...flow.call, ...(prepared.namespace !== undefined && { removed }) })
+  return { ...diffOf(prepared), services: all.filter((plan) => changed.has(plan.name) || plan.unplaced !== undefined) }
+}
+
+export function diffOf(prepared: PreparedDeploy): StackDiff {
+  const { name, notHonoured, warnings } = prepared.stack
+  const { create, update, unchanged, remove } = prepared.services
+  const builds = prepared.stack.builds.map(({ service, context }) => ({ service, context }))
+  const definitions: readonly StackChange[] = [
+    ...prepared.networks.map((network) => ({ kind: 'network', action: 'create', name: network.name }) as const),
+    ...(['secret', 'config'] as const).flatMap((kind) => [
+      ...prepared[`${kind}s`].create.map((payload) => ({ kind, action: 'create', name: payload.name }) as const),
+      ...prepared[`${kind}s`].relabel.map(({ current }) => ({ kind, action: 'update', name: current.name }) as const),
+    ]),
+  ]
+  const hasChanges = [create, update, remove, builds, definitions].some((list) => list.length > 0)
+  const version = versionOf(prepared)
+  return {
+    stack: name,
+    version,
+    hasChanges,
+    create,
+    update,
+    unchanged,
+    remove,
+    builds,
+    files: prepared.files.planned,
+    definitions,
+    notHonoured,
+    warnings,
+  }
+}
+
+/** Services also change between releases, so the version of a stack is a digest of the versions of its services. */
+export function versionOf({ services: { update, unchanged, remove } }: PreparedDeploy): number {
+  const versions = [...update.map(({ current }) => current), ...unchanged, ...remove].map(({ id, version }) => `${id} ${version}`)
+  return createHash('sha256').update(versions.sort().join()).digest().readUInt32BE()
+}

@@ -1,0 +1,194 @@
+/** Works out what a deploy will do. Writes nothing, and refuses early what would stop the deploy halfway. */
+
+import { isDeepStrictEqual } from 'node:util'
+import { SkeinError } from '../../../base/errors.js'
+import type { Workflow } from '../../../control/client/workflow.js'
+import type { Route } from '../../../model/http-route.js'
+import { findLevel } from '../../../model/level.js'
+import { inNamespace } from '../../../model/namespace.js'
+import { newServiceSpec } from '../../../model/new-spec.js'
+import { isGuarded } from '../../../model/route-options.js'
+import type { ServiceSpec } from '../../../model/service.js'
+import { levelOfSpec, newestFieldOf } from '../../../model/spec-level.js'
+import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import { type DeployPlan, deployPlan } from '../compose/deploy-plan.js'
+import { withGenerations } from '../compose/generations.js'
+import { defined } from '../compose/readers.js'
+import { inStartOrder } from '../compose/relations.js'
+import { refuseLostRoutes } from '../compose/withheld-routes.js'
+import { admitDeploy, namespaceOfDeploy, withDataInVolumes } from './admit.js'
+import { withExternalVolumes } from './external-volumes.js'
+import { possibleBuilds, withImagesPinned } from './images.js'
+import { type PayloadPlan, planPayloads } from './payloads.js'
+import { refuseRemoteLacks } from './remote.js'
+import type { StackFiles } from './stack-files.js'
+import { planFiles } from './stack-files.js'
+
+export interface PreparedDeploy {
+  /** The stack with its final specs, each after its dependencies. Only `builds` can still change them. */
+  readonly stack: Stack
+  readonly services: DeployPlan<Service>
+  /** The networks to create. */
+  readonly networks: Stack['networks']
+  readonly secrets: PayloadPlan
+  readonly configs: PayloadPlan
+  readonly files: StackFiles
+  /** The version of the store at which the services were read. */
+  readonly since: number
+  /** Undefined in `default`. */
+  readonly namespace: string | undefined
+}
+
+export interface PrepareOptions {
+  readonly prune: boolean
+  readonly build: boolean
+}
+
+/** @throws {SkeinError} ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_NOT_FOUND, ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION */
+export async function prepareDeploy(flow: Workflow, given: Stack, { prune, build }: PrepareOptions): Promise<PreparedDeploy> {
+  const { items: current, stale, version: since } = await flow.cluster.services.list({}, flow.call)
+  if (stale) flow.note('stale', 'this manager has no quorum')
+  const secrets = await planPayloads(flow, 'secret', given, current)
+  const configs = await planPayloads(flow, 'config', given, current)
+  const networks = await networksToMake(flow, given)
+  const namespace = await namespaceOfDeploy(flow, current)
+  await refuseRemoteLacks(flow, build ? given : { ...given, builds: [] }, inNamespace(namespace))
+  const files = await planFiles(
+    flow,
+    given,
+    current.map(({ spec }) => spec),
+  )
+  const specs = (await withinLevel(flow, given, current, await withExternalVolumes(flow, inStartOrder(files.services), current)))
+    .map((spec) => (namespace === undefined ? spec : withDataInVolumes(flow, given, spec, current)))
+    .map((spec) => withGenerations(spec, 'secret', secrets.names))
+    .map((spec) => withGenerations(spec, 'config', configs.names))
+  const builds = build ? possibleBuilds(flow, given) : []
+  // Without builds, a service that names no image keeps the one that was last built for it.
+  const unpinned = build ? builds : given.builds.filter(({ hasImage }) => !hasImage)
+  const stack = {
+    ...given,
+    builds,
+    services: await withImagesPinned(flow, { ...given, services: specs, builds: unpinned }, current),
+  }
+  const services = deployPlan(current, stack, { prune })
+  refuseImpossible(services)
+  refuseLostRoutes(stack.notHonoured, services)
+  if (namespace !== undefined || !stale) await admitDeploy(flow, namespace, { stack, services, networks, secrets, configs })
+  return { stack, services, networks, secrets, configs, files, since, namespace }
+}
+
+function refuseImpossible({ taken: [taken], create, update }: DeployPlan<Service>): void {
+  if (taken !== undefined) {
+    const words = `${taken.name}: a service outside the stack has this name; remove it or deploy under another stack name; nothing was changed`
+    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'service', name: taken.name })
+  }
+  for (const spec of create) newServiceSpec(spec)
+  for (const { current, spec } of update) newServiceSpec(spec, current.spec)
+}
+
+/** During an upgrade, a stack file of an earlier release deploys as it did: without the keys that the release ignored. */
+async function withinLevel(
+  flow: Workflow,
+  { routedByLabels }: Stack,
+  current: readonly { readonly spec: ServiceSpec }[],
+  specs: readonly ServiceSpec[],
+): Promise<readonly ServiceSpec[]> {
+  if (specs.every((spec) => levelOfSpec(spec) === 1)) return specs
+  const { cluster } = flow
+  const { level = 1 } = await cluster.clusterStatus(flow.call)
+  if (specs.every((spec) => levelOfSpec(spec) <= level)) return specs
+  // A new cluster raises its level by itself, and a write waits for that.
+  const finding = findLevel({ level }, (await cluster.nodes.list(flow.call)).items)
+  if (finding.type !== 'stay' || finding.because.every(({ why }) => why === 'unknown')) return specs
+  const needing = (needed: number): string => `level ${needed}, and the cluster is at level ${level} (skein level show)`
+  return specs.map((given) => {
+    if (levelOfSpec(given) <= level) return given
+    const before = current.find(({ spec }) => spec.name === given.name)?.spec
+    const labelled = routedByLabels?.includes(given.name)
+      ? withoutRouteOptions(given, level, before)
+      : { spec: given, without: [] }
+    const { spec, without: extras } = level < 5 ? withoutEngineExtras(labelled.spec) : { ...labelled, without: [] }
+    const without = [...labelled.without, ...extras]
+    if (levelOfSpec(spec) <= level) {
+      flow.note('level', `${spec.name} is deployed without ${without.join(', ')}: that needs ${needing(levelOfSpec(given))}`)
+      return spec
+    }
+    const {
+      ports,
+      update,
+      rollback,
+      dependsOn,
+      task: { health, ...task },
+      ...rest
+    } = spec
+    const older = { ...rest, task }
+    const newest = newestFieldOf(spec)
+    const needs = needing(newest.level)
+    // Only releases below level 3 ignored these keys. Dropping them from a newer file would deploy something else.
+    if (newest.level > 3 || levelOfSpec(older) > level) {
+      const words = `${spec.name} needs ${needs}, because of ${newestFieldOf(newest.level > 3 ? spec : older).path}; nothing was changed`
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level' })
+    }
+    const dropped = { ports, healthcheck: health, update_config: update, rollback_config: rollback, depends_on: dependsOn }
+    const keys = Object.entries(dropped).flatMap(([key, value]) => (value === undefined ? [] : [key]))
+    flow.note('level', `${spec.name} is deployed without ${keys.join(', ')}: that needs ${needs}`)
+    return older
+  })
+}
+
+/**
+ * Release 0.4.0 made routes without options of Traefik's labels, and no routes for a service with a guard. Release 0.5.0 made no
+ * routes for a service with a rate limit, and refused a deploy that would lose a route that way.
+ */
+function withoutRouteOptions(
+  given: ServiceSpec,
+  level: number,
+  before: ServiceSpec | undefined,
+): {
+  readonly spec: ServiceSpec
+  readonly without: readonly string[]
+} {
+  const { routes = [], ...spec } = given
+  const isLimited = level < 6 && routes.some(({ rateLimit }) => rateLimit !== undefined)
+  if (isLimited && !before?.routes?.length) return { spec, without: ["routes, because Traefik's labels give them a rateLimit"] }
+  if (isLimited || level >= 5) return { spec: given, without: [] }
+  if (routes.some(isGuarded)) return { spec, without: ["routes, because Traefik's labels guard them"] }
+  const older = routes.map(({ host, path, port, stripPath, tls }) => defined({ host, path, port, stripPath, tls }))
+  const options = new Set(routes.flatMap((route, at) => Object.keys(route).filter((key) => !(key in (older[at] as Route)))))
+  return { spec: { ...spec, routes: older }, without: options.size === 0 ? [] : [`the route options ${[...options].join(', ')}`] }
+}
+
+/** The spec that release 0.4.0 made of the same file. That release reported tmpfs options and CDI names, and left them out. */
+function withoutEngineExtras(spec: ServiceSpec): { readonly spec: ServiceSpec; readonly without: readonly string[] } {
+  const without: string[] = []
+  const mounts = spec.task.mounts?.map((mount) => {
+    if (mount.type !== 'tmpfs' || mount.options === undefined) return mount
+    const { options, ...plain } = mount
+    without.push(`the tmpfs options ${options.join(',')} of ${mount.target}`)
+    return plain
+  })
+  const { cdiDevices, ...container } = spec.task.container ?? {}
+  if (cdiDevices !== undefined) without.push(`the CDI devices ${cdiDevices.join(', ')}`)
+  const task = { ...spec.task, ...(mounts && { mounts }), ...(cdiDevices && { container: { devices: [], ...container } }) }
+  return { spec: { ...spec, task }, without }
+}
+
+/** Returns the stack's networks that must be created. Throws if an external network is missing. */
+async function networksToMake(flow: Workflow, { services, networks }: Stack): Promise<Stack['networks']> {
+  if (services.every(({ task }) => task.networks === undefined)) return []
+  const { items } = await flow.cluster.networks.list({}, flow.call)
+  const stored = new Map(items.map((network) => [network.name, network]))
+  const known = new Set([...items, ...networks].map(({ name }) => name))
+  for (const { name, task } of services) {
+    const missing = (task.networks ?? []).find((network) => !known.has(network))
+    if (missing === undefined) continue
+    const words = `${name}: the cluster has no network ${missing}; create it with \`skein network create ${missing}\`; nothing was changed`
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'network', ref: missing })
+  }
+  for (const { name, engine } of networks) {
+    if (stored.has(name) && !isDeepStrictEqual(stored.get(name)?.engine, engine))
+      flow.note('network', `network ${name} exists with other settings, and keeps them; to change them, give it another \`name\``)
+  }
+  return networks.filter(({ name }) => !stored.has(name))
+}

@@ -1,0 +1,56 @@
+/** Refuses a stack that needs more than its remote drivers have, with the lines of its files, before any of it is built or written. */
+
+import { existsSync } from 'node:fs'
+import type { Workflow } from '../../../control/client/workflow.js'
+import { abilitiesOf, driverOf } from '../../../model/driver-abilities.js'
+import { remoteAbilitiesIn } from '../../../model/driver-status.js'
+import type { InNamespace } from '../../../model/namespace.js'
+import { resolveDependency } from '../../../model/order.js'
+import { objectionsOfRemote, ownImageObjection } from '../../../model/remote-needs.js'
+import type { ServiceSpec } from '../../../model/service.js'
+import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import { invalid } from '../../../model/validate.js'
+import { originOf, refusalOfStack } from '../compose/load-from.js'
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_STACK, or ERR_SKEIN_INVALID_SPEC for a stack without files */
+export async function refuseRemoteLacks(flow: Workflow, stack: Stack, owner?: InNamespace): Promise<void> {
+  const candidates = stack.services.filter(({ task }) => abilitiesOf(driverOf(task)).isAssumed)
+  if (candidates.length === 0) return
+  // A key may lack the right to list nodes. The leader checks each write in any case.
+  const { items: nodes } = await flow.cluster.nodes.list(flow.call).catch(() => ({ items: [] }))
+  const problems = candidates.flatMap((spec) => {
+    const can = remoteAbilitiesIn(nodes, driverOf(spec.task))
+    if (can === undefined) return []
+    const objections = objectionsOfRemote(spec, can, stack.services, owner)
+    if (isBuiltForSkein(stack, spec)) objections.push(ownImageObjection(spec))
+    if (objections.length === 0) warnOfDependencies(flow, spec)
+    return objections.map((objection) => ({ ...objection, kind: 'service' as const, name: spec.name }))
+  })
+  const [first] = problems
+  if (first === undefined) return
+  const origin = originOf(stack)
+  if (origin === undefined) throw invalid(first.path, `${first.name}: ${first.why}`, undefined)
+  const placed = problems.map((problem) => ({ ...origin.placeOf(problem), why: problem.why }))
+  throw refusalOfStack(
+    origin.files,
+    placed.sort((a, b) => a.line - b.line),
+  )
+}
+
+/** A name without a slash is never pushed. The leader finds the other images that stay in the cluster. */
+function isBuiltForSkein({ builds, services }: Stack, { task: { image } }: ServiceSpec): boolean {
+  if (image === undefined || image.includes('/')) return false
+  const builders = services.filter(({ task }) => task.image === image)
+  return builds.some(
+    ({ service, context, files, hasImage }) =>
+      builders.some(({ name }) => name === service) && (!hasImage || files !== undefined || existsSync(context)),
+  )
+}
+
+/** The order of starts is kept. But a program often has the name of its dependency built in. */
+function warnOfDependencies(flow: Workflow, { name, task, dependsOn = [] }: ServiceSpec): void {
+  const used = dependsOn.map(resolveDependency).filter(({ condition }) => condition !== 'service_completed_successfully')
+  if (used.length === 0) return
+  const others = used.map(({ service }) => service).join(', ')
+  flow.warn('names', `${name} depends on ${others}, but the ${driverOf(task)} driver does not resolve the names of services`)
+}

@@ -1,0 +1,127 @@
+/** `stacks.remove`, and the removal of services in the order of their dependencies. */
+
+import { isSkeinError, messageOf } from '../../../base/errors.js'
+import type { ClientWorld } from '../../../control/client/calls.js'
+import { reachAll } from '../../../control/client/waiting/goals.js'
+import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
+import { resolveDependency } from '../../../model/order.js'
+import { stackLabel } from '../../../model/stack-label.js'
+import type { Call } from '../../../protocol/contract/call.js'
+import { withFence } from '../../../protocol/contract/call-options.js'
+import type { StackChange } from '../../../protocol/contract/releases.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import type { RemovedStack, RemoveStackOptions, StackEvent } from '../../../protocol/contract/stacks.js'
+import type { GoalOutcome } from '../../../protocol/contract/waiting.js'
+import { releasesOver, withoutHistory } from '../releases.js'
+import { getStack } from './read.js'
+
+export async function removeStacks(
+  world: ClientWorld,
+  named: string | readonly string[],
+  o: RemoveStackOptions | undefined,
+): Promise<RemovedStack> {
+  const flow = new Workflow<StackEvent>(world, 'stacks.remove', o, ['wait'])
+  const { wait = true } = o ?? {}
+  refuseNonFlags(flow.name, { wait })
+  const { cluster } = flow
+  // Look up all stacks before removing any, so that a typo removes nothing.
+  const names = [...new Set([named].flat())]
+  await Promise.all(names.map((name) => refuseUnknownStack(flow, name)))
+  flow.throwIfOver()
+  // The history goes first. That stops a deploy that is still at work, and frees the images together with the services.
+  for (const name of names) await releasesOver(flow.calls).forget(name, flow.call).catch(withoutHistory)
+  // Such a deploy may have written until now.
+  const stacks = (await Promise.all(names.map((name) => getStack(cluster, name, flow.call).catch(noneIfGone)))).flat()
+  const writeOf = (labels: Service['spec']['labels']) =>
+    withFence(flow.call, { stack: labels?.[stackLabel] ?? '', kind: 'removal' })
+  const done: Record<StackChange['kind'], string[]> = { service: [], secret: [], config: [], network: [] }
+  const record = (kind: StackChange['kind'], name: string): void => {
+    done[kind].push(name)
+    flow.emit({ type: 'change', kind, action: 'remove', name })
+  }
+  const failed = (name: string | undefined, error: unknown): never => {
+    const soFar = Object.values(done).flat().join(', ') || 'nothing'
+    flow.note('removal', `removed so far: ${soFar}${name ? `; ${name} failed: ${messageOf(error)}` : ''}`)
+    throw error
+  }
+  // Remove services first, because a config in use cannot be removed.
+  const services = stacks.flatMap((stack) => stack.services)
+  const claim = async ({ spec }: Service) => writeOf(spec.labels)
+  const ended = await removeInOrder(flow, services, { wait, claim }, (name) => record('service', name)).catch((error: unknown) =>
+    failed(undefined, error),
+  )
+  for (const kind of ['secret', 'config'] as const)
+    for (const { id, name, labels } of stacks.flatMap((stack) => stack[`${kind}s`])) {
+      await cluster[`${kind}s`].remove(id, writeOf(labels)).catch((error: unknown) => failed(name, error))
+      record(kind, name)
+    }
+  for (const { id, name, labels } of stacks.flatMap((stack) => stack.networks)) {
+    try {
+      await cluster.networks.remove(id, writeOf(labels))
+      record('network', name)
+    } catch (error) {
+      // A service of another stack uses it, or another removal was faster.
+      if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION')) flow.note('network', `network ${name} stays: ${messageOf(error)}`)
+      else if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
+    }
+  }
+  return { removed: done.service, secretsRemoved: done.secret, configsRemoved: done.config, networksRemoved: done.network, ended }
+}
+
+/** A stack whose objects were removed one by one still has its history. */
+async function refuseUnknownStack({ cluster, calls, call }: Workflow, name: string): Promise<void> {
+  await getStack(cluster, name, call).catch(async (error: unknown) => {
+    if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
+    await releasesOver(calls)
+      .history(name, call)
+      .catch(() => Promise.reject(error))
+  })
+}
+
+function noneIfGone(error: unknown): [] {
+  if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return []
+  throw error
+}
+
+/**
+ * Removes each service after the services that depend on it. Without `wait` the last services are not waited for. The earlier
+ * services still are, because their last writes need their dependencies.
+ * @param onRemoved Called as soon as the record of a service is gone.
+ */
+export async function removeInOrder(
+  flow: Workflow,
+  services: readonly Service[],
+  { wait, claim }: { readonly wait: boolean; readonly claim: (service: Service) => Promise<Call> },
+  onRemoved: (name: string) => void,
+): Promise<readonly GoalOutcome[]> {
+  const ended: GoalOutcome[] = []
+  for (let left = services; left.length > 0; ) {
+    const needed = new Set(left.flatMap(({ spec }) => (spec.dependsOn ?? []).map((each) => resolveDependency(each).service)))
+    const free = left.filter(({ name }) => !needed.has(name))
+    // Two concurrent writes can close a cycle, which has no order.
+    const wave = free.length > 0 ? free : left
+    left = left.filter((service) => !wave.includes(service))
+    for (const service of wave) {
+      await flow.cluster.services.remove(service.id, await claim(service))
+      onRemoved(service.name)
+    }
+    if (!wait && left.length === 0) break
+    try {
+      ended.push(...(await waitUntilEnded(flow, wave)))
+    } catch (error) {
+      if (left.length > 0)
+        flow.note('removal', `not removed yet: ${left.map(({ name }) => name).join(', ')}; run the command again`)
+      throw error
+    }
+  }
+  return ended
+}
+
+/** @throws {SkeinError} ERR_SKEIN_NOT_CONVERGED, ERR_SKEIN_ABORTED */
+export async function waitUntilEnded(flow: Workflow, removed: readonly Service[]): Promise<readonly GoalOutcome[]> {
+  if (removed.length === 0) return []
+  return await reachAll(
+    flow,
+    removed.map(({ id, name }) => ({ name, goal: { type: 'removed', service: id } })),
+  )
+}

@@ -1,0 +1,88 @@
+/** `stacks.rollback` and its plan. A rollback is a deploy that prunes, with an earlier release in place of the files. */
+
+import { isSkeinError, SkeinError } from '../../../base/errors.js'
+import type { ClientWorld } from '../../../control/client/calls.js'
+import { Workflow } from '../../../control/client/workflow.js'
+import { dataSwitchWarnings } from '../../../model/data-switch.js'
+import { chosenReplicas } from '../../../model/handover.js'
+import { guardWarnings } from '../../../model/route-guards.js'
+import type { ServiceSpec } from '../../../model/service.js'
+import { stackLabel } from '../../../model/stack-label.js'
+import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import { invalidOption } from '../../../protocol/contract/call-options.js'
+import type { RollbackTarget } from '../../../protocol/contract/releases.js'
+import type {
+  DeployResult,
+  RollbackPlanOptions,
+  StackEvent,
+  StackPlan,
+  StackRollbackOptions,
+} from '../../../protocol/contract/stacks.js'
+import { releasesOver } from '../releases.js'
+import { checkDeployOptions, deployLoaded } from './deploy.js'
+import { takePlace } from './place.js'
+import { planLoaded } from './plan.js'
+
+const wholly = { prune: true, build: false }
+
+export async function rollBackStack(
+  world: ClientWorld,
+  name: string,
+  o: StackRollbackOptions | undefined,
+): Promise<DeployResult> {
+  const flow = new Workflow<StackEvent>(world, 'stacks.rollback', o, ['to', 'wait', 'ifVersion', 'confirm'])
+  const options = checkDeployOptions(flow, o)
+  const place = await takePlace(flow)
+  const { stack, target } = await restoredStack(flow, name, o?.to)
+  flow.note('rollout', `${name} returns to release ${target.number}`)
+  return await deployLoaded(flow, stack, { ...options, ...wholly, place }, target)
+}
+
+export async function planRollback(world: ClientWorld, name: string, o: RollbackPlanOptions | undefined): Promise<StackPlan> {
+  const flow = new Workflow<StackEvent>(world, 'stacks.planRollback', o, ['to'])
+  const { stack, target } = await restoredStack(flow, name, o?.to)
+  return { ...(await planLoaded(flow, stack, wholly)), rollbackTo: target.number }
+}
+
+/** The release's secrets, configs and networks exist already, so the stack treats them as external. */
+async function restoredStack(
+  flow: Workflow,
+  name: string,
+  to: number | undefined,
+): Promise<{ readonly stack: Stack; readonly target: RollbackTarget }> {
+  if (to !== undefined && !(Number.isSafeInteger(to) && to >= 0))
+    throw invalidOption('to', `${flow.name}: to: expected the number of a release`, to)
+  const { services } = flow.cluster
+  const releases = releasesOver(flow.calls)
+  const target = await releases.target({ stack: name, ...(to !== undefined && { to }) }, flow.call).catch((error: unknown) => {
+    if (!isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) throw error
+    const words = `${flow.name} needs level 5, and a manager runs an earlier release; see skein level show`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level' }, { cause: error })
+  })
+  for (const each of target.namesakes)
+    flow.warn(
+      'rollout',
+      `${each.kind} ${each.name} was removed and created again since release ${target.number}; the new one is used`,
+    )
+  const { items } = await services.list({ labels: { [stackLabel]: name } }, flow.call)
+  const present = new Map(items.map(({ spec }) => [spec.name, spec]))
+  const scaled = new Set(target.scaled)
+  const specs = target.specs.map((spec) => keepingOperatorsChoices(spec, present.get(spec.name), scaled.has(spec.name)))
+  for (const text of specs.flatMap((spec) => dataSwitchWarnings(present.get(spec.name), spec))) flow.warn('files', text)
+  for (const text of specs.flatMap((spec) => guardWarnings(present.get(spec.name), spec))) flow.warn('rollout', text)
+  const nothingElse = { builds: [], secrets: [], configs: [], networks: [], leftOut: [], notHonoured: [], warnings: [] }
+  return { stack: { name, file: `release ${target.number}`, services: specs, ...nothingElse }, target }
+}
+
+/** What a deploy leaves alone, a rollback leaves alone too: a scale that the files do not state, and the suspension of a schedule. */
+function keepingOperatorsChoices(spec: ServiceSpec, present: ServiceSpec | undefined, isScaled: boolean): ServiceSpec {
+  const { mode = { replicas: 1 } } = spec
+  if (present === undefined || mode === 'global' || spec.autoscale !== undefined) return spec
+  if (mode.schedule !== undefined) {
+    if (present.mode?.schedule === undefined) return spec
+    const [{ suspended: _then, ...schedule }, { suspended }] = [mode.schedule, present.mode.schedule]
+    return { ...spec, mode: { ...mode, schedule: { ...schedule, ...(suspended && { suspended }) } } }
+  }
+  if (mode.replicas === undefined || present.mode?.replicas === undefined) return spec
+  return { ...spec, mode: isScaled ? mode : { replicas: chosenReplicas(present) ?? mode.replicas } }
+}

@@ -1,0 +1,310 @@
+/** The files of a deploy: reads what travels, and puts the digests into the specs. Only `sendFiles` sends anything. */
+import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs'
+import { hostname } from 'node:os'
+import { join, relative, sep } from 'node:path'
+import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
+import type { Workflow } from '../../../control/client/workflow.js'
+import { digestsOfFiles } from '../../../model/blob.js'
+import { copyPathOf, filesLevel } from '../../../model/files.js'
+import { findLevel } from '../../../model/level.js'
+import type { FilesMount, Mount } from '../../../model/mount.js'
+import type { ServiceSpec } from '../../../model/service.js'
+import type { Stack, StackPath } from '../../../model/stacks/loaded-stack.js'
+import { namedSourceOf } from '../../../model/volume.js'
+import type { PlannedFiles, StackEvent } from '../../../protocol/contract/stacks.js'
+import { type Parcel, readParcel, reserveParcel, sendParcel, withRemedy } from '../../blobs/parcel.js'
+import { ignoreRemedy, withCode } from '../../blobs/spec-files.js'
+import {
+  groupsOf,
+  isCopied,
+  isInside,
+  isInVolume,
+  isOnNode,
+  otherCheckoutsOf,
+  type PathGroup,
+  routeOf,
+  type Surroundings,
+  sentBefore,
+  writablePaths,
+} from './travel.js'
+
+export interface StackFiles {
+  readonly services: readonly ServiceSpec[]
+  readonly planned: readonly PlannedFiles[]
+  /** The parcels that the cluster lacks, or that are new to the service. */
+  readonly parcels: readonly { readonly service: string; readonly parcel: Parcel }[]
+}
+
+/** What all mounts of one path share. */
+type Sent = Pick<FilesMount, 'source' | 'digest' | 'copy' | 'subpath'>
+
+/** A deploy that builds is prepared twice. It reads each folder once, and makes each remark once. */
+const memories = new WeakMap<object, { readonly parcels: Map<string, Promise<Parcel | undefined>>; readonly said: Set<string> }>()
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_STACK, and as `readParcel` */
+export async function planFiles(flow: Workflow, stack: Stack, running: readonly ServiceSpec[]): Promise<StackFiles> {
+  const plan = new FilesPlan(flow, stack, running)
+  await plan.addMounts()
+  for (const path of stack.paths?.filter(({ target }) => target === undefined) ?? []) await plan.addCode(path)
+  return await plan.result()
+}
+
+export async function sendFiles(flow: Workflow<StackEvent>, parcels: StackFiles['parcels']): Promise<void> {
+  const { remainingMs, call } = flow
+  const signals = [
+    call.signal ?? [],
+    remainingMs === undefined ? [] : AbortSignal.timeout(Math.min(remainingMs, 2 ** 31 - 1)),
+  ].flat()
+  for (const { service, parcel } of parcels) {
+    if (await reserveParcel(flow.calls, parcel, flow.call)) continue
+    const onProgress = (doneBytes: number, sizeBytes: number): void =>
+      flow.emit({ type: 'transfer', service, what: parcel.folder.name, doneBytes, sizeBytes })
+    await sendParcel(flow.cluster.blobs, parcel, { signal: AbortSignal.any(signals), onProgress }).catch((error: unknown) => {
+      flow.throwIfOver()
+      throw error
+    })
+  }
+}
+
+class FilesPlan {
+  readonly #flow: Workflow
+  readonly #stack: Stack
+  readonly #running: readonly ServiceSpec[]
+  readonly #memory: NonNullable<ReturnType<(typeof memories)['get']>>
+  readonly #specs: Map<string, ServiceSpec>
+  readonly #sent = new Map<string, Sent>()
+  readonly #read: { readonly path: string; readonly services: readonly string[]; readonly parcel: Parcel }[] = []
+  /** The nodes' paths that stand in for paths of this checkout. */
+  readonly #kept = new Map<string, string>()
+  readonly #staying: PlannedFiles[] = []
+
+  constructor(flow: Workflow, stack: Stack, running: readonly ServiceSpec[]) {
+    this.#flow = flow
+    this.#stack = stack
+    this.#running = running
+    this.#specs = new Map(stack.services.map((spec) => [spec.name, spec]))
+    this.#memory = memories.get(flow) ?? { parcels: new Map(), said: new Set() }
+    memories.set(flow, this.#memory)
+  }
+
+  async addMounts(): Promise<void> {
+    const { name, paths = [], services: specs } = this.#stack
+    const all = groupsOf(name, paths, specs)
+    // What must be sent is refused by its field if the cluster's level is too low.
+    const groups = all.length > 0 && (await this.#isBelowLevel()) ? all.filter(({ send }) => send === true) : all
+    const around = { specs, running: this.#running, bound: await this.#boundPaths(groups) }
+    for (const group of groups) {
+      const sent = await this.#sentOf(group, around)
+      this.#warnOfLeftData(group, sent, around)
+      if (sent === undefined) {
+        await this.#keepPathOnNodes(group, around)
+        continue
+      }
+      this.#sent.set(group.path, sent)
+      for (const { service, mount } of group.uses) {
+        const { target, readOnly, shared } = mount
+        const files: Mount = { type: 'files', ...sent, target, ...(readOnly && { readOnly }), ...(shared && { shared }) }
+        this.#replaceMount(service, mount, files)
+      }
+    }
+  }
+
+  async addCode({ service, path, name, files }: StackPath): Promise<void> {
+    const source = name.startsWith('.') ? name : `./${name}`
+    const parcel = await this.#parcelOf({ path, source, ...(files !== undefined && { files }) }, 'code').catch(
+      (error: unknown) => {
+        throw withRemedy(error, `${ignoreRemedy}; nothing was changed`)
+      },
+    )
+    if (parcel === undefined) throw this.#missing(service, path, 'x-skein-files')
+    this.#change(service, (task) => withCode(task, path, parcel))
+    this.#read.push({ path: source, services: [service], parcel })
+  }
+
+  async result(): Promise<StackFiles> {
+    const { cluster, call } = this.#flow
+    const digests = [...new Set(this.#read.map(({ parcel }) => parcel.digest))]
+    const canSend = digests.length > 0 && !(await this.#isBelowLevel())
+    const missing = new Set(canSend ? await cluster.blobs.missing(digests, call) : [])
+    const lacks = (name: string, { digest }: Parcel): boolean =>
+      missing.has(digest) || !digestsOfFiles(this.#running.find((spec) => spec.name === name)?.task ?? {}).includes(digest)
+    const planned = this.#read.map(({ path, services, parcel }): PlannedFiles => {
+      const action = services.some((name) => lacks(name, parcel)) ? 'send' : 'none'
+      return { path, services, action, sizeBytes: parcel.sizeBytes, count: parcel.count }
+    })
+    const parcels = this.#read.flatMap(({ services, parcel }) =>
+      services.filter((name) => canSend && lacks(name, parcel)).map((service) => ({ service, parcel })),
+    )
+    return { services: [...this.#specs.values()], planned: [...planned, ...this.#staying], parcels }
+  }
+
+  /** Undefined if the mounts stay those of the node's own path. */
+  async #sentOf(group: PathGroup, around: Surroundings): Promise<Sent | undefined> {
+    const { path, source, send } = group
+    const route = routeOf(group, around)
+    if (route.type === 'send') return await this.#packed(group, around)
+    if (route.type === 'inside') {
+      const outer = this.#sent.get(route.outer)
+      const subpath = relative(route.outer, path).replaceAll(sep, '/')
+      if (outer !== undefined) return { ...outer, source, subpath }
+      if (send === true || sentBefore(group, around.running)?.copy === group.copy) return await this.#packed(group, around)
+      return this.#stay(group, `it lies inside ${route.outer}, which a task may write`)
+    }
+    if (route.why === 'declined') return undefined
+    if (route.why === 'shared') return this.#stay(group, 'the nodes share it')
+    // A directory that tasks write is expected on the node. Anything else is more likely meant to be edited and deployed.
+    const isData = group.isWritten && group.files === undefined && isDirectory(path)
+    return this.#stay(group, 'the cluster already has it from its node', isData ? undefined : 'note')
+  }
+
+  async #packed(group: PathGroup, around: Surroundings): Promise<Sent | undefined> {
+    const { path, source, send, copy, uses, isWritten } = group
+    const before = sentBefore(group, around.running)
+    const hasCopy = isWritten && (before?.copy === copy || isCopied(group, around))
+    const asItIs = { source, copy, ...(before?.digest !== undefined && { digest: before.digest }) }
+    let parcel: Parcel | undefined
+    try {
+      parcel = await this.#parcelOf(group, 'mount')
+    } catch (error) {
+      const isUnfit = isSkeinError(error, 'ERR_SKEIN_TOO_LARGE') || isSkeinError(error, 'ERR_SKEIN_STORAGE')
+      if (isUnfit && hasCopy) {
+        this.#say('warn', `${messageOf(error)}; it is not sent, and the tasks keep their copy`)
+        return asItIs
+      }
+      if (isUnfit && send === undefined && before === undefined) return this.#stay(group, messageOf(error), 'warn')
+      throw withRemedy(error, `${ignoreRemedy}, or mount the node's own path with \`x-skein-send: false\`; nothing was changed`)
+    }
+    // A checkout without the data must not take it away.
+    if (hasCopy && (parcel === undefined || parcel.isEmpty)) return asItIs
+    const services = [...new Set(uses.map(({ service }) => service))]
+    if (parcel === undefined && send === true) throw this.#missing(services.join(', '), path, 'x-skein-send')
+    if (parcel === undefined && before !== undefined) {
+      const remedy = "bring it back, or mount the node's own path with `x-skein-send: false`"
+      const words = `${services.join(', ')}: ${path} does not exist, but the running version was sent from ${source}; ${remedy}; nothing was changed`
+      throw new SkeinError('ERR_SKEIN_INVALID_STACK', words, { file: this.#stack.file })
+    }
+    if (parcel === undefined) return undefined
+    this.#read.push({ path: source, services, parcel })
+    if (isWritten && !hasCopy) {
+      const fate = `they write to a copy on their node, not to ${source}, and stay on that node once it holds data`
+      this.#say('note', `${source} is sent, and its tasks may write it: ${fate}; add :ro if they only read it`)
+    }
+    const inner = isWritten ? undefined : writablePaths(around.specs).find((other) => isInside(other, path))
+    if (inner !== undefined)
+      this.#say('warn', `${source} is sent as it is now, and does not show what tasks write to ${inner}; mount that path too`)
+    return { source, digest: parcel.digest, ...(isWritten && { copy }) }
+  }
+
+  #warnOfLeftData(group: PathGroup, sent: Sent | undefined, around: Surroundings): void {
+    const { source, path, copy } = group
+    if (sentBefore(group, around.running)?.copy === copy && sent?.copy !== copy) {
+      const where = `stays in the volume ${copyPathOf(copy)}, which they no longer mount (skein volume ls)`
+      this.#say('warn', `what tasks have written to ${source} ${where}`)
+    }
+    if (sent === undefined || !group.isWritten || !isOnNode(group, around)) return
+    const [earlier = path] = otherCheckoutsOf(group, around)
+    const place = isInVolume(group, around) ? `the volume ${group.volume}` : `${earlier} on their nodes`
+    this.#say('warn', `what tasks have written to ${place} stays there; they now get a copy of this machine's ${source}`)
+  }
+
+  /** A relative path starts at the checkout. Tasks must not lose sight of their data because a deploy is typed in another one. */
+  async #keepPathOnNodes(group: PathGroup, around: Surroundings): Promise<void> {
+    const { path, source, uses } = group
+    const [earlier, ...more] = otherCheckoutsOf(group, around)
+    const outer = [...this.#kept].findLast(([each]) => isInside(path, each))
+    let kept = outer && join(outer[1], relative(outer[0], path))
+    if (earlier !== undefined && (more.length > 0 || (await this.#hasMoved(earlier, path)))) {
+      const left = [earlier, ...more].join(' or ')
+      this.#say('warn', `${source} is now ${path} on the nodes; the tasks do not see data that is still in ${left}`)
+    } else if (earlier !== undefined) {
+      kept = earlier
+      this.#say('note', `${source} stays ${earlier} on the nodes, where its data is; for another place, write an absolute path`)
+    }
+    if (kept === undefined) return
+    this.#kept.set(path, kept)
+    for (const { service, mount } of uses) this.#replaceMount(service, mount, { ...mount, source: kept })
+  }
+
+  /** True if the data is on this very host, and the new path leads to it: the checkout was moved, or both paths are links. */
+  async #hasMoved(from: string, to: string): Promise<boolean> {
+    if (!holdsData(to) || (holdsData(from) && realpathSync(from) !== realpathSync(to))) return false
+    const { cluster, call } = this.#flow
+    const here = (await cluster.nodes.list(call)).items.filter(({ description }) => description?.hostname === hostname())
+    const bindings = (await cluster.volumes.list(call)).items.filter(({ name }) => namedSourceOf(name) === from)
+    return here.length > 0 && bindings.every(({ node }) => here.some(({ id }) => id === node))
+  }
+
+  #stay({ path, source, uses, files }: PathGroup, why: string, remark?: 'note' | 'warn'): undefined {
+    if (files === null || (files === undefined && !existsSync(path))) return undefined
+    const services = [...new Set(uses.map(({ service }) => service))]
+    this.#staying.push({ path: source, services, action: 'stay', why })
+    const remedy = remark === 'note' ? 'to send it, set `x-skein-send: true`' : 'to accept that, set `x-skein-send: false`'
+    if (remark !== undefined) this.#say(remark, `${source} is not sent: ${why}; each node mounts its own ${path}; ${remedy}`)
+    return undefined
+  }
+
+  /** A stack that was given as text has `files` for every path, and so never reaches the disk. */
+  #parcelOf(
+    { path, source, files }: Pick<PathGroup, 'path' | 'source' | 'files'>,
+    use: 'mount' | 'code',
+  ): Promise<Parcel | undefined> {
+    const options = { name: source, use, withheld: use === 'code' ? (this.#stack.withheld ?? []) : [] }
+    const { parcels } = this.#memory
+    const key = `${use} ${path}`
+    const parcel =
+      parcels.get(key) ??
+      (files === null ? Promise.resolve(undefined) : readParcel(files ?? path, options, this.#flow.call.signal))
+    parcels.set(key, parcel)
+    return parcel
+  }
+
+  /** Only a writable path that no service mounts can have data of which the specs do not tell. */
+  async #boundPaths(groups: readonly PathGroup[]): Promise<readonly string[]> {
+    const around = { specs: [], running: this.#running, bound: [] }
+    const isNew = (group: PathGroup): boolean => !isOnNode(group, around) && sentBefore(group, this.#running)?.copy === undefined
+    if (!groups.some((group) => group.isWritten && isNew(group))) return []
+    const { items } = await this.#flow.cluster.volumes.list(this.#flow.call)
+    return items.map(({ name }) => name)
+  }
+
+  /** A new cluster raises its level by itself, and a write waits for that. */
+  async #isBelowLevel(): Promise<boolean> {
+    const { cluster, call } = this.#flow
+    const { level = 1 } = await cluster.clusterStatus(call)
+    if (level >= filesLevel) return false
+    const finding = findLevel({ level }, (await cluster.nodes.list(call)).items)
+    return finding.type === 'stay' && !finding.because.every(({ why }) => why === 'unknown')
+  }
+
+  #replaceMount(service: string, old: Mount, next: Mount): void {
+    this.#change(service, (task) => ({ ...task, mounts: task.mounts?.map((each) => (each === old ? next : each)) ?? [] }))
+  }
+
+  #change(service: string, change: (task: ServiceSpec['task']) => ServiceSpec['task']): void {
+    const spec = this.#specs.get(service)
+    if (spec !== undefined) this.#specs.set(service, { ...spec, task: change(spec.task) })
+  }
+
+  #say(kind: 'note' | 'warn', text: string): void {
+    if (!this.#memory.said.has(text)) this.#flow[kind]('files', text)
+    this.#memory.said.add(text)
+  }
+
+  #missing(service: string, path: string, key: string): SkeinError {
+    const words = `${service}: ${path} does not exist, and \`${key}\` asks to send it; nothing was changed`
+    return new SkeinError('ERR_SKEIN_INVALID_STACK', words, { file: this.#stack.file })
+  }
+}
+
+/** A file counts, and so does a directory that only its owner may read. */
+function holdsData(path: string): boolean {
+  try {
+    return readdirSync(path).length > 0
+  } catch {
+    return existsSync(path)
+  }
+}
+
+function isDirectory(path: string): boolean {
+  return existsSync(path) && statSync(path).isDirectory()
+}

@@ -1,0 +1,197 @@
+/** The verbs about the releases of stacks. The deploy itself runs in the client. */
+
+import { isDeepStrictEqual } from 'node:util'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { pause } from '../../base/pause.js'
+import { forecastOf } from '../../control/manager/api/end-state.js'
+import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
+import { idFrom } from '../../control/manager/api/object-id.js'
+import type { ControlWorld } from '../../control/manager/api/world.js'
+import { callerName, type Writer } from '../../control/manager/api/writer.js'
+import { clipped } from '../../model/event.js'
+import { levelOf } from '../../model/level.js'
+import { inNamespace } from '../../model/namespace.js'
+import { fencesLevel, isClaimed, lastSuccess, type Release, releasesLevel } from '../../model/release.js'
+import type { ServiceSpec } from '../../model/service.js'
+import { stackLabel } from '../../model/stack-label.js'
+import type { CheckedChange } from '../../protocol/contract/namespaces.js'
+import type { releaseVerbs, StackRelease } from '../../protocol/contract/releases.js'
+import type { Op } from '../../protocol/store/command.js'
+import { servicesOfStack } from '../../protocol/store/nouns/release/capture.js'
+import { refuseOutdated } from '../../protocol/store/nouns/release/fence-ops.js'
+import { changedMeanwhile } from '../../protocol/store/nouns/release/ops.js'
+import type { OfStack } from '../../protocol/store/nouns/release/rows.js'
+import type { View } from '../../protocol/store/view.js'
+import { lastVerdictOn, verdictOn, verdictOnFound } from './release-verdict.js'
+
+/** How often a deploy that waits for another looks again. Most deploys write for less than a second. */
+const claimPollMs = 50
+
+export function releaseHandlers({ store, clock }: ControlWorld, { submit, once }: Writer): Handlers<keyof typeof releaseVerbs> {
+  const view = () => store.view()
+  const stackIn = (stack: string, { namespace }: CallContext) => ({ stack, ...inNamespace(namespace) })
+  /** @throws {SkeinError} ERR_SKEIN_PRECONDITION, ERR_SKEIN_NOT_FOUND */
+  const releasesOf = (stack: string, context: CallContext): readonly Release[] => {
+    const found = view().releasesOf(stackIn(stack, context))
+    if (found.length > 0) return found
+    if (servicesOfStack(view(), stackIn(stack, context)).length === 0)
+      throw new SkeinError('ERR_SKEIN_NOT_FOUND', `no stack "${stack}"; skein stack ls lists what there is`, {
+        kind: 'stack',
+        ref: stack,
+      })
+    const level = levelOf(view().cluster)
+    if (level >= releasesLevel) return found
+    const words = `the history of a stack needs level ${releasesLevel}, and the cluster is at level ${level}; see skein level show`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level' })
+  }
+  const numberOf = (of: OfStack, id: string) =>
+    view()
+      .releasesOf(of)
+      .find((each) => each.id === id)?.number
+  /** Waits while another deploy of the stack writes. */
+  const awaitTurn = async (
+    deploy: OfStack & { readonly id: string; readonly since?: number },
+    context: CallContext,
+  ): Promise<void> => {
+    const { id, since = 0 } = deploy
+    // The rest of the deadline is left for the write.
+    for (const endMs = clock.now() + context.deadlineMs / 2; ; await pause(clock, claimPollMs, context.signal)) {
+      const last = view().releasesOf(deploy).at(-1)
+      if (last === undefined || last.id === id || !isClaimed(last, store.time.peek())) return
+      if (clock.now() >= endMs || context.signal?.aborted) throw changedMeanwhile(last, since)
+    }
+  }
+  const begin = async (op: Omit<Extract<Op, { op: 'release.begin' }>, 'replaced'>, context: CallContext): Promise<void> => {
+    await awaitTurn(op, context)
+    const [last, nowMs] = [view().releasesOf(op).at(-1), store.time.peek()]
+    if (last !== undefined && last.version > op.since) throw changedMeanwhile(last, op.since)
+    const replaced = last ? lastVerdictOn(view(), last, nowMs) : verdictOnFound(view(), servicesOfStack(view(), op), nowMs)
+    await submit([{ ...op, replaced }], context)
+  }
+  return {
+    'stacks.history': async ({ stack }, context) => {
+      const releases = releasesOf(stack, context)
+      const items = releases.map((each, at) =>
+        presentRelease(view(), at === releases.length - 1 ? { ...each, ...verdictOn(view(), each, store.time.peek()) } : each),
+      )
+      return { items: items.reverse(), version: view().version, stale: false }
+    },
+    'releases.target': async ({ stack, to }, context) => {
+      const releases = releasesOf(stack, context)
+      const target = targetOf(stack, releases, to)
+      const scaled = new Set(releases.slice(releases.indexOf(target)).flatMap((each) => each.scaled))
+      const idOf = ({ kind, name }: Release['uses'][number]): string | undefined =>
+        (kind === 'network' ? view().networkByName(name, context.namespace) : view().payloadByName(kind, name, context.namespace))
+          ?.id
+      return {
+        number: target.number,
+        isNewest: target === releases.at(-1),
+        specs: specsOf(view(), target),
+        scaled: target.services.map(({ name }) => name).filter((name) => scaled.has(name)),
+        namesakes: target.uses.filter((use) => (idOf(use) ?? use.id) !== use.id).map(({ kind, name }) => ({ kind, name })),
+      }
+    },
+    'releases.enter': (_params, context) => submit([{ op: 'deploy.enter' }], context),
+    'releases.leave': async ({ stack, place, since, isUnchanged }, context) => {
+      const deploy = { ...stackIn(stack, context), place }
+      if (isUnchanged) await submit([{ op: 'deploy.unchanged', ...deploy, since, by: callerName(view(), context) }], context)
+      else refuseOutdated(view(), deploy, since)
+      return null
+    },
+    'releases.begin': async ({ stack, services, removed, ...params }, context) => {
+      const [id, of] = [idFrom(context.requestId), stackIn(stack, context)]
+      try {
+        await once(context, () =>
+          begin(
+            {
+              op: 'release.begin',
+              ...of,
+              ...params,
+              ...forecastOf(view(), of, { services, removed } as CheckedChange),
+              id,
+              by: callerName(view(), context),
+            },
+            context,
+          ),
+        )
+      } catch (error) {
+        if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'level') return null
+        throw error
+      }
+      return { id, number: numberOf(of, id) ?? 0 }
+    },
+    'releases.report': async ({ stack, outcome, reason = '', ...params }, context) => {
+      const report = { ...stackIn(stack, context), ...params }
+      const verdict = outcome && { verdict: { outcome, reason: clipped(reason) } }
+      if (report.place !== undefined) await awaitTurn(report, context)
+      await submit([{ op: 'release.report', ...report, ...verdict }], context)
+      return report.place === undefined ? null : (numberOf(report, report.id) ?? null)
+    },
+    'releases.forget': async ({ stack }, context) =>
+      await once(context, async () => {
+        const of = stackIn(stack, context)
+        if (levelOf(view().cluster) >= fencesLevel)
+          await submit([{ op: 'release.forget', ...of, by: callerName(view(), context) }], context)
+        else if (view().releasesOf(of).length > 0) await submit([{ op: 'release.forget', ...of }], context)
+      }),
+  }
+}
+
+/** To follow a write of a service. A rollback to a successful release does not run pre-deploy commands again. */
+export function restorationOps(view: View, namespace: string, id: string, spec: ServiceSpec): readonly Op[] {
+  const stack = spec.labels?.[stackLabel]
+  if (stack === undefined || spec.preDeploy === undefined) return []
+  const releases = view.releasesOf({ stack, namespace })
+  const { stage, rollbackTo } = releases.at(-1) ?? {}
+  const target = releases.find(({ number, outcome }) => number === rollbackTo && outcome === 'succeeded')
+  const restored = stage === 'writing' && target ? specsOf(view, target).find(({ name }) => name === spec.name) : undefined
+  const isSame = isDeepStrictEqual([restored?.task.image, restored?.preDeploy], [spec.task.image, spec.preDeploy])
+  return isSame ? [{ op: 'release.restored', id }] : []
+}
+
+function specsOf(view: View, release: Release): readonly ServiceSpec[] {
+  return release.services.flatMap(({ digest }) => view.releasedSpec(release, digest) ?? [])
+}
+
+/** @throws {SkeinError} ERR_SKEIN_PRECONDITION, ERR_SKEIN_INVALID_OPTION */
+function targetOf(stack: string, releases: readonly Release[], to: number | undefined): Release {
+  const target = to === undefined ? lastSuccess(releases.slice(0, -1)) : releases.find(({ number }) => number === to)
+  if (target !== undefined && target.services.length > 0) return target
+  const numbers = releases.flatMap(({ number, services }) => (services.length > 0 ? number : [])).join(', ')
+  if (to !== undefined && numbers !== '') {
+    const words = `to: expected a kept release of ${stack} that has services (${numbers}), got ${to}; see skein stack history ${stack}`
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'to', got: to })
+  }
+  const remedy =
+    numbers === '' ? 'its next deploy begins its history' : `to restore another, name it with --to (the option to): ${numbers}`
+  const words = `rollback: stack ${stack} has no earlier release that succeeded; ${remedy}; nothing was changed`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'no earlier release' })
+}
+
+/** Shows no spec, because a viewer may not see the values of variables. */
+function presentRelease(view: View, release: Release): StackRelease {
+  const { stack, number, by, startedAtMs, outcome, reason, changes, rollbackTo, uses } = release
+  const names = (kind: string) => uses.filter((use) => use.kind === kind).map(({ name }) => name)
+  return {
+    stack,
+    ...inNamespace(release.namespace),
+    number,
+    at: new Date(startedAtMs),
+    ...(by !== '' && { by }),
+    outcome,
+    ...(reason !== '' && { reason }),
+    ...(rollbackTo !== undefined && { rollbackTo }),
+    ...(release.id === '' && { isFound: true }),
+    changes,
+    services: specsOf(view, release).map(({ name, task }) => ({ name, ...imageOf(task) })),
+    secrets: names('secret'),
+    configs: names('config'),
+    networks: names('network'),
+  }
+}
+
+/** An image without a registry's digest is known by its id in an engine. */
+function imageOf({ image, localImage }: ServiceSpec['task']): { readonly image: string } | undefined {
+  const id = Object.values(localImage?.ids ?? {}).find((each) => each !== '')
+  return image === undefined ? undefined : { image: id === undefined ? image : `${image}@${id}` }
+}

@@ -1,0 +1,176 @@
+/** Relays broadcasts. The leader keeps its term's recent messages of each namespace in memory, and subscribers poll for them. */
+
+import type { Clock } from '../../base/clock.js'
+import { SkeinError } from '../../base/errors.js'
+import { fairCap } from '../../base/fair-cap.js'
+import { scan } from '../../base/wire/scan.js'
+import type { Handlers } from '../../control/manager/api/handlers.js'
+import type { ControlWorld } from '../../control/manager/api/world.js'
+import { defaultNamespace, type NamespaceRef, namespaceRemoved } from '../../model/namespace.js'
+import { pollMs, type RelayedMessage, type TopicPage, tenantsBacklogBytesMax } from '../../model/topic.js'
+import { Backlog, heldBytesOf } from '../../model/topic-backlog.js'
+import type { Params } from '../../protocol/contract/control.js'
+import type { topicVerbs } from '../../protocol/contract/topics.js'
+import { findNamespace } from '../../protocol/store/nouns/namespace/queries.js'
+import { quotaOf } from '../../protocol/store/nouns/namespace/quotas.js'
+import type { Store } from '../../protocol/store/store.js'
+
+interface TopicWorld extends Pick<ControlWorld, 'clock' | 'term'> {
+  readonly store: Pick<Store, 'view' | 'onWrite'>
+  status(): { readonly term: number }
+}
+
+export function topicHandlers(world: TopicWorld): Handlers<keyof typeof topicVerbs> {
+  let current: Relays | undefined
+  const relays = (): Relays => {
+    if (current !== undefined) return current
+    world.term().addEventListener('abort', () => {
+      current?.close()
+      current = undefined
+    })
+    current = new Relays(world)
+    return current
+  }
+  return {
+    'topics.send': async (params, { namespace }) => relays().send(namespace, params),
+    'topics.poll': (params, { namespace, signal }) => relays().poll(namespace, params, signal),
+  }
+}
+
+/** The relays of one term, one for each namespace that has used a topic. */
+class Relays {
+  readonly #world: TopicWorld
+  readonly #term: number
+  readonly #ofDefault: TopicRelay
+  readonly #ofTenants = new Map<string, { readonly namespace: NamespaceRef; readonly relay: TopicRelay }>()
+  #tenantsBytes = 0
+  #unwatch: (() => void) | undefined
+
+  constructor(world: TopicWorld) {
+    this.#world = world
+    this.#term = world.status().term
+    this.#ofDefault = new TopicRelay(world.clock, this.#term)
+  }
+
+  send(namespace: string, params: Params<'topics.send'>): null {
+    if (namespace === defaultNamespace) return this.#ofDefault.send(params)
+    const view = this.#world.store.view()
+    const { relay } = this.#of(namespace)
+    const before = relay.recent.heldBytes
+    // A poll fetches a batch only after this call, so older messages make room, and the batch itself stays whole.
+    const batchBytes = params.messages.reduce((sum, message) => sum + heldBytesOf(message), 0)
+    relay.send(params)
+    relay.recent.trim(Math.max(batchBytes, quotaOf(view, namespace, 'topicBytes') ?? 0))
+    this.#tenantsBytes += relay.recent.heldBytes - before
+    if (this.#tenantsBytes > 2 * tenantsBacklogBytesMax) this.#trim()
+    return null
+  }
+
+  async poll(name: string, params: Params<'topics.poll'>, signal: AbortSignal | undefined): Promise<TopicPage> {
+    if (name === defaultNamespace) return await this.#ofDefault.poll(params, signal)
+    const { namespace, relay } = this.#of(name)
+    const page = await relay.poll(params, signal)
+    if (this.#isRemoved(namespace)) throw namespaceRemoved(name)
+    return { ...page, namespace }
+  }
+
+  close(): void {
+    this.#unwatch?.()
+    this.#ofDefault.wakeAll()
+    for (const { relay } of this.#ofTenants.values()) relay.wakeAll()
+  }
+
+  #of(name: string) {
+    const { store, clock } = this.#world
+    const { id } = findNamespace(store.view(), name)
+    this.#unwatch ??= store.onWrite(['namespace'], () => this.#dropRemoved())
+    const known = this.#ofTenants.get(name)
+    if (known?.namespace.id === id) return known
+    if (known !== undefined) this.#dropRemoved()
+    const made = { namespace: { id, name }, relay: new TopicRelay(clock, this.#term) }
+    this.#ofTenants.set(name, made)
+    return made
+  }
+
+  #isRemoved({ id, name }: NamespaceRef): boolean {
+    return this.#world.store.view().namespace(name)?.id !== id
+  }
+
+  #dropRemoved(): void {
+    for (const { namespace, relay } of this.#ofTenants.values()) {
+      if (!this.#isRemoved(namespace)) continue
+      this.#ofTenants.delete(namespace.name)
+      this.#tenantsBytes -= relay.recent.heldBytes
+      relay.wakeAll()
+    }
+  }
+
+  #trim(): void {
+    const backlogs = Array.from(this.#ofTenants.values(), ({ relay }) => relay.recent)
+    const sizes = () => backlogs.map(({ heldBytes }) => heldBytes)
+    const cap = fairCap(sizes(), tenantsBacklogBytesMax)
+    for (const backlog of backlogs) backlog.trim(cap)
+    this.#tenantsBytes = sizes().reduce((sum, size) => sum + size, 0)
+  }
+}
+
+class TopicRelay {
+  readonly #clock: Clock
+  readonly #term: number
+  readonly recent = new Backlog<RelayedMessage>()
+  /** The function that wakes each waiting poll, with the poll's topics. */
+  readonly #waiting = new Map<() => void, ReadonlySet<string>>()
+
+  constructor(clock: Clock, term: number) {
+    this.#clock = clock
+    this.#term = term
+  }
+
+  send({ sender, messages }: Params<'topics.send'>): null {
+    // A message that does not decode would end the loop of every subscriber.
+    if (messages.some(({ data }) => scan(data) !== undefined))
+      throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', 'topics.send: a message does not decode', { path: 'messages' })
+    const topics = [...new Set(messages.map(({ topic }) => topic))]
+    // Wake first, so that each poll continues from the position before these messages.
+    for (const [wake, wanted] of this.#waiting) if (topics.some((topic) => wanted.has(topic))) wake()
+    for (const message of messages) this.recent.push({ ...message, sender, index: this.recent.newest + 1 })
+    return null
+  }
+
+  async poll({ topics, after, wait }: Params<'topics.poll'>, signal: AbortSignal | undefined): Promise<TopicPage> {
+    const wanted = new Set(topics)
+    if (after !== undefined && after.term !== this.#term) return { ...this.#page(wanted, 0), hasGap: true }
+    const page = this.#page(wanted, after?.index ?? this.recent.newest)
+    if (!wait || page.hasGap || page.messages.length > 0 || signal?.aborted) return page
+    return this.#page(wanted, await this.#wait(wanted, signal))
+  }
+
+  wakeAll(): void {
+    for (const wake of this.#waiting.keys()) wake()
+  }
+
+  /** Resolves with an index up to which no wanted message has come. A flood on other topics thus causes no gap. */
+  #wait(wanted: ReadonlySet<string>, signal: AbortSignal | undefined): Promise<number> {
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        cancel()
+        signal?.removeEventListener('abort', wake)
+        this.#waiting.delete(wake)
+        resolve(this.recent.newest)
+      }
+      const cancel = this.#clock.after(pollMs, wake)
+      signal?.addEventListener('abort', wake)
+      this.#waiting.set(wake, wanted)
+    })
+  }
+
+  #page(wanted: ReadonlySet<string>, after: number): TopicPage {
+    const { items, last } = this.recent.batch(after, ({ topic }) => wanted.has(topic))
+    return {
+      messages: items,
+      next: { term: this.#term, index: last },
+      newest: this.recent.newest,
+      hasGap: after < this.recent.gone,
+    }
+  }
+}

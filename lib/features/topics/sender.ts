@@ -1,0 +1,76 @@
+import { nanoid } from 'nanoid'
+import { abortable } from '../../base/abort.js'
+import type { Clock } from '../../base/clock.js'
+import { type Deferred, deferred } from '../../base/deferred.js'
+import { SkeinError } from '../../base/errors.js'
+import { settlesWithin } from '../../base/pause.js'
+import { backlogMax, type SentMessage } from '../../model/topic.js'
+import { Backlog } from '../../model/topic-backlog.js'
+import type { CallHead } from '../../protocol/contract/call.js'
+import type { ControlCaller } from '../../protocol/contract/control.js'
+
+interface Unsent extends SentMessage {
+  readonly endMs: number
+  readonly sent: Deferred<void>
+  /** The caller has stopped waiting. */
+  isAbandoned: boolean
+}
+
+/** Sends a process's messages to the leader. Only one batch is under way at a time, so retries cannot reorder messages. */
+export class Sender {
+  readonly #caller: ControlCaller
+  readonly #clock: Clock
+  readonly #subscribed: () => Promise<unknown>
+  readonly #id = nanoid()
+  readonly #unsent = new Backlog<Unsent>()
+  #isSending = false
+
+  /** @param subscribed Resolves when this process's subscriptions are ready, so that they miss none of its own messages. */
+  constructor(caller: ControlCaller, clock: Clock, subscribed: () => Promise<unknown>) {
+    this.#caller = caller
+    this.#clock = clock
+    this.#subscribed = subscribed
+  }
+
+  async send(topic: string, data: Uint8Array, { deadlineMs, signal, requestId }: CallHead): Promise<void> {
+    if (!this.#unsent.hasRoomFor({ data })) {
+      const words = `broadcast to ${topic}: ${backlogMax.messages} messages or ${backlogMax.bytes} bytes are still unsent; await earlier broadcasts first`
+      throw new SkeinError('ERR_SKEIN_BUSY', words, { limit: 'unsent messages' })
+    }
+    const [serial, endMs] = [this.#unsent.newest + 1, this.#clock.now() + deadlineMs]
+    const message: Unsent = { topic, data, serial, endMs, sent: deferred(), isAbandoned: signal?.aborted === true }
+    this.#unsent.push(message)
+    if (!this.#isSending) void this.#drain()
+    const sent = signal === undefined ? message.sent.promise : abortable(message.sent.promise, signal, 'broadcast')
+    const isSettled = await settlesWithin(sent, this.#clock, deadlineMs)
+    message.isAbandoned = true
+    if (isSettled) return await sent
+    const words = `broadcast to ${topic}: no leader answered within ${deadlineMs} ms; the message may have been delivered`
+    throw new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', words, { requestId })
+  }
+
+  async #drain(): Promise<void> {
+    this.#isSending = true
+    while (this.#unsent.gone < this.#unsent.newest) {
+      await Promise.resolve() // messages sent in one turn share a batch
+      const { items, last } = this.#unsent.batch(0, ({ isAbandoned }) => !isAbandoned)
+      await this.#subscribed()
+      await this.#sendBatch(items.filter(({ isAbandoned }) => !isAbandoned))
+      while (this.#unsent.gone < last) this.#unsent.shift()
+    }
+    this.#isSending = false
+  }
+
+  /** Never rejects: an error goes to the callers. */
+  async #sendBatch(batch: readonly Unsent[]): Promise<void> {
+    if (batch.length === 0) return
+    const messages = batch.map(({ topic, data, serial }) => ({ topic, data, serial }))
+    const deadlineMs = Math.max(1, Math.max(...batch.map(({ endMs }) => endMs)) - this.#clock.now())
+    try {
+      await this.#caller.call('topics.send', { sender: this.#id, messages }, { requestId: nanoid(), deadlineMs })
+      for (const { sent } of batch) sent.resolve()
+    } catch (error) {
+      for (const { sent } of batch) sent.reject(error)
+    }
+  }
+}

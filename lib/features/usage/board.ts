@@ -1,0 +1,122 @@
+/** The latest usage rows of all nodes, and what they have added up to since the last step of the hour. Pure. */
+
+import { addKnown, addTraffic, noTraffic, type Traffic, totalOf, type UsageRow } from '../../model/usage.js'
+import type { MeterRow } from '../../protocol/contract/peers/usage-rows.js'
+
+export interface FreshRow {
+  readonly node: string
+  readonly service: string
+  readonly row: UsageRow
+}
+
+/** Figures multiplied by the milliseconds for which they held. */
+export interface Integral {
+  cpus?: number | undefined
+  traffic?: Traffic
+}
+
+export interface Integrals {
+  readonly services: Map<string, Integral>
+  readonly nodes: Map<string, Integral>
+}
+
+/** Receives each stretch of a node's traffic once. */
+type TrafficListener = (service: string, traffic: Traffic, heldMs: number) => void
+
+interface Held extends FreshRow {
+  /** The integrals include the row up to this time. */
+  countedMs: number
+}
+
+/** A confirmation may be this much later than two periods before the node's figures are dropped. */
+const graceMs = 2_000
+
+export class UsageBoard {
+  /** By service, then by node. */
+  readonly #rows = new Map<string, Map<string, Held>>()
+  readonly #meters = new Map<string, MeterRow & { readonly atMs: number }>()
+  #integrals: Integrals = { services: new Map(), nodes: new Map() }
+  readonly #counted: TrafficListener | undefined
+
+  constructor(counted?: TrafficListener) {
+    this.#counted = counted
+  }
+
+  /** @param row Undefined if it was deleted, or is hidden because its node is down. */
+  setRow(node: string, service: string, row: UsageRow | undefined, nowMs: number): void {
+    const byNode = this.#rows.get(service) ?? new Map<string, Held>()
+    const was = byNode.get(node)
+    if (was !== undefined) this.#integrate(was, nowMs)
+    if (row === undefined) byNode.delete(node)
+    else byNode.set(node, { node, service, row, countedMs: nowMs })
+    if (byNode.size === 0) this.#rows.delete(service)
+    else this.#rows.set(service, byNode)
+  }
+
+  setMeter(node: string, meter: MeterRow | undefined, nowMs: number): void {
+    // The time of the silence must not count once the node is heard again.
+    if (this.#meters.has(node) && (meter === undefined || !this.#isFresh(node, nowMs)))
+      for (const byNode of this.#rows.values()) {
+        const held = byNode.get(node)
+        if (held !== undefined) this.#integrate(held, nowMs)
+      }
+    if (meter === undefined) this.#meters.delete(node)
+    else this.#meters.set(node, { ...meter, atMs: nowMs })
+  }
+
+  /** True if the node's rows are fresh and cover all its requests. A service without a row then has none there. */
+  isReported(node: string, nowMs: number): boolean {
+    return this.#isFresh(node, nowMs) && this.#meters.get(node)?.isBlind !== true
+  }
+
+  ageMs(node: string, nowMs: number): number {
+    return nowMs - (this.#meters.get(node)?.atMs ?? nowMs)
+  }
+
+  rowsOf(service: string, nowMs: number): readonly FreshRow[] {
+    return [...(this.#rows.get(service)?.values() ?? [])].filter(({ node }) => this.#isFresh(node, nowMs))
+  }
+
+  rows(nowMs: number): readonly FreshRow[] {
+    return [...this.#rows.keys()].flatMap((service) => this.rowsOf(service, nowMs))
+  }
+
+  /** A service's traffic since the integrals were last taken. */
+  trafficSoFar(service: string, nowMs: number): Traffic {
+    for (const held of this.#rows.get(service)?.values() ?? []) this.#integrate(held, nowMs)
+    return this.#integrals.services.get(service)?.traffic ?? noTraffic
+  }
+
+  /** The integrals since the previous call. */
+  takeIntegrals(nowMs: number): Integrals {
+    for (const byNode of this.#rows.values()) for (const held of byNode.values()) this.#integrate(held, nowMs)
+    const integrals = this.#integrals
+    this.#integrals = { services: new Map(), nodes: new Map() }
+    return integrals
+  }
+
+  #isFresh(node: string, nowMs: number): boolean {
+    return nowMs <= this.#freshUntilMs(node)
+  }
+
+  #freshUntilMs(node: string): number {
+    const meter = this.#meters.get(node)
+    if (meter === undefined) return Number.NEGATIVE_INFINITY
+    return meter.atMs + 2 * (meter.periodMs ?? Number.POSITIVE_INFINITY) + graceMs
+  }
+
+  #integrate(held: Held, nowMs: number): void {
+    const { node, service, row } = held
+    const heldMs = Math.min(nowMs, this.#freshUntilMs(node)) - held.countedMs
+    held.countedMs = nowMs
+    if (heldMs <= 0) return
+    if (row.traffic !== undefined) this.#counted?.(service, row.traffic, heldMs)
+    const cpus = totalOf(row, 'cpus')
+    for (const [integrals, id] of [[this.#integrals.services, service] as const, [this.#integrals.nodes, node] as const]) {
+      const integral = integrals.get(id) ?? {}
+      integrals.set(id, integral)
+      integral.cpus = addKnown(integral.cpus, cpus && cpus * heldMs)
+      if (row.traffic !== undefined) integral.traffic = addTraffic(integral.traffic ?? noTraffic, row.traffic, heldMs)
+    }
+  }
+}

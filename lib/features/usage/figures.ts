@@ -1,0 +1,42 @@
+/** Turns sums into the figures that users see. Pure. */
+
+import type { Node } from '../../model/node.js'
+import type { Service } from '../../model/service.js'
+import { known, meanLatencyOf, p95Of, type Traffic, totalOf, type UsageRow } from '../../model/usage.js'
+import type { NodeLoad } from '../../protocol/contract/nodes.js'
+import type { HostUsage, LiveUsage, UsageFigures } from '../../protocol/contract/usage.js'
+import type { View } from '../../protocol/store/view.js'
+
+export function trafficFigures(traffic: Traffic | undefined): UsageFigures {
+  if (traffic === undefined) return {}
+  const { requestsPerSecond, errorsPerSecond } = traffic
+  return known({ requestsPerSecond, errorsPerSecond, latencyMs: meanLatencyOf(traffic), latencyP95Ms: p95Of(traffic) })
+}
+
+export function liveFigures(row: UsageRow, traffic: Traffic | undefined): LiveUsage {
+  return known({
+    cpus: totalOf(row, 'cpus'),
+    memoryBytes: totalOf(row, 'memoryBytes'),
+    ...trafficFigures(traffic),
+    connections: traffic?.connections,
+    requestsInFlight: traffic?.inFlight,
+  })
+}
+
+export function hostFigures({ description }: Node, load: NodeLoad | undefined): HostUsage {
+  if (description === undefined || load === undefined) return {}
+  const { cpuNanos, memoryBytes } = description.resources
+  return { hostCpus: (load.cpu * cpuNanos) / 1e9, hostMemoryBytes: Math.max(0, memoryBytes - load.memoryFreeBytes) }
+}
+
+/** Whether the service has a port that clients reach through proxies. For other services, no requests does not mean 0 requests. */
+export function isProxied(view: View, { id, specVersion }: Service): boolean {
+  return view.spec(id, specVersion)?.ports?.some(({ mode }) => mode === 'ingress') ?? false
+}
+
+/** Four digits, because sums of rates and 32-bit numbers have noise in the others. Whole numbers stay as they are. */
+export function rounded<T extends object>(figures: T): T {
+  const round = (value: unknown): unknown =>
+    typeof value !== 'number' ? value : Math.abs(value) >= 1_000 ? Math.round(value) : Number(value.toPrecision(4))
+  return Object.fromEntries(Object.entries(figures).map(([name, value]) => [name, round(value)])) as T
+}

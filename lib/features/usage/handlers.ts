@@ -1,0 +1,183 @@
+/** The verbs about usage. */
+import { SkeinError } from '../../base/errors.js'
+import { limited } from '../../base/limited.js'
+import { read } from '../../base/wire/decode.js'
+import { byName } from '../../control/manager/api/filter.js'
+import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
+import { reservationsOf } from '../../control/manager/api/present.js'
+import type { ControlWorld } from '../../control/manager/api/world.js'
+import { isNodeAway } from '../../control/orchestrator/index.js'
+import { inNamespace, namespaceOf } from '../../model/namespace.js'
+import type { Service } from '../../model/service.js'
+import { stackLabel } from '../../model/stack-label.js'
+import { taskId } from '../../model/task.js'
+import { addRows, addTraffic, known, noTraffic, type Traffic, type UsageRow } from '../../model/usage.js'
+import { readTaskUsageRows, type TaskUsageRow } from '../../protocol/contract/peers/usage-rows.js'
+import type { NodeUsage, ServiceUsage, TaskUsage, usageVerbs } from '../../protocol/contract/usage.js'
+import { findNode, findService } from '../../protocol/store/index.js'
+import { managersOf, taskName } from '../../protocol/store/queries.js'
+import { within } from '../../protocol/store/within.js'
+import { hostFigures, isProxied, liveFigures, rounded, trafficFigures } from './figures.js'
+import { stepMs } from './hour.js'
+import type { HourEntry, UsageWatch } from './usage-watch.js'
+
+type World = Pick<ControlWorld, 'store' | 'load' | 'node' | 'clock'> & { readonly usage: UsageWatch }
+type UsageHandlers = Handlers<keyof typeof usageVerbs>
+
+/** A node that takes longer is named as unreported. */
+const answerMs = 2_000
+const nodesAtOnce = 128
+/** The answer travels in one message. */
+const tasksMax = 10_000
+
+export function usageHandlers(world: World): UsageHandlers {
+  return {
+    'usage.get': async (_, context) => ({
+      services: servicesOf(world, context),
+      nodes: nodesOf(world, context),
+      unreported: world.usage
+        .unreported()
+        .map(({ name }) => name)
+        .sort(),
+      stale: false,
+    }),
+    'usage.tasks': (filter, context) => tasksOf(world, filter, context),
+    'usage.history': (of, context) => historyOf(world, of, context),
+  }
+}
+
+function servicesOf({ store, usage }: World, context: CallContext): readonly ServiceUsage[] {
+  const view = store.view()
+  const present = (service: Service): ServiceUsage => {
+    const sums = usage.of(service.id)
+    const isKnown = sums.traffic !== noTraffic || (sums.unreportedNodes === 0 && isProxied(view, service))
+    let tasks = 0
+    for (const [node, count] of view.runningOfService(service.id)) if (!isNodeAway(view.node(node))) tasks += count
+    return rounded({
+      id: service.id,
+      name: service.spec.name,
+      ...inNamespace(service.namespace),
+      tasks,
+      ...liveFigures(sums, isKnown ? sums.traffic : undefined),
+      ...known({ metric: sums.metric?.tasks ? sums.metric.total / sums.metric.tasks : undefined, metricFault: sums.metricFault }),
+    })
+  }
+  return [...within(view, context).services()].map(present).sort(byName)
+}
+
+/** A key of one namespace learns nothing of what the others use. */
+function nodesOf(world: World, { principal }: CallContext): readonly NodeUsage[] {
+  const [view, only] = [world.store.view(), principal.key?.namespace]
+  const counts = (id: string): boolean => only === undefined || namespaceOf(view.service(id) ?? { namespace: '' }) === only
+  const sums = new Map<string, UsageRow>()
+  for (const { node, service, row } of world.usage.rows()) if (counts(service)) sums.set(node, addRows(sums.get(node) ?? {}, row))
+  return [...view.nodes()].sort(byName).map((node) => {
+    const [sum = {}, resources] = [sums.get(node.id), node.description?.resources]
+    return rounded({
+      id: node.id,
+      name: node.name,
+      tasks: reservationsOf(view, node.id, counts).tasks,
+      ...liveFigures(sum, sum.traffic ?? (node.state !== 'down' && world.usage.isReported(node.id) ? noTraffic : undefined)),
+      ...(only === undefined && hostFigures(node, world.load(node.id))),
+      ...(resources && { capacity: { cpus: resources.cpuNanos / 1e9, memoryBytes: resources.memoryBytes } }),
+    })
+  })
+}
+
+async function tasksOf(world: World, filter: { service?: string; node?: string }, context: CallContext) {
+  const view = world.store.view()
+  const seen = within(view, context)
+  const node = filter.node === undefined ? undefined : findNode(view, filter.node).id
+  const service = filter.service === undefined ? undefined : findService(seen, filter.service).id
+  const among = service !== undefined ? seen.tasksOfService(service) : node !== undefined ? seen.tasksOfNode(node) : seen.tasks()
+  const tasks = [...among].filter(
+    (task) => (task.observed === 'running' || task.observed === 'starting') && (node === undefined || task.node === node),
+  )
+  if (tasks.length > tasksMax) {
+    const words = `usage.tasks: ${tasks.length} tasks are more than ${tasksMax}; name a service or a node`
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'service' })
+  }
+  const unreported = world.usage.unreported().map(({ id }) => id)
+  const items = tasks.map((task) => {
+    const record = view.service(task.service)
+    const [id, name, on] = [taskId(task), taskName(view, task), task.node ?? '']
+    const names = { id, name, ...inNamespace(task.namespace), service: task.service, node: on }
+    return { names: { ...names, nodeName: view.node(on)?.name ?? on }, isCounted: record && isProxied(view, record) }
+  })
+  const answers = await askNodes(world, new Set(tasks.map((task) => task.service)), items)
+  const [own, traffic] = [new Map<string, TaskUsageRow>(), new Map<string, Traffic>()]
+  for (const [from, rows] of answers) {
+    if (rows === undefined) unreported.push(from)
+    for (const row of rows ?? []) {
+      own.set(`${from} ${row.id}`, row)
+      if (row.traffic !== undefined) traffic.set(row.id, addTraffic(traffic.get(row.id) ?? noTraffic, row.traffic))
+    }
+  }
+  const present = ({ names, isCounted }: (typeof items)[number]): TaskUsage => {
+    const { cpus, memoryBytes, metric, metricFault } = own.get(`${names.node} ${names.id}`) ?? {}
+    const passed = traffic.get(names.id) ?? (isCounted && unreported.length === 0 ? noTraffic : undefined)
+    return rounded({ ...names, ...known({ cpus, memoryBytes, metric, metricFault }), ...trafficFigures(passed) })
+  }
+  return {
+    items: items.map(present).sort(byTaskName),
+    unreported: [...new Set(unreported)].map((id) => world.store.view().node(id)?.name ?? id).sort(),
+    version: view.version,
+    stale: false,
+  }
+}
+
+/** Asks the nodes that run the tasks, and those that pass requests to their services. */
+async function askNodes(
+  { usage, store, clock }: World,
+  services: ReadonlySet<string>,
+  tasks: readonly { readonly names: Pick<TaskUsage, 'node' | 'service'> }[],
+): Promise<readonly (readonly [node: string, rows: readonly TaskUsageRow[] | undefined])[]> {
+  const asked = new Map<string, Set<string>>()
+  const passing = usage.rows().filter(({ service, row }) => row.traffic !== undefined && services.has(service))
+  for (const { node, service } of [...tasks.map(({ names }) => names), ...passing])
+    if (store.view().node(node)?.state !== 'down') asked.set(node, (asked.get(node) ?? new Set<string>()).add(service))
+  const [inTurn, endMs] = [limited(nodesAtOnce), clock.now() + answerMs]
+  const ask = (node: string, ids: ReadonlySet<string>) =>
+    usage.ask(node, { type: 'tasks', services: [...ids] }, Math.max(1, endMs - clock.now()), (answer) =>
+      read(readTaskUsageRows, answer),
+    )
+  return await Promise.all([...asked].map(async ([node, ids]) => [node, await inTurn(() => ask(node, ids))] as const))
+}
+
+const { compare } = new Intl.Collator('en', { numeric: true })
+
+function byTaskName(a: TaskUsage, b: TaskUsage): number {
+  return compare(a.name, b.name)
+}
+
+async function historyOf(world: World, of: { service?: string; stack?: string; node?: string }, context: CallContext) {
+  const { usage, store } = world
+  const request = { type: 'hour', ...subjectOf(world, of, context) } as const
+  const [steps, own] = [usage.steps(), usage.hour(request)]
+  // This manager may have started within the hour, or was cut off. The other managers are trusted, so their answers have no schema.
+  const others = managersOf(store.view()).filter(
+    ({ id }) => own.length < steps.length && id !== world.node && usage.isReported(id),
+  )
+  const theirs = await Promise.all(
+    others.map(({ id }) => usage.ask(id, request, answerMs / 2, (answer) => answer as readonly HourEntry[])),
+  )
+  const figures = new Map([...theirs.flatMap((entries) => entries ?? []), ...own])
+  return { stepMs, points: steps.map((step) => ({ at: new Date(step * stepMs), ...figures.get(step) })), stale: false }
+}
+
+function subjectOf({ store }: World, of: { service?: string; stack?: string; node?: string }, context: CallContext) {
+  const [seen, { stack }] = [within(store.view(), context), of]
+  if (of.service !== undefined) return { services: [findService(seen, of.service).id] }
+  if (of.node !== undefined) {
+    if (context.principal.key?.namespace === undefined) return { services: [], node: findNode(store.view(), of.node).id }
+    const words = 'the history of a node covers all namespaces, and this key reaches only one; ask for a service or a stack'
+    throw new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role: context.principal.role, verb: 'usage.history' })
+  }
+  if (stack === undefined) return { services: Array.from(seen.services(), ({ id }) => id) }
+  const services = [...store.view().servicesIn(context.namespace)].filter(({ spec }) => spec.labels?.[stackLabel] === stack)
+  if (services.length > 0) return { services: services.map(({ id }) => id) }
+  throw new SkeinError('ERR_SKEIN_NOT_FOUND', `stack ${JSON.stringify(stack)} has no services; list the stacks`, {
+    kind: 'stack',
+    ref: stack,
+  })
+}

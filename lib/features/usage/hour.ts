@@ -1,0 +1,82 @@
+/** The last hour of figures, in memory of a fixed size for each service or node. Pure. */
+
+import { addKnown, known } from '../../model/usage.js'
+import type { UsagePoint } from '../../protocol/contract/usage.js'
+
+export type Figures = Omit<UsagePoint, 'at'>
+type Figure = keyof Figures
+
+export const stepMs = 10_000
+export const stepsKept = 360
+
+/** One figure takes 1,440 bytes, from its first value on. */
+export class Series {
+  /** The step whose values each slot holds. Steps count from 1970. */
+  readonly #steps = new Uint32Array(stepsKept)
+  /** NaN stands for an absent value. */
+  readonly #columns = new Map<Figure, Float32Array>()
+
+  set(step: number, figures: Figures): void {
+    const slot = step % stepsKept
+    this.#steps[slot] = step
+    for (const name of Object.keys(figures) as Figure[])
+      if (!this.#columns.has(name)) this.#columns.set(name, new Float32Array(stepsKept).fill(Number.NaN))
+    for (const [name, column] of this.#columns) column[slot] = figures[name] ?? Number.NaN
+  }
+
+  get(step: number): Figures | undefined {
+    const slot = step % stepsKept
+    if (this.#steps[slot] !== step) return undefined
+    const figures: { [Name in Figure]?: number } = {}
+    for (const [name, column] of this.#columns) if (!Number.isNaN(column[slot])) figures[name] = column[slot] as number
+    return figures
+  }
+}
+
+/** Series by id. At the limit, further ids get no series until others are dropped. */
+export class SeriesTable {
+  readonly #series = new Map<string, Series>()
+  readonly #sizeMax: number
+
+  constructor(sizeMax: number) {
+    this.#sizeMax = sizeMax
+  }
+
+  set(id: string, step: number, figures: Figures): void {
+    if (!this.#series.has(id) && this.#series.size < this.#sizeMax) this.#series.set(id, new Series())
+    this.#series.get(id)?.set(step, figures)
+  }
+
+  get(id: string): Series | undefined {
+    return this.#series.get(id)
+  }
+
+  /** False if figures of this id would be discarded. */
+  takes(id: string): boolean {
+    return this.#series.has(id) || this.#series.size < this.#sizeMax
+  }
+
+  keepOnly(exists: (id: string) => boolean): void {
+    for (const id of this.#series.keys()) if (!exists(id)) this.#series.delete(id)
+  }
+}
+
+/** The figures of several services as one. The mean latency is weighted by requests. */
+export function sumFigures(all: readonly Figures[]): Figures {
+  if (all.length === 1) return all[0] as Figures
+  const sum = (name: Figure) => all.reduce<number | undefined>((total, each) => addKnown(total, each[name]), undefined)
+  const timed = all.filter(({ latencyMs }) => latencyMs !== undefined)
+  // A request may end in a later step than it arrived in, and must still count.
+  const weightOf = ({ requestsPerSecond }: Figures): number => requestsPerSecond || 1_000 / stepMs
+  const weight = timed.reduce((total, each) => total + weightOf(each), 0)
+  return known({
+    cpus: sum('cpus'),
+    memoryBytes: sum('memoryBytes'),
+    requestsPerSecond: sum('requestsPerSecond'),
+    errorsPerSecond: sum('errorsPerSecond'),
+    ...(timed.length > 0 && {
+      latencyMs: timed.reduce((total, each) => total + (each.latencyMs ?? 0) * weightOf(each), 0) / weight,
+      latencyP95Ms: Math.max(...timed.map(({ latencyP95Ms = 0 }) => latencyP95Ms)),
+    }),
+  })
+}

@@ -1,0 +1,35 @@
+/** Follows how the last requests of a service ended, so that silence is not taken for success. Pure. */
+
+import type { LastRequests } from '../../control/manager/problem-facts.js'
+import type { Traffic } from '../../model/usage.js'
+
+/** This many successes in a row end a series of failures. One could be a redirect, or a file that the failing code does not serve. */
+export const servedMin = 3
+/** Earlier requests together weigh at most this much, so that a long outage is forgotten as fast as a short one. */
+const weightMax = 20
+/** A proxy's report holds the latencies of this many seconds. */
+const reportSeconds = 2
+const none: LastRequests = { failed: 0, served: 0, servedSince: 0, isMixed: false, atMs: 0 }
+
+/** Adds traffic that has lasted `seconds`. */
+export function withTraffic(before: LastRequests | undefined, traffic: Traffic, seconds: number, wallMs: number): LastRequests {
+  const [was, failed] = [before ?? none, traffic.errorsPerSecond * seconds]
+  const served = (traffic.servedPerSecond ?? estimateServed(traffic)) * seconds
+  if (failed === 0) return served === 0 ? was : { ...was, servedSince: was.servedSince + served, atMs: wallMs }
+  const weight = Math.round(was.servedSince) >= servedMin ? 0 : Math.min(1, weightMax / (was.failed + was.served))
+  return {
+    failed: weight * was.failed + failed,
+    served: weight * (was.served + was.servedSince) + served,
+    servedSince: 0,
+    isMixed: served > 0,
+    atMs: wallMs,
+  }
+}
+
+/** For a proxy of an earlier release. Requests count on arrival, so a request that hangs must not pass for a success. */
+function estimateServed({ requestsPerSecond, errorsPerSecond, inFlight, latencies }: Traffic): number {
+  const ended = latencies.reduce((sum, count, at) => sum + (at % 2) * count, 0)
+  if (ended > 0 && errorsPerSecond === 0) return ended / reportSeconds
+  if (inFlight === 0) return Math.max(0, requestsPerSecond - errorsPerSecond)
+  return Math.max(0, Math.round(ended - errorsPerSecond * reportSeconds)) / reportSeconds
+}

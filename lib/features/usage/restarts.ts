@@ -1,0 +1,26 @@
+/** Counts the restarts of each service since this manager started. Pure. */
+import type { TaskState } from '../../model/task.js'
+import type { Change } from '../../protocol/store/changes.js'
+import type { View } from '../../protocol/store/view.js'
+
+/** A task that was stopped, by an update, a drain or a smaller count, is `shutdown`. */
+const ownEnds: ReadonlySet<TaskState> = new Set(['complete', 'failed', 'rejected'])
+
+export class Restarts {
+  readonly #counts = new Map<string, number>()
+
+  /** A restart is a new task that follows a task of the same version which has ended by itself. */
+  apply(view: View, changes: readonly Change[]): void {
+    for (const change of changes) {
+      if (change.kind === 'service' && change.type === 'removed') this.#counts.delete(change.was.id)
+      if (change.kind !== 'task' || change.type !== 'set' || change.was !== undefined || change.object.generation === 1) continue
+      const { service, slot, generation, specVersion } = change.object
+      const before = [...view.tasksOfSlot(service, slot)].find((task) => task.generation === generation - 1)
+      if (before?.specVersion === specVersion && ownEnds.has(before.observed)) this.#counts.set(service, this.of(service) + 1)
+    }
+  }
+
+  of(service: string): number {
+    return this.#counts.get(service) ?? 0
+  }
+}

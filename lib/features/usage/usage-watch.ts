@@ -1,0 +1,209 @@
+/** Follows the usage rows of all nodes. It runs on every manager, so a new leader has the figures and their last hour at once. */
+import type { Clock } from '../../base/clock.js'
+import type { LastRequests } from '../../control/manager/problem-facts.js'
+import type { Node } from '../../model/node.js'
+import { addKnown, addRows, addTraffic, known, noTraffic, totalOf, type UsageOf, type UsageRow } from '../../model/usage.js'
+import type { NodeLoad } from '../../protocol/contract/nodes.js'
+import type { AskUsage, MeterRow, ObservedRows, UsageRequest } from '../../protocol/contract/peers/usage-rows.js'
+import type { View } from '../../protocol/store/view.js'
+import { type FreshRow, type Integral, UsageBoard } from './board.js'
+import { hostFigures, isProxied, rounded, trafficFigures } from './figures.js'
+import { type Figures, Series, SeriesTable, stepMs, stepsKept, sumFigures } from './hour.js'
+import { withTraffic } from './last-requests.js'
+
+export interface UsageSources {
+  readonly rows: ObservedRows<UsageRow>
+  readonly meters: ObservedRows<MeterRow>
+  readonly ask: AskUsage
+  /** Ends the steps of the hour. It need not be exact. */
+  readonly chores: Pick<Clock, 'every'>
+}
+
+export interface UsageWatchWorld {
+  readonly clock: Clock
+  view(): View
+  load(node: string): NodeLoad | undefined
+  /** Without them, no node reports. */
+  readonly usage?: UsageSources | undefined
+}
+
+/** The figures of a step that this manager has seen, with the step's number. */
+export type HourEntry = readonly [step: number, figures: Figures]
+
+/** A series takes 3 to 13 KB, so the hour takes at most 76 MB. */
+const seriesMax = { services: 5_000, nodes: 2_000 }
+const lookMs = 2_000
+/** Planners ask for every service in turn. The nodes are walked once for all of them. */
+const unreportedHoldsMs = 100
+const quiet: Figures = { requestsPerSecond: 0, errorsPerSecond: 0 }
+
+export class UsageWatch {
+  readonly #world: UsageWatchWorld
+  readonly #last = new Map<string, LastRequests>()
+  readonly #board = new UsageBoard((service, traffic, heldMs) =>
+    this.#last.set(service, withTraffic(this.#last.get(service), traffic, heldMs / 1_000, this.#world.clock.wallMs())),
+  )
+  readonly #services = new SeriesTable(seriesMax.services)
+  readonly #nodes = new SeriesTable(seriesMax.nodes)
+  /** Has every step that this manager has seen. The step is `quiet` if all nodes reported, so that no row means no requests. */
+  readonly #seen = new Series()
+  readonly #listeners = new Set<(service: string) => void>()
+  #open = { step: 0, sinceMs: 0 }
+  #unreported: { readonly atMs: number; readonly nodes: readonly Node[] } | undefined
+  #undo: (() => void)[] = []
+
+  constructor(world: UsageWatchWorld) {
+    this.#world = world
+  }
+
+  start(): void {
+    const { clock, usage } = this.#world
+    if (usage === undefined) return
+    const sawMeter = ({ owner }: { readonly owner: string }): void =>
+      this.#board.setMeter(owner, usage.meters.get(owner, ''), clock.now())
+    const sawRow = ({ owner, key }: { readonly owner: string; readonly key: string }): void => {
+      this.#board.setRow(owner, key, usage.rows.get(owner, key), clock.now())
+      for (const listener of this.#listeners) listener(key)
+    }
+    for (const row of usage.meters.rows()) sawMeter(row)
+    for (const row of usage.rows.rows()) sawRow(row)
+    this.#open = { step: this.#step(), sinceMs: clock.now() }
+    this.#undo = [usage.meters.observe(sawMeter), usage.rows.observe(sawRow), usage.chores.every(lookMs, () => this.#look())]
+  }
+
+  stop(): void {
+    for (const undo of this.#undo.splice(0)) undo()
+  }
+
+  /** For planners and keepers. The cost follows the number of nodes that have figures of the service. */
+  readonly of: UsageOf = (service) => {
+    const nowMs = this.#world.clock.now()
+    const rows = this.#board.rowsOf(service, nowMs)
+    return {
+      traffic: noTraffic,
+      ...rows.map(({ row }) => row).reduce(addRows, {}),
+      unreportedNodes: this.unreported().length,
+      ageMs: rows.reduce((oldest, { node }) => Math.max(oldest, this.#board.ageMs(node, nowMs)), 0),
+    }
+  }
+
+  /** A service's requests and errors in the last complete step and since, so within the last 10 to 20 s. */
+  lately(service: string): { readonly requests: number; readonly errors: number } {
+    const last = this.#services.get(service)?.get(this.#open.step - 1)
+    const since = this.#board.trafficSoFar(service, this.#world.clock.now())
+    const count = (rate: 'requestsPerSecond' | 'errorsPerSecond'): number => ((last?.[rate] ?? 0) * stepMs + since[rate]) / 1_000
+    return { requests: count('requestsPerSecond'), errors: count('errorsPerSecond') }
+  }
+
+  lastRequests(service: string): LastRequests | undefined {
+    return this.#last.get(service)
+  }
+
+  /** Calls the listener with a service's id when a node has sent new figures for it. Returns an unsubscribe function. */
+  onChange(listener: (service: string) => void): () => void {
+    this.#listeners.add(listener)
+    return () => this.#listeners.delete(listener)
+  }
+
+  rows(): readonly FreshRow[] {
+    return this.#board.rows(this.#world.clock.now())
+  }
+
+  isReported(node: string): boolean {
+    return this.#board.isReported(node, this.#world.clock.now())
+  }
+
+  /** The nodes that are not down and have no fresh figures. */
+  unreported(): readonly Node[] {
+    const { clock, view } = this.#world
+    const atMs = clock.now()
+    if (this.#unreported === undefined || atMs - this.#unreported.atMs >= unreportedHoldsMs) {
+      const nodes = [...view().nodes()].filter(({ id, state }) => state !== 'down' && !this.#board.isReported(id, atMs))
+      this.#unreported = { atMs, nodes }
+    }
+    return this.#unreported.nodes
+  }
+
+  /** Resolves with undefined if the node does not answer. */
+  async ask<T>(node: string, request: UsageRequest, deadlineMs: number, read: (answer: unknown) => T): Promise<T | undefined> {
+    try {
+      return read(await this.#world.usage?.ask(node, request, deadlineMs))
+    } catch {
+      return undefined // callers name such a node, or do without it
+    }
+  }
+
+  /** The numbers of the last hour's complete steps, oldest first. */
+  steps(): readonly number[] {
+    // The step that has just ended is recorded at the next look, and must not pass for a gap until then.
+    const end = this.#step() === this.#open.step + 1 ? this.#open.step : this.#step()
+    return Array.from({ length: stepsKept }, (_, index) => end - stepsKept + index)
+  }
+
+  hour({ services, node }: Extract<UsageRequest, { type: 'hour' }>): readonly HourEntry[] {
+    const view = this.#world.view()
+    const parts = services
+      .flatMap((id) => view.service(id) ?? [])
+      .map((service) => ({
+        series: this.#services.get(service.id),
+        quietFromMs: isProxied(view, service) && this.#services.takes(service.id) ? service.createdAtMs : undefined,
+      }))
+    return this.steps().flatMap((step): HourEntry[] => {
+      const seen = this.#seen.get(step)
+      if (seen === undefined) return []
+      const all = parts.map(({ series, quietFromMs = Number.POSITIVE_INFINITY }) => ({
+        ...((step + 1) * stepMs > quietFromMs && seen),
+        ...series?.get(step),
+      }))
+      const figures = node === undefined ? sumFigures(all) : (this.#nodes.get(node)?.get(step) ?? {})
+      // If this manager lacked the figures of some nodes, another manager may have had them.
+      return isEmpty(figures) && isEmpty(seen) ? [] : [[step, rounded(figures)]]
+    })
+  }
+
+  #step(): number {
+    return Math.floor(this.#world.clock.wallMs() / stepMs)
+  }
+
+  #look(): void {
+    const { step, sinceMs } = this.#open
+    if (this.#step() === step) return
+    const nowMs = this.#world.clock.now()
+    this.#open = { step: this.#step(), sinceMs: nowMs }
+    // A manager that was stalled has received nothing meanwhile, and leaves a gap.
+    if (nowMs > sinceMs && nowMs - sinceMs < 2 * stepMs) this.#record(step, nowMs - sinceMs, nowMs)
+    else this.#board.takeIntegrals(nowMs)
+  }
+
+  /** Processor use and requests are means over the step. Memory is the value at its end. */
+  #record(step: number, spanMs: number, nowMs: number): void {
+    const [view, { services, nodes }] = [this.#world.view(), this.#board.takeIntegrals(nowMs)]
+    const memory = { services: new Map<string, number | undefined>(), nodes: new Map<string, number | undefined>() }
+    for (const { node, service, row } of this.#board.rows(nowMs)) {
+      memory.services.set(service, addKnown(memory.services.get(service), totalOf(row, 'memoryBytes')))
+      memory.nodes.set(node, addKnown(memory.nodes.get(node), totalOf(row, 'memoryBytes')))
+    }
+    const figuresOf = ({ cpus, traffic }: Integral = {}, memoryBytes: number | undefined): Figures => ({
+      ...known({ cpus: cpus && cpus / spanMs, memoryBytes }),
+      ...trafficFigures(traffic && addTraffic(noTraffic, traffic, 1 / spanMs)),
+    })
+    this.#seen.set(step, this.unreported().length === 0 ? quiet : {})
+    this.#services.keepOnly((id) => view.service(id) !== undefined)
+    for (const id of this.#last.keys()) if (view.service(id) === undefined) this.#last.delete(id)
+    this.#nodes.keepOnly((id) => view.node(id) !== undefined)
+    for (const [id, integral] of services)
+      if (view.service(id) !== undefined) this.#services.set(id, step, figuresOf(integral, memory.services.get(id)))
+    for (const node of view.nodes()) {
+      if (node.state === 'down' && !nodes.has(node.id)) continue
+      this.#nodes.set(node.id, step, {
+        ...(this.#board.isReported(node.id, nowMs) && quiet),
+        ...figuresOf(nodes.get(node.id), memory.nodes.get(node.id)),
+        ...hostFigures(node, this.#world.load(node.id)),
+      })
+    }
+  }
+}
+
+function isEmpty(figures: Figures): boolean {
+  return Object.keys(figures).length === 0
+}

@@ -1,0 +1,123 @@
+/** Compares the list of copies with what one node's engine has. Pure. */
+import * as v from 'valibot'
+import { copyPrefix, copyVolumeOf, holdsCopy, noteLabel, noteSuffix, noteVolumeOf } from '../../../model/copy-volume.js'
+import { volumeNameForm } from '../../../model/mount.js'
+import { inNamespace } from '../../../model/namespace.js'
+import { legIdsOf } from '../../../model/restore.js'
+import { scopeOf } from '../../../model/scope.js'
+import { isActive, type Spare } from '../../../model/transfer.js'
+import { isPath, ownerOfData, sourceOf } from '../../../model/volume.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { lineageOf } from '../../../protocol/store/nouns/disk/queries.js'
+import { isInUse, nodeOfSpare } from '../../../protocol/store/nouns/transfer/queries.js'
+import { homeOf, namespaceOfData } from '../../../protocol/store/nouns/volume/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import type { EngineVolume } from '../../../runtime/drivers/engine-store.js'
+import { placesOf } from '../transfers/places.js'
+
+/** An engine's answer. It says nothing about records that were written or deleted since the question. */
+export interface Inventory {
+  readonly node: string
+  readonly volumes: readonly Pick<EngineVolume, 'name' | 'labels'>[]
+  /** The records as they were before the engine was asked. */
+  readonly before: readonly Spare[]
+}
+
+const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
+const texts = v.pipe(v.array(v.string()), v.nonEmpty())
+const noteSchema = v.pipe(
+  v.string(),
+  v.maxLength(65_536),
+  v.parseJson(),
+  v.object({
+    clusters: texts,
+    names: texts,
+    sources: texts,
+    sizeBytes: count,
+    atMs: v.pipe(v.number(), v.minValue(0)),
+    keep: v.exactOptional(count),
+    undoUntilMs: v.exactOptional(v.pipe(v.number(), v.finite(), v.minValue(1))),
+  }),
+)
+
+/**
+ * The listed spare copies of which the engine has no volume. An engine that has started without its disk has none either. A copy
+ * returns by its note, but any other record goes only if the engine still has other data that the tables expect there.
+ */
+export function goneSpares(view: View, inventory: Inventory): readonly Spare[] {
+  const names = new Set(inventory.volumes.map(({ name }) => name))
+  const settled = settledIn(view, inventory)
+  const hasItsDisk = (): boolean =>
+    settled.flatMap(placesOf).some(({ source }) => names.has(source)) ||
+    inventory.volumes.some(({ name }) => homeOf(view, name)?.node === inventory.node)
+  return settled.filter((spare) => {
+    const places = placesOf(spare)
+    const isMissing = places.length > 0 && places.every(({ source }) => !isPath(source) && !names.has(source))
+    return isMissing && !isInUse(view, spare) && (spare.kind === 'copy' || hasItsDisk())
+  })
+}
+
+/** The notes that complete copies still lack. Copies of release 0.5.0 get theirs too. An undo copy's time is set when its restore ends. */
+export function missingNotes(view: View, inventory: Inventory): readonly { readonly id: string; readonly note: string }[] {
+  const present = new Set(inventory.volumes.map(({ name }) => name))
+  return settledIn(view, inventory).flatMap((spare) => {
+    const { id, kind, isUndo, expiresAtMs: undoUntilMs, names, sources, sizeBytes, atMs, keep } = spare
+    if (kind !== 'copy' || !present.has(copyVolumeOf(id)) || present.has(noteVolumeOf(id))) return []
+    if (isUndo ? isInUse(view, spare) : undoUntilMs !== undefined) return []
+    return { id, note: JSON.stringify({ clusters: lineageOf(view), names, sources, sizeBytes, atMs, keep, undoUntilMs }) }
+  })
+}
+
+/** Lists the copies that the tables lack, or have under a lost node or an earlier namespace. */
+export function foundOps(view: View, inventory: Inventory): readonly Op[] {
+  return notesIn(view, inventory).flatMap(({ id, hasData, note: { clusters: _, ...note } }): Op[] => {
+    const known = view.spare(id)
+    const namespace = inNamespace(namespaceOfData(view, note.names[0] ?? ''))?.namespace
+    const holder = known && nodeOfSpare(view, known)?.id
+    const isNews =
+      known === undefined
+        ? !inventory.before.some((spare) => spare.id === id) && isPlausible(view, note)
+        : holder === undefined || (holder === inventory.node && namespace !== undefined && known.namespace !== namespace)
+    return hasData && isNews ? [{ op: 'spare.found', id, node: inventory.node, ...note }] : []
+  })
+}
+
+/** The empty volumes whose copies were deleted behind the cluster's back. */
+export function strayNotes(view: View, inventory: Inventory): readonly string[] {
+  return notesIn(view, inventory).flatMap(({ id, hasData }) => (hasData || view.spare(id) ? [] : noteVolumeOf(id)))
+}
+
+/** The ids of the copies that the tables list, or that a transfer may be writing. */
+export function knownCopies(view: View): readonly string[] {
+  return [...Array.from(view.spares(), ({ id }) => id), ...[...view.transfers()].filter(isActive).flatMap(legIdsOf)]
+}
+
+/** True for a note, and for the volume of a copy that is known or has a note. */
+export function isDescribed(known: ReadonlySet<string>, volume: string, volumes: Inventory['volumes']): boolean {
+  const id = volume.slice(copyPrefix.length)
+  return volume.endsWith(noteSuffix) || known.has(id) || volumes.some(({ name }) => name === noteVolumeOf(id))
+}
+
+function settledIn(view: View, { node, before }: Inventory): readonly Spare[] {
+  return before.filter(
+    (spare) => view.spare(spare.id) === spare && nodeOfSpare(view, spare)?.id === node && !spare.isDropped && !spare.isOpen,
+  )
+}
+
+/** Leaves out the notes of unrelated clusters that share the engine. */
+function notesIn(view: View, { volumes }: Inventory) {
+  const [present, lineage] = [new Set(volumes.map(({ name }) => name)), lineageOf(view)]
+  return volumes.flatMap(({ name, labels }) => {
+    const parsed = holdsCopy(name) && name.endsWith(noteSuffix) ? v.safeParse(noteSchema, labels[noteLabel]) : undefined
+    if (!parsed?.success || !parsed.output.clusters.some((cluster) => lineage.includes(cluster))) return []
+    const id = name.slice(copyPrefix.length, -noteSuffix.length)
+    return { id, note: parsed.output, hasData: present.has(copyVolumeOf(id)) }
+  })
+}
+
+/** A restore writes where the note says. So a note names one namespace, and only paths of the host that a service has bound. */
+function isPlausible(view: View, { names, sources }: Pick<Spare, 'names' | 'sources'>): boolean {
+  const isAllowed = (name: string): boolean => view.volume(name) !== undefined || volumeNameForm.test(sourceOf(name))
+  const scopes = new Set(names.map((name) => scopeOf(ownerOfData(name))))
+  return scopes.size === 1 && names.every(isAllowed) && sources.every((source) => names.some((name) => sourceOf(name) === source))
+}

@@ -1,0 +1,132 @@
+import { messageOf } from '../../../base/errors.js'
+import type { Engines } from '../../../control/manager/engines/engines.js'
+import { type KeeperLoop, type KeeperWorld, keeper, type Next, type Round } from '../../../control/manager/keepers/keeper.js'
+import { disksLevel, filledDiskMessage } from '../../../model/disk.js'
+import { nodeLevelOf } from '../../../model/level.js'
+import type { Node } from '../../../model/node.js'
+import { sourceOf } from '../../../model/volume.js'
+import type { Change } from '../../../protocol/store/changes.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { knowsDisks, lineageOf } from '../../../protocol/store/nouns/disk/queries.js'
+import { nodeOfSpare } from '../../../protocol/store/nouns/transfer/queries.js'
+import type { Store } from '../../../protocol/store/store.js'
+import { explainOps } from '../transfers/admit.js'
+import { askWithinMs } from '../transfers/passes.js'
+import { foundOps, goneSpares, missingNotes, strayNotes } from './copies.js'
+import { holdWhy } from './holds.js'
+import { bindingsByNode, measuredOps } from './sizes.js'
+
+interface DiskWorld extends KeeperWorld {
+  readonly store: Store
+  readonly engines: Engines
+}
+
+/** A writer passes its quota by what it writes in this time. A shorter time costs more entries in the log. */
+const roundMs = 5_000
+/** For the copies, and for the sizes on a node that has no known data. */
+const slowRoundMs = 30_000
+/** Gathers the changes that call for a round. */
+const gatherMs = 50
+/** The rest follows in the next round. */
+const foundAtOnceMax = 100
+
+/** Keeps the recorded sizes and the list of copies in step with the engines. A node that does not answer changes nothing. */
+export class DiskKeeper {
+  readonly loop: KeeperLoop
+  readonly #world: DiskWorld
+  /** By chore and node: when it last began, and for which state of the tables. */
+  readonly #visits = new Map<string, { readonly atMs: number; readonly state: string }>()
+
+  constructor(world: DiskWorld) {
+    this.#world = world
+    this.loop = keeper(world, {
+      name: 'disks',
+      wakeOn: (change) => this.#notice(change),
+      subscribe: (wake) => [world.store.onWrite(['spare', 'namespace', 'disk'], wake)],
+      gatherMs,
+      round: (round) => this.#round(round),
+    })
+  }
+
+  #notice(change: Change): boolean {
+    const hasFilled = change.kind === 'task' && change.type === 'set' && change.object.message.includes(filledDiskMessage)
+    if (hasFilled) this.#visits.delete(`sizes ${change.object.node}`)
+    return hasFilled || change.kind === 'node' || change.kind === 'cluster'
+  }
+
+  #round({ view }: Round): Next {
+    if (!knowsDisks(view)) return undefined
+    const bindings = bindingsByNode(view)
+    const copies = new Map<string | undefined, string>()
+    for (const spare of view.spares()) {
+      const node = nodeOfSpare(view, spare)?.id
+      copies.set(node, `${copies.get(node) ?? view.namespaceCount()} ${spare.id} ${spare.expiresAtMs}`)
+    }
+    for (const node of this.#world.engines.nodes()) {
+      const { id, stateAtMs } = node
+      const names = bindings.get(id) ?? []
+      this.#visit(`copies ${id}`, `${stateAtMs} ${copies.get(id)}`, slowRoundMs, () => this.#compareCopies(node))
+      const everyMs = names.length > 0 || view.disk(id) !== undefined ? roundMs : slowRoundMs
+      if (measures(node))
+        this.#visit(`sizes ${id}`, `${stateAtMs} ${names.length} ${view.disk(id)?.holds.length ?? 0}`, everyMs, () =>
+          this.#measure(id, names),
+        )
+    }
+    for (const { node } of view.disks())
+      if (view.node(node) === undefined)
+        this.#visit(`sizes ${node}`, '', roundMs, () => {
+          const gone = view.disk(node)?.sizes.map(({ name }) => name) ?? []
+          return this.loop.submit([{ op: 'disk.measured', node, changed: [], gone, holds: [] }])
+        })
+    for (const [key, { atMs }] of this.#visits) if (this.#world.clock.now() - atMs > slowRoundMs) this.#visits.delete(key)
+    return { againMs: roundMs + gatherMs }
+  }
+
+  /** Begins the chore if it is due or `state` has changed. A slow node holds up no other. */
+  #visit(key: string, state: string, everyMs: number, chore: () => Promise<void>): void {
+    const { clock, logger } = this.#world
+    const last = this.#visits.get(key)
+    if (last?.state === state && clock.now() - last.atMs < everyMs) return
+    const failed = (error: unknown): void => {
+      logger.debug({ chore: key, error: messageOf(error) }, "a node's disk could not be checked")
+      // The first question after a change must not be lost for a whole slow round.
+      if (last?.state !== state) this.#visits.set(key, { atMs: clock.now() - everyMs + roundMs, state })
+    }
+    this.loop.spawn(key, () => {
+      this.#visits.set(key, { atMs: clock.now(), state })
+      return chore().catch(failed)
+    })
+  }
+
+  async #compareCopies(record: Node): Promise<void> {
+    const { store, engines } = this.#world
+    const [{ signal }, { id: node }] = [this.loop, record]
+    const before = [...store.view().spares()]
+    const inventory = { node, before, volumes: await engines.ask(node, 'listVolumes', {}, askWithinMs, signal) }
+    const gone = goneSpares(store.view(), inventory).map(({ id }): Op => ({ op: 'spare.forget', id }))
+    await this.loop.submit([...gone, ...foundOps(store.view(), inventory).slice(0, foundAtOnceMax)])
+    for (const note of measures(record) ? missingNotes(store.view(), inventory) : [])
+      await engines.ask(node, 'noteCopy', note, askWithinMs, signal)
+    for (const name of strayNotes(store.view(), inventory)) await engines.ask(node, 'removeVolume', { name }, askWithinMs, signal)
+  }
+
+  async #measure(node: string, bindings: readonly string[]): Promise<void> {
+    const { store, engines } = this.#world
+    const isAwaited = [...store.view().disks()].some(({ holds }) => holds.length > 0)
+    const question = { sources: bindings.map(sourceOf), clusters: lineageOf(store.view()), isAwaited }
+    const report = await engines.ask(node, 'measureData', question, askWithinMs, this.loop.signal)
+    await this.loop.submit(measuredOps(store.view(), node, bindings, report, store.time.now()))
+    // The node itself holds these tasks back, and cannot say why.
+    const waiting = report.fillers.length === 0 ? [] : [...store.view().tasksOfNode(node)]
+    await this.loop.submit(
+      waiting.flatMap((task) => {
+        const why = task.observed === 'preparing' ? holdWhy(store.view(), task, 'disk') : undefined
+        return why === undefined ? [] : explainOps(store.view(), task, why)
+      }),
+    )
+  }
+}
+
+function measures(node: Node): boolean {
+  return nodeLevelOf(node) >= disksLevel
+}

@@ -1,0 +1,76 @@
+/** Finds the data of earlier namespaces of one name, and gives it back. Pure. */
+
+import { SkeinError } from '../../../base/errors.js'
+import type { Answered } from '../../../control/manager/engines/engines.js'
+import { isFilesVolume } from '../../../model/files.js'
+import { ownerOfData, unscopedData } from '../../../model/volume.js'
+import type { EarlierData } from '../../../protocol/contract/namespaces.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { knowsDisks } from '../../../protocol/store/nouns/disk/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+
+/** Data on a node, under its full name. */
+interface Trace {
+  readonly name: string
+  readonly nodeName: string
+}
+
+/** What the tables know: measured volumes, and copies. */
+function recordedTraces(view: View): readonly Trace[] {
+  return [
+    ...[...view.disks()].flatMap(({ node, sizes }) =>
+      sizes.map(({ name }) => ({ name, nodeName: view.node(node)?.name ?? node })),
+    ),
+    ...[...view.spares()].flatMap(({ names, nodeName, isDropped }) =>
+      isDropped ? [] : names.map((name) => ({ name, nodeName })),
+    ),
+  ]
+}
+
+/** By the namespace's name, the data that no present namespace owns. */
+export function earlierData(
+  view: View,
+  answers: readonly Answered<'listVolumes'>[] = [],
+): ReadonlyMap<string, readonly EarlierData[]> {
+  const listed = answers.flatMap(({ node, answer }) => answer.map(({ name }) => ({ name, nodeName: node.name })))
+  const found = new Map<string, readonly EarlierData[]>()
+  for (const { name, nodeName } of [...listed, ...recordedTraces(view)]) {
+    const { namespace, namespaceId: id } = ownerOfData(name)
+    if (namespace === undefined || id === undefined || view.namespace(namespace)?.id === id) continue
+    const all = found.get(namespace) ?? []
+    const was = all.find((each) => each.id === id)
+    const [volumes, nodeNames] = [including(was?.volumes ?? [], unscopedData(name)), including(was?.nodeNames ?? [], nodeName)]
+    found.set(namespace, [...all.filter((each) => each !== was), { id, volumes, nodeNames }])
+  }
+  return found
+}
+
+function including(items: readonly string[], item: string): readonly string[] {
+  return items.includes(item) ? items : [...items, item].sort()
+}
+
+/**
+ * Binds each volume of the earlier namespace that only one engine has. A deploy asks about the others.
+ * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION
+ */
+export function adoptOps(view: View, answers: readonly Answered<'listVolumes'>[], namespace: string, id: string): readonly Op[] {
+  if (!knowsDisks(view))
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', 'adopt needs level 6; upgrade all managers first', { what: 'level' })
+  const ids =
+    earlierData(view, answers)
+      .get(namespace)
+      ?.map((each) => each.id) ?? []
+  if (!ids.includes(id)) {
+    const remedy = ids.length > 0 ? `choose one of ${ids.join(', ')}` : 'let its nodes join first'
+    const words = `namespace ${namespace}: no node that answers has data of an earlier one with the id ${id}; ${remedy}`
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'namespace', ref: id })
+  }
+  const own = answers.flatMap(({ node, answer }) =>
+    answer.flatMap(({ name, isOnNodeDisk }) =>
+      ownerOfData(name).namespaceId === id && isOnNodeDisk && !isFilesVolume(name) ? { name, node: node.id } : [],
+    ),
+  )
+  return own
+    .filter((one) => !own.some((other) => other !== one && other.name === one.name))
+    .map((one) => ({ op: 'volume.adopt', ...one }))
+}

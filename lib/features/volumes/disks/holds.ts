@@ -1,0 +1,41 @@
+/** Says why a task may not write on its node. Pure. */
+import { memory } from '../../../base/size-text.js'
+import type { WriteHold } from '../../../model/disk.js'
+import { namespaceOf } from '../../../model/namespace.js'
+import { isOneOff } from '../../../model/one-off.js'
+import type { Service } from '../../../model/service.js'
+import type { Task } from '../../../model/task.js'
+import { type NodeSizes, volumeBytesIn } from '../../../protocol/store/nouns/disk/queries.js'
+import { quotaOf } from '../../../protocol/store/nouns/namespace/quotas.js'
+import type { View } from '../../../protocol/store/view.js'
+
+/** Undefined unless the namespace is over its quota `volumeBytes`. */
+export function excessOf(view: View, namespace: string, disks?: readonly NodeSizes[]): string | undefined {
+  const limit = quotaOf(view, namespace, 'volumeBytes')
+  const used = limit === undefined ? 0 : volumeBytesIn(view, namespace, disks)
+  if (limit === undefined || used <= limit) return undefined
+  return `the volumes of namespace ${namespace} hold ${memory(used)}, and its quota volumeBytes is ${memory(limit)}`
+}
+
+/** Such a job may start over the quota, because it is the way to delete files. */
+export function mayCleanUp({ spec }: Service): boolean {
+  return isOneOff(spec) && spec.restart?.when === 'none'
+}
+
+export function remedyOf(cause: WriteHold['cause'], service: string): string {
+  const more = cause === 'quota' ? 'a larger quota' : 'more room'
+  return `delete files with \`skein service run ${service} -- rm …\`, remove a volume, or ask the cluster's admin for ${more}`
+}
+
+export function holdsOn(view: View, { node = '', service }: Task): readonly WriteHold[] {
+  return view.disk(node)?.holds.filter((hold) => hold.service === service) ?? []
+}
+
+/** Undefined if no hold of this cause applies. */
+export function holdWhy(view: View, task: Task, cause: WriteHold['cause']): string | undefined {
+  const service = view.service(task.service)
+  const isHeld = holdsOn(view, task).some((hold) => hold.cause === cause)
+  if (!isHeld || service === undefined) return undefined
+  const why = cause === 'quota' ? excessOf(view, namespaceOf(service)) : "its service was filling the node's disk"
+  return why && `${why}; ${remedyOf(cause, service.spec.name)}`
+}

@@ -1,0 +1,126 @@
+/** Finds namespaces over their quota, writers that filled a disk, and the data of earlier namespaces. Pure. */
+
+import { type Answer, askNode, askService, closed, headOf, recovered, unknown } from '../../../control/manager/problem-answer.js'
+import { type Facts, type Found, joined, type ProblemId } from '../../../control/manager/problem-facts.js'
+import { limits, listOf } from '../../../model/host-measures.js'
+import { namespaceOf, qualifiedName } from '../../../model/namespace.js'
+import type { Task } from '../../../model/task.js'
+import { dataWords } from '../../../model/volume.js'
+import { quotaOf } from '../../../protocol/store/nouns/namespace/quotas.js'
+import { homeOf, namespaceOfData } from '../../../protocol/store/nouns/volume/queries.js'
+import { earlierData } from './earlier.js'
+import { excessOf, holdsOn, remedyOf } from './holds.js'
+import { bindingsByNode } from './sizes.js'
+
+export function* findDisks({ view }: Facts): Generator<Found> {
+  const holds = [...view.disks()].flatMap(({ node, holds }) =>
+    holds.flatMap(({ service: id, cause }) => {
+      const service = view.service(id)
+      return service === undefined ? [] : { node, cause, service }
+    }),
+  )
+  for (const { node, service } of holds.filter(({ cause }) => cause === 'disk'))
+    yield {
+      id: fillerProblemId(service.id, node),
+      kind: 'volume',
+      severity: 'critical',
+      title: `${qualifiedName(service, service.spec.name)} was filling the disk of ${view.node(node)?.name ?? node}`,
+      detail: 'its task was killed, and the next one there waits for room',
+      remedy: remedyOf('disk', service.spec.name),
+      scope: namespaceOf(service),
+      service: service.id,
+    }
+  for (const { name } of view.namespaces()) {
+    const excess = excessOf(view, name)
+    if (excess === undefined) continue
+    const stopped = holds.flatMap(({ cause, service }) =>
+      cause === 'quota' && service.namespace === name ? service.spec.name : [],
+    )
+    yield {
+      id: quotaProblemId(name),
+      kind: 'volume',
+      severity: 'warning',
+      title: `Namespace ${name} is over its quota volumeBytes`,
+      detail: joined(excess, stopped.length > 0 && `stopped: ${listOf([...new Set(stopped)])}`),
+      remedy: remedyOf('quota', (stopped.length === 1 && stopped[0]) || 'SERVICE'),
+      scope: name,
+    }
+  }
+}
+
+export function endOfFiller(facts: Facts, subject: string): Answer {
+  const [node, service] = headOf(subject)
+  const freeBytes = facts.load(node)?.diskFreeBytes ?? 0
+  const answer =
+    freeBytes > limits.diskFreeBytes.stop
+      ? recovered
+      : closed('its tasks may start again, but the disk is not known to have room')
+  return askService(facts, service, () => askNode(facts, node, () => answer))
+}
+
+export function endOfQuota({ view }: Facts, namespace: string): Answer {
+  return quotaOf(view, namespace, 'volumeBytes') === undefined ? closed('the quota or its namespace was removed') : recovered
+}
+
+export function endOfUnmeasured(facts: Facts, name: string): Answer {
+  const { view } = facts
+  const node = homeOf(view, name)?.node
+  if (node === undefined) return closed('the data was removed')
+  if (view.disk(node)?.sizes.some((size) => size.name === name)) return recovered
+  if (quotaOf(view, namespaceOfData(view, name), 'volumeBytes') === undefined) return closed('the quota was removed')
+  return askNode(facts, node, () => unknown('no size has been reported'))
+}
+
+/** A quota counts data without a size as empty. */
+export function* findUnmeasured({ view }: Facts): Generator<Found> {
+  for (const [id, names] of bindingsByNode(view)) {
+    const node = view.node(id)
+    const measured = new Set(view.disk(id)?.sizes.map(({ name }) => name))
+    for (const name of node?.state === 'ready' ? names.filter((each) => !measured.has(each)) : []) {
+      const scope = namespaceOfData(view, name)
+      if (quotaOf(view, scope, 'volumeBytes') === undefined || view.volume(name)?.awaits === 'creation') continue
+      yield {
+        id: `volume/${name}/unmeasured`,
+        kind: 'volume',
+        severity: 'warning',
+        title: `The quota volumeBytes of namespace ${scope} does not count the ${dataWords(name)}`,
+        detail: `${node?.name} reports no size for it`,
+        remedy: 'check that the data exists, and that the peer there is upgraded, may read the data, and has the program du',
+        scope,
+        // The first walk of a large volume takes minutes.
+        graceMs: 300_000,
+      }
+    }
+  }
+}
+
+/** The problems that explain why a task waits, or was stopped. */
+export function holdProblemIds({ view }: Facts, task: Task): readonly string[] {
+  return holdsOn(view, task).map(({ cause }) =>
+    cause === 'disk' ? fillerProblemId(task.service, task.node ?? '') : quotaProblemId(namespaceOf(task)),
+  )
+}
+
+function fillerProblemId(service: string, node: string): ProblemId {
+  return `disk/${node}/${service}`
+}
+
+function quotaProblemId(namespace: string): ProblemId {
+  return `volumeBytes/${namespace}`
+}
+
+/** These are problems of the cluster, because the present namespace of that name may be a stranger's. */
+export function* findEarlierData({ view }: Facts): Generator<Found> {
+  for (const [name, all] of earlierData(view))
+    for (const { id, volumes, nodeNames } of all)
+      yield {
+        id: `namespace/${name}/${id}`,
+        kind: 'volume',
+        severity: 'warning',
+        title: `An earlier namespace ${name} has left data on ${listOf(nodeNames)}`,
+        detail: listOf(volumes),
+        remedy: `${view.namespace(name) ? 'remove the present namespace, and ' : ''}give the data back with skein namespace create ${name} --adopt ${id}; or delete it with skein volume rm and skein volume discard`,
+        // The sizes of a namespace that was just removed outlast it by a moment.
+        graceMs: 70_000,
+      }
+}

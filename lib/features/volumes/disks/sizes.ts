@@ -1,0 +1,131 @@
+/** Turns a node's report into recorded sizes, and stops the writers whose data grows over their namespace's quota. Pure. */
+
+import { isMeantToRun } from '../../../control/orchestrator/task-facts.js'
+import type { DataSize, WriteHold } from '../../../model/disk.js'
+import { namespaceOf } from '../../../model/namespace.js'
+import { isTerminal, type Task, taskId } from '../../../model/task.js'
+import { isPath, sourceOf, waitsForData } from '../../../model/volume.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { quotaOf } from '../../../protocol/store/nouns/namespace/quotas.js'
+import { occupantOf } from '../../../protocol/store/nouns/transfer/queries.js'
+import { dataOfTask, homeOf, namespaceOfData } from '../../../protocol/store/nouns/volume/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import type { DiskReport } from '../../../runtime/drivers/engine-disk.js'
+import { excessOf, mayCleanUp } from './holds.js'
+
+interface Reading extends DataSize {
+  readonly writers: readonly string[]
+  readonly idleTasks: readonly string[]
+  /** What the tables have. */
+  readonly was: { readonly sizeBytes: number; readonly atMs: number } | undefined
+}
+
+/** Without a quota, smaller changes are not worth an entry in the log. */
+const notedShare = 0.01
+/** A new volume takes some blocks before anything is written. */
+const emptyBytes = 64 * 1_024
+/** A first size is growth only for a service this young. Older data gets a first size after a move, or a restore of the cluster. */
+const youngMs = 120_000
+
+/** By node, the names of the bindings that have data there. */
+export function bindingsByNode(view: View): ReadonlyMap<string, readonly string[]> {
+  const names = new Map<string, string[]>()
+  for (const { name, hasData } of view.volumes()) {
+    const node = hasData ? homeOf(view, name)?.node : undefined
+    if (node !== undefined && !names.get(node)?.push(name)) names.set(node, [name])
+  }
+  return names
+}
+
+/** @param bindings Those about which the node was asked. */
+export function measuredOps(
+  view: View,
+  node: string,
+  bindings: readonly string[],
+  report: DiskReport,
+  nowMs: number,
+): readonly Op[] {
+  const { sizes = [], holds: oldHolds = [] } = view.disk(node) ?? {}
+  const readings = readingsOf(view, node, bindings, report)
+  const disks = [...[...view.disks()].filter((disk) => disk.node !== node), { node, sizes: readings }]
+  const excesses = new Map<string, string | undefined>()
+  const excessIn = (namespace: string): string | undefined =>
+    (excesses.has(namespace) ? excesses : excesses.set(namespace, excessOf(view, namespace, disks))).get(namespace)
+  const grown = readings.filter(
+    ({ name, sizeBytes, was }) => sizeBytes > (was?.sizeBytes ?? emptyBytes) && excessIn(namespaceOfData(view, name)),
+  )
+  const { held, ops } = stopWriters(view, node, grown, excessIn, nowMs)
+  const stillHeld = oldHolds.filter(
+    ({ service, cause }) => cause === 'quota' && excessIn(namespaceOf(view.service(service) ?? {})),
+  )
+  const holds = [
+    ...[...new Set([...stillHeld.map(({ service }) => service), ...held])].map(
+      (service): WriteHold => ({ service, cause: 'quota' }),
+    ),
+    ...[...new Set(report.fillers)].flatMap((service): WriteHold[] =>
+      view.service(service) ? [{ service, cause: 'disk' }] : [],
+    ),
+  ]
+  const changed = readings.filter((reading) => isWorthNoting(view, reading)).map(({ name, sizeBytes }) => ({ name, sizeBytes }))
+  const present = new Set(readings.map(({ name }) => name))
+  const gone = sizes.flatMap(({ name }) => (present.has(name) ? [] : name))
+  const isSame = changed.length + gone.length === 0 && JSON.stringify(holds) === JSON.stringify(oldHolds)
+  return isSame ? ops : [{ op: 'disk.measured', node, changed, gone, holds }, ...ops]
+}
+
+/** An unknown size keeps its recorded value. What a transfer writes or has left is a spare copy, and no volume. */
+function readingsOf(view: View, node: string, bindings: readonly string[], { data }: DiskReport): readonly Reading[] {
+  const recorded = new Map(view.disk(node)?.sizes.map((size) => [size.name, size]))
+  const bySource = new Map<string, string[]>()
+  for (const name of bindings) if (!bySource.get(sourceOf(name))?.push(name)) bySource.set(sourceOf(name), [name])
+  return data.flatMap(({ source, sizeBytes: measured, writers, idleTasks = [] }) => {
+    const names = bySource.get(source) ?? (isPath(source) || occupantOf(view, node, source) ? [] : [source])
+    return names.flatMap((name) => {
+      const was = recorded.get(name)
+      const sizeBytes = measured ?? was?.sizeBytes
+      return sizeBytes === undefined ? [] : { name, sizeBytes, writers, idleTasks, was }
+    })
+  })
+}
+
+function isWorthNoting(view: View, { name, sizeBytes, was }: Reading): boolean {
+  const share = quotaOf(view, namespaceOfData(view, name), 'volumeBytes') === undefined ? notedShare : 0
+  return was === undefined || Math.abs(sizeBytes - was.sizeBytes) > share * was.sizeBytes
+}
+
+/** Ended tasks count too, because a short job may never run while its node is asked. */
+function stopWriters(
+  view: View,
+  node: string,
+  grown: readonly Reading[],
+  excessIn: (namespace: string) => string | undefined,
+  nowMs: number,
+) {
+  const held = new Set<string>()
+  const ops: Op[] = []
+  for (const task of grown.length === 0 ? [] : view.tasksOfNode(node)) {
+    const [service, own] = [view.service(task.service), grown.filter((reading) => mayHaveWritten(view, task, reading, nowMs))]
+    if (service === undefined || own.length === 0) continue
+    if (!mayCleanUp(service)) held.add(service.id)
+    else {
+      // Growth from before the job's start is not its own.
+      if (task.observed !== 'running' || own.every(({ was }) => task.observedAtMs >= (was?.atMs ?? 0))) continue
+      const message = `was stopped because ${excessIn(namespaceOf(service))}`
+      ops.push({ op: 'tasks.observe', updates: [{ task: task.handle, state: 'failed', message }] })
+    }
+    if (isMeantToRun(task) && !isTerminal(task.observed) && !waitsForData(task.message))
+      ops.push({ op: 'tasks.desire', tasks: [task.handle], desired: 'shutdown' })
+  }
+  return { held, ops }
+}
+
+function mayHaveWritten(view: View, task: Task, { name, writers, idleTasks, was }: Reading, nowMs: number): boolean {
+  if (idleTasks.includes(taskId(task))) return false
+  if (was === undefined && nowMs - (view.service(task.service)?.createdAtMs ?? 0) > youngMs) return false
+  if (namespaceOf(task) !== namespaceOfData(view, name)) return false
+  if (isTerminal(task.observed) && task.observedAtMs < (was?.atMs ?? 0)) return false
+  return (
+    writers.includes(task.service) ||
+    dataOfTask(view, task).some(({ source, isWritten }) => isWritten && source === sourceOf(name))
+  )
+}

@@ -1,0 +1,284 @@
+/** The verbs about volumes. They combine the replicated bindings with what the engines have. */
+
+import { SkeinError } from '../../base/errors.js'
+import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
+import type { ControlWorld } from '../../control/manager/api/world.js'
+import type { Writer } from '../../control/manager/api/writer.js'
+import { figuresOfData } from '../../control/orchestrator/volumes/figures.js'
+import { holdsCopy } from '../../model/copy-volume.js'
+import { engineDriverOf } from '../../model/driver-status.js'
+import { volumeNameForm } from '../../model/mount.js'
+import { inNamespace, namespaceOf, type Sight, sees } from '../../model/namespace.js'
+import { newServiceSpec } from '../../model/new-spec.js'
+import { isTerminal } from '../../model/task.js'
+import {
+  clusterLabel,
+  dataOf,
+  dataWords,
+  isCalled,
+  isPath,
+  isRelative,
+  scopedData,
+  shellName,
+  sourceOf,
+  unscopedData,
+  volumesOf,
+} from '../../model/volume.js'
+import type { Volume, VolumeCopy, volumeVerbs } from '../../protocol/contract/volumes.js'
+import type { Op } from '../../protocol/store/command.js'
+import { findNode } from '../../protocol/store/index.js'
+import { scopedIn } from '../../protocol/store/nouns/namespace/queries.js'
+import { refuseOverQuota } from '../../protocol/store/nouns/namespace/quotas.js'
+import { unboundVolumesIn } from '../../protocol/store/nouns/namespace/volume-count.js'
+import { refuseBusy } from '../../protocol/store/nouns/transfer/ends.js'
+import { boundVolumesOfTask, hasMarks, homeOf, namespaceOfData } from '../../protocol/store/nouns/volume/queries.js'
+import type { View } from '../../protocol/store/view.js'
+import { isDescribed, knownCopies } from './disks/copies.js'
+import { admitTask } from './transfers/admit.js'
+import { adoptVolumes, plannedIn } from './transfers/adopt.js'
+import { type BindOp, rebindOps } from './transfers/rebind.js'
+import { reserveOps } from './transfers/reserve.js'
+import { checkedOps, keptOps, releasedCopy } from './transfers/sent-files.js'
+import { mayBeSame } from './transfers/verdict.js'
+
+/** An engine that takes longer is left out of the list. */
+export const listWithinMs = 5_000
+
+type VolumeWorld = Pick<ControlWorld, 'store' | 'engines' | 'clock'>
+
+export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Handlers<keyof typeof volumeVerbs> {
+  const view = () => world.store.view()
+  return {
+    'volumes.list': async (_params, context) => {
+      const items = (await listVolumes(world)).filter((volume) => sees(context, volume)).map(shown)
+      return { items, version: view().version, stale: false }
+    },
+    'volumes.get': async ({ name }, context) => shown(await findVolume(world, bindingNamed(view(), context, name))),
+    'volumes.remove': ({ name: given, force }, context) =>
+      once(context, async () => {
+        const volume = await findVolume(world, bindingNamed(view(), context, given))
+        const { name } = volume
+        if (isRelative(given)) {
+          const words = `${given} may be another stack's folder; to remove it, give its full name ${shellName(name)}`
+          throw new SkeinError('ERR_SKEIN_AMBIGUOUS', words, { kind: 'volume', ref: given, candidates: [unscopedData(name)] })
+        }
+        refuseBusy(view(), [name])
+        const isReached = !(await isLost(world, volume))
+        // What a move has kept may be all that is left of a lost volume.
+        const sources = [...view().spares()].filter(
+          ({ kind, names }) => isReached && kind === 'source' && names.every((each) => each === name),
+        )
+        if (isReached) await deleteData(world, volume, context)
+        else if (!force) {
+          throw new SkeinError('ERR_SKEIN_PRECONDITION', lostWords(view(), shown(volume)), { what: 'node is down' })
+        }
+        await submit([...sources.map(({ id }): Op => ({ op: 'spare.release', id })), { op: 'volume.forget', name }], context)
+      }),
+    'volumes.bind': async ({ name: given, node, empty }, context) => {
+      const name = bindingNamed(view(), context, given)
+      await once(context, async () => {
+        const isCounted = view().volume(name) !== undefined || unboundVolumesIn(view(), context.namespace).has(name)
+        refuseOverQuota(view(), context.namespace, 'volumes', { subject: dataWords(name), more: Number(!isCounted) })
+        const bind = await bindingFor(world, name, node, { empty })
+        await submit(rebindOps(view(), bind), context)
+      })
+      return shown(await findVolume(world, name))
+    },
+    'volumes.reserve': async ({ specs }, context) => {
+      const planned = specs.map((spec) => {
+        const was = view().serviceByName(spec.name, context.namespace)
+        return plannedIn(view(), context.namespace, was?.id ?? '', newServiceSpec(spec, was?.spec))
+      })
+      const adopted = await adoptVolumes(view(), world.engines, planned)
+      const ops = hasMarks(view()) ? [...adopted, ...reserveOps(view(), planned, adopted)] : adopted
+      if (ops.length > 0) await submit(ops, context)
+      return null
+    },
+    'files.report': async ({ ref, task: id, report }, context) => {
+      const [task, node] = [view().taskById(id), view().node(ref)]
+      if (task?.node !== ref || node === undefined) return null
+      const released = report.type === 'unchanged' ? releasedCopy(view(), task, node, report.copy) : undefined
+      const ops =
+        report.type === 'unchanged'
+          ? (released?.names ?? []).map((name) => ({ op: 'volume.forget', name }) as const)
+          : report.type === 'checked'
+            ? checkedOps(view(), task, node, report)
+            : keptOps(view(), task, node, report)
+      if (ops.length > 0) await submit(ops, { ...context, principal: { ...context.principal, name: '' } })
+      // A copy that stays behind does no harm.
+      if (released !== undefined) await world.engines.askAll([node], 'removeVolume', { name: released.volume }, listWithinMs)
+      return null
+    },
+    'volumes.admit': async (params, context) => {
+      const { admission, ops } = await admitTask(world, params)
+      if (ops.length > 0) await submit(ops, { ...context, principal: { ...context.principal, name: '' } })
+      return admission
+    },
+  }
+}
+
+/**
+ * The name of the binding that the caller means. A path alone stands for its binding, if it has only one.
+ * @throws {SkeinError} ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_NOT_FOUND
+ */
+export function bindingNamed(view: View, { namespace }: Sight, given: string): string {
+  const name = scopedData(scopedIn(view, namespace), given)
+  const isOwn = (each: string): boolean => namespaceOfData(view, each) === namespace
+  const isExact = !(isPath(given) || isRelative(given)) || view.volume(name) !== undefined
+  const bound = isExact ? [] : [...view.volumes()].map((each) => each.name).filter((each) => isCalled(each, given) && isOwn(each))
+  if (!isOwn(bound[0] ?? name)) throw noSuchVolume(given, given)
+  if (bound.length <= 1) return bound[0] ?? name
+  const names = bound.map(unscopedData)
+  const words = `${given} is bound for several slots; name one of ${names.slice(0, 10).join(', ')}`
+  throw new SkeinError('ERR_SKEIN_AMBIGUOUS', words, { kind: 'volume', ref: given, candidates: names.slice(0, 10) })
+}
+
+/** Until here a volume has the name of its binding. */
+function shown(volume: Volume): Volume {
+  return volume.namespace === undefined ? volume : { ...volume, name: unscopedData(volume.name) }
+}
+
+/**
+ * The tables do not know the volumes of global services, so the engines are asked.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION
+ */
+export async function refuseUnboundVolumes(world: VolumeWorld, namespace: string): Promise<void> {
+  const left = (await listVolumes(world)).filter((volume) => volume.namespace === namespace).map((volume) => shown(volume).name)
+  if (left.length === 0) return
+  const words = `namespace ${namespace} is not empty (volumes: ${left.slice(0, 5).join(', ')}); its deployers or the cluster's admin can remove those`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'namespace is not empty' })
+}
+
+function lostWords(view: View, { name, node = '', nodeName }: Volume): string {
+  const record = view.node(node)
+  return record?.state === 'ready' && engineDriverOf(record) === undefined
+    ? `volume ${name} is on ${nodeName}, where no driver can delete it; delete the data yourself, then forget it with --force`
+    : `volume ${name} is on ${nodeName}, which is down or gone; bring the node back, or give up the data with --force`
+}
+
+/** A node without tasks may stay `degraded` for long, so what counts is whether its engine answers. */
+async function isLost({ store, engines }: VolumeWorld, { name, node, services, copies }: Volume): Promise<boolean> {
+  if (node === undefined || copies.some((copy) => copy.node === node)) return false
+  const view = store.view()
+  const record = view.node(node)
+  if (record === undefined || record.state === 'down') return true
+  if (services.length === 0 && engineDriverOf(record) === undefined) return true
+  // A slow engine must not cost a running task its binding.
+  if ([...view.tasksOfNode(node)].some((task) => task.observed === 'running' && boundVolumesOfTask(view, task).includes(name)))
+    return false
+  return (await engines.askAll([record], 'listVolumes', {}, listWithinMs / 2)).length === 0
+}
+
+/** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION */
+async function bindingFor(
+  { store, engines }: VolumeWorld,
+  name: string,
+  ref: string,
+  { empty }: { readonly empty: boolean },
+): Promise<BindOp> {
+  const { id: node, name: nodeName } = findNode(store.view(), ref)
+  const isKnown = store.view().volume(name) !== undefined || usersByVolume(store.view()).has(name)
+  if (!isKnown && !volumeNameForm.test(name)) throw noSuchVolume(name)
+  const [finding] = await engines.ask(node, 'inspectData', { sources: [sourceOf(name)] }, listWithinMs)
+  const bind = { op: 'volume.bind', name, node, hasData: true } as const
+  if (finding === undefined || finding.state === 'missing') {
+    if (empty) return { ...bind, awaits: 'creation' }
+    const words = `${nodeName} lacks the ${dataWords(name)}; copy the data there first, or accept a fresh start with --empty`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is missing' })
+  }
+  if (finding.state === 'unknown') return empty ? { ...bind, awaits: 'creation' } : bind
+  // Choosing a copy does not accept a second writer. Binding the same copy again does.
+  const isConfirmed = homeOf(store.view(), name)?.node === node && mayBeSame(store.view().volume(name)?.mark, finding.mark)
+  return { ...bind, mark: finding.mark, ...(!isConfirmed && { awaits: 'writers' }) }
+}
+
+/** A bound volume is deleted only on its own node. A volume of the same name elsewhere holds other data. A directory stays. */
+async function deleteData(
+  { store, engines }: VolumeWorld,
+  { name, node, services, copies }: Volume,
+  { deadlineMs }: CallContext,
+): Promise<void> {
+  if (services.length > 0) {
+    const words = `volume ${unscopedData(name)} is used by ${services.slice(0, 10).join(', ')}; update or remove those services first`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is used' })
+  }
+  const source = sourceOf(name)
+  const view = store.view()
+  // Several slots on one node share a copy of sent files, which goes with the last of them.
+  const isShared = (other: string): boolean => other !== name && sourceOf(other) === source && homeOf(view, other)?.node === node
+  if (isPath(source) || (isPath(name) && [...view.volumes()].some((other) => isShared(other.name)))) return
+  const nodes = node === undefined ? copies.map((copy) => copy.node) : [node]
+  await Promise.all(nodes.map((each) => engines.ask(each, 'removeVolume', { name: source }, deadlineMs)))
+}
+
+async function findVolume(world: VolumeWorld, name: string): Promise<Volume> {
+  const volume = (await listVolumes(world)).find((each) => each.name === name)
+  if (volume !== undefined) return volume
+  throw noSuchVolume(name)
+}
+
+function noSuchVolume(binding: string, ref = unscopedData(binding)): SkeinError<'ERR_SKEIN_NOT_FOUND'> {
+  return new SkeinError('ERR_SKEIN_NOT_FOUND', `volume ${ref}: there is none; see the list of volumes`, { kind: 'volume', ref })
+}
+
+/** Leaves out the engines' volumes that neither the cluster nor one that it was restored from has created or adopted. */
+async function listVolumes({ store, engines, clock }: VolumeWorld): Promise<readonly Volume[]> {
+  const knownBefore = knownCopies(store.view())
+  const answers = await engines.askAll(engines.nodes(), 'listVolumes', {}, listWithinMs)
+  const view = store.view()
+  const known = new Set([...knownBefore, ...knownCopies(view)])
+  const copies = new Map<string, VolumeCopy[]>([...view.volumes()].map(({ name }) => [name, []]))
+  // A copy of sent files is listed under its bindings, if it has any.
+  const ofPaths = new Set([...copies.keys()].filter(isPath).map(sourceOf))
+  for (const { node, answer } of answers) {
+    for (const { name, driver, mountpoint, labels, isOurs, isOnNodeDisk } of answer.filter((each) => !ofPaths.has(each.name))) {
+      const home = homeOf(view, name)
+      const isAdopted = home === undefined ? view.volume(name) !== undefined && !isOnNodeDisk : home.node === node.id
+      const isInherited = view.volume(name) === undefined && view.cluster?.restoredFrom?.includes(labels[clusterLabel] ?? '')
+      // A copy without a record and a note may be incomplete, so only an operator can judge it.
+      if ((!isOurs && !isAdopted && !isInherited) || (holdsCopy(name) && isDescribed(known, name, answer))) continue
+      if (!copies.has(name)) copies.set(name, [])
+      copies.get(name)?.push({ node: node.id, nodeName: node.name, driver, mountpoint, labels })
+    }
+  }
+  const users = usersByVolume(view)
+  const figuresOf = figuresOfData(view, clock.wallMs())
+  return [...copies.keys()].sort().map((name) => {
+    const { node, nodeName } = homeOf(view, name) ?? {}
+    const services = [...(users.get(name) ?? [])].sort()
+    return {
+      name,
+      ...inNamespace(namespaceOfData(view, name)),
+      node,
+      nodeName,
+      services,
+      copies: copies.get(name) ?? [],
+      ...(view.volume(name)?.isUnchanged && { isUnchanged: true }),
+      ...figuresOf(name),
+    }
+  })
+}
+
+/** A service uses the volumes of the slots that it keeps and of its tasks that still stop. Scaled to 0, it keeps those of slot 1. */
+function usersByVolume(view: View): ReadonlyMap<string, ReadonlySet<string>> {
+  const users = new Map<string, Set<string>>()
+  const add = (service: string, specVersion: number, slot: number): void => {
+    const spec = view.spec(service, specVersion)
+    if (spec === undefined) return
+    const paths = dataOf(spec, service, slot).flatMap(({ name, binds }) => (binds && isPath(name) ? [name] : []))
+    for (const name of [...volumesOf(spec, service, slot), ...paths]) {
+      const namespace = namespaceOf(spec.task)
+      const user = namespaceOfData(view, name) === namespace ? spec.name : `${namespace}/${spec.name}`
+      users.set(name, (users.get(name) ?? new Set<string>()).add(user))
+    }
+  }
+  for (const { id, specVersion, spec, previous } of view.services()) {
+    if (spec.task.mounts === undefined && previous?.task.mounts === undefined) continue
+    add(id, specVersion, 1)
+    for (const task of view.tasksOfService(id)) {
+      if (!isTerminal(task.observed)) add(id, task.specVersion, task.slot)
+      else if (task.desired !== 'remove') add(id, specVersion, task.slot)
+    }
+  }
+  return users
+}

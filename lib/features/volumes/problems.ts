@@ -1,0 +1,152 @@
+/** Finds the problems of volumes and their copies. Pure. */
+
+import { type Answer, closed, recovered, unknown } from '../../control/manager/problem-answer.js'
+import { type Facts, type Found, joined, nodeProblemId } from '../../control/manager/problem-facts.js'
+import { overdueCopies, type Schedule, schedulesOf } from '../../control/orchestrator/volumes/schedules.js'
+import { endsOf } from '../../control/orchestrator/volumes/work.js'
+import { listOf } from '../../model/host-measures.js'
+import { namespaceOf } from '../../model/namespace.js'
+import { ageText, coversNames, isActive, sharesName, type Transfer } from '../../model/transfer.js'
+import { dataWords, shellName } from '../../model/volume.js'
+import { activeTransferOf, copiesOf, newestGoodCopyOf, nodeOfSpare } from '../../protocol/store/nouns/transfer/queries.js'
+import { homeOf, namespaceOfData } from '../../protocol/store/nouns/volume/queries.js'
+import { endOfFiller, endOfQuota, endOfUnmeasured, findDisks, findEarlierData, findUnmeasured } from './disks/problems.js'
+
+/** The person who asked for a move or a restore has seen its failure, so it is listed only this long. */
+const failedTransferMs = 600_000
+/** A move may wait for weeks behind a manual canary. A wait for a sibling's restart is mostly over within this time. */
+const heldTransferMs = 5_000
+
+export const volumeProblems = {
+  finders: [findTransfers, findVolumes, findDisks, findUnmeasured, findEarlierData],
+  endings: {
+    volume: endOfVolume,
+    copies: endOfCopies,
+    disk: endOfFiller,
+    volumeBytes: endOfQuota,
+    namespace: () => closed('the data was adopted or deleted, or its node was removed'),
+  },
+}
+
+function* findTransfers(facts: Facts): Generator<Found> {
+  const transfers = [...facts.view.transfers()]
+  const schedules = schedulesOf(facts.view)
+  const explained = new Set<string>()
+  for (const transfer of transfers) {
+    const isSuperseded = (later: Transfer): boolean =>
+      later.startedAtMs > transfer.startedAtMs &&
+      (transfer.kind === 'copy' ? coversNames : sharesName)(later, transfer) &&
+      (transfer.kind === 'copy' ? later.kind === 'copy' && later.phase === 'done' : later.kind !== 'copy')
+    const problem = ofTransfer(facts, transfer, schedules)
+    if (problem === undefined || transfers.some(isSuperseded)) continue
+    if (problem.kind === 'copies') for (const name of transfer.names) explained.add(name)
+    yield problem
+  }
+  for (const [name, schedule] of overdueCopies(facts.view, facts.wallMs))
+    if (!explained.has(name)) yield ofOverdue(facts, name, schedule)
+}
+
+function ofOverdue({ view, nowMs }: Facts, name: string, { service, node }: Schedule): Found {
+  const transfer = activeTransferOf(view, [name])
+  return {
+    id: `copies/${name}/overdue`,
+    kind: 'copies',
+    severity: 'warning',
+    title: `The scheduled copy of the ${dataWords(name)}${service.namespace ? ` in namespace ${service.namespace}` : ''} is overdue`,
+    detail: joined(newestCopyWords(view, name, nowMs), transfer && `a ${transfer.kind} is under way`, transfer?.reason),
+    remedy: transfer ? 'see skein volume transfers' : `run skein volume copy ${shellName(name)}`,
+    scope: namespaceOf(service),
+    service: service.id,
+    causes: [nodeProblemId(node), `copies/${name}/away`],
+  }
+}
+
+function newestCopyWords(view: Facts['view'], name: string, nowMs: number): string {
+  const newest = newestGoodCopyOf(view, name)
+  return newest === undefined ? 'there is no copy' : `the newest copy is ${ageText(nowMs - newest.atMs)} old`
+}
+
+function ofTransfer({ view, nowMs }: Facts, transfer: Transfer, schedules: readonly Schedule[]): Found | undefined {
+  const { kind, phase, names, to, reason, phaseAtMs, scheduledAtMs } = transfer
+  const [name = ''] = names
+  const data = `${dataWords(name)}${transfer.namespace === undefined ? '' : ` in namespace ${transfer.namespace}`}`
+  const common = { severity: 'warning', scope: namespaceOf(transfer), sinceMs: phaseAtMs, detail: reason } as const
+  if (scheduledAtMs !== undefined) {
+    const service = phase === 'failed' ? schedules.find((each) => coversNames(transfer, each))?.service : undefined
+    if (service === undefined) return undefined
+    return {
+      ...common,
+      id: `copies/${name}`,
+      kind: 'copies',
+      title: `The scheduled copy of the ${data} has failed`,
+      detail: joined(reason, newestCopyWords(view, name, nowMs)),
+      remedy: `mend that, then run skein volume copy ${shellName(name)}`,
+      service: service.id,
+    }
+  }
+  const volume = { ...common, id: `volume/${name}/${kind}`, kind: 'volume', remedy: 'see skein volume transfers' } as const
+  if (phase === 'failed' && nowMs - phaseAtMs < failedTransferMs)
+    return {
+      ...volume,
+      title: `The ${kind} of the ${data} to ${to.nodeName} has failed`,
+      remedy: 'mend that, and repeat the command',
+    }
+  const absent = endsOf(transfer).filter(({ node }) => view.node(node)?.state === 'down')
+  if (!isActive(transfer)) return undefined
+  if (absent.length === 0) {
+    const isHeld = phase === 'copying' && reason.startsWith('waits') && nowMs - phaseAtMs >= heldTransferMs
+    if (!isHeld || !schedules.some((each) => sharesName(each, transfer))) return undefined
+    return { ...volume, title: `The ${kind} of the ${data} to ${to.nodeName} waits, and holds up its scheduled copies` }
+  }
+  const causes = absent.map(({ node }) => nodeProblemId(node))
+  return { ...volume, title: `The ${kind} of the ${data} to ${to.nodeName} waits`, sinceMs: undefined, causes }
+}
+
+function newestTransfer({ view }: Facts, name: string, kind: string): Transfer | undefined {
+  const all = [...view.transfers()].filter((each) => each.kind === kind && each.names.includes(name))
+  return all.sort((a, b) => a.startedAtMs - b.startedAtMs).at(-1)
+}
+
+function endOfVolume(facts: Facts, subject: string): Answer {
+  // The name of a directory has slashes too.
+  const [, name = '', kind = ''] = /^(.*)\/(\w+)$/s.exec(subject) ?? []
+  if (kind === 'unmeasured') return endOfUnmeasured(facts, name)
+  const transfer = newestTransfer(facts, name, kind)
+  if (transfer?.phase === 'done') return recovered
+  if (transfer !== undefined && isActive(transfer)) return unknown(`a ${kind} is under way`)
+  return closed(`the ${kind} was ${transfer?.phase === 'cancelled' ? 'cancelled' : 'not repeated'}`)
+}
+
+function endOfCopies(facts: Facts, subject: string, sinceMs: number): Answer {
+  const { view } = facts
+  const name = view.volume(subject) ? subject : subject.replace(/\/(away|overdue)$/, '')
+  if (homeOf(view, name) === undefined) return closed('the data was removed')
+  if (subject === `${name}/away`) return copiesOf(view, name).length > 0 ? recovered : closed('its copies were removed')
+  const copy = newestTransfer(facts, name, 'copy')
+  const copiedAtMs = copy?.phase === 'done' ? copy.phaseAtMs : (newestGoodCopyOf(view, name)?.atMs ?? 0)
+  if (copiedAtMs >= sinceMs) return recovered
+  if (!schedulesOf(view).some(({ names }) => names.includes(name))) return closed('the data no longer has a schedule')
+  if (copy === undefined || copy.phase === 'done') return closed('by the present schedule, no copy is due')
+  return unknown('no copy has succeeded since', subject === name ? undefined : `copies/${name}`)
+}
+
+/** Finds data whose copies are all out of reach. */
+function* findVolumes({ view }: Facts): Generator<Found> {
+  const copied = new Set([...view.spares()].flatMap(({ kind, names }) => (kind === 'copy' ? names : [])))
+  for (const name of copied) {
+    const [home, copies] = [homeOf(view, name), copiesOf(view, name)]
+    const holders = copies.map((copy) => nodeOfSpare(view, copy))
+    if (home === undefined || copies.length === 0 || holders.some((node) => node !== undefined && node.state !== 'down')) continue
+    const scope = namespaceOfData(view, name)
+    yield {
+      id: `copies/${name}/away`,
+      kind: 'copies',
+      severity: 'warning',
+      title: `No copy of the ${dataWords(name)} can be reached`,
+      detail: `the copies are on ${listOf([...new Set(copies.map(({ nodeName }) => nodeName))])}`,
+      remedy: `run skein volume copy ${shellName(name)}`,
+      scope,
+      causes: holders.flatMap((node) => (node === undefined ? [] : nodeProblemId(node.id))),
+    }
+  }
+}

@@ -1,0 +1,122 @@
+/** The part of `volumes` that moves, copies and restores data. */
+import { SkeinError } from '../../base/errors.js'
+import { pause } from '../../base/pause.js'
+import { retryClassOf } from '../../base/retry.js'
+import type { Calls } from '../../control/client/calls.js'
+import { undoWords } from '../../model/restore.js'
+import { shellName } from '../../model/volume.js'
+import type { Call } from '../../protocol/contract/call.js'
+import { headOf, signalOf } from '../../protocol/contract/call-options.js'
+import type { TransferCall, VolumeTransfer, VolumeTransfers } from '../../protocol/contract/transfers.js'
+
+/** The engines are asked before a transfer begins, which may start containers. */
+export const beginWithinMs = 120_000
+const pollMs = 200
+
+export function transfersOver(calls: Calls): VolumeTransfers {
+  const { call } = calls
+  const begin = async (
+    name: string,
+    o: TransferCall | undefined,
+    own: readonly string[],
+    act: (head: Call) => Promise<VolumeTransfer | null>,
+  ) => {
+    const { requestId } = headOf(name, o, ['wait', 'onProgress', ...own])
+    const transfer = (await act({ requestId, deadlineMs: o?.deadlineMs ?? beginWithinMs, ...signalOf(o) })) as VolumeTransfer
+    return o?.wait === true ? await awaitTransfer(calls, transfer, o) : transfer
+  }
+  const archives = async () =>
+    (await import('./volume-archives.js')).archivesOver(calls, (transfer, o) => awaitTransfer(calls, transfer, o))
+  return {
+    move: (name, node, o) => begin('volumes.move', o, [], (head) => call('volumes.move', { name, node }, head)),
+    moveBack: (name, o) => begin('volumes.moveBack', o, [], (head) => call('volumes.moveBack', { name }, head)),
+    async cancel(name, o) {
+      const endMs = calls.clock.now() + (o?.deadlineMs ?? Number.POSITIVE_INFINITY)
+      let transfer = await call('volumes.cancel', { name }, o)
+      while (transfer.leg === 'revert' && transfer.reason === '' && calls.clock.now() < endMs)
+        transfer = await poll(calls, transfer, o)
+      return transfer
+    },
+    transfers: (o) => call('volumes.transfers', {}, o),
+    copy: (name, o) =>
+      begin('volumes.copy', o, ['to'], (head) =>
+        call('volumes.copy', { name, ...(o?.to && { to: o.to }), forExport: false }, head),
+      ),
+    copies: (o) => call('volumes.copies', {}, o),
+    discard: async (id, o) => void (await call('volumes.discard', { id }, o)),
+    restore: (name, o) =>
+      begin('volumes.restore', o, ['to', 'copy', 'force', 'all'], (head) => {
+        const choice = { ...(o?.to && { to: o.to }), ...(o?.copy && { copy: o.copy }), ...(o?.all && { all: true }) }
+        return call('volumes.restore', { name, ...choice, force: o?.force ?? false }, head)
+      }),
+    async *export(name, o) {
+      yield* (await archives()).export(name, o)
+    },
+    exportFile: async (name, file, o) => (await archives()).exportFile(name, file, o),
+    async import(name, archive, o) {
+      const chunks = Symbol.asyncIterator in archive ? begun(archive) : archive
+      return await (await archives()).import(name, chunks, o)
+    },
+  }
+}
+
+/** Reads the first chunk at once. Node drops the unread output of a child that exits, and crashes on an unread stream's error. */
+function begun(source: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+  const rest = source[Symbol.asyncIterator]()
+  const first = rest.next()
+  first.catch(() => undefined) // the reader gets the error
+  return (async function* () {
+    const { done, value } = await first
+    if (done) return
+    yield value
+    yield* { [Symbol.asyncIterator]: () => rest }
+  })()
+}
+
+/** Moves all bound data off a node, and waits for that. Data that is bound there meanwhile follows. */
+export async function evacuate(calls: Calls, node: string, o: Pick<TransferCall, 'signal' | 'onProgress'>): Promise<void> {
+  for (;;) {
+    const moves = await calls.call('volumes.evacuate', { node }, { deadlineMs: 5 * beginWithinMs, ...signalOf(o) })
+    if (moves.length === 0) return
+    const ends = await Promise.allSettled(moves.map((move) => awaitTransfer(calls, move, o)))
+    for (const end of ends) if (end.status === 'rejected') throw end.reason
+  }
+}
+
+/** A transfer outlives the leader, and so does this wait. */
+async function awaitTransfer(calls: Calls, first: VolumeTransfer, o: TransferCall): Promise<VolumeTransfer> {
+  const { clock } = calls
+  const endMs = clock.now() + (o.deadlineMs ?? Number.POSITIVE_INFINITY)
+  for (let [transfer, shown] = [first, '']; ; ) {
+    const { kind, from, to, phase, reason, failedTask } = transfer
+    const name = shellName(transfer.volumes[0] ?? '')
+    const what = `the ${kind} of ${name} from ${from} to ${to}`
+    const ended = (words: string) => new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'transfer' })
+    if (JSON.stringify(transfer) !== shown) o.onProgress?.(transfer)
+    shown = JSON.stringify(transfer)
+    if (phase === 'done') return transfer
+    if (phase === 'failed') throw ended(`${what} has failed: ${reason}`)
+    if (phase === 'cancelled') throw ended(`${what} was cancelled${reason && `: ${reason}`}`)
+    const back =
+      kind === 'move'
+        ? `; ${from} keeps the source, to which \`skein volume move ${name} --back\` returns`
+        : transfer.undo
+          ? `; ${undoWords(transfer.undo)}`
+          : ''
+    if (failedTask !== undefined && reason.includes(' failed on ')) throw ended(`${name} is on ${to} now, but ${reason}${back}`)
+    if (clock.now() >= endMs)
+      throw new SkeinError('ERR_SKEIN_TIMEOUT', `${what} is still ${phase}, and goes on`, {
+        what: kind,
+        timeoutMs: o.deadlineMs ?? 0,
+      })
+    transfer = await poll(calls, transfer, o)
+  }
+}
+
+async function poll({ call, clock }: Calls, last: VolumeTransfer, o: Call | undefined): Promise<VolumeTransfer> {
+  await pause(clock, pollMs, o?.signal)
+  return await call('volumes.transfer', { id: last.id }, signalOf(o)).catch((error: unknown) => {
+    if (retryClassOf(error) === undefined || (error as SkeinError).code === 'ERR_SKEIN_STOPPED') throw error
+    return { ...last, reason: `waits for the cluster: ${(error as SkeinError).code}` }
+  })
+}

@@ -1,0 +1,189 @@
+/** Answers a node that is about to create a container: the leader compares the task's bindings with what the engines have. */
+
+import type { ControlWorld } from '../../../control/manager/api/world.js'
+import { lookUpMs } from '../../../control/manager/engines/engines.js'
+import { meetsConstraints } from '../../../model/constraints.js'
+import { levelOf } from '../../../model/level.js'
+import { inNamespace } from '../../../model/namespace.js'
+import type { Node } from '../../../model/node.js'
+import { isOneOff } from '../../../model/one-off.js'
+import { isTerminal, type Task } from '../../../model/task.js'
+import type { Admission } from '../../../model/volume.js'
+import {
+  dataWaitWords,
+  dataWords,
+  innerWords,
+  isPath,
+  sourceOf,
+  unboundAction,
+  unboundWords,
+  type VolumeBinding,
+} from '../../../model/volume.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { occupantOf } from '../../../protocol/store/nouns/transfer/queries.js'
+import {
+  boundVolumesOfTask,
+  dataOfTask,
+  hasMarks,
+  homeOf,
+  homesOfTask,
+  lastRunOf,
+} from '../../../protocol/store/nouns/volume/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import { bindingsOfPath } from '../../../scheduler/index.js'
+import { holdWhy } from '../disks/holds.js'
+import { displaceOps, rebindOps } from './rebind.js'
+import { type Copy, judgeData } from './verdict.js'
+
+export interface Decision {
+  readonly admission: Admission
+  readonly ops: readonly Op[]
+}
+
+interface Mounted {
+  readonly binding: VolumeBinding
+  readonly isWritten: boolean
+}
+
+const waiting = (ops: readonly Op[] = []): Decision => ({ admission: { type: 'wait' }, ops })
+
+/** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the node's own engine does not answer */
+export async function admitTask(
+  { store, engines }: Pick<ControlWorld, 'store' | 'engines'>,
+  { ref, task: id, imagePaths }: { readonly ref: string; readonly task: string; readonly imagePaths: readonly string[] },
+): Promise<Decision> {
+  const view = store.view()
+  const [task, node] = [view.taskById(id), view.node(ref)]
+  // The node is about to be told to stop such a task.
+  if (task?.node !== ref || node === undefined || isTerminal(task.observed)) return waiting()
+  if (homesOfTask(view, task).some((home) => home.node !== ref)) return waiting(displaceOps(view, [task]))
+  const occupied = occupiedWhy(view, task)
+  if (occupied !== undefined) return waiting(explainOps(view, task, occupied))
+  const { mounts = [] } = view.spec(task.service, task.specVersion)?.task ?? {}
+  const mayWrite = imagePaths.length > 0 || mounts.some(({ type, readOnly }) => type !== 'tmpfs' && !readOnly)
+  const held = mayWrite ? holdWhy(view, task, 'quota') : undefined
+  if (held !== undefined) return waiting(explainOps(view, task, held))
+  const mounted = mountedBy(view, task)
+  const sources = mounted.map(({ binding }) => sourceOf(binding.name))
+  const isFirstUse = hasMarks(view) && mounted.some(({ binding }) => isSought(binding, task))
+  const [findings, answers] = await Promise.all([
+    sources.length === 0 ? [] : engines.ask(ref, 'inspectData', { sources }, 2 * lookUpMs),
+    engines.askAll(isFirstUse ? engines.nodes().filter((each) => each.id !== ref) : [], 'inspectData', { sources }, lookUpMs),
+  ])
+  const ops: Op[] = []
+  for (const [index, { binding, isWritten }] of mounted.entries()) {
+    const { name } = binding
+    const finding = findings[index]
+    // The findings may be older than a change of the binding.
+    if (finding === undefined || !isUnchanged(store.view().volume(name), binding)) return waiting()
+    const others = answers.flatMap(({ node: other, answer }): Copy[] => {
+      const there = isSought(binding, task) && isCandidate(view, task, name, other) ? answer[index] : undefined
+      return there === undefined ? [] : [{ node: other.id, nodeName: other.name, finding: there }]
+    })
+    const mayMove = mounted.every((each) => !each.binding.hasData)
+    const verdict = judgeData({ binding, isWritten, here: { node: ref, nodeName: node.name, finding }, others, mayMove })
+    if (verdict.type === 'wait') return waiting(explainOps(view, task, verdict.why))
+    if (verdict.type === 'move') {
+      const { node: to, finding: found } = verdict.to
+      return waiting(rebindOps(view, { op: 'volume.bind', name, node: to, hasData: true, mark: found.mark, awaits: 'writers' }))
+    }
+    if (verdict.mark !== undefined && hasMarks(view)) ops.push({ op: 'volume.mark', name, node: ref, mark: verdict.mark })
+  }
+  if (imagePaths.length > 0 && hasMarks(view) && (view.service(task.service)?.imageVolumesVersion ?? 0) < task.specVersion)
+    ops.push({ op: 'service.imageVolumes', id: task.service, specVersion: task.specVersion })
+  const existing = mounted.flatMap(({ binding: { name, hasData, awaits } }) =>
+    isPath(name) && hasData && awaits !== 'creation' ? [sourceOf(name)] : [],
+  )
+  const isGlobal = view.spec(task.service, task.specVersion)?.mode.isGlobal === true
+  return { admission: { type: 'go', existing, isGlobal }, ops: [...ops, ...unboundOps(view, task, node, imagePaths)] }
+}
+
+/** A task must not take for its data what a transfer is writing, or has left behind. */
+function occupiedWhy(view: View, task: Task): string | undefined {
+  for (const { name, source } of dataOfTask(view, task)) {
+    const occupant = occupantOf(view, task.node ?? '', source)
+    if (occupant === undefined) continue
+    const remedy = 'phase' in occupant || occupant.isDropped ? 'that ends by itself' : 'see `skein volume copies`'
+    return `a transfer has other data in the place of the ${dataWords(name)} on its node; ${remedy}`
+  }
+  return undefined
+}
+
+/** The task's own bindings. For a path that has no data under its own binding, another service's binding on the node counts. */
+function mountedBy(view: View, task: Task): readonly Mounted[] {
+  return dataOfTask(view, task).flatMap(({ name, isWritten }) => {
+    const here = [name, ...(isPath(name) ? bindingsOfPath(view, name) : [])].flatMap((each) =>
+      homeOf(view, each)?.node === task.node ? (view.volume(each) ?? []) : [],
+    )
+    const binding = here.find(({ hasData }) => hasData) ?? here[0]
+    return binding === undefined ? [] : [{ binding, isWritten }]
+  })
+}
+
+function isUnchanged(now: VolumeBinding | undefined, was: VolumeBinding): boolean {
+  return now !== undefined && now.node === was.node && now.hasData === was.hasData && now.awaits === was.awaits
+}
+
+/** Whether other nodes are searched for the data. Only the first slot seeks a directory, so that replicas stay spread. */
+function isSought({ name, hasData }: VolumeBinding, { slot }: Task): boolean {
+  return !hasData && (!isPath(name) || slot === 1)
+}
+
+/** A directory on another node counts only if the task may run there, and no other slot of the service has it. */
+function isCandidate(view: View, task: Task, name: string, node: Node): boolean {
+  if (!isPath(name)) return true
+  if (node.availability !== 'active') return false
+  if (!meetsConstraints(node, view.spec(task.service, task.specVersion)?.placement.constraints ?? [])) return false
+  const prefix = name.slice(0, name.lastIndexOf('.') + 1)
+  return ![...view.volumes()].some((other) => other.name.startsWith(prefix) && homeOf(view, other.name)?.node === node.id)
+}
+
+/** Only a preparing task can show a reason. A task that was ready before its peer restarted makes way for a new one. */
+export function explainOps(view: View, task: Task, why: string): readonly Op[] {
+  if (task.observed === 'ready') return displaceOps(view, [task])
+  const byHand = hasMarks(view) ? '' : '; until all managers are upgraded, create or free the volume by hand'
+  const message = `${dataWaitWords}${why}${byHand}`
+  return task.observed === 'preparing' && task.message !== message
+    ? [{ op: 'tasks.progress', tasks: [task.handle], message }]
+    : []
+}
+
+/** The event about image volumes that nothing holds: once for each version of a service, and whenever a task has left them behind. */
+function unboundOps(view: View, task: Task, node: Node, imagePaths: readonly string[]): readonly Op[] {
+  const service = view.service(task.service)
+  if (imagePaths.length === 0 || service === undefined || levelOf(view.cluster) < 3) return []
+  if (isOneOff(service.spec)) return []
+  const isHeld = task.pinnedNode !== undefined || boundVolumesOfTask(view, task).length > 0
+  const last = lastRunOf(view, task.service, task.slot)
+  const hasMoved = last !== undefined && last.node !== node.id
+  const isNewVersion = last === undefined || (last.specVersion !== task.specVersion && service.spec.mode?.job === undefined)
+  if (!hasMoved && !(isNewVersion && task.slot === 1)) return []
+  const left = view.node(last?.node ?? '')?.name ?? 'a removed node'
+  const fate = hasMoved ? `stayed on ${left} when the task moved to ${node.name}` : undefined
+  const inner = innerWords(imagePaths, service.spec.task.mounts)
+  const detail = isHeld ? inner && inner + hiddenWords(view, task, service.createdAtMs) : unboundWords(imagePaths, fate)
+  if (detail === undefined) return []
+  return [
+    {
+      op: 'events.add',
+      events: [
+        {
+          kind: 'task',
+          action: unboundAction,
+          name: `${service.spec.name}.${task.slot}`,
+          detail,
+          ...inNamespace(task.namespace),
+        },
+      ],
+    },
+  ]
+}
+
+/** A restore that came before the service knew no image, and so wrote everything into the mount around the VOLUME. */
+function hiddenWords(view: View, task: Task, createdAtMs: number): string {
+  const restores = [...view.transfers()].filter(({ kind, startedAtMs }) => kind === 'restore' && startedAtMs < createdAtMs)
+  const name = boundVolumesOfTask(view, task).find((each) => restores.some(({ names }) => names.includes(each)))
+  return name === undefined
+    ? ''
+    : `. It hides what was restored there before this deploy; repeat the restore or import of the ${dataWords(name)} with --force`
+}

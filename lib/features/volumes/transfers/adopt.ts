@@ -1,0 +1,89 @@
+/** Finds the volumes of a spec that an engine has already. */
+
+import { SkeinError } from '../../../base/errors.js'
+import { type Answered, type Engines, lookUpMs } from '../../../control/manager/engines/engines.js'
+import { meetsConstraints } from '../../../model/constraints.js'
+import type { Node } from '../../../model/node.js'
+import { resolveServiceSpec } from '../../../model/resolve-service.js'
+import type { ResolvedServiceSpec, ServiceSpec } from '../../../model/service.js'
+import { boundVolumesOf, volumesOf } from '../../../model/volume.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { refuseTooManyVolumes } from '../../../protocol/store/nouns/namespace/admit.js'
+import { scopedIn } from '../../../protocol/store/nouns/namespace/queries.js'
+import { hasMarks } from '../../../protocol/store/nouns/volume/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import { severalCopies } from './verdict.js'
+
+export interface Planned {
+  /** The service's id, or an empty text for a service that does not exist yet. */
+  readonly service: string
+  readonly spec: ResolvedServiceSpec
+}
+
+/** The spec's secrets, configs and networks need not exist yet. */
+export function plannedIn(view: View, namespace: string, service: string, given: ServiceSpec): Planned {
+  const { resolved } = resolveServiceSpec(given)
+  return { service, spec: { ...resolved, task: { ...resolved.task, ...scopedIn(view, namespace) } } }
+}
+
+export type AdoptOp = Extract<Op, { op: 'volume.adopt' }>
+
+/**
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION if several engines have a volume, and no constraint chooses between them;
+ * ERR_SKEIN_OVER_QUOTA
+ */
+export async function adoptVolumes(view: View, engines: Engines, planned: readonly Planned[]): Promise<readonly AdoptOp[]> {
+  const namespace = planned[0]?.spec.task.namespace
+  if (namespace !== undefined)
+    refuseTooManyVolumes(
+      view,
+      namespace,
+      planned.map(({ service, spec }) => ({ id: service, resolved: spec })),
+    )
+  const open = planned.filter(({ service, spec }) =>
+    [1, Math.max(1, spec.mode.replicas)].some((slot) => boundVolumesOf(spec, service, slot).some((name) => !view.volume(name))),
+  )
+  if (open.length === 0) return []
+  return chooseCopies(view, open, await engines.askAll(engines.nodes(), 'listVolumes', {}, lookUpMs))
+}
+
+/** Pure. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
+export function chooseCopies(
+  view: View,
+  planned: readonly Planned[],
+  answers: readonly Answered<'listVolumes'>[],
+): readonly AdoptOp[] {
+  const copies = new Map<string, { readonly node: Node; readonly isOnNodeDisk: boolean; readonly identity: string }[]>()
+  for (const { node, answer } of answers) {
+    for (const { name, isOnNodeDisk, identity = node.id } of answer)
+      if (view.volume(name) === undefined) copies.set(name, [...(copies.get(name) ?? []), { node, isOnNodeDisk, identity }])
+  }
+  return [...copies].flatMap(([name, all]): AdoptOp[] => {
+    // The numbers in a name are the slots that it could belong to. This also finds the volumes of slots that scaling adds later.
+    const slots = [1, ...(name.match(/\d+/g) ?? []).map(Number)]
+    const users = planned.flatMap(({ service, spec }) =>
+      slots.filter((slot) => boundVolumesOf(spec, service, slot).includes(name)).map((slot) => ({ spec, slot })),
+    )
+    if (users.length === 0) return []
+    const allowed = all.filter(({ node }) => users.every(({ spec }) => meetsConstraints(node, spec.placement.constraints)))
+    const candidates = allowed.length > 0 ? allowed : all
+    const [first] = candidates
+    if (first === undefined || candidates.every(({ isOnNodeDisk }) => !isOnNodeDisk)) return [{ op: 'volume.adopt', name }]
+    if (candidates.every(({ identity }) => identity === first.identity) || isPerNode(view, planned, name))
+      return [{ op: 'volume.adopt', name, node: first.node.id }]
+    // The slot's first task will ask again.
+    if (users.every(({ spec, slot }) => slot > Math.max(1, spec.mode.replicas))) return []
+    const names = candidates.map(({ node }) => ({ nodeName: node.name }))
+    const other = hasMarks(view) ? 'or with' : 'which needs every manager upgraded, or with'
+    const words = `${severalCopies(name, names)}, ${other} a placement constraint`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is on several nodes' })
+  })
+}
+
+/** A global service has the volume on every node, and no copy is more right than another. */
+function isPerNode(view: View, planned: readonly Planned[], name: string): boolean {
+  return [...view.services()].some(({ id, specVersion }) => {
+    const spec = planned.find(({ service }) => service === id)?.spec ?? view.spec(id, specVersion)
+    return spec?.mode.isGlobal === true && volumesOf(spec, id, 1).includes(name)
+  })
+}

@@ -1,0 +1,156 @@
+/** Turns an operator's request into the plan of a transfer, or refuses it. It asks the engines, and changes nothing. */
+import { SkeinError } from '../../../base/errors.js'
+import type { ControlWorld } from '../../../control/manager/api/world.js'
+import { lookUpMs } from '../../../control/manager/engines/engines.js'
+import { refOf } from '../../../control/orchestrator/volumes/plan-copies.js'
+import { absenceOf, stopObstacleOf, targetsFor, unsuitabilityOf } from '../../../control/orchestrator/volumes/targets.js'
+import type { Node } from '../../../model/node.js'
+import type { TransferPlan } from '../../../model/transfer.js'
+import { dataWords, shellName, sourceOf } from '../../../model/volume.js'
+import { refuseBusy } from '../../../protocol/store/nouns/transfer/ends.js'
+import { checkPlan, taken } from '../../../protocol/store/nouns/transfer/ops.js'
+import { occupantOf, sourcesWithData } from '../../../protocol/store/nouns/transfer/queries.js'
+import { homeOf, namespaceOfData } from '../../../protocol/store/nouns/volume/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import { judgeData } from './verdict.js'
+
+export type World = Pick<ControlWorld, 'store' | 'engines'>
+
+/** A look at a path starts a container. */
+export const lookWithinMs = 50_000
+
+export function refusal(words: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'transfer' })
+}
+
+/** The node that has the data, if it can send it. */
+export function senderOf(view: View, name: string): Node {
+  const home = homeOf(view, name)
+  if (home === undefined) {
+    const words = `${dataWords(name)}: none is bound to a node; see the list of volumes`
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'volume', ref: shellName(name) })
+  }
+  const node = view.node(home.node)
+  const absence = node === undefined ? `${home.nodeName} is gone` : absenceOf(node)
+  if (node !== undefined && absence === undefined) return node
+  throw refusal(`the ${dataWords(name)} cannot be read: ${absence}`)
+}
+
+export function sameNamespace(view: View, name: string, names: readonly string[]): readonly string[] {
+  if (names.every((each) => namespaceOfData(view, each) === namespaceOfData(view, name))) return names
+  throw refusal(
+    `the ${dataWords(name)} is tied to data of another namespace; the cluster's admin can move both with node drain --move-volumes`,
+  )
+}
+
+/** Why the node's data is not what the bindings mean. A copy of it would spread the loss. */
+export async function faultOfData({ store, engines }: World, names: readonly string[], node: string, isLeaving: boolean) {
+  const bindings = names.flatMap((name) => store.view().volume(name) ?? []).filter(({ hasData }) => hasData)
+  const findings = await engines.ask(node, 'inspectData', { sources: bindings.map(({ name }) => sourceOf(name)) }, 2 * lookUpMs)
+  for (const [index, binding] of bindings.entries()) {
+    const { name, nodeName } = binding
+    const finding = findings[index]
+    if (finding === undefined) return `${nodeName} does not answer`
+    const verdict = judgeData({ binding, isWritten: false, here: { node, nodeName, finding }, others: [], mayMove: false })
+    if (verdict.type === 'wait') return verdict.why
+    if (isLeaving && finding.writers.length > 0)
+      return `the container ${finding.writers[0]} on ${nodeName} may write the ${dataWords(name)}; stop it first`
+  }
+  return undefined
+}
+
+/** Without `to`, takes the first node that will do. @param planned The moves that will begin with this one. */
+export async function movePlan(
+  world: World,
+  id: string,
+  names: readonly string[],
+  to: Node | undefined,
+  planned: readonly TransferPlan[] = [],
+): Promise<TransferPlan> {
+  const view = world.store.view()
+  const [name = ''] = names
+  const from = senderOf(view, name)
+  refuseBusy(view, names)
+  // For any other reason than a budget, the move waits before it stops a task.
+  const stop = stopObstacleOf(view, names, world.store.time.now())
+  const obstacle = (await faultOfData(world, names, from.id, true)) ?? (stop?.isOverBudget ? stop.why : undefined)
+  if (obstacle !== undefined) throw refusal(`the ${dataWords(name)} cannot be moved: ${obstacle}`)
+  const volumes = await world.engines.ask(from.id, 'listVolumes', {}, 2 * lookUpMs)
+  const parts = sourcesWithData(view, names).map((source) => {
+    const labels = volumes.find((each) => each.name === source)?.labels
+    return { source, ...(labels && { labels }) }
+  })
+  const places = parts.map(({ source }) => ({ source }))
+  const own = await world.engines.ask(from.id, 'lookAtData', { places }, lookWithinMs)
+  const others = [...view.nodes()].filter((node) => node.id !== from.id)
+  const able = targetsFor(view, names, from.id, planned)
+  return await firstOf(name, to ? [to] : able.length > 0 ? able : others, async (target) => {
+    const plan: TransferPlan = { id, kind: 'move', names, parts, from: refOf(from), to: refOf(target) }
+    const looks = await checkTarget(world, plan, target)
+    const shared = looks.findIndex(({ identity }, index) => identity !== '' && identity === own[index]?.identity)
+    if (shared >= 0)
+      throw taken(parts[shared]?.source ?? '', target.name, 'both nodes see the same one, so bind it there instead')
+    return plan
+  })
+}
+
+export function returnPlan(view: View, id: string, name: string): TransferPlan {
+  const [spare] = [...view.spares()]
+    .filter(({ kind, names, isDropped }) => kind === 'source' && !isDropped && names.includes(name))
+    .sort((a, b) => b.atMs - a.atMs)
+  const [to, from] = [view.node(spare?.node ?? ''), homeOf(view, name)]
+  if (spare === undefined || to === undefined || from === undefined)
+    throw refusal(`no move has kept a source of the ${dataWords(name)}; move it with --to`)
+  const obstacle = absenceOf(to)
+  if (obstacle !== undefined) throw refusal(`the ${dataWords(name)} cannot go back: ${obstacle}`)
+  const parts = spare.sources.map((source) => ({ source }))
+  return {
+    id,
+    kind: 'return',
+    names: spare.names,
+    parts,
+    from: { node: from.node, nodeName: from.nodeName },
+    to: refOf(to),
+    spare: spare.id,
+  }
+}
+
+export async function firstOf(
+  name: string,
+  nodes: readonly Node[],
+  plan: (node: Node) => Promise<TransferPlan>,
+): Promise<TransferPlan> {
+  let first: unknown
+  for (const node of nodes.slice(0, 5)) {
+    try {
+      return await plan(node)
+    } catch (error) {
+      first ??= error
+    }
+  }
+  throw first ?? refusal(`no other node can take the ${dataWords(name)}`)
+}
+
+export async function checkTarget({ store, engines }: World, plan: TransferPlan, target: Node) {
+  const view = store.view()
+  const { names, parts, kind, spare } = plan
+  const [name = ''] = names
+  const obstacle = absenceOf(target) ?? unsuitabilityOf(view, names, target)
+  if (obstacle !== undefined) throw refusal(`the ${dataWords(name)} cannot go to ${target.name}: ${obstacle}`)
+  for (const { source } of parts) {
+    const kept = occupantOf(view, target.id, source)
+    if (kept === undefined || 'phase' in kept || namespaceOfData(view, kept.names[0] ?? '') !== namespaceOfData(view, name))
+      continue
+    const back = kept.kind === 'source' ? `go back to it with \`skein volume move ${shellName(name)} --back\`, or ` : ''
+    const remedy = kept.isDropped
+      ? 'it is being deleted, so try again in a moment'
+      : `${back}delete it with \`skein volume discard ${kept.id}\``
+    throw taken(source, target.name, remedy)
+  }
+  if (kind === 'move' || spare !== undefined) checkPlan(view, plan)
+  const places = parts.filter(({ overwrites }) => !overwrites).map(({ source }) => ({ source }))
+  const looks = await engines.ask(target.id, 'lookAtData', { places }, lookWithinMs)
+  const full = places.find((_place, index) => looks[index]?.state !== 'missing' && looks[index]?.state !== 'empty')
+  if (full !== undefined) throw taken(full.source, target.name)
+  return looks
+}

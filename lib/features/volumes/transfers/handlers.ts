@@ -1,0 +1,365 @@
+/** The verbs that move, copy, export and restore the data of volumes. */
+
+import { randomUUID } from 'node:crypto'
+import { messageOf, SkeinError } from '../../../base/errors.js'
+import { pause } from '../../../base/pause.js'
+import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
+import { idFrom } from '../../../control/manager/api/object-id.js'
+import type { ControlWorld } from '../../../control/manager/api/world.js'
+import type { Writer } from '../../../control/manager/api/writer.js'
+import { isServing } from '../../../control/orchestrator/task-facts.js'
+import { copyPlan, copyTargetFor, noOtherNode } from '../../../control/orchestrator/volumes/plan-copies.js'
+import { copiedWith, schedulesOf } from '../../../control/orchestrator/volumes/schedules.js'
+import { absenceOf } from '../../../control/orchestrator/volumes/targets.js'
+import { holdsCopy } from '../../../model/copy-volume.js'
+import { levelOf } from '../../../model/level.js'
+import { volumeNameForm } from '../../../model/mount.js'
+import { inNamespace, type Sight, sees } from '../../../model/namespace.js'
+import { isMidway, legIdOf, noUndoWarning, safeguardsLevel, saysDiskIsFull } from '../../../model/restore.js'
+import { isTerminal } from '../../../model/task.js'
+import { ageText, isActive, type Spare, type Transfer, type TransferPlan } from '../../../model/transfer.js'
+import { dataWords, isPath, shellName, sourceOf, unscopedData } from '../../../model/volume.js'
+import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
+import { homeOf as namespaceOfCaller } from '../../../protocol/contract/principal.js'
+import type { SpareCopy, transferVerbs, VolumeTransfer } from '../../../protocol/contract/transfers.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { findNode } from '../../../protocol/store/index.js'
+import { refuseOverQuota } from '../../../protocol/store/nouns/namespace/quotas.js'
+import { undoCopyOf } from '../../../protocol/store/nouns/transfer/legs.js'
+import {
+  activeTransferOf,
+  copiesOf,
+  groupOf,
+  isInUse,
+  nodeOfSpare,
+  tasksWithData,
+} from '../../../protocol/store/nouns/transfer/queries.js'
+import { homeOf, namespaceOfData } from '../../../protocol/store/nouns/volume/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import { frameOf } from '../../../runtime/files/mirror/changes.js'
+import { presentSpares } from '../disks/present-spares.js'
+import { bindingNamed } from '../handlers.js'
+import { faultOfData, movePlan, refusal, returnPlan, sameNamespace, senderOf } from './begin.js'
+import { bytesLeftIn, placesOf } from './places.js'
+import { restorePlan } from './restore-plan.js'
+import { damageOf } from './safeguards.js'
+import { destinationOf, seenPlaces } from './seen-data.js'
+
+const askWithinMs = 30_000
+const never = new AbortController().signal
+
+export function transferHandlers(
+  world: ControlWorld & { readonly bulk: Bulk },
+  { submit, once }: Writer,
+): Handlers<keyof typeof transferVerbs> {
+  const { engines, bulk, clock } = world
+  const view = () => world.store.view()
+  const nodeNamed = (ref: string | undefined) => (ref === undefined ? undefined : findNode(view(), ref))
+  const begin = async (
+    context: CallContext,
+    plan: (id: string) => Promise<TransferPlan> | TransferPlan,
+  ): Promise<VolumeTransfer> => {
+    const id = idFrom(context.requestId)
+    await once(context, async () => submit([{ op: 'transfer.begin', ...(await plan(id)) }], context))
+    return shown(view(), view().transfer(id) ?? missing('transfer', id))
+  }
+  /** A deletion that the leader has just ordered takes a moment. */
+  const awaitDeletions = async (name: string, { signal }: CallContext): Promise<void> => {
+    const isPending = (spare: Spare) =>
+      spare.isDropped && spare.names.includes(name) && view().node(spare.node)?.state === 'ready'
+    for (let waits = 0; waits < 100 && [...view().spares()].some(isPending); waits++) await pause(clock, 100, signal)
+  }
+  const openUpload = (sight: Sight, id: string) => {
+    const spare = spareNamed(view(), sight, id)
+    if (spare.kind !== 'upload' || isInUse(view(), spare)) missing('upload', id)
+    const order = { id, places: placesOf(spare), bytesMax: bytesLeftIn(view(), spare.namespace, [spare]) }
+    return { spare, offer: () => engines.ask(spare.node, 'offerUpload', order, askWithinMs) }
+  }
+  /** An upload that does not fit must not keep the disk full beside the running tasks. */
+  const dropIfFull = async ({ id, kind }: Spare, error: unknown): Promise<never> => {
+    if (kind === 'upload' && saysDiskIsFull(messageOf(error)))
+      await world.store.submit([{ op: 'spare.drop', id, kind }], { by: 'leader' })
+    throw error
+  }
+  return {
+    'volumes.move': async ({ name: given, node }, context) => {
+      const [name, to] = [bindingNamed(view(), context, given), findNode(view(), node)]
+      const moves = [...view().transfers()].filter(
+        (each) => each.kind === 'move' && each.names.includes(name) && each.to.node === to.id,
+      )
+      const isThere = homeOf(view(), name)?.node === to.id
+      const known = moves.find((each) => isActive(each) || (isThere && (each.phase === 'starting' || each.phase === 'done')))
+      if (known !== undefined) return shown(view(), known)
+      if (isThere) throw refusal(`the ${dataWords(name)} is on ${to.name} already`)
+      return await begin(context, async (id) => {
+        const names = sameNamespace(view(), name, groupOf(view(), [name], senderOf(view(), name).id))
+        // No task has run since the earlier move, so its source is no better than the bound data.
+        const untried = [...view().spares()].filter((each) => each.kind === 'source' && !each.isTried && each.node === to.id)
+        const drops = untried.flatMap(({ id, names }): Op[] => (names.includes(name) ? [{ op: 'spare.release', id }] : []))
+        if (drops.length > 0 && (await faultOfData(world, names, senderOf(view(), name).id, true)) === undefined)
+          await world.store.submit(drops, { by: 'leader' })
+        await awaitDeletions(name, context)
+        return await movePlan(world, id, names, to)
+      })
+    },
+    'volumes.moveBack': ({ name }, context) =>
+      begin(context, (id) => returnPlan(view(), id, bindingNamed(view(), context, name))),
+    'volumes.cancel': async ({ name: given }, context) => {
+      const name = bindingNamed(view(), context, given)
+      const isRepeated = view().outcomeOf(context.requestId) !== undefined
+      const cancelled = [...view().transfers()].find(
+        (each) => isRepeated && each.phase === 'cancelled' && each.names.includes(name),
+      )
+      const { id = '' } = cancelled ?? activeTransferOf(view(), [name]) ?? {}
+      if (id !== '') await submit([{ op: 'transfer.abandon', id, as: 'cancelled', reason: '' }], context)
+      const transfer = view().transfer(id)
+      if (transfer?.phase === 'cancelled' || transfer?.leg === 'revert') return shown(view(), transfer)
+      if (transfer !== undefined && isMidway(transfer))
+        throw refusal(`the ${dataWords(name)} is being overwritten, and its earlier data was not kept; let the restore end`)
+      throw refusal(
+        `the ${dataWords(name)} is not being copied; a move that has switched goes back with \`skein volume move ${shellName(name)} --back\``,
+      )
+    },
+    'volumes.evacuate': async ({ node }, context) => {
+      const from = findNode(view(), node)
+      await once(context, async () => {
+        const plans: TransferPlan[] = []
+        for (const { name } of [...view().volumes()]) {
+          const isPlanned = plans.some(({ names }) => names.includes(name)) || activeTransferOf(view(), [name])?.kind === 'move'
+          if (homeOf(view(), name)?.node !== from.id || isPlanned) continue
+          await awaitDeletions(name, context)
+          plans.push(await movePlan(world, idFrom(context.requestId + name), groupOf(view(), [name], from.id), undefined, plans))
+        }
+        await submit(
+          plans.map((plan): Op => ({ op: 'transfer.begin', ...plan })),
+          context,
+        )
+      })
+      const isLeaving = (each: Transfer) =>
+        each.kind === 'move' && each.from.node === from.id && (isActive(each) || each.phase === 'starting')
+      return [...view().transfers()].filter(isLeaving).map((each) => shown(view(), each))
+    },
+    'volumes.copy': async ({ name: given, to, forExport }, context) => {
+      const name = bindingNamed(view(), context, given)
+      const from = senderOf(view(), name)
+      const writers = tasksWithData(view(), [name]).filter(
+        (task) => !isTerminal(task.observed) && copiedWith(view(), task).includes(name),
+      )
+      if (forExport && writers.length === 0) return null
+      const running = activeTransferOf(view(), [name])
+      if (running?.kind === 'copy' && (forExport || running.keep !== undefined)) return shown(view(), running)
+      return await begin(context, (id) => {
+        const serving = writers.filter(isServing)
+        const task = serving.find(({ service }) => view().service(service)?.spec.backup !== undefined) ?? serving[0]
+        const target = forExport ? from : (nodeNamed(to) ?? copyTargetFor(view(), task, from))
+        const scheduled = schedulesOf(view()).find(({ names }) => names.includes(name))?.names
+        const together = scheduled ?? (task && copiedWith(view(), task)) ?? [name]
+        const names = sameNamespace(view(), name, forExport ? [name] : together)
+        const obstacle = target === undefined ? noOtherNode : absenceOf(target)
+        const { keep, ...plan } = copyPlan(view(), id, names, from, target ?? from, task)
+        if (obstacle !== undefined || plan.parts.length === 0)
+          throw refusal(`the ${dataWords(name)} cannot be copied: ${obstacle ?? 'it has no data yet'}`)
+        return forExport || keep === undefined ? plan : { ...plan, keep }
+      })
+    },
+    'volumes.restore': async ({ name: given, copy, to, force, all }, context) => {
+      const name = bindingNamed(view(), context, given)
+      const running = activeTransferOf(view(), [name])
+      const isRepeated = running?.kind === 'restore' && running.leg !== 'revert' && (copy ?? running.spare) === running.spare
+      if (isRepeated && !(all && untouchedBy(view(), running).length > 0)) return shown(view(), running)
+      return await begin(context, async (id) => {
+        await awaitDeletions(name, context)
+        const spare = copyNamed(view(), context, name, copy)
+        const target = nodeNamed(to ?? (spare.kind === 'upload' ? spare.node : undefined))
+        const plan = await restorePlan(world, id, spare, { name, to: target, force, all }).catch((error) =>
+          dropIfFull(spare, error),
+        )
+        const older = passedOver(world.store, name, copy, spare)
+        if (older === undefined) return plan
+        if (levelOf(view().cluster) < safeguardsLevel) throw refusal(`${older}; name it with --copy`)
+        return { ...plan, warnings: [...(plan.warnings ?? []), `${older}, and is restored instead`] }
+      })
+    },
+    'volumes.transfer': async ({ id }, context) => {
+      const transfer = view().transfer(id)
+      const found = transfer && shown(view(), transfer)
+      return found && (sees(context, found) || namespaceOfCaller(context.principal) === undefined)
+        ? found
+        : missing('transfer', id)
+    },
+    'volumes.transfers': async (_params, context) => {
+      const items = [...view().transfers()].sort((a, b) => b.startedAtMs - a.startedAtMs).map((each) => shown(view(), each))
+      return { items: items.filter((each) => sees(context, each)), version: view().version, stale: false }
+    },
+    'volumes.copies': async (_params, context) => {
+      const spares = [...view().spares()].filter((each) => !each.isDropped && sees(context, each)).sort((a, b) => b.atMs - a.atMs)
+      return { items: (await presentSpares(world, spares)).map(shownSpare), version: view().version, stale: false }
+    },
+    'volumes.discard': ({ id }, context) =>
+      once(context, async () => {
+        const spare = spareNamed(view(), context, id)
+        if (isInUse(view(), spare)) throw refusal(`the copy ${id} is being restored; wait for that, or cancel it`)
+        await submit([{ op: 'spare.drop', id, kind: spare.kind }], context)
+      }),
+    async *'volumes.export'({ name: given, copy, live, have }, context) {
+      const name = bindingNamed(view(), context, given)
+      const spare = copy === undefined ? undefined : copyNamed(view(), context, name, copy)
+      const older = spare && passedOver(world.store, name, copy, spare)
+      if (older !== undefined) throw refusal(`${older}; name it with --copy`)
+      const node = spare === undefined ? senderOf(view(), name).id : (nodeOfSpare(view(), spare)?.id ?? spare.node)
+      const [source, earlier] = [sourceOf(name), writingRestoresOf(view(), name)]
+      const place = spare === undefined ? { source } : placesOf(spare)[spare.sources.indexOf(source)]
+      const fault = spare === undefined ? await faultOfData(world, [name], node, false) : undefined
+      if (place === undefined || fault !== undefined)
+        throw refusal(fault ?? `the ${dataWords(name)} lies in another directory of the copy; export that`)
+      const damage = spare && (await damageOf(world, spare, [place], context.signal))
+      if (damage !== undefined && copy === 'newest') throw refusal(`${damage}; to export what is left, name it with --copy`)
+      if (damage !== undefined) yield frameOf({ type: 'warning', text: damage })
+      const [id, stillness] = [randomUUID(), spare === undefined && !live ? 'stopped' : 'running'] as const
+      const { places, warnings } = await seenPlaces(world, { node, names: [name] }, [place], context.signal)
+      for (const text of warnings) yield frameOf({ type: 'warning', text })
+      try {
+        const offer = await engines.ask(node, 'offerPass', { id, places, pass: 0, stillness }, askWithinMs)
+        for await (const frames of bulk.read(offer, { pass: 0, have }, context.signal ?? never)) {
+          // The archive must not get its checksum if it holds parts of two states.
+          if (spare === undefined && writingRestoresOf(view(), name).some((each) => !earlier.includes(each)))
+            throw refusal(`the ${dataWords(name)} was restored during its export; repeat the export`)
+          yield frames
+        }
+      } finally {
+        await engines.ask(node, 'endData', { id }, askWithinMs).catch(() => undefined) // the node ends an idle session by itself
+      }
+    },
+    'volumes.upload': async ({ name: given, to, force }, context) => {
+      const name = bindingNamed(view(), context, given)
+      // Only a service's mount gives the right to a path of the host.
+      if (isPath(name) ? view().volume(name) === undefined : !volumeNameForm.test(name) || holdsCopy(name))
+        missing('volume', given)
+      // An import over existing data may be the way to clean up.
+      if (!view().volume(name)?.hasData)
+        refuseOverQuota(view(), context.namespace, 'volumeBytes', { subject: dataWords(name), more: 1 })
+      const id = idFrom(context.requestId)
+      await awaitDeletions(name, context)
+      const earlier = [...view().spares()].find((each) => each.kind === 'upload' && !each.isDropped && each.names[0] === name)
+      const plan = await restorePlan(world, id, { names: [name], sources: [sourceOf(name)] }, { name, to: nodeNamed(to), force })
+      const isKept = earlier?.node === plan.to.node
+      const drops: Op[] = earlier === undefined || isKept ? [] : [{ op: 'spare.drop', id: earlier.id, kind: earlier.kind }]
+      const upload = isKept ? earlier.id : id
+      await submit([...drops, { op: 'spare.upload', id: upload, name, to: plan.to, ...inNamespace(context.namespace) }], context)
+      return upload
+    },
+    async *'volumes.inventory'({ id }, context) {
+      const { spare, offer } = openUpload(context, id)
+      await engines.ask(spare.node, 'endData', { id }, askWithinMs)
+      yield frameOf({ type: 'destination', ...(await destinationOf(world, spare.names[0] ?? '')) })
+      yield* bulk.read(await offer(), null, context.signal ?? never)
+    },
+    'volumes.feed': ({ id, offset, data }, context) =>
+      once(context, async () => {
+        const { spare, offer } = openUpload(context, id)
+        const sizeBytes = await bulk
+          .write(await offer(), offset, [data], context.signal ?? never)
+          .catch((error) => dropIfFull(spare, error))
+        if (data.length > 0) return
+        if (typeof sizeBytes !== 'number' || !Number.isSafeInteger(sizeBytes) || sizeBytes < 0)
+          throw refusal('the upload is incomplete; repeat the command')
+        await engines.ask(spare.node, 'endData', { id }, askWithinMs)
+        const to = { node: spare.node, nodeName: spare.nodeName }
+        await submit(
+          [{ op: 'spare.upload', id, name: spare.names[0] ?? '', to, sizeBytes, ...inNamespace(spare.namespace) }],
+          context,
+        )
+      }),
+    'volumes.confirm': async ({ ref, id, pass }) => {
+      const [transfer, spare] = [[...view().transfers()].find((each) => legIdOf(each.id, each.leg) === id), view().spare(id)]
+      if (pass === undefined) return spare?.isDropped === true && nodeOfSpare(view(), spare)?.id === ref
+      return transfer !== undefined && isActive(transfer) && transfer.pass === pass && transfer.to.node === ref
+    },
+  }
+}
+
+function missing(kind: string, ref: string): never {
+  throw new SkeinError('ERR_SKEIN_NOT_FOUND', `${kind} ${ref}: there is none`, { kind, ref })
+}
+
+function spareNamed(view: View, sight: Sight, id: string): Spare {
+  const spare = view.spare(id)
+  return spare !== undefined && !spare.isDropped && sees(sight, spare) ? spare : missing('copy', id)
+}
+
+/** The newest copy is the newest whose node is up. */
+function copyNamed(view: View, sight: Sight, name: string, id = 'newest'): Spare {
+  const all = id === 'newest' ? copiesOf(view, name) : [spareNamed(view, sight, id)]
+  const spare = all.find((each) => nodeOfSpare(view, each)?.state === 'ready') ?? all[0]
+  const isWhole = spare?.kind === 'copy' || (spare?.kind === 'upload' && !spare.isOpen)
+  return isWhole && spare.names.includes(name)
+    ? spare
+    : missing('copy', `${id === 'newest' ? '' : `${id} `}of the ${dataWords(name)}`)
+}
+
+/** Says why the newest copy was asked for, but an older one was found. */
+function passedOver(store: ControlWorld['store'], name: string, asked: string | undefined, found: Spare): string | undefined {
+  const [newest = found] = (asked ?? 'newest') === 'newest' ? copiesOf(store.view(), name) : []
+  if (newest.id === found.id) return undefined
+  const away = `the newest copy of the ${dataWords(name)}, ${newest.id}, cannot be reached on ${newest.nodeName}`
+  return `${away}; the older copy ${found.id} is ${ageText(store.time.now() - found.atMs)} old`
+}
+
+/** The ids of the restores that may have written the data. */
+function writingRestoresOf(view: View, name: string): readonly string[] {
+  const restores = [...view.transfers()].filter(({ kind, names }) => kind === 'restore' && names.includes(name))
+  return restores.flatMap((each) => (isActive(each) && view.volume(name)?.awaits !== 'restore' ? [] : each.id))
+}
+
+/** The bindings in a restore's copy that it leaves alone. */
+function untouchedBy(view: View, { spare = '', names }: Transfer): readonly string[] {
+  const { names: all = [], sources = [] } = view.spare(spare) ?? {}
+  return all.filter((name) => !names.includes(name) && sources.includes(sourceOf(name)))
+}
+
+function shownOfRestore(view: View, transfer: Transfer): Partial<VolumeTransfer> {
+  const { leg, parts } = transfer
+  const [undo, untouched] = [undoCopyOf(view, transfer), untouchedBy(view, transfer).map(unscopedData)]
+  const isUnguarded = levelOf(view.cluster) < safeguardsLevel && parts.some(({ overwrites }) => overwrites)
+  const warnings = isUnguarded ? [noUndoWarning(`the cluster is below level ${safeguardsLevel}`)] : transfer.warnings
+  return {
+    ...(leg && isActive(transfer) && { leg }),
+    ...(warnings && { warnings }),
+    ...(untouched.length > 0 && { untouched }),
+    ...(undo && { undo: shownSpare(undo) }),
+  }
+}
+
+function shown(view: View, transfer: Transfer): VolumeTransfer {
+  const { id, kind, names, from, to, phase, copiedBytes, totalBytes, reason, failedTask, startedAtMs } = transfer
+  const where = inNamespace(namespaceOfData(view, names[0] ?? ''))
+  const state = { phase, copiedBytes, totalBytes, reason, ...(failedTask && phase === 'starting' && { failedTask }) } as const
+  return {
+    id,
+    ...where,
+    kind,
+    volumes: names.map(unscopedData),
+    from: from.nodeName,
+    to: to.nodeName,
+    ...state,
+    ...(transfer.omissions?.length && { omissions: transfer.omissions }),
+    ...(kind === 'restore' && shownOfRestore(view, transfer)),
+    ...(transfer.scheduledAtMs !== undefined && { isScheduled: true }),
+    startedAt: new Date(startedAtMs),
+  }
+}
+
+function shownSpare({ id, namespace, kind, names, nodeName, sizeBytes, atMs, isUndo, expiresAtMs }: Spare): SpareCopy {
+  // The data of an earlier namespace keeps its full name.
+  const volumes = namespace === undefined ? names : names.map(unscopedData)
+  return {
+    id,
+    ...inNamespace(namespace),
+    kind: isUndo ? 'undo' : (kind as SpareCopy['kind']),
+    volumes,
+    nodeName,
+    sizeBytes,
+    takenAt: new Date(atMs),
+    ...(expiresAtMs && { expiresAt: new Date(expiresAtMs) }),
+  }
+}

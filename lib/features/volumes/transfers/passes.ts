@@ -1,0 +1,171 @@
+/** Carries out one piece of a transfer's work, as `control/orchestrator/volumes/work` names it. */
+
+import { randomUUID } from 'node:crypto'
+import type { ControlWorld } from '../../../control/manager/api/world.js'
+import { tasksToPrepare } from '../../../control/orchestrator/volumes/schedules.js'
+import { followersOf } from '../../../control/orchestrator/volumes/targets.js'
+import { levelOf } from '../../../model/level.js'
+import { isMidway, saysDiskIsFull } from '../../../model/restore.js'
+import { taskId } from '../../../model/task.js'
+import type { Transfer } from '../../../model/transfer.js'
+import { dataWords, isPath, unseenMark } from '../../../model/volume.js'
+import { backupDefaults } from '../../../model/volume-backup.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { copiesDisplacedBy } from '../../../protocol/store/nouns/transfer/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import { faultOfData } from './begin.js'
+import { bytesLeftIn, originOf, routeOf } from './places.js'
+import { damageOf, lackWithoutUndo } from './safeguards.js'
+import { fetchWithinMs, seenPlaces, sparingUncopied } from './seen-data.js'
+import { mayBeSame } from './verdict.js'
+
+export type PassWorld = Pick<ControlWorld, 'askTask' | 'clock' | 'engines' | 'store'>
+
+/** An error that another attempt would meet again. */
+export class Hopeless extends Error {}
+
+export const askWithinMs = 10_000
+/** The transfer's record is written at each report, and holds these texts. */
+const omissionsMax = 10
+
+export async function submitAll({ store }: PassWorld, ops: readonly Op[], signal: AbortSignal): Promise<void> {
+  await store.submit(ops, { by: 'leader', signal })
+}
+
+/** Runs a copy's `before`, checks a restore's copy, or lets the target fetch the images while the tasks still run. */
+export async function prepare(world: PassWorld, transfer: Transfer, signal: AbortSignal): Promise<void> {
+  const { id, kind, names, to } = transfer
+  const view = world.store.view()
+  for (const task of kind === 'copy' ? tasksToPrepare(view, transfer) : []) await runBefore(world, { ...transfer, task }, signal)
+  const spare = kind === 'restore' ? view.spare(transfer.spare ?? '') : undefined
+  const damage = spare && (await damageOf(world, spare, originOf(transfer), signal))
+  if (damage !== undefined)
+    throw new Hopeless(
+      `${damage}; nothing has changed, so choose another with --copy, or export this one and import what is left`,
+    )
+  const slots = kind === 'move' ? followersOf(view, names) : []
+  for (const slot of new Map(slots.map((each) => [each.service, each])).values()) {
+    const spec = view.spec(slot.service, slot.specVersion)?.task
+    if (spec?.image === undefined) continue
+    await world.engines.ask(to.node, 'fetchImage', { task: taskId({ ...slot, generation: 0 }), spec }, fetchWithinMs, signal)
+  }
+  await submitAll(world, [{ op: 'transfer.step', id, from: 'preparing', to: 'copying' }], signal)
+}
+
+async function runBefore(
+  { store, engines, askTask }: PassWorld,
+  { task = '', from }: Transfer,
+  signal: AbortSignal,
+): Promise<void> {
+  const { before: command, timeoutMs = backupDefaults.timeoutMs } =
+    store.view().service(task.split('.')[0] ?? '')?.spec.backup ?? {}
+  if (command === undefined || askTask === undefined) return
+  let [code, last] = [-1, '']
+  await engines.within(timeoutMs, async (overdue) => {
+    const request = { type: 'exec', id: randomUUID(), command, hasInput: false } as const
+    try {
+      for await (const answer of askTask(from.node, task, request, AbortSignal.any([signal, overdue]))) {
+        if (answer.type === 'exit') code = answer.code
+        if (answer.type === 'output' && answer.stream === 'stderr') last = Buffer.from(answer.data).toString().trim().slice(-150)
+      }
+    } catch (error) {
+      if (!overdue.aborted) throw error
+    }
+    if (overdue.aborted) throw new Hopeless(`backup.before did not end within ${timeoutMs / 1000} s`)
+  })
+  if (code !== 0) throw new Hopeless(`backup.before exited with code ${code}${last && `: ${last}`}`)
+}
+
+/** Resolves with the size of the data and of its changes. `transfer.pass` is the number that this leader has taken. */
+export async function runPass(
+  world: PassWorld,
+  transfer: Transfer,
+  signal: AbortSignal,
+): Promise<{ readonly changedBytes: number; readonly totalBytes: number }> {
+  const { store, engines } = world
+  const { kind, names, parts, to, pass, phase, namespace, leg } = transfer
+  const { id, from, ...route } = routeOf(transfer)
+  if (kind === 'return' || parts.length === 0) return { changedBytes: 0, totalBytes: 0 }
+  // A cancelled `write` may still be writing.
+  if (leg === 'revert') await engines.ask(to.node, 'endData', { id: transfer.id }, askWithinMs, signal)
+  const fault = kind === 'restore' ? undefined : await faultOfData(world, names, from.node, false)
+  if (fault !== undefined) throw new Hopeless(fault)
+  const stillness =
+    phase !== 'syncing' || (kind === 'restore' && leg !== 'save') ? 'running' : kind === 'copy' ? 'paused' : 'stopped'
+  const sent = await seenPlaces(world, { ...from, names }, route.sent, signal)
+  const seen = await seenPlaces(world, { ...to, names, isWritten: true }, route.received, signal)
+  const received = mayLackInner(store.view(), transfer)
+    ? await sparingUncopied(world, seen, { ...from, places: route.sent }, signal)
+    : seen
+  const offer = await engines.ask(from.node, 'offerPass', { id, pass, places: sent.places, stillness }, askWithinMs, signal)
+  if (offer.node !== from.node) throw new Hopeless(`${from.nodeName} offers another node's data`)
+  const bytesMax = kind === 'copy' ? bytesLeftIn(store.view(), namespace, copiesDisplacedBy(store.view(), transfer)) : undefined
+  const seals = phase === 'syncing' && transfer.keep !== undefined
+  await engines.ask(
+    to.node,
+    'startPass',
+    { id, pass, places: received.places, from: offer, bytesMax, seals },
+    askWithinMs,
+    signal,
+  )
+  for (;;) {
+    const { doneBytes, totalBytes, changedBytes, warning, failure } = await engines.ask(
+      to.node,
+      'readPass',
+      { id, pass },
+      askWithinMs,
+      signal,
+    )
+    if (failure?.isFinal && leg === 'save' && phase === 'copying' && saysDiskIsFull(failure.why))
+      throw new Hopeless((await lackWithoutUndo(world, transfer, signal)) ?? failure.why)
+    if (failure !== undefined) throw new (failure.isFinal ? Hopeless : Error)(failure.why)
+    const now = store.view().transfer(transfer.id)
+    if (totalBytes > 0 && (now?.copiedBytes !== doneBytes || now.totalBytes !== totalBytes))
+      await submitAll(
+        world,
+        [{ op: 'transfer.report', id: transfer.id, pass, copiedBytes: doneBytes, totalBytes, reason: '' }],
+        signal,
+      )
+    if (changedBytes === undefined) continue
+    // What the undo copy lacks is still worth knowing after the later legs.
+    const earlier = isMidway(transfer) ? (transfer.omissions ?? []) : []
+    await warnOf(
+      world,
+      transfer.id,
+      [...earlier, ...sent.warnings, ...received.warnings, ...(warning === undefined ? [] : [warning])],
+      signal,
+    )
+    return { changedBytes, totalBytes }
+  }
+}
+
+/** A copy that was taken at level 6 records its `keep`. */
+function mayLackInner(view: View, { kind, leg, spare = '' }: Transfer): boolean {
+  const { keep, isUndo } = view.spare(spare) ?? {}
+  return kind === 'restore' && leg !== 'revert' && keep === undefined && !isUndo
+}
+
+async function warnOf(world: PassWorld, id: string, texts: readonly string[], signal: AbortSignal): Promise<void> {
+  const view = world.store.view()
+  const omissions = [...new Set(texts)].slice(0, omissionsMax)
+  const isKnown = omissions.join() === (view.transfer(id)?.omissions ?? []).join()
+  if (!isKnown && levelOf(view.cluster) >= 6) await submitAll(world, [{ op: 'transfer.omit', id, omissions }], signal)
+}
+
+/** Writes the entry that switches the bindings, with what identifies the data on the target. */
+export async function finish(
+  world: PassWorld,
+  { id, kind, parts, to, pass, spare = '' }: Transfer,
+  signal: AbortSignal,
+): Promise<void> {
+  const sources = kind === 'copy' ? [] : parts.map(({ source }) => source)
+  const findings = sources.length === 0 ? [] : await world.engines.ask(to.node, 'inspectData', { sources }, askWithinMs, signal)
+  const expected = kind === 'return' ? world.store.view().spare(spare)?.marks : undefined
+  const marks = sources.map((source, index) => {
+    const { state, mark = '' } = findings[index] ?? {}
+    if (state === 'unknown' && isPath(source)) return [source, unseenMark] as const
+    if (state === 'present' && mayBeSame(expected?.[source], mark)) return [source, mark] as const
+    throw new Hopeless(`the ${dataWords(isPath(source) ? `${source}@` : source)} on ${to.nodeName} is gone, or was replaced`)
+  })
+  await submitAll(world, [{ op: 'transfer.finish', id, pass, marks: Object.fromEntries(marks) }], signal)
+}

@@ -1,0 +1,49 @@
+/** Where on its nodes the data of a transfer lies, and how much a copy may hold. Pure. */
+
+import { copyVolumeOf } from '../../../model/copy-volume.js'
+import { legIdOf } from '../../../model/restore.js'
+import { liesApart, type NodeRef, type Spare, type Transfer, type TransferPlan } from '../../../model/transfer.js'
+import { quotaOf } from '../../../protocol/store/nouns/namespace/quotas.js'
+import { sparesIn } from '../../../protocol/store/nouns/transfer/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import type { DataPlace } from '../../../runtime/drivers/engine-data.js'
+
+export function placesOf(spare: Pick<Spare, 'id' | 'kind' | 'sources'>): readonly DataPlace[] {
+  return spare.sources.map((source, part) => (liesApart(spare) ? { source: copyVolumeOf(spare.id), part } : { source }))
+}
+
+/** What the present pass of a transfer reads, and what it writes on the target. */
+export interface Route {
+  /** The id under which the nodes know the pass. */
+  readonly id: string
+  readonly from: NodeRef
+  readonly sent: readonly DataPlace[]
+  readonly received: readonly DataPlace[]
+}
+
+export function routeOf(transfer: Transfer): Route {
+  const { kind, parts, from, to, leg, safeguards: { isStaged = false, saved = [] } = {} } = transfer
+  const [id, sources] = [legIdOf(transfer.id, leg), parts.map(({ source }) => source)]
+  if (leg === 'save' || leg === 'revert') {
+    const undo = placesOf({ id: legIdOf(transfer.id, 'save'), kind: 'copy', sources: saved })
+    const bound = saved.map((source) => ({ source, overwrites: true }))
+    return leg === 'save' ? { id, from: to, sent: bound, received: undo } : { id, from: to, sent: undo, received: bound }
+  }
+  if (leg === 'write' && isStaged)
+    return { id, from: to, sent: placesOf({ id: legIdOf(transfer.id, 'fetch'), kind: 'copy', sources }), received: parts }
+  const received = kind === 'copy' || leg === 'fetch' ? placesOf({ id, kind: 'copy', sources }) : parts
+  return { id, from, sent: originOf(transfer), received }
+}
+
+/** Where the data lies on the node `from`. */
+export function originOf({ spare, parts }: TransferPlan): readonly DataPlace[] {
+  return parts.map(({ source, index }, at) =>
+    spare === undefined ? { source } : { source: copyVolumeOf(spare), part: index ?? at },
+  )
+}
+
+/** Undefined without a quota. @param leaving The spare copies that the new one replaces. */
+export function bytesLeftIn(view: View, namespace: string | undefined, leaving: readonly Spare[]): number | undefined {
+  const limit = quotaOf(view, namespace, 'volumeCopyBytes')
+  return limit && sparesIn(view, namespace).reduce((left, spare) => left - (leaving.includes(spare) ? 0 : spare.sizeBytes), limit)
+}

@@ -1,0 +1,48 @@
+/** The operations that bind data to a node, and that take waiting tasks off the node where it was bound before. Pure. */
+import { SkeinError } from '../../../base/errors.js'
+import { displacedMessage, isTerminal, rank, type Task } from '../../../model/task.js'
+import { dataWords } from '../../../model/volume.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { boundVolumesOfTask, homeOf } from '../../../protocol/store/nouns/volume/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+
+export type BindOp = Extract<Op, { op: 'volume.bind' }>
+
+/** Data that is mounted together with it, and has not been used yet, moves along. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
+export function rebindOps(view: View, bind: BindOp): readonly Op[] {
+  const { name, node } = bind
+  const from = homeOf(view, name)
+  if (from === undefined || from.node === node) return [bind]
+  const tasks = [...view.tasksOfNode(from.node)].filter(
+    (task) => !isTerminal(task.observed) && boundVolumesOfTask(view, task).includes(name),
+  )
+  const running = tasks.find(({ observed }) => rank(observed) >= rank('starting'))
+  if (running !== undefined && (view.node(from.node)?.state ?? 'down') !== 'down') {
+    const service = view.spec(running.service, running.specVersion)?.name
+    const words = `${service}.${running.slot} runs with the ${dataWords(name)} on ${from.nodeName}; scale ${service} to 0, copy the data, and bind it then`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is used' })
+  }
+  const unused = [...new Set(tasks.flatMap((task) => boundVolumesOfTask(view, task)))].filter(
+    (other) => other !== name && view.volume(other)?.hasData === false,
+  )
+  return [
+    bind,
+    ...unused.map((other): Op => ({ op: 'volume.bind', name: other, node, hasData: false })),
+    ...displaceOps(view, tasks),
+  ]
+}
+
+/** Ends tasks without using an attempt. A self-fencing task that may run is only told to stop, so that its successor waits. */
+export function displaceOps(view: View, tasks: readonly Task[]): readonly Op[] {
+  if (tasks.length === 0) return []
+  const updates = tasks
+    .filter(
+      ({ service, specVersion, observed }) =>
+        rank(observed) < rank('starting') || view.spec(service, specVersion)?.task.selfFenceAfterMs === undefined,
+    )
+    .map(({ handle }) => ({ task: handle, state: 'rejected' as const, message: displacedMessage }))
+  return [
+    { op: 'tasks.observe', updates },
+    { op: 'tasks.desire', tasks: tasks.map(({ handle }) => handle), desired: 'shutdown' },
+  ]
+}

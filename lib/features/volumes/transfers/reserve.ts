@@ -1,0 +1,64 @@
+/**
+ * Chooses one node for data that several services tie together. A stack's services are created one by one, and the first of them
+ * would be placed before the scheduler knows of the others. Pure.
+ */
+
+import type { Node } from '../../../model/node.js'
+import { addResources, fits, noResources } from '../../../model/resources.js'
+import { dataOf, isPath, keyOf } from '../../../model/volume.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { homeOf } from '../../../protocol/store/nouns/volume/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import { bindingsOfPath, couldRun, tiedTo } from '../../../scheduler/index.js'
+import type { AdoptOp, Planned } from './adopt.js'
+
+/** Only first slots are reserved. The scheduler ties the volumes of further slots. */
+export function reserveOps(view: View, planned: readonly Planned[], adopted: readonly AdoptOp[]): readonly Op[] {
+  const members = planned.map(({ service, spec }) => {
+    // A name that holds the id of a new service is not known yet.
+    const known = new Set(dataOf(spec, `${service}x`, 1).map(({ name }) => name))
+    const data = dataOf(spec, service, 1).filter(({ name }) => service !== '' || known.has(name))
+    return { spec, data, keys: data.map(({ name }) => keyOf(name)) }
+  })
+  const sets = members.map(({ keys }) => keys)
+  const ops: Op[] = []
+  const added = new Map<string, number>()
+  const left = new Set(members)
+  for (const member of left) {
+    const tied = tiedTo(member.keys, sets)
+    const group = members.filter(({ keys }) => keys.some((key) => tied.has(key)))
+    for (const each of group) left.delete(each)
+    if (group.length < 2) continue
+    const data = group.flatMap((each) => each.data)
+    const homes = data.flatMap(({ name }) => [
+      ...(isPath(name) ? bindingsOfPath(view, name) : [name]).flatMap((each) => homeOf(view, each)?.node ?? []),
+      ...adopted.flatMap((op) => (op.name === name && op.node) || []),
+    ])
+    const need = group.map(({ spec }) => spec.task.reserve).reduce(addResources, noResources)
+    const load = ({ id }: Node): number =>
+      [...view.sharesOfNode(id)].reduce((sum, each) => sum + each.holding, added.get(id) ?? 0)
+    const [node] = [...view.nodes()]
+      .filter((each) => homes.every((home) => home === each.id) && group.every(({ spec }) => couldRun(each, spec)))
+      .filter(
+        (each) => homes.length > 0 || fits(addResources(heldOn(view, each), need), each.description?.resources ?? noResources),
+      )
+      .sort((a, b) => load(a) - load(b))
+    // The scheduler explains why the services cannot be together.
+    if (node === undefined) continue
+    added.set(node.id, (added.get(node.id) ?? 0) + group.length)
+    for (const name of new Set(data.filter(({ binds }) => binds).map((each) => each.name))) {
+      if (view.volume(name) === undefined && !adopted.some((op) => op.name === name))
+        ops.push({ op: 'volume.bind', name, node: node.id, hasData: false })
+    }
+  }
+  return ops
+}
+
+function heldOn(view: View, { id }: Node): typeof noResources {
+  let held = noResources
+  for (const { service, specVersion, holding } of view.sharesOfNode(id)) {
+    const { cpuNanos, memoryBytes } = view.spec(service, specVersion)?.task.reserve ?? noResources
+    held = addResources(held, { cpuNanos: cpuNanos * holding, memoryBytes: memoryBytes * holding })
+  }
+  return held
+}

@@ -1,0 +1,142 @@
+/** Decides what a restore changes and where, or refuses it. It asks the engines, and changes nothing. */
+
+import { refOf } from '../../../control/orchestrator/volumes/plan-copies.js'
+import { absenceOf, followersOf, targetsFor } from '../../../control/orchestrator/volumes/targets.js'
+import { levelOf } from '../../../model/level.js'
+import type { Node } from '../../../model/node.js'
+import { safeguardsLevel } from '../../../model/restore.js'
+import { withServiceFacts } from '../../../model/task-templates.js'
+import { isWithin, type Spare, type TransferPart, type TransferPlan } from '../../../model/transfer.js'
+import { dataWords, isPath, sourceOf } from '../../../model/volume.js'
+import { refuseBusy } from '../../../protocol/store/nouns/transfer/ends.js'
+import { taken } from '../../../protocol/store/nouns/transfer/ops.js'
+import { closureOf, groupOf, nodeOfSpare } from '../../../protocol/store/nouns/transfer/queries.js'
+import { boundVolumesOfTask, homeOf } from '../../../protocol/store/nouns/volume/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import { checkTarget, faultOfData, firstOf, lookWithinMs, refusal, sameNamespace, type World } from './begin.js'
+import { safeguarded } from './safeguards.js'
+
+interface RestoreRequest {
+  /** The binding that the operator has named. */
+  readonly name: string
+  readonly to: Node | undefined
+  readonly force: boolean
+  readonly all?: boolean | undefined
+}
+
+/** A part of the copy, and the state of the data that it would replace. */
+interface Candidate {
+  readonly source: string
+  readonly index: number
+  readonly names: readonly string[]
+  /** Undefined if the data's node is down or gone. */
+  readonly home: Node | undefined
+  /** What an earlier restore has half overwritten counts as `missing`. */
+  readonly state: 'missing' | 'empty' | 'data'
+  /** No task may start on what is there. */
+  readonly isLost: boolean
+}
+
+/** @param spare An upload that does not exist yet has no id and no node. */
+export async function restorePlan(
+  world: World,
+  id: string,
+  spare: Pick<Spare, 'names' | 'sources'> & Partial<Spare>,
+  request: RestoreRequest,
+): Promise<TransferPlan> {
+  const view = world.store.view()
+  const { name, to } = request
+  const keeper = spare.id === undefined ? undefined : keeperOf(view, spare as Spare)
+  const bindings = closureOf(view, spare.names, homeOf(view, name)?.node ?? '')
+  refuseBusy(view, [name])
+  const candidates = await Promise.all(spare.sources.map((source, index) => examine(world, bindings, source, index)))
+  const chosen = choose(view, candidates, request)
+  const names = sameNamespace(view, name, chosen.flatMap((each) => each.names).sort())
+  refuseBusy(view, names)
+  const home = liveHomeOf(view, name)
+  return await firstOf(name, to ? [to] : targetsOf(view, names, home, keeper), async (target) => {
+    const left = home && home.id !== target.id ? groupOf(view, names, home.id).find((each) => !names.includes(each)) : undefined
+    if (left !== undefined) {
+      const remedy = `restore there${spare.names.includes(left) ? ', or restore both with --all' : ''}`
+      throw refusal(`the tasks also need the ${dataWords(left)}, which is on ${home?.name}; ${remedy}`)
+    }
+    const parts = chosen.map(
+      ({ source, index, home }, at): TransferPart => ({
+        source,
+        labels: labelsOf(view, source),
+        overwrites: home?.id === target.id,
+        ...(index !== at && { index }),
+      }),
+    )
+    const ends = { from: refOf(keeper ?? target), to: refOf(target) }
+    const plan: TransferPlan = { id, kind: 'restore', names, parts, ...ends, ...(spare.id && { spare: spare.id }) }
+    await checkTarget(world, plan, target)
+    const present = chosen.flatMap(({ source, home, state }) => (home?.id === target.id && state !== 'missing' ? source : []))
+    return keeper === undefined ? plan : await safeguarded(world, plan, present)
+  })
+}
+
+function keeperOf(view: View, spare: Spare): Node {
+  const keeper = nodeOfSpare(view, spare)
+  const absence = keeper === undefined ? `${spare.nodeName} is gone` : absenceOf(keeper)
+  if (keeper !== undefined && absence === undefined) return keeper
+  throw refusal(`the copy ${spare.id} cannot be read: ${absence}`)
+}
+
+function liveHomeOf(view: View, name: string): Node | undefined {
+  const node = view.node(homeOf(view, name)?.node ?? '')
+  return node?.state === 'down' ? undefined : node
+}
+
+async function examine(world: World, bindings: readonly string[], source: string, index: number): Promise<Candidate> {
+  const view = world.store.view()
+  const names = bindings.filter((name) => isWithin(sourceOf(name), source))
+  const [home] = names.flatMap((name) => liveHomeOf(view, name) ?? [])
+  const part = { source, index, names, home }
+  if (home === undefined || names.some((name) => view.volume(name)?.awaits === 'restore'))
+    return { ...part, state: 'missing', isLost: true }
+  try {
+    const [look] = await world.engines.ask(home.id, 'lookAtData', { places: [{ source }] }, lookWithinMs)
+    const state = look?.state ?? 'data'
+    return { ...part, state, isLost: state === 'missing' || (await faultOfData(world, names, home.id, false)) !== undefined }
+  } catch {
+    // The data of an engine that does not answer counts as intact. With --force it can still be restored on another node.
+    return { ...part, state: 'data', isLost: false }
+  }
+}
+
+/** The named part and the lost parts, or with `all` every part. */
+function choose(view: View, candidates: readonly Candidate[], { name, force, all }: RestoreRequest): readonly Candidate[] {
+  const named = candidates.find(({ names }) => names.includes(name))
+  if (named === undefined) throw refusal(`the copy has no data of the ${dataWords(name)}; choose another with --copy`)
+  const chosen = candidates.filter(({ source, isLost }) => all || isLost || source === sourceOf(name))
+  if (!chosen.includes(named))
+    throw refusal(`the ${dataWords(name)} lies in ${named.source}, which is restored as a whole; name that, or add --all`)
+  const spared = candidates.find((each) => !chosen.includes(each))
+  if (spared !== undefined && levelOf(view.cluster) < safeguardsLevel) {
+    const words = `a restore of the ${dataWords(name)} without the ${dataWords(spared.names[0] ?? '')} needs level ${safeguardsLevel}`
+    throw refusal(`${words}; upgrade all managers, or restore both with --all`)
+  }
+  const intact = force ? undefined : chosen.find(({ state }) => state === 'data')
+  if (intact !== undefined) throw taken(intact.source, intact.home?.name ?? '', 'replace its data with --force')
+  return chosen
+}
+
+/** The data stays on its node if it can. Lost data joins what the same tasks mount, or else stays beside its copy. */
+function targetsOf(view: View, names: readonly string[], home: Node | undefined, keeper: Node | undefined): readonly Node[] {
+  const able = targetsFor(view, names, undefined)
+  if (able.length === 0) return [...view.nodes()]
+  const among = (node: Node | undefined): readonly Node[] => able.filter(({ id }) => id === node?.id)
+  const siblings = followersOf(view, names).flatMap((slot) => boundVolumesOfTask(view, slot))
+  const [fixed] = [home, ...siblings.map((name) => liveHomeOf(view, name))].flatMap(among)
+  return fixed === undefined ? [...among(keeper), ...able] : [fixed]
+}
+
+/** The labels that a task would have given the volume. */
+function labelsOf(view: View, source: string): Readonly<Record<string, string>> {
+  const [slot] = isPath(source) ? [] : followersOf(view, [source])
+  const spec = slot && view.spec(slot.service, slot.specVersion)
+  const mount = spec && withServiceFacts(spec).mounts?.find((each) => each.type === 'volume' && each.source === source)
+  const labels = mount?.type === 'volume' ? mount.labels : undefined
+  return Object.fromEntries(Object.entries(labels ?? {}).filter(([key]) => !key.startsWith('skein.')))
+}

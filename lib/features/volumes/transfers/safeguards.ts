@@ -1,0 +1,135 @@
+/** Checks a restore's copy and its target's room before anything stops, and chooses the safeguards. It changes nothing. */
+
+import { timerMaxMs } from '../../../base/clock.js'
+import { memory } from '../../../base/size-text.js'
+import { type RestoreRoom, roomForRestore } from '../../../control/orchestrator/volumes/restore-room.js'
+import { isCopyPath } from '../../../model/files.js'
+import { levelOf, nodeLevelOf } from '../../../model/level.js'
+import type { Node } from '../../../model/node.js'
+import { noUndoWarning, safeguardsLevel } from '../../../model/restore.js'
+import type { Spare, Transfer, TransferPlan } from '../../../model/transfer.js'
+import { dataWords, shellName } from '../../../model/volume.js'
+import { nodeOfSpare } from '../../../protocol/store/nouns/transfer/queries.js'
+import type { DataPlace, DataSurvey } from '../../../runtime/drivers/engine-data.js'
+import { rootName } from '../../../runtime/files/sent-archive.js'
+import { lookWithinMs, refusal, type World } from './begin.js'
+import { originOf, routeOf } from './places.js'
+import { seenPlaces } from './seen-data.js'
+
+/** @param present The sources whose data the restore overwrites. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
+export async function safeguarded(world: World, plan: TransferPlan, present: readonly string[]): Promise<TransferPlan> {
+  const {
+    from,
+    to,
+    names: [name = ''],
+  } = plan
+  const places = originOf(plan)
+  const looks = await world.engines.ask(from.node, 'lookAtData', { places }, lookWithinMs)
+  if (looks.some(({ state }) => state === 'missing')) throw copyIsGone(plan)
+  if (isCopyPath(name) && world.store.view().spare(plan.spare ?? '')?.kind === 'upload') await refuseUnseenUpload(world, plan)
+  if (present.length === 0) return plan
+  const bound = present.map((source) => ({ source }))
+  const [copy, target] = await Promise.all([survey(world, from.node, plan, places), survey(world, to.node, plan, bound)])
+  if (copy?.places.includes(null)) throw copyIsGone(plan)
+  if (target?.stranger !== undefined)
+    throw refusal(`the container ${target.stranger} on ${to.nodeName} uses the ${dataWords(name)}; stop it first`)
+  const { fits = 'everything', lackingBytes = 0 } = roomOf(world, plan, present, [copy, target]) ?? {}
+  const lack = `${to.nodeName} needs ${memory(lackingBytes)} more room`
+  if (fits === 'nothing')
+    throw refusal(
+      `the ${dataWords(name)} is unchanged, because the disk is full: ${lack} for the new data; free some space there`,
+    )
+  if (levelOf(world.store.view().cluster) < safeguardsLevel) return plan
+  const [mayStage, maySave] = [fits === 'everything' || fits === 'no-undo', fits === 'everything' || fits === 'unstaged']
+  const fate = maySave ? 'the earlier data is put back' : 'the tasks wait for it'
+  const unstaged = `there is no room to fetch the copy before the tasks stop; if ${from.nodeName} is lost meanwhile, ${fate}`
+  const warnings = [...(maySave ? [] : [noUndoWarning(lack)]), ...(mayStage ? [] : [unstaged])]
+  const safeguards = { isStaged: mayStage && from.node !== to.node, saved: maySave ? present : [] }
+  return { ...plan, safeguards, ...(warnings.length > 0 && { warnings }) }
+}
+
+/**
+ * Why the new data would not fit even without the undo copy, for which `save` has found no room. The first survey may have taken
+ * too long, and the disk may have filled since.
+ */
+export async function lackWithoutUndo(world: World, transfer: Transfer, signal: AbortSignal): Promise<string | undefined> {
+  const [save, write] = [routeOf(transfer), routeOf({ ...transfer, leg: 'write' })]
+  const walk = (node: string, places: readonly DataPlace[]) =>
+    survey(world, node, transfer, places, { withinMs: timerMaxMs, signal })
+  const { to, safeguards: { saved = [] } = {} } = transfer
+  const [copy, target, undo] = await Promise.all([
+    walk(write.from.node, write.sent),
+    walk(to.node, save.sent),
+    walk(to.node, save.received),
+  ])
+  const { fits, lackingBytes = 0 } = roomOf(world, transfer, saved, [copy, target]) ?? {}
+  const moreBytes = (undo?.places ?? []).reduce((left, place) => left - (place?.usedBytes ?? 0), lackingBytes)
+  if (fits !== 'nothing' || moreBytes <= 0) return undefined
+  return `${to.nodeName} needs ${memory(moreBytes)} more room on its disk for the new data; free some space there`
+}
+
+/** A client before 0.6.0 unpacks a plain archive beside the folder that the tasks of sent files see. */
+async function refuseUnseenUpload({ engines }: World, plan: TransferPlan): Promise<void> {
+  const places = originOf(plan).map(({ source, part }) => ({ source, folder: `${part}/${rootName}` }))
+  const [look] = await engines.ask(plan.from.node, 'lookAtData', { places }, lookWithinMs)
+  if (look?.state === 'missing')
+    throw refusal(
+      `the tasks would see none of this archive in the ${dataWords(plan.names[0] ?? '')}; import it with skein 0.6.0 or later`,
+    )
+}
+
+/** Why a copy is not as it was taken. This reads all of its places. Copies that expire have no checksum. */
+export async function damageOf(
+  { store, engines }: World,
+  spare: Spare,
+  places: readonly DataPlace[],
+  signal?: AbortSignal,
+): Promise<string | undefined> {
+  const node = nodeOfSpare(store.view(), spare)
+  if (spare.expiresAtMs !== undefined || !canCheck(node)) return undefined
+  const why = await engines.ask(node.id, 'checkCopy', { places }, timerMaxMs, signal)
+  return why === null ? undefined : `the copy ${spare.id} on ${node.name} fails its check: ${why}`
+}
+
+function canCheck(node: Node | undefined): node is Node {
+  return node !== undefined && nodeLevelOf(node) >= safeguardsLevel
+}
+
+/** Undefined for an older release, and for data that cannot be walked in time. The passes then find out what is wrong. */
+async function survey(
+  world: World,
+  id: string,
+  { names }: TransferPlan,
+  given: readonly DataPlace[],
+  { withinMs = lookWithinMs, signal }: { readonly withinMs?: number; readonly signal?: AbortSignal } = {},
+): Promise<DataSurvey | undefined> {
+  if (!canCheck(world.store.view().node(id))) return undefined
+  const ask = async (overdue: AbortSignal): Promise<DataSurvey> => {
+    const { places } = await seenPlaces(world, { node: id, names }, given, signal ?? overdue)
+    return await world.engines.ask(id, 'surveyData', { places }, withinMs, signal ?? overdue)
+  }
+  return await world.engines.within(withinMs, ask).catch(() => undefined)
+}
+
+/** Undefined if a size is unknown. A copy that could not be surveyed counts with its recorded size, if it has one part. */
+function roomOf(
+  { store }: World,
+  plan: TransferPlan,
+  present: readonly string[],
+  [copy, target]: readonly (DataSurvey | undefined)[],
+): RestoreRoom | undefined {
+  const { kind, sources = [], sizeBytes = 0 } = store.view().spare(plan.spare ?? '') ?? {}
+  if (target === undefined || (copy === undefined && sources.length !== 1)) return undefined
+  const { places, engineDisk, startBytes = 0 } = target
+  const parts = plan.parts.map(({ source }, index) => {
+    const { usedBytes: oldBytes = 0, disk = engineDisk } = places[present.indexOf(source)] ?? {}
+    return { oldBytes, newBytes: copy?.places[index]?.usedBytes ?? sizeBytes, disk }
+  })
+  const freedBytes = kind === 'upload' ? sizeBytes : 0
+  return roomForRestore({ parts, engineDisk, isRemote: plan.from.node !== plan.to.node, startBytes: startBytes - freedBytes })
+}
+
+function copyIsGone({ spare, from, names: [name = ''] }: TransferPlan): Error {
+  const remedy = `choose another of \`skein volume copies ${shellName(name)}\` with --copy`
+  return refusal(`the copy ${spare} is gone from ${from.nodeName}, so the ${dataWords(name)} is unchanged; ${remedy}`)
+}

@@ -1,0 +1,152 @@
+/** What tasks see of bound data, where that differs from what its volume holds: an image's own VOLUME, and sent files. */
+import { posix } from 'node:path'
+import type { ControlWorld } from '../../../control/manager/api/world.js'
+import { followersOf } from '../../../control/orchestrator/volumes/targets.js'
+import { isCopyPath } from '../../../model/files.js'
+import { scopedOf } from '../../../model/scope.js'
+import type { ResolvedServiceSpec } from '../../../model/service.js'
+import { taskId } from '../../../model/task.js'
+import { dataOf, imagePathsOf, mountAround, sourceOf, unboundWords } from '../../../model/volume.js'
+import { homeOf, lastRunOf, type SlotRef } from '../../../protocol/store/nouns/volume/queries.js'
+import type { DataPlace, InnerVolume } from '../../../runtime/drivers/engine-data.js'
+import type { Destination } from '../../../runtime/files/mirror/changes.js'
+import { rootName } from '../../../runtime/files/sent-archive.js'
+
+type World = Pick<ControlWorld, 'store' | 'engines'>
+
+export interface SeenPlaces {
+  readonly places: readonly DataPlace[]
+  /** Name the VOLUME paths that are left out. */
+  readonly warnings: readonly string[]
+}
+
+/** A slot that mounts the data, and the VOLUME paths of its image. */
+export interface ImageUser {
+  readonly service: string
+  readonly slot: number
+  readonly spec: ResolvedServiceSpec
+  readonly declared: readonly string[]
+}
+
+/** One end of a pass. */
+interface End {
+  readonly node: string
+  readonly names: readonly string[]
+  readonly isWritten?: boolean
+}
+
+export const fetchWithinMs = 3_600_000
+/** A look starts a container. */
+const lookWithinMs = 90_000
+
+/** The places on a node, with the images' volumes inside them. The places of a spare copy hold everything themselves. */
+export async function seenPlaces(
+  world: World,
+  end: End,
+  places: readonly DataPlace[],
+  signal?: AbortSignal,
+): Promise<SeenPlaces> {
+  const view = world.store.view()
+  const users: ImageUser[] = []
+  for (const slot of places.some(({ part }) => part === undefined) ? followersOf(view, end.names) : []) {
+    const spec = view.spec(slot.service, slot.specVersion)
+    if (spec?.task.image === undefined) continue
+    const known = users.find(({ service }) => service === slot.service)?.declared
+    const declared = known ?? (await declaredBy(world, end, slot, spec, signal))
+    if (declared === null)
+      return { places, warnings: [`${spec.name}: the image's VOLUME is left out until its node is upgraded`] }
+    users.push({ ...slot, spec, declared })
+  }
+  return withInnerVolumes(places, users)
+}
+
+/** The VOLUME paths of the slot's image. Without the image, the node's volumes tell them. Null if the node cannot copy them. */
+async function declaredBy(
+  { store, engines }: World,
+  { node, isWritten }: End,
+  slot: SlotRef,
+  spec: ResolvedServiceSpec,
+  signal: AbortSignal | undefined,
+): Promise<readonly string[] | null> {
+  // The leader learns of an image's VOLUME from the first task.
+  const hasSome = store.view().service(slot.service)?.imageVolumesVersion !== undefined
+  if (!hasSome && lastRunOf(store.view(), slot.service, slot.slot) !== undefined) return []
+  const present = async (): Promise<readonly string[]> => {
+    const volumes = await engines.ask(node, 'listSlotVolumes', {}, lookWithinMs, signal)
+    return volumes.flatMap(({ service, path }) => (service === slot.service && path) || [])
+  }
+  if (!hasSome && !isWritten) return await present()
+  try {
+    const question = { task: taskId({ ...slot, generation: 0 }), spec: spec.task, withVolumes: true } as const
+    return (await engines.ask(node, 'fetchImage', question, fetchWithinMs, signal)) ?? (hasSome ? null : [])
+  } catch (error) {
+    const paths = await present()
+    // The VOLUME would hide what is written.
+    if (hasSome && isWritten && paths.length === 0) throw error
+    return paths
+  }
+}
+
+/**
+ * Copies and exports of 0.5.0 have an empty directory in the place of an image's VOLUME. Their restore leaves that VOLUME alone.
+ * @param copy The places of the new data, in the order of `seen.places`.
+ */
+export async function sparingUncopied(
+  { engines }: World,
+  seen: SeenPlaces,
+  copy: { readonly node: string; readonly places: readonly DataPlace[] },
+  signal?: AbortSignal,
+): Promise<SeenPlaces> {
+  const all = copy.places.flatMap(({ source, part }, at) =>
+    (seen.places[at]?.inner ?? []).map((inner) => ({ inner, place: { source, folder: `${part}/${inner.below}` } })),
+  )
+  if (all.length === 0) return seen
+  const looks = await engines.ask(copy.node, 'lookAtData', { places: all.map(({ place }) => place) }, lookWithinMs, signal)
+  const spared = all.flatMap(({ inner }, at) => (looks[at]?.state === 'data' ? [] : inner))
+  return {
+    places: seen.places.map(({ inner = [], ...place }) => ({ ...place, inner: inner.filter((each) => !spared.includes(each)) })),
+    warnings: [
+      ...seen.warnings,
+      ...spared.map(({ path }) => `the image's VOLUME ${path} is unchanged, because the new data has no files for it`),
+    ],
+  }
+}
+
+/** A VOLUME is left out if no bound data lies around it, or if several slots see different data at its path. Pure. */
+export function withInnerVolumes(places: readonly DataPlace[], users: readonly ImageUser[]): SeenPlaces {
+  const all = users.flatMap((user) =>
+    imagePathsOf(user.declared, user.spec.task.mounts).map((path) => ({ ...user, path, at: locationOf(user, path) })),
+  )
+  const counts = new Map<string | undefined, number>()
+  for (const { at } of all) counts.set(at, (counts.get(at) ?? 0) + 1)
+  const isKept = (at: string | undefined): at is string => at !== undefined && counts.get(at) === 1
+  const innerOf = ({ source }: DataPlace): readonly InnerVolume[] =>
+    all.flatMap(({ service, slot, spec, path, at }) =>
+      isKept(at) && at.startsWith(`${source}/`)
+        ? { ...scopedOf(spec.task), slot: `${service}.${slot}`, path, below: at.slice(source.length + 1) }
+        : [],
+    )
+  const warnings = all.flatMap(({ spec, path, at }) => (isKept(at) ? [] : `${spec.name}: ${unboundWords([path], 'is left out')}`))
+  return {
+    places: all.length === 0 ? places : places.map((place) => ({ ...place, inner: innerOf(place) })),
+    warnings: [...new Set(warnings)],
+  }
+}
+
+/** The bound volume or directory around a path of the container, followed by the rest of that path. */
+function locationOf({ service, slot, spec }: ImageUser, path: string): string | undefined {
+  const mount = mountAround(path, spec.task.mounts)
+  if (mount === undefined) return undefined
+  const [data] = dataOf({ ...spec, task: { ...spec.task, mounts: [mount] } }, service, slot)
+  const folders = [mount.type === 'files' ? rootName : '', ('subpath' in mount && mount.subpath) || '']
+  return data && posix.join(data.source, ...folders, posix.relative(mount.target, path))
+}
+
+export async function destinationOf({ store, engines }: World, name: string): Promise<Destination> {
+  const isSent = isCopyPath(name)
+  const home = engines.nodes().find(({ id }) => id === homeOf(store.view(), name)?.node)
+  const places = [{ source: sourceOf(name), folder: isSent ? rootName : '' }]
+  // The data may be imported elsewhere because its engine is broken.
+  const [look] = await engines.askAll(home === undefined ? [] : [home], 'lookAtData', { places }, lookWithinMs)
+  return { isSent, top: look?.answer[0]?.top }
+}

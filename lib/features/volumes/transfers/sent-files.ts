@@ -1,0 +1,74 @@
+/** What the leader makes of a node's report about sent files. Pure. */
+import { clipped } from '../../../model/event.js'
+import { copyPathOf, type FilesReport, keptAction } from '../../../model/files.js'
+import { inNamespace } from '../../../model/namespace.js'
+import type { Node } from '../../../model/node.js'
+import { preDeployLabels } from '../../../model/one-off.js'
+import { isTerminal, type Task } from '../../../model/task.js'
+import { isPath, namedSourceOf, type SlotData, sourceOf } from '../../../model/volume.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { dataOfTask, homeOf } from '../../../protocol/store/nouns/volume/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+
+export function keptOps(view: View, task: Task, node: Node, report: Extract<FilesReport, { paths: unknown }>): readonly Op[] {
+  const own = view.service(task.service)
+  // A pre-deploy task is the first to get its service's new version.
+  const service = view.service(own?.spec.labels?.[preDeployLabels.service] ?? '') ?? own
+  if (service === undefined || service.namespace !== task.namespace) return []
+  const { paths, count } = report
+  const listed = `${paths.join(', ')}${count > paths.length ? ` and ${count - paths.length} more` : ''}`
+  const detail =
+    report.type === 'left'
+      ? `what the process wrote into its folder is not in the new version, and is set aside in ${report.dir} on ${node.name}: ${listed}`
+      : `${report.source} was changed by a task on ${node.name}; kept as data, and not replaced${listed === '.' ? '' : `: ${listed}`}`
+  return eventOps(service.spec.name, task, detail)
+}
+
+function eventOps(service: string, task: Task, detail: string): readonly Op[] {
+  const name = `${service}.${task.slot}`
+  return [
+    {
+      op: 'events.add',
+      events: [{ kind: 'task', action: keptAction, name, detail: clipped(detail), ...inNamespace(task.namespace) }],
+    },
+  ]
+}
+
+/** Records whether the copy holds data. A change that is reported after its slot has left the node is an event. */
+export function checkedOps(view: View, task: Task, node: Node, { copy, isData }: Extract<FilesReport, { type: 'checked' }>) {
+  const own = ownCopy(view, task, copy)
+  if (own === undefined) return []
+  const ops = bindingsOn(view, node, own.source)
+    .filter((name) => (view.volume(name)?.isUnchanged === true) === isData)
+    .map((name): Op => ({ op: 'volume.checked', name, node: node.id, isUnchanged: !isData }))
+  const home = homeOf(view, own.name)
+  if (!isData || !own.binds || home?.node === node.id) return ops
+  // The node has returned before another one took the slot.
+  if (home === undefined) return [...ops, { op: 'volume.bind', name: own.name, node: node.id, hasData: true } as const]
+  const detail = `a task has changed ${copyPathOf(copy)} on ${node.name}, but the slot has gone on to ${home.nodeName} without that change; it remains in the engine's volume ${own.source}`
+  return [...ops, ...eventOps(view.spec(task.service, task.specVersion)?.name ?? '', task, detail)]
+}
+
+/** The unchanged copy that a node no longer needs, with its bindings there. The node is drained, or the slot has left it. */
+export function releasedCopy(view: View, task: Task, node: Node, copy: string) {
+  const own = ownCopy(view, task, copy)
+  if (own === undefined) return undefined
+  const names = bindingsOn(view, node, own.source)
+  const hasLeft = names.length === 0 && homeOf(view, own.name) !== undefined
+  const isUser = (other: Task): boolean =>
+    other.desired === 'running' &&
+    !isTerminal(other.observed) &&
+    dataOfTask(view, other).some(({ source }) => source === own.source)
+  const isReleased = (hasLeft || node.availability === 'drain') && ![...view.tasksOfNode(node.id)].some(isUser)
+  return isReleased ? { volume: own.source, names } : undefined
+}
+
+function ownCopy(view: View, task: Task, copy: string): SlotData | undefined {
+  return dataOfTask(view, task).find(({ name }) => namedSourceOf(name) === copyPathOf(copy))
+}
+
+function bindingsOn(view: View, node: Node, volume: string): readonly string[] {
+  return Array.from(view.volumes(), ({ name }) => name).filter(
+    (name) => isPath(name) && homeOf(view, name)?.node === node.id && sourceOf(name) === volume,
+  )
+}

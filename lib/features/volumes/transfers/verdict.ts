@@ -1,0 +1,91 @@
+/** Decides whether a task may mount what its node has under the name of a volume, or at a path. Pure. */
+
+import { bindCommand, dataWords, isPath, shellName, unseenMark, type VolumeBinding } from '../../../model/volume.js'
+import type { DataFinding } from '../../../runtime/drivers/engine-store.js'
+
+export interface Copy {
+  readonly node: string
+  readonly nodeName: string
+  readonly finding: DataFinding
+}
+
+export interface DataQuestion {
+  readonly binding: Pick<VolumeBinding, 'name' | 'hasData' | 'mark' | 'awaits'>
+  readonly isWritten: boolean
+  readonly here: Copy
+  /** What the other nodes have. It matters only for a binding without data. */
+  readonly others: readonly Copy[]
+  /** False if other data holds the task on its node. */
+  readonly mayMove: boolean
+}
+
+export type DataVerdict =
+  /** `mark`: the data has a new identity. */
+  | { readonly type: 'go'; readonly mark?: string }
+  | { readonly type: 'wait'; readonly why: string }
+  | { readonly type: 'move'; readonly to: Copy }
+
+const go: DataVerdict = { type: 'go' }
+
+export function judgeData(question: DataQuestion): DataVerdict {
+  const { binding, isWritten, here } = question
+  if (binding.awaits === 'creation') return go
+  if (binding.awaits === 'restore')
+    return wait(
+      `a restore has overwritten a part of the ${dataWords(binding.name)}; repeat the restore or the import, or start with what it holds with \`${bindCommand(binding.name, here.nodeName)}\``,
+    )
+  const verdict = binding.hasData ? judgeUsed(question) : judgeFirstUse(question)
+  const { writers } = here.finding
+  const isNew = !binding.hasData || binding.awaits === 'writers'
+  if (verdict.type !== 'go' || !isNew || !isWritten || writers.length === 0) return verdict
+  const remedy = `stop that container, or accept two writers with \`${bindCommand(binding.name, here.nodeName)}\``
+  return wait(
+    `the container ${writers.slice(0, 3).join(', ')} on ${here.nodeName} may write the ${dataWords(binding.name)}; ${remedy}`,
+  )
+}
+
+function judgeUsed({ binding: { name, mark }, here: { nodeName, finding } }: DataQuestion): DataVerdict {
+  const command = bindCommand(name, nodeName)
+  if (finding.state === 'unknown' || (finding.state === 'missing' && mark === unseenMark)) return go
+  if (finding.state === 'missing')
+    return wait(
+      `the ${dataWords(name)} is missing on ${nodeName}; run \`skein volume import ${shellName(name)} FILE\`, or restore it there and run \`${command}\`, or start without its data with \`${command} --empty\``,
+    )
+  if (mark === finding.mark) return go
+  // Editors, builds and restores replace files and directories, so only an empty replacement is suspicious.
+  if (mayBeSame(mark, finding.mark) || (isPath(name) && !finding.isEmpty)) return { type: 'go', mark: finding.mark }
+  return wait(
+    `the ${dataWords(name)} on ${nodeName} is not the one that had the data; run \`skein volume import ${shellName(name)} FILE --force\`, or restore the data and run \`${command}\`, or start with what it holds with \`${command} --empty\``,
+  )
+}
+
+/** Only the kinds that both marks have are compared. An upgrade of the engine, or other rights of the peer, change the kinds. */
+export function mayBeSame(mark: string | undefined, found: string): boolean {
+  const kindOf = (word: string): string | undefined => word.split(':')[0]
+  return (mark?.split(' ') ?? []).every((word) =>
+    found.split(' ').every((other) => other === word || kindOf(other) !== kindOf(word)),
+  )
+}
+
+function judgeFirstUse({ binding: { name }, here, others, mayMove }: DataQuestion): DataVerdict {
+  // An unbound volume of this cluster was never used, or its data was given up.
+  const hasData = ({ finding }: Copy): boolean => finding.state === 'present' && !finding.isEmpty && !finding.isOurs
+  if (here.finding.state === 'unknown' || (isPath(name) && hasData(here))) return go
+  const copies = [here, ...others].filter(hasData)
+  const [only] = copies
+  if (copies.length > 1) return wait(severalCopies(name, copies))
+  if (only === undefined || only === here) return go
+  if (mayMove) return { type: 'move', to: only }
+  const remedy = `copy it to ${here.nodeName}, or start without it with \`${bindCommand(name, here.nodeName)} --empty\``
+  return wait(`the ${dataWords(name)} is on ${only.nodeName}, but the task's other data is on ${here.nodeName}; ${remedy}`)
+}
+
+export function severalCopies(name: string, copies: readonly Pick<Copy, 'nodeName'>[]): string {
+  const nodes = copies.map(({ nodeName }) => nodeName).sort()
+  const more = nodes.length > 5 ? ` and ${nodes.length - 5} more` : ''
+  return `the ${dataWords(name)} exists on ${nodes.slice(0, 5).join(', ')}${more}; choose the copy that has the data with \`${bindCommand(name)}\``
+}
+
+function wait(why: string): DataVerdict {
+  return { type: 'wait', why }
+}

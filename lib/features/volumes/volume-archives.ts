@@ -1,0 +1,167 @@
+/** Exports and imports tar archives. Loaded on first use. */
+import { type FileHandle, open, rename, stat } from 'node:fs/promises'
+import { pipeline, Readable } from 'node:stream'
+import { createGunzip } from 'node:zlib'
+import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
+import type { Calls } from '../../control/client/calls.js'
+import { isCopyPath } from '../../model/files.js'
+import { refuseUnknown, sharedOptions, signalOf } from '../../protocol/contract/call-options.js'
+import {
+  type ExportCall,
+  feedBytesMax,
+  haveBytesMax,
+  type TransferCall,
+  type VolumeTransfer,
+  type VolumeTransfers,
+} from '../../protocol/contract/transfers.js'
+import { type Change, changesIn, framesOf, Refusal } from '../../runtime/files/mirror/changes.js'
+import { Picture } from '../../runtime/files/mirror/picture.js'
+import { exportPieceBytes, pieceDigestBytes, pieceDigestOf } from '../../runtime/files/mirror-to-tar.js'
+import { changesOfTar } from '../../runtime/files/tar-to-mirror.js'
+
+type Wait = (transfer: VolumeTransfer, o: TransferCall) => Promise<VolumeTransfer>
+
+/** The last piece of an import waits for the node's disk. */
+const stepMs = 600_000
+/** The first bytes of files that are taken for tar archives. */
+const otherPackers = { bzip2: /^425a68..3141/, xz: /^fd377a585a00/, zip: /^504b0304/, zstd: /^28b52ffd/ }
+
+export function archivesOver({ call, caller }: Calls, wait: Wait): Pick<VolumeTransfers, 'export' | 'exportFile' | 'import'> {
+  async function* exported(name: string, have: Uint8Array, o: ExportCall = {}): AsyncGenerator<Change> {
+    refuseUnknown('volumes.export', o, ['copy', 'live', 'onProgress', 'onBytes', 'onWarning'], sharedOptions)
+    const { live = false, signal } = o
+    const own =
+      live || o.copy !== undefined
+        ? null
+        : await call('volumes.copy', { name, forExport: true }, { deadlineMs: stepMs, ...signalOf(o) })
+    const { id: copy = o.copy, omissions = [] } = own === null ? {} : await wait(own, o)
+    for (const text of omissions) o.onWarning?.(text)
+    try {
+      for await (const change of changesIn(
+        caller.stream('volumes.export', { name, live, have, ...(copy && { copy }) }, signal),
+      )) {
+        if (change.type === 'progress') o.onBytes?.(change.doneBytes, change.totalBytes)
+        else if (change.type === 'warning') o.onWarning?.(change.text)
+        else yield change
+      }
+    } catch (cause) {
+      if (signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', 'the export was aborted', { what: 'export' }, { cause })
+      if (cause instanceof SkeinError) throw cause
+      throw new SkeinError(
+        'ERR_SKEIN_PRECONDITION',
+        `the export of ${name} has failed: ${messageOf(cause)}`,
+        { what: 'export' },
+        { cause },
+      )
+    } finally {
+      // A copy on another node is a scheduled one that was under way. If this call fails, the copy expires by itself.
+      if (own !== null && own.from === own.to)
+        await call('volumes.discard', { id: own.id }, { deadlineMs: 900 }).catch(() => undefined)
+    }
+  }
+  return {
+    async *export(name, o) {
+      for await (const change of exported(name, new Uint8Array(), o)) if (change.type === 'data') yield change.bytes
+    },
+    async exportFile(name, file, o) {
+      const onDisk = <T>(act: Promise<T>): Promise<T> => act.catch((cause: unknown) => Promise.reject(notWritten(file, cause)))
+      if ((await stat(file).catch(() => undefined))?.isFile() === false) throw notWritten(file, 'it is not a regular file')
+      const part = await onDisk(open(`${file}.part`, 'r+').catch(() => open(`${file}.part`, 'wx+', 0o600)))
+      let sizeBytes = 0
+      try {
+        for await (const change of exported(name, await digestsOf(part), o)) {
+          if (change.type === 'end') sizeBytes = change.totalBytes
+          for (let done = 0; change.type === 'data' && done < change.bytes.length; )
+            done += (await onDisk(part.write(change.bytes, done, change.bytes.length - done, change.at + done))).bytesWritten
+        }
+        await onDisk(part.truncate(sizeBytes).then(() => part.sync()))
+      } finally {
+        await part.close()
+      }
+      await onDisk(rename(`${file}.part`, file))
+      return sizeBytes
+    },
+    async import(name, archive, o = {}) {
+      refuseUnknown(
+        'volumes.import',
+        o,
+        ['to', 'force', 'wait', 'outsideLinks', 'onProgress', 'onBytes', 'onWarning'],
+        sharedOptions,
+      )
+      const step = { deadlineMs: stepMs, ...signalOf(o) }
+      const destination = { name, force: o.force ?? false, ...(o.to && { to: o.to }) }
+      const id = await call('volumes.upload', destination, step)
+      const picture = await Picture.of(changesIn(caller.stream('volumes.inventory', { id }, o.signal)))
+      const changes = changesOfTar(await unzipped(archive, o.onBytes), picture, {
+        allowsOutsideLinks: o.outsideLinks ?? false,
+        destination: picture.destination ?? { isSent: isCopyPath(name) },
+        onWarning: o.onWarning,
+      })
+      let offset = 0
+      try {
+        for await (const frames of framesOf(changes, feedBytesMax * 0.8)) {
+          for (let at = 0; at < frames.length; at += feedBytesMax)
+            await call('volumes.feed', { id, offset: offset + at, data: frames.subarray(at, at + feedBytesMax) }, step)
+          offset += frames.length
+        }
+      } catch (cause) {
+        const isBadlyZipped = String((cause as { code?: string }).code).startsWith('Z_')
+        const isDamaged = isBadlyZipped || isSkeinError(cause, 'ERR_SKEIN_BAD_MESSAGE')
+        if (!(cause instanceof Refusal) && !isDamaged) throw cause
+        // An archive that merely ends early may come again.
+        if (cause instanceof Refusal) await call('volumes.discard', { id }, step)
+        throw new SkeinError(
+          'ERR_SKEIN_INVALID_OPTION',
+          `nothing was imported into ${name}: ${isBadlyZipped ? 'the archive is damaged: ' : ''}${messageOf(cause)}`,
+          { option: 'archive' },
+          { cause },
+        )
+      }
+      await call('volumes.feed', { id, offset, data: new Uint8Array() }, step)
+      const restore = await call('volumes.restore', { ...destination, copy: id }, step)
+      return o.wait === false ? restore : await wait(restore, o)
+    },
+  }
+}
+
+async function digestsOf(file: FileHandle): Promise<Uint8Array> {
+  const [piece, digests] = [Buffer.allocUnsafe(exportPieceBytes), [] as Buffer[]]
+  while (digests.length < haveBytesMax / pieceDigestBytes) {
+    const { bytesRead } = await file.read(piece, 0, piece.length, digests.length * exportPieceBytes)
+    if (bytesRead === 0) break
+    digests.push(pieceDigestOf(piece.subarray(0, bytesRead)))
+  }
+  return Buffer.concat(digests)
+}
+
+async function unzipped(
+  archive: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  onBytes?: (bytes: number) => void,
+): Promise<AsyncIterable<Uint8Array>> {
+  const counted = (async function* () {
+    let bytes = 0
+    for await (const chunk of archive) {
+      bytes += chunk.length
+      onBytes?.(bytes)
+      if (chunk.length > 0) yield chunk
+    }
+  })()
+  const { value: first = new Uint8Array() } = await counted.next()
+  const packer = Object.entries(otherPackers).find(([, magic]) => magic.test(Buffer.from(first.subarray(0, 10)).toString('hex')))
+  const whole = (async function* () {
+    if (packer !== undefined) throw new Refusal(`the archive is packed with ${packer[0]}; give a plain or gzipped tar archive`)
+    if (first.length === 0) throw new Refusal('the archive is empty')
+    yield first
+    yield* counted
+  })()
+  // The reader of the unzipped stream sees every error.
+  return first[0] === 0x1f && (first[1] ?? 0x8b) === 0x8b ? pipeline(Readable.from(whole), createGunzip(), () => {}) : whole
+}
+
+function notWritten(file: string, cause: unknown): SkeinError {
+  const why =
+    (cause as NodeJS.ErrnoException).code === 'ENOSPC'
+      ? 'the disk is full; free some space, and repeat the command'
+      : messageOf(cause)
+  return new SkeinError('ERR_SKEIN_STORAGE', `${file} cannot be written: ${why}`, { file }, { cause })
+}

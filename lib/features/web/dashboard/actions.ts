@@ -1,0 +1,59 @@
+/** The changes that an operator can make from the page. */
+import type { IncomingMessage } from 'node:http'
+import { json } from 'node:stream/consumers'
+import * as v from 'valibot'
+import { SkeinError } from '../../../base/errors.js'
+import { defaultNamespace, namespaceOf } from '../../../model/namespace.js'
+import type { Cluster } from '../../../protocol/contract/cluster.js'
+import type { Action } from './protocol.js'
+
+const bodyBytesMax = 1_024
+const target = v.string()
+const schema = v.variant('verb', [
+  v.strictObject({ verb: v.literal('scale'), target, replicas: v.number() }),
+  v.strictObject({ verb: v.literal('rollback'), target, to: v.exactOptional(v.number()) }),
+  v.strictObject({ verb: v.literal('rollbackStack'), target, to: v.number() }),
+  v.strictObject({ verb: v.picklist(['restart', 'run', 'promote', 'abort', 'resume', 'drain', 'activate']), target }),
+])
+/** A restart of a job starts a run. */
+const methods = {
+  restart: 'restart',
+  run: 'restart',
+  promote: 'promoteRollout',
+  abort: 'abortRollout',
+  resume: 'resumeRollout',
+} as const
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export async function readAction(request: IncomingMessage): Promise<Action> {
+  const fits = Number(request.headers['content-length']) <= bodyBytesMax
+  const body = fits ? await json(request).catch(() => undefined) : undefined
+  if (v.is(schema, body)) return body
+  const words = `action: expected JSON of at most ${bodyBytesMax} bytes, with a known verb and a target`
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'action' })
+}
+
+/** @param cluster May read all namespaces at once. A change must name one. */
+export async function carryOut(cluster: Cluster, action: Action): Promise<unknown> {
+  const { verb, target } = action
+  if (verb === 'drain' || verb === 'activate') return await cluster.namespace(defaultNamespace).nodes[verb](target)
+  if (verb === 'rollbackStack') {
+    const { stacks, name } = stackOf(cluster, target)
+    return await stacks.rollback(name, { to: action.to, wait: false })
+  }
+  const service = await cluster.services.get(target)
+  const { services } = cluster.namespace(namespaceOf(service))
+  if (verb === 'scale') return await services.scale(service.id, action.replicas)
+  if (verb === 'rollback') return await services.rollback(service.id, action.to === undefined ? {} : { to: action.to })
+  return await services[methods[verb]](service.id)
+}
+
+/** @param qualified `shop/blog`, or `blog` in `default`. */
+export function stackOf(
+  cluster: Cluster,
+  qualified: string,
+): Pick<Cluster, 'stacks' | 'services' | 'usage'> & { readonly name: string } {
+  const at = qualified.indexOf('/')
+  const { stacks, services, usage } = cluster.namespace(at < 0 ? defaultNamespace : qualified.slice(0, at))
+  return { stacks, services, usage, name: qualified.slice(at + 1) }
+}

@@ -1,0 +1,19 @@
+import type { Cluster } from '../../../protocol/contract/cluster.js'
+import { forbidden } from './sessions.js'
+
+/** The handle for the links of one namespace's dashboard. The server's own rights may reach the whole cluster. */
+export function confinedTo(namespace: string, cluster: Cluster): Cluster {
+  const refusal = () => forbidden(`this link reaches namespace ${namespace} only; for anything else, sign in with an access key`)
+  const refuse = () => Promise.reject(refusal())
+  const own = cluster.namespace(namespace)
+  const confined: typeof own = {
+    ...own,
+    nodes: { ...own.nodes, drain: refuse, activate: refuse, planDrain: refuse },
+    usage: { ...own.usage, history: (of, o) => (of?.node === undefined ? own.usage.history(of, o) : refuse()) },
+    namespace(name) {
+      if (name !== namespace) throw refusal()
+      return confined
+    },
+  }
+  return confined
+}

@@ -1,0 +1,103 @@
+/** Turns versions, runs, releases and plans into what the page shows. Pure. */
+import { memory } from '../../../base/size-text.js'
+import { clipped } from '../../../model/event.js'
+import { hiddenValue, isPrivateLabel, withoutValues } from '../../../model/hidden.js'
+import type { HttpPorts, Route } from '../../../model/http-route.js'
+import { qualifiedName } from '../../../model/namespace.js'
+import type { DrainedService, FieldChange } from '../../../model/service-plan.js'
+import type { StackRelease } from '../../../protocol/contract/releases.js'
+import type { ServiceVersion } from '../../../protocol/contract/rollouts.js'
+import type { PastRun } from '../../../protocol/contract/service-state.js'
+import type { Volume } from '../../../protocol/contract/volumes.js'
+import type { Line, ReleaseRow, RunRow, Tone, VersionRow, VolumeRow } from './protocol.js'
+import { compareTones } from './summary.js'
+
+const tones: Readonly<Record<string, Tone>> = { good: 'ok', succeeded: 'ok', failed: 'bad', 'timed-out': 'bad', running: 'busy' }
+
+/** A host has HTTPS if any of its routes has a certificate. */
+export function routeUrls(routes: readonly Route[], ports: HttpPorts = { http: 80, https: 443 }): string[] {
+  const urls = routes.map(({ host = '*', path = '/' }) => {
+    const scheme = routes.some((other) => other.tls !== undefined && (other.host ?? '*') === host) ? 'https' : 'http'
+    const port = ports[scheme]
+    return `${scheme}://${host}${port === 0 || port === (scheme === 'https' ? 443 : 80) ? '' : `:${port}`}${path}`
+  })
+  return [...new Set(urls)]
+}
+
+export function versionRow(version: ServiceVersion): VersionRow {
+  const { specVersion, verdict: state = 'current', changes, changesOnRollback, warningsOnRollback = [] } = version
+  return {
+    version: specVersion,
+    state,
+    tone: state === 'current' ? 'busy' : (tones[state] ?? 'off'),
+    replacedAtMs: version.replacedAt?.getTime(),
+    changes: changes?.map(changeText),
+    changesOnRollback: changesOnRollback && [
+      ...warningsOnRollback.map((text) => `warning: ${text}`),
+      ...changesOnRollback.map(changeText),
+    ],
+  }
+}
+
+function changeText({ path, type, from, to }: FieldChange): string {
+  const isPrivate = /^task\.payload\b/.test(path) || isPrivateLabel(path.replace(/^.*?labels\./, ''))
+  const values = [from, to]
+    .filter((value) => value !== undefined)
+    .map((value) => clipped(JSON.stringify(isPrivate ? hiddenValue : withoutValues(value))))
+  const short = values.map((value) => value.replace(/(@sha256:\w{12})\w+/, '$1'))
+  return `${{ added: '+', removed: '−', changed: '~' }[type]} ${path} ${short.join(' → ')}`.trimEnd()
+}
+
+/** Every field of a spec, by its path. It names no field, so a new one appears by itself. Every session sees what a viewer may. */
+export function specRows(spec: object): [path: string, value: string][] {
+  const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null
+  const rowsOf = (value: unknown, path: string): [string, string][] => {
+    if (value === undefined) return []
+    if (value instanceof Uint8Array) return [[path, `${value.length} bytes`]]
+    if (Array.isArray(value) && value.some(isObject)) return value.flatMap((item, at) => rowsOf(item, `${path}[${at}]`))
+    const fields = isObject(value) && !Array.isArray(value) ? Object.entries(value) : []
+    const rows = fields.flatMap(([name, inner]) => rowsOf(inner, path === '' ? name : `${path}.${name}`))
+    return rows.length > 0 ? rows : [[path, typeof value === 'string' && value !== '' ? value : JSON.stringify(value)]]
+  }
+  return rowsOf(withoutValues(spec), '')
+}
+
+export function runRow({ state, startedAt, endedAt, why = '' }: PastRun): RunRow {
+  return { state, tone: tones[state] ?? 'off', atMs: startedAt.getTime(), endedAtMs: endedAt?.getTime(), why }
+}
+
+export function releaseRow({ number, at, by, outcome, reason, rollbackTo, changes }: StackRelease): ReleaseRow {
+  const note = [by && `by ${by}`, rollbackTo && `restores release ${rollbackTo}`, reason].filter(Boolean).join(' · ')
+  const texts = changes.map(({ action, kind, name }) => `${{ create: '+', remove: '−', update: '~' }[action]} ${kind} ${name}`)
+  return { number, atMs: at.getTime(), state: outcome, tone: tones[outcome] ?? 'off', note, changes: texts }
+}
+
+/** One line for each service, the worst first. */
+export function drainLines(plans: readonly DrainedService[]): Line[] {
+  const lines = plans.map(({ name, steps, isCut, leastRunning, unplaced }): Line => {
+    const tasks = (count: number): string => `${isCut ? 'over ' : ''}${count} ${count === 1 ? 'task' : 'tasks'}`
+    const moves = steps.filter(({ to }) => to !== undefined)
+    const targets = clipped([...new Set(moves.map(({ to }) => to))].join(', '))
+    const isDown = moves.length > 0 && leastRunning === 0
+    const parts = [
+      moves.length > 0 && `moves ${tasks(moves.length)} to ${targets}`,
+      steps.length > moves.length && `stops ${tasks(steps.length - moves.length)}`,
+      isDown && 'for a moment no task runs',
+      unplaced && `${unplaced.count} cannot be placed: ${unplaced.why}`,
+    ]
+    return { tone: unplaced ? 'bad' : isDown ? 'warn' : 'ok', text: `${name}: ${parts.filter(Boolean).join('; ')}` }
+  })
+  return lines.sort((a, b) => compareTones(a.tone, b.tone))
+}
+
+export function volumeRow(volume: Volume): VolumeRow {
+  const { name, nodeName = 'unbound', services, sizeBytes, copiedAt, isCopyOverdue = false } = volume
+  return {
+    name: qualifiedName(volume, name),
+    nodeName,
+    services: services.map((service) => (service.includes('/') ? service : qualifiedName(volume, service))),
+    size: sizeBytes === undefined ? 'unknown' : memory(sizeBytes),
+    copiedAtMs: copiedAt?.getTime(),
+    isCopyOverdue,
+  }
+}

@@ -1,0 +1,143 @@
+/**
+ * Keeps the dashboard's tables current while a page is open. A watch only says when to list again: running counts, loads and
+ * the reasons of pending tasks are derived, so they change without a watch event of their own.
+ */
+import { setMaxListeners } from 'node:events'
+import type { Clock } from '../../../base/clock.js'
+import { isSkeinError, messageOf } from '../../../base/errors.js'
+import { pause } from '../../../base/pause.js'
+import type { Cluster } from '../../../protocol/contract/cluster.js'
+import type { EventRow, ProblemRow, Rows } from './protocol.js'
+import { eventRow, nodeRow, problemRows, remarkRow, serviceRow, statusRow, taskRows, usageRow } from './rows.js'
+import { Tables } from './tables.js'
+
+/** The shortest pause between two reads. A lost leader shows at most this much later than the manager notices it. */
+const restMs = 150
+/** The pause grows with a list, so that a large cluster costs its leader no larger share of time. */
+const restPerRowMs = 0.25
+/** Without a change, a list is read again after this many pauses. */
+const idleRests = 15
+const retryMs = 500
+const problemsEveryMs = 1_000
+const usageEveryMs = 2_000
+/** Task failures are counted apart, so that a crash loop cannot push out who changed what. */
+const eventsKept = { tasks: 50, others: 500 }
+
+export class Feed {
+  readonly tables = new Tables()
+  readonly #cluster: Cluster
+  readonly #clock: Clock
+  readonly #stopping = new AbortController()
+  readonly #faults = new Map<string, Rows['faults']>()
+  #changes = 0
+
+  constructor(cluster: Cluster, clock: Clock) {
+    this.#cluster = cluster
+    this.#clock = clock
+  }
+
+  start(): void {
+    const [cluster, { signal }] = [this.#cluster, this.#stopping]
+    setMaxListeners(0, signal)
+    this.tables.replace('faults', [])
+    void this.#repeat('status', async () => {
+      this.#publish('status', [statusRow(await cluster.clusterStatus({ signal, deadlineMs: 2_000 }))])
+    })
+    void this.#repeat('problems', async () => this.#publish('problems', await this.#problems()), problemsEveryMs)
+    void this.#repeat('usage', () => this.#readUsage(), usageEveryMs)
+    void this.#repeat('events', () => this.#followEvents())
+    void this.#repeat('changes', async () => {
+      for await (const { type } of cluster.watch({ kinds: ['node', 'service', 'task'], signal })) {
+        this.#clearFault('changes')
+        if (type !== 'mark') this.#changes++
+      }
+    })
+    this.#keepListed(
+      'nodes',
+      () => cluster.nodes.list({ signal }),
+      (nodes) => nodes.map(nodeRow),
+    )
+    this.#keepListed(
+      'services',
+      () => cluster.services.list({}, { signal }),
+      (services) => services.map((service) => serviceRow(service, this.#clock.wallMs())),
+    )
+    this.#keepListed(
+      'tasks',
+      () => cluster.tasks.list({}, { signal }),
+      (tasks) => taskRows(tasks, this.#clock.wallMs()),
+    )
+  }
+
+  stop(): void {
+    this.#stopping.abort()
+  }
+
+  #keepListed<Name extends keyof Rows, Item>(
+    name: Name,
+    list: () => Promise<{ readonly items: readonly Item[] }>,
+    rowsOf: (items: readonly Item[]) => readonly Rows[Name][],
+  ): void {
+    let last = { changes: -1, atMs: Number.NEGATIVE_INFINITY, restMs: 0 }
+    void this.#repeat(name, async () => {
+      const changes = this.#changes
+      if (this.#clock.now() < last.atMs + last.restMs * (changes === last.changes ? idleRests : 1)) return
+      const { items } = await list()
+      last = { changes, atMs: this.#clock.now(), restMs: Math.max(restMs, items.length * restPerRowMs) }
+      this.#publish(name, rowsOf(items))
+    })
+  }
+
+  async #problems(): Promise<readonly ProblemRow[]> {
+    try {
+      return problemRows(await this.#cluster.problems({ signal: this.#stopping.signal, deadlineMs: 5_000 }))
+    } catch (error) {
+      if (!isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) throw error
+      return [remarkRow(0, 'The managers run a release that cannot list problems')]
+    }
+  }
+
+  /** Figures that cannot be read are absent. The other tables show why. */
+  async #readUsage(): Promise<void> {
+    const usage = await this.#cluster.usage.get({ signal: this.#stopping.signal }).catch(() => undefined)
+    const rows = usage ? [...usage.services, ...usage.nodes].map(usageRow) : []
+    this.#publish('usage', rows)
+    await pause(this.#clock, rows.length * restPerRowMs, this.#stopping.signal)
+  }
+
+  async #followEvents(): Promise<void> {
+    const kept: Record<keyof typeof eventsKept, EventRow[]> = { tasks: [], others: [] }
+    let cancel: (() => void) | undefined
+    for await (const event of this.#cluster.events({ follow: true, signal: this.#stopping.signal })) {
+      const group = event.kind === 'task' ? 'tasks' : 'others'
+      if (kept[group].push(eventRow(event)) > eventsKept[group]) kept[group].shift()
+      // Events arrive in batches. Publish once for each batch.
+      cancel?.()
+      cancel = this.#clock.after(0, () => this.#publish('events', [...kept.tasks, ...kept.others]))
+    }
+  }
+
+  /** Never rejects: the page shows an error until the next success. */
+  async #repeat(id: string, step: () => Promise<void>, pauseMs = restMs): Promise<void> {
+    const { signal } = this.#stopping
+    while (!signal.aborted) {
+      try {
+        await step()
+        await pause(this.#clock, pauseMs, signal)
+      } catch (error) {
+        this.#faults.set(id, { id, why: messageOf(error) })
+        this.tables.replace('faults', [...this.#faults.values()])
+        await pause(this.#clock, retryMs, signal)
+      }
+    }
+  }
+
+  #publish<Name extends keyof Rows>(name: Name, rows: readonly Rows[Name][]): void {
+    this.tables.replace(name, rows)
+    this.#clearFault(name)
+  }
+
+  #clearFault(id: string): void {
+    if (this.#faults.delete(id)) this.tables.replace('faults', [...this.#faults.values()])
+  }
+}

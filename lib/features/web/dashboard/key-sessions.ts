@@ -1,0 +1,151 @@
+/**
+ * The sessions of access keys. Each key gets a client of its own, so the cluster's gate judges and audits every call as that key.
+ * The server's own rights are never lent to such a session.
+ */
+import { setMaxListeners } from 'node:events'
+import type { Clock } from '../../../base/clock.js'
+import { isSkeinError, SkeinError } from '../../../base/errors.js'
+import { pause } from '../../../base/pause.js'
+import { allNamespaces } from '../../../model/namespace.js'
+import type { AccessKey } from '../../../protocol/contract/access.js'
+import type { Cluster } from '../../../protocol/contract/cluster.js'
+import { digestOf, issue } from './admission.js'
+import { groupBy } from './summary.js'
+import { Viewer } from './viewer.js'
+
+export type Connect = (
+  url: string,
+  o: { readonly signal: AbortSignal; readonly discover: boolean },
+) => Promise<Cluster & AsyncDisposable>
+
+export interface SignedInKey {
+  readonly key: AccessKey
+  readonly viewer: Viewer
+  /** Aborts when the key's sessions end. */
+  readonly ended: AbortController
+  /** The open streams and terminals. */
+  streams: number
+  usedMs: number
+}
+
+/** The cluster closes a revoked key's link at once. Its sessions end at the next check. */
+const checkEveryMs = 500
+/** A phone that slept overnight is still signed in. */
+export const idleMs = 24 * 3_600_000
+/** Each key costs a link to a manager. Beyond this number, the namespace with the most keys loses its least recently used. */
+const keysMax = 200
+/** Anybody can make up keys, and each attempt costs the managers a handshake. */
+const attemptsMax = 8
+const attemptMs = 15_000
+const sessionsPerKeyMax = 100
+
+/** Returns the secret part of an access key, or undefined for other text. */
+export function accessTokenIn(text: string): string | undefined {
+  return /^["']?(?:skein:\/\/)?(SKN-A1-[0-9a-z-]{1,200})(?:@|["']?$)/i.exec(text)?.[1]
+}
+
+export class KeySessions {
+  readonly #world: { readonly cluster: Cluster; readonly clock: Clock; readonly connect: Connect }
+  /** By the key's id. `sessions` holds the digests of tokens. */
+  readonly #keys = new Map<string, SignedInKey & { readonly sessions: Map<string, true> }>()
+  readonly #stopping = new AbortController()
+  readonly #watches = new Set<Promise<void>>()
+  #attempts = 0
+
+  constructor(world: { readonly cluster: Cluster; readonly clock: Clock; readonly connect: Connect }) {
+    this.#world = world
+  }
+
+  /** Returns the session's token. @throws {SkeinError} ERR_SKEIN_BUSY, ERR_SKEIN_FORBIDDEN, and the errors of `connect` */
+  async signIn(accessToken: string): Promise<string> {
+    if (this.#attempts >= attemptsMax)
+      throw new SkeinError('ERR_SKEIN_BUSY', 'too many sign-ins are under way; try again', { limit: 'sign-ins' })
+    const ended = new AbortController()
+    const cancel = this.#world.clock.after(attemptMs, () => ended.abort())
+    let client: (Cluster & AsyncDisposable) | undefined
+    this.#attempts++
+    try {
+      const signal = AbortSignal.any([ended.signal, this.#stopping.signal])
+      client = await this.#connect(accessToken, signal)
+      const key = readerOf(await client.access.self({ signal }))
+      signal.throwIfAborted()
+      let known = this.#keys.get(key.id)
+      if (known === undefined) {
+        known = this.#keep(key, client, ended)
+        client = undefined
+      }
+      known.usedMs = this.#world.clock.now()
+      return issue(known.sessions, true, sessionsPerKeyMax)
+    } finally {
+      this.#attempts--
+      cancel()
+      await client?.[Symbol.asyncDispose]()
+    }
+  }
+
+  find(token: string): SignedInKey | undefined {
+    const digest = digestOf(token)
+    const found = [...this.#keys.values()].find(({ sessions }) => sessions.has(digest))
+    if (found !== undefined) found.usedMs = this.#world.clock.now()
+    return found
+  }
+
+  signOut(token: string): void {
+    const digest = digestOf(token)
+    for (const { sessions, ended } of this.#keys.values()) if (sessions.delete(digest) && sessions.size === 0) ended.abort()
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort()
+    for (const { ended } of this.#keys.values()) ended.abort()
+    await Promise.all(this.#watches)
+  }
+
+  /** The addresses in a key's text are ignored. Otherwise any visitor could make this host connect to any other. */
+  async #connect(accessToken: string, signal: AbortSignal): Promise<Cluster & AsyncDisposable> {
+    const { items } = await this.#world.cluster.nodes.list({ signal })
+    const managers = items.filter(({ role, address }) => role === 'manager' && address !== '')
+    const readyFirst = managers.sort((a, b) => Number(b.state === 'ready') - Number(a.state === 'ready'))
+    const url = `skein://${accessToken}@${readyFirst.map(({ address }) => address).join(',')}`
+    return await this.#world.connect(url, { signal, discover: true })
+  }
+
+  #keep(key: AccessKey, client: Cluster & AsyncDisposable, ended: AbortController) {
+    if (this.#keys.size >= keysMax) {
+      const groups = [...groupBy([...this.#keys.values()], (each) => each.key.namespace).values()]
+      const [largest] = groups.sort((a, b) => b.length - a.length)
+      largest?.sort((a, b) => a.usedMs - b.usedMs)[0].ended.abort()
+    }
+    const viewer = new Viewer(client.namespace(allNamespaces), this.#world.clock)
+    const kept = { key, viewer, ended, streams: 0, usedMs: this.#world.clock.now(), sessions: new Map<string, true>() }
+    this.#keys.set(key.id, kept)
+    setMaxListeners(0, ended.signal)
+    ended.signal.addEventListener('abort', () => this.#keys.delete(key.id))
+    const watch = this.#watch(kept, client).finally(() => this.#watches.delete(watch))
+    this.#watches.add(watch)
+    return kept
+  }
+
+  /** Never rejects. Without a manager the sessions last, except that the key still expires. */
+  async #watch(kept: SignedInKey, client: Cluster & AsyncDisposable): Promise<void> {
+    const { clock } = this.#world
+    const { signal } = kept.ended
+    while (!signal.aborted) {
+      const isRefused = await client.access.self({ signal, deadlineMs: 2_000 }).then(
+        (key) => key === undefined,
+        (error: unknown) => isSkeinError(error, 'ERR_SKEIN_BAD_ACCESS_KEY'),
+      )
+      if (kept.streams > 0) kept.usedMs = clock.now()
+      const hasExpired = clock.wallMs() >= (kept.key.expiresAt?.getTime() ?? Number.POSITIVE_INFINITY)
+      if (isRefused || hasExpired || clock.now() > kept.usedMs + idleMs) kept.ended.abort()
+      await pause(clock, checkEveryMs, signal)
+    }
+    await client[Symbol.asyncDispose]()
+  }
+}
+
+function readerOf(key: AccessKey | undefined): AccessKey {
+  if (key !== undefined && key.role !== 'coordinator') return key
+  const words = 'this key may not look at services; the dashboard needs the role viewer, deployer or admin'
+  throw new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role: 'coordinator', verb: 'dashboard' })
+}

@@ -1,0 +1,160 @@
+/**
+ * The batches of /api/logs: one page, and with `follow` then the new lines. The nodes do the searching. A page holds whole
+ * milliseconds, so a time is enough to ask for the next page, and no line is lost or repeated between two pages.
+ */
+import { setMaxListeners } from 'node:events'
+import { Channel } from '../../../base/channel.js'
+import { isSkeinError } from '../../../base/errors.js'
+import { limited } from '../../../base/limited.js'
+import { LogPosition } from '../../../model/log-position.js'
+import { piecesMax, plainText } from '../../../model/log-text.js'
+import { invalidOption } from '../../../model/options.js'
+import type { Cluster } from '../../../protocol/contract/cluster.js'
+import type { LogLine, LogSearchOptions } from '../../../protocol/contract/logs.js'
+import type { LogBatch, LogRow } from './protocol.js'
+
+type Source = (options: LogSearchOptions) => AsyncIterable<LogLine>
+
+/** Each search asks every node, and its answer is held in memory. */
+const searchesAtOnce = 8
+const pageLines = 1_000
+const servicesMax = 500
+/** When this many lines wait for a slow page, reading from the nodes pauses. */
+const waitingMax = 200
+
+/**
+ * @param refs The ids of services or tasks, with commas between them. `SERVICE.SLOT` is every attempt in a slot.
+ * @param query `grep`, `stream`, `since` and `until` in milliseconds, `lines`, and the flags `forward` and `follow`.
+ */
+export async function* logRows(
+  cluster: Pick<Cluster, 'services' | 'tasks'>,
+  refs: string,
+  query: URLSearchParams,
+  signal: AbortSignal,
+): AsyncGenerator<LogBatch> {
+  const [grep, stream, since, until] = [query.get('grep'), query.get('stream'), timeOf(query, 'since'), timeOf(query, 'until')]
+  const filter: LogSearchOptions = {
+    ...{ signal, since, until },
+    ...(grep && { grep, ignoreCase: true, traces: true }),
+    ...((stream === 'stdout' || stream === 'stderr') && { streams: [stream] }),
+  }
+  const sources = [...new Set(refs.split(','))].map(
+    (ref): Source =>
+      (options) =>
+        cluster[/\.\d+$/.test(ref) ? 'tasks' : 'services'].logs(ref, { ...filter, ...options }),
+  )
+  if (sources.length > servicesMax) throw invalidOption('services', `expected at most ${servicesMax}`, sources.length)
+  setMaxListeners(0, signal) // each source adds a listener
+  const count = Number(query.get('lines')) || pageLines
+  const sign = query.has('forward') ? 1 : -1
+  const { lines, notices, nextMs } = await pageOf(sources, grep ?? '', count, sign)
+  const joiner = new Joiner()
+  const rows = [...lines.flatMap((line) => joiner.push(line)), ...joiner.end()].sort((a, b) => a.atMs - b.atMs)
+  const isLive = query.has('follow') && until === undefined && (sign === -1 || nextMs === undefined)
+  yield { rows, notices, page: { nextMs, isLive } }
+  if (isLive) yield* following(sources, rows, nextMs === undefined ? (since?.getTime() ?? 0) : nextMs + 1)
+}
+
+/** @param sign 1 reads the oldest lines, and -1 the newest. */
+async function pageOf(sources: readonly Source[], grep: string, count: number, sign: 1 | -1) {
+  const inTurn = limited(searchesAtOnce)
+  const answers = await Promise.all(sources.map((source) => inTurn(() => wholeMilliseconds(source, grep, count, sign))))
+  const all = answers.flatMap(({ lines }) => lines).sort((a, b) => msOf(a) - msOf(b))
+  // The page ends where the first answer ends, or where it has enough.
+  const ends = answers.flatMap(({ nextMs }) => nextMs ?? [])
+  const last = all.at(sign === 1 ? count - 1 : -count)
+  if (last !== undefined && all.some((line) => sign * msOf(line) > sign * msOf(last))) ends.push(msOf(last) + sign)
+  const [nextMs] = ends.sort((a, b) => sign * (a - b))
+  const lines = nextMs === undefined ? all : all.filter((line) => sign * msOf(line) < sign * nextMs)
+  return { lines, nextMs, notices: [...new Set(answers.flatMap(({ notices }) => notices.map(wordsOf)))] }
+}
+
+/** About `count` lines of one source. `nextMs` is the nearest time that they do not cover. */
+async function wholeMilliseconds(source: Source, grep: string, count: number, sign: 1 | -1) {
+  const number = sign === 1 ? { head: count } : { tail: count }
+  // An empty `grep` makes the number count over all tasks.
+  const answer = await collect(source({ grep, ...number })).catch((error: unknown) => {
+    if (!isSkeinError(error, 'ERR_SKEIN_PRECONDITION')) throw error
+  })
+  if (answer === undefined) {
+    const { lines, notices } = await collect(source(number))
+    const text = `below cluster level 5, only the newest ${count} lines of each task can be read`
+    return { lines, notices: [...notices, { text }], nextMs: undefined }
+  }
+  // The next page has what the size limit has cut off.
+  const notices = answer.notices.filter(({ notice, node }) => notice !== 'cut' || node !== '')
+  const edge = answer.lines.at(sign === 1 ? -1 : 0)
+  const isFull = answer.lines.length >= count || notices.length < answer.notices.length
+  if (edge === undefined || !isFull) return { ...answer, nextMs: undefined }
+  const inner = answer.lines.filter((line) => msOf(line) !== msOf(edge))
+  if (inner.length > answer.lines.length / 2) return { lines: inner, notices, nextMs: msOf(edge) }
+  const rest = await collect(source({ since: edge.at, until: edge.at }))
+  return { lines: [...inner, ...rest.lines], notices: [...notices, ...rest.notices], nextMs: msOf(edge) + sign }
+}
+
+/** Reads from within the page, because the nodes' clocks differ, and drops the lines that the page has. */
+async function* following(sources: readonly Source[], page: readonly LogRow[], sinceMs: number): AsyncGenerator<LogBatch> {
+  const position = new LogPosition({ sinceMs })
+  const isNew = (row: LogRow): boolean => position.isNew({ ...row, at: new Date(row.atMs) })
+  for (const row of page) if (!row.isOpen) isNew(row)
+  const since = new Date(position.request().sinceMs)
+  const [lines, joiner] = [new Channel<LogLine>(waitingMax, () => 1), new Joiner()]
+  const pump = async (source: Source): Promise<void> => {
+    for await (const line of source({ follow: true, since })) await lines.push(line)
+  }
+  const pumps = Promise.all(sources.map(pump))
+  const end = (): void => lines.end()
+  pumps.then(end, end)
+  try {
+    for await (const line of lines) {
+      const rows = line.notice ? [] : joiner.push(line).filter(isNew)
+      if (rows.length > 0) yield { rows }
+      else if (line.notice && line.notice !== 'deleted') yield { rows, notices: [wordsOf(line)] }
+    }
+    await pumps
+  } catch (error) {
+    // The task is gone, and has left no line.
+    if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
+  } finally {
+    end()
+  }
+}
+
+/** Makes one row of a long line's pieces, as many as a search matches together. */
+class Joiner {
+  readonly #held = new Map<string, LogLine[]>()
+
+  push(line: LogLine): LogRow[] {
+    const key = `${line.task} ${line.stream}`
+    const pieces = [...(this.#held.get(key) ?? []), line]
+    const waits = line.unfinished || (line.continues && pieces.length < piecesMax)
+    if (waits) this.#held.set(key, pieces)
+    else this.#held.delete(key)
+    return waits ? [] : [rowOf(pieces)]
+  }
+
+  end(): LogRow[] {
+    return Array.from(this.#held.values(), (pieces) => ({ ...rowOf(pieces), isOpen: true }))
+  }
+}
+
+function rowOf(pieces: readonly LogLine[]): LogRow {
+  const { at, task, node, stream } = pieces[0] as LogLine
+  return { atMs: at.getTime(), task, node, stream, text: plainText(pieces.map(({ text }) => text).join('')) }
+}
+
+async function collect(answer: AsyncIterable<LogLine>) {
+  const found = { lines: [] as LogLine[], notices: [] as LogLine[] }
+  for await (const line of answer) found[line.notice ? 'notices' : 'lines'].push(line)
+  return found
+}
+
+const msOf = ({ at }: LogLine): number => at.getTime()
+const wordsOf = ({ text }: Pick<LogLine, 'text'>): string => text.replace('[skein] ', '')
+
+function timeOf(query: URLSearchParams, option: string): Date | undefined {
+  if (!query.has(option)) return undefined
+  const time = new Date(Number(query.get(option)))
+  if (!Number.isNaN(time.getTime())) return time
+  throw invalidOption(option, 'expected a time in milliseconds', query.get(option))
+}

@@ -1,0 +1,91 @@
+/** Decides which lines the log page holds, and in which order it shows them. Pure. */
+import { TraceFinder } from '../../../model/log-text.js'
+import type { LogRow, Tone } from './protocol.js'
+
+/** All lines between two times, oldest first. */
+export interface Stretch {
+  readonly rows: readonly LogRow[]
+  /** The lines up to this time are not loaded. Absent at the log's start. */
+  readonly earlierMs?: number | undefined
+  /** The lines from this time on are not loaded. Absent at the log's end. */
+  readonly laterMs?: number | undefined
+}
+
+/** Every batch of new lines sorts what is held, so more would slow a busy log. */
+const heldMax = { rows: 20_000, chars: 32 * 1024 * 1024 }
+
+const streamOf = ({ task, stream }: LogRow): string => `${task} ${stream}`
+
+/** Adds new lines. A line that has now ended replaces its beginning. */
+export function withNewRows(rows: readonly LogRow[], added: readonly LogRow[]): LogRow[] {
+  const hasEnded = (row: LogRow): boolean =>
+    added.some((next) => streamOf(next) === streamOf(row) && next.text.startsWith(row.text))
+  return [...rows.filter((row) => !row.isOpen || !hasEnded(row)), ...added].sort((a, b) => a.atMs - b.atMs)
+}
+
+/** Drops the whole milliseconds that are farthest from the reader's row, until the rest is within the limit. */
+export function trimmed(stretch: Stretch, reading: LogRow | undefined, limit = heldMax): Stretch {
+  const { rows } = stretch
+  const at = indexOf(rows, reading)
+  let [first, last, chars] = [0, rows.length - 1, rows.reduce((sum, { text }) => sum + text.length, 0)]
+  while (first < last && (last - first >= limit.rows || chars > limit.chars))
+    chars -= rows[at - first >= last - at ? first++ : last--]?.text.length ?? 0
+  const [firstMs = 0, lastMs = 0] = [rows[first]?.atMs, rows[last]?.atMs]
+  const kept = rows.filter(({ atMs }) => atMs >= firstMs && atMs <= lastMs)
+  return {
+    rows: kept,
+    earlierMs: kept[0] === rows[0] ? stretch.earlierMs : firstMs - 1,
+    laterMs: kept.at(-1) === rows.at(-1) ? stretch.laterMs : lastMs + 1,
+  }
+}
+
+/** The place of a row, or else of its time. Without a row, the last place. */
+export function indexOf(rows: readonly LogRow[], row: LogRow | undefined): number {
+  const places = row ? [rows.indexOf(row), rows.findIndex(({ atMs }) => atMs >= row.atMs)] : []
+  return places.find((place) => place >= 0) ?? rows.length - 1
+}
+
+/** Groups each line with its stack trace, which lines of other tasks may have interrupted. */
+export function entriesOf(rows: readonly LogRow[]): LogRow[][] {
+  const entries: LogRow[][] = []
+  const streams = new Map<string, { readonly finder: TraceFinder; readonly entries: LogRow[][] }>()
+  for (const row of rows) {
+    const stream = streams.get(streamOf(row)) ?? { finder: new TraceFinder(), entries: [] }
+    streams.set(streamOf(row), stream)
+    const reach = stream.finder.reach(row.text, row.atMs)
+    let entry = [row]
+    entries.push(entry)
+    while (entry.length <= reach) {
+      const later = entry.splice(0)
+      entry = stream.entries.pop() as LogRow[]
+      entry.push(...later)
+    }
+    stream.entries.push(entry)
+  }
+  return entries.filter(({ length }) => length > 0)
+}
+
+/** What fits a problem's entry. A trace names its error at its start or its end, so its middle is left out. */
+const lastMax = { lines: 16, chars: 500, traceStart: 6, traceEnd: 4 }
+
+export function lastLinesOf(rows: readonly LogRow[]): string[] {
+  const { lines, chars, traceStart, traceEnd } = lastMax
+  const shortened = entriesOf(rows).flatMap((entry) => {
+    const texts = entry.map(({ text }) => (text.length > chars ? `${text.slice(0, chars)}…` : text))
+    const middle = texts.length - traceStart - traceEnd
+    return middle > 1 ? texts.toSpliced(traceStart, middle, `    … ${middle} more lines`) : texts
+  })
+  return shortened.slice(-lines)
+}
+
+/** Tells a line from the others of its millisecond, in an address (FNV-1a). */
+export function markOf({ task, text }: LogRow): string {
+  let hash = 0x811c9dc5
+  for (const character of task + text.slice(0, 1_000)) hash = Math.imul(hash ^ character.charCodeAt(0), 0x01000193)
+  return (hash >>> 0).toString(36)
+}
+
+export function toneOfLevel(word: string): Tone {
+  if (/^(?:err|fatal|crit|d?panic|alert|emerg|severe)/i.test(word)) return 'bad'
+  return /^warn/i.test(word) ? 'warn' : /^(?:info|notice)/i.test(word) ? 'busy' : 'off'
+}

@@ -1,0 +1,106 @@
+/** One row of a log. Whatever a task wrote becomes text nodes only. */
+import { useMemo, useState } from 'preact/hooks'
+import { type Field, isInline, type JsonLine, jsonLine, levelWord } from '../../../../../model/log-text.js'
+import { markOf, toneOfLevel } from '../../log-view.js'
+import type { LogRow } from '../../protocol.js'
+import { day, timeOfDay } from '../format.js'
+import { colourOf } from '../parts.js'
+import type { LogSearch } from './reader.js'
+
+/** What all rows of one search share. */
+export interface LineLook {
+  readonly search: LogSearch
+  readonly hrefOf: (search: LogSearch) => string
+  readonly nameOf: (task: string) => string
+}
+
+/** The layout of a megabyte takes a browser most of a second, so a row shows this much until it is opened. */
+const shownMax = { chars: 1_000, traceChars: 8_000, fields: 12, marks: 20 }
+
+export function Line(props: { row: LogRow; look: LineLook; isTrace: boolean; isTarget: boolean }) {
+  const { row, look, isTrace, isTarget } = props
+  return useMemo(() => {
+    const { atMs, task, node, stream, text } = row
+    const [name, at, json] = [look.nameOf(task), new Date(atMs).toISOString(), jsonLine(text)]
+    const tone = json?.level && toneOfLevel(levelWord(json.level))
+    return (
+      <div class={`line from-${stream} ${tone ?? ''} ${isTrace ? 'trace' : ''}`} aria-current={isTarget || undefined}>
+        {!isTrace && (
+          <span class="origin">
+            <a href={look.hrefOf({ task: look.search.task ?? '', at, line: markOf(row) })} title="Show the lines around this one">
+              {day(atMs) !== day() && `${day(atMs)} `}
+              {timeOfDay(atMs) + at.slice(-5, -1)}
+            </a>{' '}
+            <b style={colourOf(name)} title={`${stream} of ${task} on ${node}`}>
+              {name}
+            </b>{' '}
+          </span>
+        )}
+        <span class="text">
+          {json ? <Json json={json} text={text} look={look} /> : <Text text={text} grep={look.search.grep} />}
+          {row.isOpen && <small> (the line has not ended)</small>}
+        </span>
+      </div>
+    )
+  }, [row, look, isTrace, isTarget])
+}
+
+function Json({ json: { level, message, fields }, text, look }: { json: JsonLine; text: string; look: LineLook }) {
+  const [isRaw, setRaw] = useState(false)
+  const { grep } = look.search
+  const searchFor = (field: Field): string =>
+    look.hrefOf({ ...look.search, at: '', line: '', grep: field.join('=').slice(0, 256) })
+  const traces = fields.filter(([, value]) => value.includes('\n')).slice(0, shownMax.fields)
+  const short = fields.filter(isInline)
+  return (
+    <>
+      {level && (
+        <a class="badge" href={searchFor(level)} title="Search for this level">
+          {levelWord(level).slice(0, 12)}
+        </a>
+      )}
+      <Text text={`${level ? ' ' : ''}${message}`} grep={grep} />
+      {short.slice(0, shownMax.fields).map((field) => (
+        <span key={field[0]} class="field">
+          {' '}
+          <a href={searchFor(field)} title="Search for this value">
+            {marked(field.join('=').slice(0, 200), grep)}
+            {field.join('=').length > 200 && '…'}
+          </a>
+        </span>
+      ))}{' '}
+      <button type="button" aria-expanded={isRaw} aria-label="The line as written" onClick={() => setRaw(!isRaw)}>
+        {short.length > shownMax.fields ? `+${short.length - shownMax.fields}` : '{…}'}
+      </button>
+      {traces.map((field) => (
+        <div key={field[0]} class="block">
+          <Text text={field.join('=')} grep={grep} charsMax={shownMax.traceChars} />
+        </div>
+      ))}
+      {isRaw && <div class="block">{marked(text, grep)}</div>}
+    </>
+  )
+}
+
+/** Of a long text, the part with the first match. */
+function Text({ text, grep, charsMax = shownMax.chars }: { text: string; grep: string | undefined; charsMax?: number }) {
+  const [isWhole, setWhole] = useState(false)
+  if (text.length <= charsMax) return <>{marked(text, grep)}</>
+  const from = grep ? Math.max(0, text.search(patternOf(grep)) - charsMax / 2) : 0
+  return (
+    <>
+      {marked(isWhole ? text : `${from > 0 ? '…' : ''}${text.slice(from, from + charsMax)}…`, grep)}{' '}
+      <button type="button" onClick={() => setWhole(!isWhole)}>
+        {isWhole ? 'Show less' : `Show all ${text.length.toLocaleString('en')} characters`}
+      </button>
+    </>
+  )
+}
+
+function marked(text: string, grep: string | undefined) {
+  if (!grep) return text
+  const parts = text.split(patternOf(grep), 2 * shownMax.marks)
+  return [...parts.map((part, at) => (at % 2 ? <mark key={at}>{part}</mark> : part)), text.slice(parts.join('').length)]
+}
+
+const patternOf = (grep: string): RegExp => new RegExp(`(${grep.replace(/[$()*+.?[\\\]^{|}]/g, '\\$&')})`, 'i')

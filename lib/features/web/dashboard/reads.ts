@@ -1,0 +1,113 @@
+/** What a page asks for once, beside the tables that it follows. Variables and secrets are never copied. */
+
+import { unescape as unescaped } from 'node:querystring'
+import { isOneOf } from '../../../base/errors.js'
+import { changedFields } from '../../../model/changed-fields.js'
+import type { HttpPorts } from '../../../model/http-route.js'
+import { qualifiedName } from '../../../model/namespace.js'
+import { guardWarnings } from '../../../model/route-guards.js'
+import { stackLabel } from '../../../model/stack-label.js'
+import type { Cluster } from '../../../protocol/contract/cluster.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import { stackOf } from './actions.js'
+import { drainLines, releaseRow, routeUrls, runRow, specRows, versionRow, volumeRow } from './detail-rows.js'
+import type { Reads } from './protocol.js'
+import { usageRow } from './rows.js'
+
+interface Request {
+  readonly cluster: Cluster
+  /** The id of a service or a node, or the qualified name of a stack. */
+  readonly ref: string
+  readonly query: URLSearchParams
+  readonly signal: AbortSignal
+  readonly httpPorts: HttpPorts | undefined
+}
+
+/** How a manager of an earlier release, or a cluster below level 5, refuses what it lacks. */
+const ofOlderCluster = ['ERR_SKEIN_UNKNOWN_METHOD', 'ERR_SKEIN_INVALID_OPTION', 'ERR_SKEIN_PRECONDITION'] as const
+
+const readers: { readonly [Name in keyof Reads]: (request: Request) => Promise<Reads[Name]> } = {
+  async service(request) {
+    const { cluster, ref, signal } = request
+    const service = await cluster.services.get(ref, { signal })
+    const versions = cluster.services.versions(service.id, { signal, changes: true }).catch((error: unknown) => {
+      if (!isOneOf(error, ofOlderCluster)) throw error
+      return cluster.services.versions(service.id, { signal })
+    })
+    const [urls, kept] = await Promise.all([urlsOf(request, service), versions])
+    return { urls, versions: kept.map(versionRow), runs: service.job?.runs?.map(runRow) ?? [], spec: specRows(service.spec) }
+  },
+  async stack(request) {
+    const { signal } = request
+    const { stacks, services, name } = stackOf(request.cluster, request.ref)
+    const { items } = await services.list({ labels: { [stackLabel]: name } }, { signal })
+    const urls: string[] = []
+    for (const service of items) urls.push(...(await urlsOf(request, service)))
+    const history = await stacks.history(name, { signal }).catch((error: unknown) => {
+      if (!isOneOf(error, [...ofOlderCluster, 'ERR_SKEIN_NOT_FOUND'])) throw error
+    })
+    return { urls, releases: history?.items.map(releaseRow) ?? [] }
+  },
+  async stackRollback({ cluster, ref, query, signal }) {
+    const { stacks, name } = stackOf(cluster, ref)
+    const { create, update, remove } = await stacks.planRollback(name, { to: Number(query.get('to')), signal })
+    return [
+      ...update.flatMap(({ current, spec }) => guardWarnings(current.spec, spec)).map((text) => ({ tone: 'bad', text }) as const),
+      ...remove.map(({ name }) => ({ tone: 'bad', text: `${name} is removed` }) as const),
+      ...update.map(({ current, spec }) => {
+        const paths = changedFields(current.spec, spec).map(({ path }) => path)
+        return { tone: 'busy', text: `${spec.name} is updated: ${paths.join(', ')}` } as const
+      }),
+      ...create.map(({ name }) => ({ tone: 'busy', text: `${name} is created` }) as const),
+    ]
+  },
+  async drain({ cluster, ref, signal }) {
+    try {
+      const plans = await cluster.nodes.planDrain(ref, { signal })
+      return drainLines(plans.map((plan) => ({ ...plan, name: qualifiedName(plan, plan.name) })))
+    } catch (error) {
+      if (!isOneOf(error, ['ERR_SKEIN_UNKNOWN_METHOD'])) throw error
+      return [{ tone: 'warn', text: 'The managers run a release that cannot plan a drain.' }]
+    }
+  },
+  async history({ cluster, ref, query, signal }) {
+    const of = query.get('of')
+    const { usage, name } = of === 'stack' ? stackOf(cluster, ref) : { usage: cluster.usage, name: ref }
+    try {
+      const { points } = await usage.history({ [of === 'stack' || of === 'node' ? of : 'service']: name }, { signal })
+      return points.map(({ at, ...figures }) => ({ atMs: at.getTime(), ...figures }))
+    } catch (error) {
+      // A key of one namespace may not see the hour of a node.
+      if (!isOneOf(error, [...ofOlderCluster, 'ERR_SKEIN_FORBIDDEN'])) throw error
+      return []
+    }
+  },
+  async volumes({ cluster, signal }) {
+    try {
+      const { items } = await cluster.volumes.list({ signal })
+      return items.toSorted((a, b) => (b.sizeBytes ?? 0) - (a.sizeBytes ?? 0)).map(volumeRow)
+    } catch (error) {
+      if (!isOneOf(error, [...ofOlderCluster, 'ERR_SKEIN_FORBIDDEN'])) throw error
+      return []
+    }
+  },
+  async taskUsage({ cluster, ref, query, signal }) {
+    try {
+      return (await cluster.usage.tasks({ [query.get('of') === 'node' ? 'node' : 'service']: ref }, { signal })).items.map(
+        usageRow,
+      )
+    } catch (error) {
+      if (!isOneOf(error, ofOlderCluster)) throw error
+      return []
+    }
+  },
+}
+
+export function readerOf(name: string): ((request: Request) => Promise<object>) | undefined {
+  const read = Object.hasOwn(readers, name) ? readers[name as keyof Reads] : undefined
+  return read && ((request) => read({ ...request, ref: unescaped(request.ref) }))
+}
+
+async function urlsOf({ cluster, signal, httpPorts }: Request, service: Service): Promise<readonly string[]> {
+  return [...routeUrls(service.spec.routes ?? [], httpPorts), ...(await cluster.services.addresses(service, { signal }))]
+}

@@ -1,0 +1,236 @@
+/** Turns the API's objects into the rows that the page shows. Pure. Variables and secrets are never copied. */
+import { commandText } from '../../../base/command-text.js'
+import { abilitiesOf, driverOf, isContainer } from '../../../model/driver-abilities.js'
+import { clipped } from '../../../model/event.js'
+import { hiddenValue, isPrivateLabel } from '../../../model/hidden.js'
+import { plainText } from '../../../model/log-text.js'
+import { modeName } from '../../../model/mode.js'
+import { qualifiedName } from '../../../model/namespace.js'
+import { isUnderWay } from '../../../model/rollout.js'
+import { stackLabel } from '../../../model/stack-label.js'
+import { isTerminal, settledMs, waitingMessage } from '../../../model/task.js'
+import type { ClusterEvent } from '../../../protocol/contract/events.js'
+import type { Node } from '../../../protocol/contract/nodes.js'
+import type { ProblemList } from '../../../protocol/contract/problems.js'
+import type { Rollout, Service } from '../../../protocol/contract/service-state.js'
+import type { Status } from '../../../protocol/contract/status.js'
+import type { Task } from '../../../protocol/contract/tasks.js'
+import type { EventRow, NodeRow, ProblemRow, ServiceRow, ServiceVerb, StatusRow, TaskRow, UsageRow } from './protocol.js'
+
+type Condition = Pick<TaskRow, 'state' | 'tone' | 'why'>
+
+export function statusRow({ cluster, name, leaderName, term, quorum }: Status): StatusRow {
+  return { id: cluster, via: name, leader: leaderName, term, ...quorum }
+}
+
+export function nodeRow(node: Node): NodeRow {
+  const { id, name, state, availability, why, address, reserved, description } = node
+  const { cpuNanos = 0, memoryBytes = 0 } = node.description?.resources ?? {}
+  const capacity = { cpus: cpuNanos / 1e9, memoryBytes }
+  const role = node.raft === 'learner' ? 'learner' : node.role
+  const hasDriverTrouble = Object.values(node.description?.driverStatus ?? {}).some(
+    ({ trouble, warning }) => (trouble ?? warning) !== undefined,
+  )
+  const labels = labelTexts(node.labels)
+  const facts = description ? [description.hostname, `${description.os} ${description.arch}`] : []
+  if (description?.software) facts.push(`skein ${description.software.version}`)
+  return { id, name, role, state, availability, why, hasDriverTrouble, address, facts, labels, capacity, reserved }
+}
+
+export function serviceRow(service: Service, wallMs: number): ServiceRow {
+  const { id, name, spec, desired, rollout } = service
+  const { [stackLabel]: stack, ...labels } = spec.labels ?? {}
+  const canExec = abilitiesOf(driverOf(spec.task)).exec
+  return {
+    id,
+    name: qualifiedName(service, name),
+    stack: stack && qualifiedName(service, stack),
+    mode: spec.autoscale ? 'autoscaled' : modeName(spec.mode).replace('replicated-', '').replace('-', ' '),
+    policy: policyOf(service),
+    runs: clipped(spec.task.image?.split('@')[0] ?? commandText(spec.task.command ?? [])),
+    labels: labelTexts(labels),
+    version: service.specVersion,
+    desired,
+    reached: service.job?.completed ?? service.ready ?? service.running,
+    revision: `${service.version} ${rollout?.phase} ${service.job?.state} ${service.running > 0}`,
+    verbs: verbsOf(service),
+    shell: canExec ? (isContainer(spec.task) ? 'terminal' : 'lines') : undefined,
+    rollout: rollout && isOpen(rollout) ? { done: rollout.done, failed: rollout.failed, total: rollout.total } : undefined,
+    ...serviceCondition(service, wallMs),
+  }
+}
+
+function isOpen(rollout: Rollout): boolean {
+  return isUnderWay(rollout) || rollout.phase === 'paused'
+}
+
+function policyOf({ spec: { autoscale, mode }, job }: Service): string | undefined {
+  if (autoscale === undefined) {
+    const { cron, timezone = 'UTC' } = mode?.schedule ?? {}
+    return cron && `${cron} (${timezone})${job?.nextRunAt ? '' : ', suspended'}`
+  }
+  const { min, max, cpu, memory, requestsPerSecond, metric } = autoscale
+  const targets = [
+    requestsPerSecond && `${requestsPerSecond} requests/s`,
+    cpu && `${cpu}% CPU`,
+    memory && `${memory}% memory`,
+    metric && `${metric.name} ${metric.target}`,
+  ].filter(Boolean)
+  return `${min} to ${max}${targets.length > 0 ? `, at ${targets.join(' or ')} each` : ''}`
+}
+
+function verbsOf({ spec, job, rollout, desired }: Service): ServiceVerb[] {
+  const open = rollout && isOpen(rollout) ? rollout : undefined
+  const isCanary = open?.rollback === undefined && (open?.canary?.state ?? 'promoted') !== 'promoted'
+  const offered: Record<ServiceVerb, boolean> = {
+    promote: isCanary,
+    abort: isCanary,
+    resume: open?.phase === 'paused',
+    run: job !== undefined,
+    scale: modeName(spec.mode) === 'replicated' && spec.autoscale === undefined,
+    restart: job === undefined && desired > 0,
+  }
+  return (Object.keys(offered) as ServiceVerb[]).filter((verb) => offered[verb])
+}
+
+const jobTones = { scheduled: 'off', running: 'busy', succeeded: 'ok', failed: 'bad' } as const
+
+/** An autoscaled service that still lacks tasks this long after it has grown is in trouble. */
+const startsWithinMs = 20_000
+
+function serviceCondition(service: Service, wallMs: number): Condition {
+  const { job, gate, rollout, running, ready = running, desired, asleep, scaling, why = '' } = service
+  if (gate !== undefined) return { state: gate.state, tone: gate.state === 'waiting' ? 'busy' : 'bad', why }
+  if (job !== undefined) return { state: job.state, tone: jobTones[job.state], why }
+  // An earlier rollback must not hide that nothing serves now.
+  const isDown = desired > 0 && ready === 0
+  if (rollout !== undefined && !asleep && (isUnderWay(rollout) || !isDown)) {
+    const { phase, reason, rollback, isDismissed } = rollout
+    if (phase === 'updating' && (rollout.canary?.state ?? 'promoted') !== 'promoted')
+      return { state: 'canary', tone: 'busy', why: reason }
+    const isShown = phase === 'rolled-back' ? rollback?.isAutomatic && !isDismissed : phase !== 'completed' && phase !== 'pending'
+    if (isShown) return { state: phase.replace('-', ' '), tone: phase === 'updating' ? 'busy' : 'warn', why: reason }
+  }
+  if (asleep) return { state: 'asleep', tone: 'off', why: 'the next request wakes it' }
+  if (desired === 0) return { state: 'stopped', tone: 'off', why }
+  if (ready < running) return { state: 'not ready', tone: ready === 0 ? 'bad' : 'warn', why }
+  if (running >= desired) return { state: 'running', tone: 'ok', why: why || (scaling?.reason ?? '') }
+  if (scaling !== undefined && wallMs - scaling.changedAt.getTime() < startsWithinMs)
+    return { state: running === 0 ? 'waking' : 'growing', tone: 'busy', why: scaling.reason }
+  return running === 0 ? { state: 'not running', tone: 'bad', why } : { state: 'partial', tone: 'warn', why }
+}
+
+/**
+ * Returns the live tasks, and the last attempt of each slot that has failed.
+ * @param tasks In the order of `tasks.list`: slot by slot, newest attempt first.
+ */
+export function taskRows(tasks: readonly Task[], wallMs: number): TaskRow[] {
+  return tasks.flatMap((task, at) => {
+    const { id, service, slot, node, specVersion: version } = task
+    const serviceName = qualifiedName(task, task.serviceName)
+    const [later, earlier] = [tasks[at - 1], tasks[at + 1]].map((other) =>
+      other?.service === service && other.slot === slot ? other : undefined,
+    )
+    const isLastFailure = later === undefined && hasFailed(task) && task.current && task.desired !== 'remove'
+    if (isTerminal(task.observed) && !isLastFailure) return []
+    const isRunning = task.observed === 'running' && !task.away
+    const life = { createdAtMs: task.createdAt.getTime(), restarts: restartsOf(tasks, at), isRunning }
+    return [{ id, service, serviceName, slot, node, version, ...life, ...taskCondition(task, earlier, wallMs) }]
+  })
+}
+
+/** Replacements by a rollout or a drain are no restarts. */
+function restartsOf(tasks: readonly Task[], at: number): string {
+  let [oldest, count] = [tasks[at] as Task, 0]
+  for (let next = tasks[++at]; next?.service === oldest.service && next.slot === oldest.slot; next = tasks[++at]) {
+    if (next.specVersion !== oldest.specVersion) return String(count)
+    if (hasFailed(next) || next.observed === 'complete') count++
+    oldest = next
+  }
+  // The attempts before the oldest kept task are forgotten. In a first version that keeps failing, they have failed too.
+  if (oldest.generation === 1 || count === 0) return String(count)
+  return oldest.specVersion === 1 && hasFailed(oldest) ? String(count + oldest.generation - 1) : `${count}+`
+}
+
+function taskCondition(task: Task, earlier: Task | undefined, wallMs: number): Condition {
+  const { observed: state, desired, why } = task
+  if (hasFailed(task)) return { state, tone: 'bad', why: task.exhausted ? `${why}; no further attempt follows` : why }
+  if (desired === 'shutdown' || desired === 'remove') return { state: task.away ? 'lost' : 'stopping', tone: 'off', why: '' }
+  if (task.away) return { state: 'unreachable', tone: 'warn', why: 'the node is down' }
+  if (state === 'running' && task.ready === false) return { state: 'not ready', tone: 'warn', why }
+  if (state === 'pending' && why !== waitingMessage) return { state, tone: 'warn', why }
+  // A task in a crash loop runs for moments. It must not look healthy during those moments.
+  const isSettled = state === 'running' && wallMs - task.updatedAt.getTime() >= settledMs
+  if (!isSettled && earlier?.current && hasFailed(earlier))
+    return { state: state === 'running' ? 'restarted' : 'restarting', tone: 'warn', why: `last attempt: ${earlier.why}` }
+  if (state === 'running' && task.canary) return { state: 'canary', tone: 'busy', why: '' }
+  return { state, tone: state === 'running' ? 'ok' : 'busy', why }
+}
+
+function hasFailed({ observed }: Task): boolean {
+  return observed === 'failed' || observed === 'rejected'
+}
+
+export function eventRow(event: ClusterEvent): EventRow {
+  const { id, at, kind, action, detail, by, lines = [] } = event
+  const name = qualifiedName(event, event.name)
+  return { id: String(id), atMs: at.getTime(), kind, name, action, detail, by, lines: lines.map(plainText) }
+}
+
+export function problemRows({ items, omitted, unchecked = [] }: ProblemList): ProblemRow[] {
+  const rows = items.map(
+    (
+      { id, severity, title, detail, remedy, since, stale = false, service, node, affects = [], crash, unknown },
+      rank,
+    ): ProblemRow => {
+      const about = [service, node, ...affects].filter((each) => each !== undefined)
+      return {
+        id,
+        rank,
+        tone: severity === 'critical' ? 'bad' : 'warn',
+        title,
+        detail,
+        remedy,
+        sinceMs: since.getTime(),
+        isOld: stale,
+        subject: service ?? node,
+        about,
+        ...(unknown && { unknown }),
+        ...(crash && { crash: crash.task }),
+      }
+    },
+  )
+  if (unchecked.length > 0)
+    rows.push({
+      ...remarkRow(rows.length, 'Not everything could be checked'),
+      id: 'unchecked',
+      tone: 'off',
+      detail: unchecked.join('; '),
+    })
+  return omitted === 0 ? rows : [...rows, remarkRow(rows.length, `${omitted} more problems are not listed`)]
+}
+
+/** An entry that says why the list of problems is incomplete. */
+export function remarkRow(rank: number, title: string): ProblemRow {
+  return { id: 'remark', rank, tone: 'warn', title, detail: '', remedy: '', about: [] }
+}
+
+const figureNames = [
+  'cpus',
+  'memoryBytes',
+  'requestsPerSecond',
+  'errorsPerSecond',
+  'latencyMs',
+  'hostCpus',
+  'hostMemoryBytes',
+] as const
+
+/** Rounds to three digits, so that a figure that barely moves is not sent again. */
+export function usageRow(usage: UsageRow): UsageRow {
+  const figures = figureNames.flatMap((name) => (usage[name] === undefined ? [] : [[name, Number(usage[name].toPrecision(3))]]))
+  return { id: usage.id, ...Object.fromEntries(figures) }
+}
+
+function labelTexts(labels: Readonly<Record<string, string>> = {}): string[] {
+  return Object.entries(labels).map(([key, value]) => clipped(`${key}=${isPrivateLabel(key) ? hiddenValue : value}`))
+}

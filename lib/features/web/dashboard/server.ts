@@ -1,0 +1,151 @@
+/**
+ * Serves the dashboard. The page holds no data and is public; everything else needs a token in the Authorization header.
+ * A cookie would not do: browsers send cookies to every port of a host, and tasks listen on this host too.
+ */
+import { once } from 'node:events'
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { isOneOf, messageOf } from '../../../base/errors.js'
+import { addressMatcher } from '../../../model/address-ranges.js'
+import type { DashboardOptions } from '../../../model/dashboard-options.js'
+import type { HttpPorts } from '../../../model/http-route.js'
+import { type HttpServer, queryOf, sendJson, serveHttp } from '../http-server.js'
+import { readPage, readScript } from '../read-page.js'
+import { carryOut, readAction } from './actions.js'
+import { confinedTo } from './confine.js'
+import { logRows } from './log-rows.js'
+import { type Access, type Greeting, heartbeatMs } from './protocol.js'
+import { readerOf } from './reads.js'
+import { forbidden, type Session, Sessions, type SessionsWorld } from './sessions.js'
+import { type IsTrusted, isOwnOrigin, isPrivate } from './transport.js'
+
+interface DashboardWorld extends SessionsWorld, DashboardOptions {
+  /** The ports in the URLs of routes. Only a peer knows its own. Default 80 and 443. */
+  readonly httpPorts?: HttpPorts
+}
+
+export interface DashboardServer extends HttpServer {
+  /** The address of the page, at which an access key signs in. */
+  readonly url: string
+  link(access: Access): string
+}
+
+const ofRefusal = ['ERR_SKEIN_BAD_ACCESS_KEY', 'ERR_SKEIN_FORBIDDEN', 'ERR_SKEIN_BUSY'] as const
+const ofWrongKey = ['ERR_SKEIN_BAD_JOIN_STRING', 'ERR_SKEIN_OTHER_CLUSTER', 'ERR_SKEIN_BAD_CERTIFICATE'] as const
+
+/** @throws {SkeinError} ERR_SKEIN_PORT_IN_USE, ERR_SKEIN_INVALID_OPTION */
+export async function serveDashboard(world: DashboardWorld): Promise<DashboardServer> {
+  const { html, policy } = await readPage('dashboard')
+  const { namespace, cluster } = world
+  const sessions = new Sessions(namespace === undefined ? world : { ...world, cluster: confinedTo(namespace, cluster) })
+  const isTrusted = addressMatcher(world.trustedProxies ?? [])
+  const api = new Api(world, sessions, isTrusted)
+  const headers = {
+    'content-type': 'text/html; charset=utf-8',
+    'content-security-policy': policy,
+    'referrer-policy': 'no-referrer',
+  }
+  const handle = async (request: IncomingMessage, response: ServerResponse, path: string): Promise<void> => {
+    const script = /^\/(graphs|terminal)\.js$/.exec(path)?.[1]
+    if (path === '/') response.writeHead(200, headers).end(html)
+    else if (script)
+      response.setHeader('content-type', 'text/javascript; charset=utf-8').end(await readScript('dashboard', script))
+    else await api.handle(request, response, path)
+  }
+  const server = await serveHttp('dashboard', world.listen ?? '127.0.0.1:0', handle, {
+    tls: world.tls,
+    async upgrade(request, socket, head) {
+      if (!isOwnOrigin(request, isTrusted)) throw forbidden('a terminal opens only from the dashboard’s own page')
+      const { openTerminal } = await import('./terminal.js')
+      // A browser can set no header of a WebSocket, except its subprotocols.
+      const token = request.headers['sec-websocket-protocol']?.split(',')[1]?.trim() ?? ''
+      const session = isPrivate(request, isTrusted) ? sessions.find(token, true) : undefined
+      if (session?.access !== 'operate') throw forbidden('a terminal needs a session that may operate, over TLS or on loopback')
+      const stop = new AbortController()
+      await sessions.whileOpen(session, stop, () =>
+        openTerminal(session.viewer.cluster, world.clock, { request, socket, head }, stop),
+      )
+    },
+  })
+  const url = `${world.tls ? 'https' : 'http'}://${server.address.replace(/^(0\.0\.0\.0|\[::\]):/, '127.0.0.1:')}/`
+  return {
+    address: server.address,
+    url,
+    // The key is in the fragment, so no proxy logs it and no link preview spends it.
+    link: (access) => `${url}#key=${sessions.newLinkKey(access)}`,
+    stop: async () => void (await Promise.all([server.stop(), sessions.stop()])),
+  }
+}
+
+class Api {
+  readonly #world: DashboardWorld
+  readonly #sessions: Sessions
+  readonly #isTrusted: IsTrusted
+
+  constructor(world: DashboardWorld, sessions: Sessions, isTrusted: IsTrusted) {
+    this.#world = world
+    this.#sessions = sessions
+    this.#isTrusted = isTrusted
+  }
+
+  async handle(request: IncomingMessage, response: ServerResponse, path: string): Promise<void> {
+    const route = `${request.method} ${path}`
+    const secret = request.headers.authorization?.replace(/^Bearer /, '') ?? ''
+    const acceptsKeys = isPrivate(request, this.#isTrusted)
+    if (route === 'POST /api/session') return await this.#admit(secret, acceptsKeys, response)
+    const session = this.#sessions.find(secret, acceptsKeys)
+    if (route === 'GET /api/session') {
+      const identity = session && (await this.#sessions.identityOf(session, acceptsKeys))
+      return sendJson(response, 200, { acceptsKeys, identity } satisfies Greeting)
+    }
+    if (session === undefined) return sendJson(response, 401, { error: 'This session has ended.' })
+    const { viewer } = session
+    const { cluster } = viewer
+    const stop = new AbortController()
+    const { signal } = stop
+    response.once('close', () => stop.abort())
+    const [, name = '', ref = ''] = /^GET \/api\/(\w+)\/(.+)$/.exec(route) ?? []
+    const query = queryOf(request)
+    if (route === 'GET /api/state') return await this.#stream(session, response, stop, viewer.patches(signal))
+    if (name === 'logs') return await this.#stream(session, response, stop, logRows(cluster, ref, query, signal))
+    const read = readerOf(name)
+    if (read) return sendJson(response, 200, await read({ cluster, ref, query, signal, httpPorts: this.#world.httpPorts }))
+    if (route === 'DELETE /api/session') this.#sessions.end(session)
+    else if (route !== 'POST /api/action') return sendJson(response, 404, { error: 'There is no such path.' })
+    else if (session.access !== 'operate') throw forbidden('This session can only read.')
+    else await carryOut(cluster, await readAction(request))
+    sendJson(response, 200, {})
+  }
+
+  async #admit(secret: string, acceptsKeys: boolean, response: ServerResponse): Promise<void> {
+    try {
+      const token = await this.#sessions.begin(secret, acceptsKeys)
+      const session = token === undefined ? undefined : this.#sessions.find(token, acceptsKeys)
+      if (session) sendJson(response, 200, { token, access: session.access })
+      else sendJson(response, 401, { error: 'This link was already used, or has expired.' })
+    } catch (error) {
+      if (isOneOf(error, ofRefusal)) throw error
+      // Other errors name the managers' addresses, which a stranger must not learn.
+      if (isOneOf(error, ofWrongKey))
+        sendJson(response, 401, { error: 'This is no access key of this cluster. Copy it again, or ask an admin for another.' })
+      else sendJson(response, 503, { error: 'No manager could check the key. Try again.' })
+    }
+  }
+
+  /** An error of `items` becomes the stream's last line. */
+  #stream(session: Session, response: ServerResponse, stop: AbortController, items: AsyncIterable<object>): Promise<void> {
+    const { signal } = stop
+    return this.#sessions.whileOpen(session, stop, async () => {
+      response.writeHead(200, { 'content-type': 'application/x-ndjson', 'x-accel-buffering': 'no' }).flushHeaders()
+      const cancel = this.#world.clock.every(heartbeatMs, () => response.writableNeedDrain || response.write('\n'))
+      try {
+        for await (const item of items)
+          if (!response.write(`${JSON.stringify(item)}\n`)) await once(response, 'drain', { signal })
+      } catch (error) {
+        if (!signal.aborted) response.write(`${JSON.stringify({ error: messageOf(error) })}\n`)
+      } finally {
+        cancel()
+        response.end()
+      }
+    })
+  }
+}

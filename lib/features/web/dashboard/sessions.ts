@@ -1,0 +1,130 @@
+/** Turns links and access keys into sessions, and finds the session of a request. */
+import type { Clock } from '../../../base/clock.js'
+import { SkeinError } from '../../../base/errors.js'
+import { labelOfKey } from '../../../model/access-key.js'
+import type { AccessKey } from '../../../protocol/contract/access.js'
+import type { Cluster } from '../../../protocol/contract/cluster.js'
+import { Admission } from './admission.js'
+import { accessTokenIn, type Connect, KeySessions, type SignedInKey } from './key-sessions.js'
+import type { Access, Identity } from './protocol.js'
+import { Viewer } from './viewer.js'
+
+export interface SessionsWorld {
+  /** What links may see and do. */
+  readonly cluster: Cluster
+  readonly clock: Clock
+  readonly connect: Connect
+  /** No session may change anything, whatever its key. */
+  readonly isReadOnly?: boolean | undefined
+  /** Called when a link was opened, in time or too late. */
+  readonly onLinkSpent?: (() => void) | undefined
+  /** Links reach only this namespace, and change no node. */
+  readonly namespace?: string | undefined
+}
+
+export interface Session {
+  readonly token: string
+  readonly access: Access
+  readonly viewer: Viewer
+  /** Absent for the session of a link. */
+  readonly signedIn?: SignedInKey
+}
+
+/** One key must not take all of the server's connections. */
+const streamsPerKeyMax = 64
+
+export class Sessions {
+  readonly #world: SessionsWorld
+  readonly #links: Admission
+  readonly #linkViewer: Viewer
+  readonly #keys: KeySessions
+  /** The open streams and terminals, with the tokens of their sessions. */
+  readonly #open = new Map<AbortController, string>()
+
+  constructor(world: SessionsWorld) {
+    this.#world = world
+    this.#links = new Admission(world.clock)
+    this.#linkViewer = new Viewer(world.cluster, world.clock)
+    this.#keys = new KeySessions(world)
+  }
+
+  newLinkKey(access: Access): string {
+    return this.#links.newKey(access)
+  }
+
+  /**
+   * Returns the token of a new session, or undefined if the secret is neither an unused link nor an access key.
+   * @param isPrivate The request came over TLS or loopback.
+   */
+  async begin(secret: string, isPrivate: boolean): Promise<string | undefined> {
+    const accessToken = accessTokenIn(secret)
+    if (accessToken !== undefined) {
+      if (isPrivate) return await this.#keys.signIn(accessToken)
+      throw forbidden('an access key is accepted only over TLS or on loopback; this key has travelled unencrypted, so revoke it')
+    }
+    const outcome = this.#links.redeem(secret)
+    if (outcome !== 'unknown') this.#world.onLinkSpent?.()
+    return typeof outcome === 'object' ? outcome.token : undefined
+  }
+
+  find(token: string, isPrivate: boolean): Session | undefined {
+    const access = this.#links.accessOf(token)
+    if (access !== undefined) return { token, access: this.#world.isReadOnly ? 'read' : access, viewer: this.#linkViewer }
+    const signedIn = isPrivate ? this.#keys.find(token) : undefined
+    if (signedIn === undefined) return undefined
+    const isReader = this.#world.isReadOnly || signedIn.key.role === 'viewer'
+    return { token, access: isReader ? 'read' : 'operate', viewer: signedIn.viewer, signedIn }
+  }
+
+  /** The answer only decides about buttons: the cluster authorizes each change. */
+  async identityOf({ access, signedIn }: Session, isPrivate: boolean): Promise<Identity> {
+    const mayOperate = access === 'operate'
+    const key = signedIn?.key ?? (mayOperate ? await this.#ownKey() : undefined)
+    const isConfined = signedIn === undefined && this.#world.namespace !== undefined
+    const linkName = mayOperate ? 'operator' : 'read-only'
+    return {
+      name: signedIn ? `${labelOfKey(signedIn.key)} · ${signedIn.key.role}` : linkName,
+      mayOperate,
+      mayDrain: mayOperate && !isConfined && (key === undefined || key.reach === 'cluster'),
+      mayOpenTerminal: mayOperate && isPrivate,
+    }
+  }
+
+  /** Runs a stream or a terminal. `stop` aborts when the session ends. @throws {SkeinError} ERR_SKEIN_BUSY */
+  async whileOpen({ token, signedIn }: Session, stop: AbortController, work: () => Promise<void>): Promise<void> {
+    if (signedIn !== undefined && signedIn.streams >= streamsPerKeyMax) {
+      const words = `this key has ${streamsPerKeyMax} streams and terminals open; close some pages`
+      throw new SkeinError('ERR_SKEIN_BUSY', words, { limit: 'streams' })
+    }
+    const abort = (): void => stop.abort()
+    this.#open.set(stop, token)
+    signedIn?.ended.signal.addEventListener('abort', abort)
+    if (signedIn) signedIn.streams++
+    try {
+      await work()
+    } finally {
+      if (signedIn) signedIn.streams--
+      signedIn?.ended.signal.removeEventListener('abort', abort)
+      this.#open.delete(stop)
+    }
+  }
+
+  end({ token }: Session): void {
+    this.#links.end(token)
+    this.#keys.signOut(token)
+    for (const [stop, owner] of this.#open) if (owner === token) stop.abort()
+  }
+
+  stop(): Promise<void> {
+    return this.#keys.stop()
+  }
+
+  /** The server itself may run with an access key. A manager that cannot answer is older than access keys, or out of reach. */
+  #ownKey(): Promise<AccessKey | undefined> {
+    return this.#world.cluster.access.self({ deadlineMs: 1_000 }).catch(() => undefined)
+  }
+}
+
+export function forbidden(words: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role: 'session', verb: 'dashboard' })
+}

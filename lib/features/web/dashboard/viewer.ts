@@ -1,0 +1,32 @@
+import type { Clock } from '../../../base/clock.js'
+import type { Cluster } from '../../../protocol/contract/cluster.js'
+import { Feed } from './feed.js'
+import type { Patch } from './protocol.js'
+
+/** The cluster as one caller sees it. All links share a viewer, and each access key has its own. */
+export class Viewer {
+  readonly cluster: Cluster
+  readonly #clock: Clock
+  #feed: Feed | undefined
+  #pages = 0
+
+  constructor(cluster: Cluster, clock: Clock) {
+    this.cluster = cluster
+    this.#clock = clock
+  }
+
+  /** The viewer's pages share one feed, which runs only while a page is open. */
+  async *patches(signal: AbortSignal): AsyncGenerator<Patch> {
+    const feed = this.#feed ?? new Feed(this.cluster, this.#clock)
+    this.#feed = feed
+    if (this.#pages++ === 0) feed.start()
+    try {
+      yield* feed.tables.patches(signal)
+    } finally {
+      if (--this.#pages === 0) {
+        feed.stop()
+        this.#feed = undefined
+      }
+    }
+  }
+}

@@ -1,0 +1,108 @@
+/**
+ * skein/express-session: keeps the sessions of express-session in the cluster.
+ * @module
+ */
+
+import expressSession, { type SessionData, type Store } from 'express-session'
+import type { Cluster } from '../../protocol/contract/cluster.js'
+import type { SessionStoreOptions } from './session-options.js'
+import { hasSameData, nextRecord, type SessionRecord, sessionOf } from './session-record.js'
+import { callBack, Sessions } from './sessions.js'
+
+export type { SessionStoreOptions }
+
+type Callback<T = void> = (error: unknown, result?: T) => void
+
+/**
+ * Makes a store for express-session, with `touch`, `all`, `length` and `clear`. Without a quorum, its calls fail after `deadlineMs`.
+ * @throws ERR_SKEIN_INVALID_OPTION
+ * @example
+ * import express from 'express'
+ * import session from 'express-session'
+ * import { sessionStore } from 'skein/express-session'
+ *
+ * express().use(session({ store: sessionStore(cluster), secret: 'change me', resave: false, saveUninitialized: false }))
+ */
+export function sessionStore(
+  cluster: Pick<Cluster, 'kv'>,
+  options: SessionStoreOptions = {},
+): Store & Required<Pick<Store, 'touch' | 'all' | 'length' | 'clear'>> {
+  return new SkeinSessionStore(new Sessions(cluster, options))
+}
+
+class SkeinSessionStore extends expressSession.Store {
+  readonly #sessions: Sessions
+  /** What each session object held when it was loaded or last saved. A session without an entry is new. */
+  readonly #known = new WeakMap<object, SessionRecord>()
+
+  constructor(sessions: Sessions) {
+    super()
+    this.#sessions = sessions
+  }
+
+  get(id: string, callback: Callback<SessionData | null>): void {
+    callBack(async () => {
+      const record = await this.#sessions.get(id)
+      if (record === undefined) return null
+      const session = sessionOf(record)
+      this.#known.set(session, record)
+      return session as unknown as SessionData
+    }, callback)
+  }
+
+  override createSession(...[request, loaded]: Parameters<Store['createSession']>): ReturnType<Store['createSession']> {
+    const [session, record] = [super.createSession(request, loaded), this.#known.get(loaded)]
+    if (record !== undefined) this.#known.set(session, record)
+    return session
+  }
+
+  set(id: string, session: SessionData, callback?: Callback): void {
+    callBack(async () => {
+      const [given, known] = [this.#sessions.recordOf(id, session), this.#knownAs(id, session)]
+      // With `resave`, express-session saves unchanged sessions too.
+      if (known !== undefined && hasSameData(known, given)) return await this.#renew(given, known)
+      // A request that was in flight during a logout must not bring the session back.
+      await this.#sessions.save(id, (stored) => (stored === undefined && known !== undefined ? undefined : given))
+      if (session instanceof expressSession.Session) this.#known.set(session, given)
+    }, callback)
+  }
+
+  override touch(id: string, session: SessionData, callback?: Callback): void {
+    callBack(async () => await this.#renew(this.#sessions.recordOf(id, session), this.#knownAs(id, session)), callback)
+  }
+
+  destroy(id: string, callback?: Callback): void {
+    callBack(() => this.#sessions.destroy(id), callback)
+  }
+
+  override all(callback: Callback<Record<string, SessionData>>): void {
+    callBack(async () => {
+      const pairs: [string, unknown][] = []
+      for await (const record of this.#sessions.all()) pairs.push([record.id, sessionOf(record)])
+      return Object.fromEntries(pairs) as Record<string, SessionData>
+    }, callback)
+  }
+
+  override length(callback: Callback<number>): void {
+    callBack(async () => {
+      let count = 0
+      for await (const _record of this.#sessions.all()) count++
+      return count
+    }, callback)
+  }
+
+  override clear(callback?: Callback): void {
+    callBack(() => this.#sessions.clear(), callback)
+  }
+
+  /** Keeps the stored data, which another request may have changed. Most requests end here without a call. */
+  async #renew(given: SessionRecord, known: SessionRecord | undefined): Promise<void> {
+    if (known !== undefined && nextRecord(known, { ...given, data: known.data }) === undefined) return
+    await this.#sessions.save(given.id, (stored) => stored && { ...given, data: stored.data })
+  }
+
+  #knownAs(id: string, session: object): SessionRecord | undefined {
+    const known = this.#known.get(session)
+    return known?.id === id ? known : undefined
+  }
+}

@@ -1,0 +1,125 @@
+/** Counts each client's requests in a key that expires with the window. The stored count stops at the limit. */
+
+import { systemClock } from '../../base/system.js'
+import type { KeySpace, Remaining } from './key-space.js'
+
+export interface Hits {
+  readonly totalHits: number
+  readonly resetTime: Date
+}
+
+/** Requests of one client that arrive while its previous batch is under way. They share one read and at most one write. */
+interface Batch {
+  size: number
+  readonly counted: Promise<Counted>
+}
+
+interface Counted {
+  /** One for each request of the batch. */
+  readonly counts: readonly number[]
+  readonly endMs: number
+}
+
+/** Clients over their limit whose refused requests are remembered. Beyond this number, the oldest are forgotten. */
+const refusedClientsMax = 100_000
+
+export class HitCounts {
+  readonly #keys: KeySpace
+  readonly #limit: number
+  readonly #windowMs: number
+  readonly #batches = new Map<string, Batch>()
+  /** Requests that this process refused without a write. `skipFailedRequests` takes each back, which must cost no write either. */
+  readonly #refused = new Map<string, { count: number; readonly endMs: number }>()
+
+  constructor(keys: KeySpace, limit: number, windowMs: number) {
+    this.#keys = keys
+    this.#limit = limit
+    this.#windowMs = windowMs
+  }
+
+  async increment(client: string): Promise<Hits> {
+    const key = this.#keys.keyOf(client)
+    const batch = this.#batches.get(key) ?? this.#openBatch(key)
+    const place = batch.size++
+    const { counts, endMs } = await batch.counted
+    return { totalHits: counts[place] as number, resetTime: new Date(endMs) }
+  }
+
+  decrement(client: string): Promise<void> {
+    const [{ kv }, key] = [this.#keys, this.#keys.keyOf(client)]
+    return this.#keys.inTurn(key, async (remaining) => {
+      const refused = this.#refused.get(key)
+      if (refused !== undefined && refused.count > 0 && refused.endMs > systemClock.wallMs()) return void refused.count--
+      if (((await this.#read(key, remaining))?.totalHits ?? 0) <= 0) return
+      const add = (by: number) => kv.increment(key, by, { ...remaining(), ttlMs: this.#windowMs })
+      // The window may have ended since the read, and the next window must not begin below zero.
+      if ((await add(-1)) < 0) await add(1)
+    })
+  }
+
+  get(client: string): Promise<Hits | undefined> {
+    return this.#read(this.#keys.keyOf(client), this.#keys.begin())
+  }
+
+  reset(client: string): Promise<void> {
+    const key = this.#keys.keyOf(client)
+    return this.#keys.inTurn(key, async (remaining) => {
+      await this.#keys.kv.delete(key, remaining())
+      this.#refused.delete(key)
+    })
+  }
+
+  async resetAll(): Promise<void> {
+    await this.#keys.clear()
+    this.#refused.clear()
+  }
+
+  #openBatch(key: string): Batch {
+    const counted = this.#keys.inTurn(key, (remaining) => {
+      this.#batches.delete(key)
+      return this.#count(key, batch.size, remaining)
+    })
+    const batch: Batch = { size: 0, counted }
+    this.#batches.set(key, batch)
+    return batch
+  }
+
+  /** A client over its limit is read every time, because another process may reset it. */
+  async #count(key: string, size: number, remaining: Remaining): Promise<Counted> {
+    const stored = await this.#read(key, remaining)
+    let [sum, endMs] = [stored?.totalHits ?? 0, stored?.resetTime.getTime() ?? systemClock.wallMs() + this.#windowMs]
+    const counts: number[] = []
+    // This repeats only if the count fell after the read, as at the end of a window.
+    while (counts.length < size && sum < this.#limit) {
+      const [before, by] = [sum, Math.min(size - counts.length, this.#limit - sum)]
+      sum = await this.#keys.kv.increment(key, by, { ...remaining(), ttlMs: this.#windowMs })
+      if (sum === by && before > 0) endMs = systemClock.wallMs() + this.#windowMs
+      if (sum === by) this.#refused.delete(key)
+      for (let count = sum - by + 1; count <= sum; count++) counts.push(Math.max(1, count))
+    }
+    // The count goes on in this process, so that a limit above `limitMax` is still reached.
+    sum += this.#remember(key, size - counts.length, endMs)
+    while (counts.length < size) counts.push(++sum)
+    return { counts, endMs }
+  }
+
+  /** Returns how many requests were remembered before. */
+  #remember(key: string, count: number, endMs: number): number {
+    if (count === 0) return 0
+    for (const [oldest, refused] of this.#refused) {
+      if (refused.endMs > systemClock.wallMs() && this.#refused.size < refusedClientsMax) break
+      this.#refused.delete(oldest)
+    }
+    const earlier = this.#refused.get(key)
+    const before = earlier !== undefined && earlier.endMs > systemClock.wallMs() ? earlier.count : 0
+    this.#refused.set(key, { count: count + before, endMs })
+    return before
+  }
+
+  async #read(key: string, remaining: Remaining): Promise<Hits | undefined> {
+    const { value, expiresAt } = await this.#keys.kv.read(key, remaining())
+    // The leader deletes an expired key a moment later.
+    if (value === undefined || expiresAt === undefined || expiresAt.getTime() <= systemClock.wallMs()) return undefined
+    return { totalHits: Number(new TextDecoder().decode(value)) || 0, resetTime: expiresAt }
+  }
+}

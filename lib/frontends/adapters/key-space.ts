@@ -1,0 +1,65 @@
+/** The keys of one store of sessions or counts. */
+
+import { createHash } from 'node:crypto'
+import { type Clock, clockKey } from '../../base/clock.js'
+import { systemClock } from '../../base/system.js'
+import { transactionItemsMax } from '../../model/kv.js'
+import type { KeyEntry, KV } from '../../protocol/contract/kv.js'
+
+/** Returns the options for the next call, with the time that is left. */
+export type Remaining = () => { readonly deadlineMs: number }
+
+export class KeySpace {
+  readonly kv: KV
+  readonly prefix: string
+  readonly #clock: Clock
+  readonly #deadlineMs: number
+  readonly #lastTurns = new Map<string, Promise<unknown>>()
+
+  constructor(kv: KV & { readonly [clockKey]?: Clock }, prefix: string, deadlineMs = 10_000) {
+    this.kv = kv
+    this.#clock = kv[clockKey] ?? systemClock
+    this.prefix = prefix
+    this.#deadlineMs = deadlineMs
+  }
+
+  /**
+   * Clients choose these texts, so any length and any character must work. Unusual text is replaced by its digest. No result has
+   * a slash after the prefix, so it cannot reach a store under a longer prefix such as `session/admin/`.
+   */
+  keyOf(given: unknown): string {
+    const text = String(given)
+    if (/^[\w.:@=+-]{1,128}$/.test(text)) return this.prefix + text
+    return `${this.prefix}#${createHash('sha256').update(text, 'utf16le').digest('base64url')}`
+  }
+
+  /** Starts the time limit of one operation. */
+  begin(): Remaining {
+    const endMs = this.#clock.now() + this.#deadlineMs
+    return () => ({ deadlineMs: Math.max(1, Math.floor(endMs - this.#clock.now())) })
+  }
+
+  /** Runs the operations on one key in order, so that they do not conflict. Waiting counts against the time limit. */
+  inTurn<T>(key: string, work: (remaining: Remaining) => Promise<T>): Promise<T> {
+    const remaining = this.begin()
+    const result = (this.#lastTurns.get(key) ?? Promise.resolve()).then(() => work(remaining))
+    const forget = (): void => {
+      if (this.#lastTurns.get(key) === turn) this.#lastTurns.delete(key)
+    }
+    const turn = result.then(forget, forget)
+    this.#lastTurns.set(key, turn)
+    return result
+  }
+
+  async *entries(): AsyncGenerator<KeyEntry> {
+    for await (const entry of this.kv.list(this.prefix, { deadlineMs: this.#deadlineMs }))
+      if (!entry.key.includes('/', this.prefix.length)) yield entry
+  }
+
+  async clear(): Promise<void> {
+    const writes: { readonly key: string; readonly delete: true }[] = []
+    const flush = () => this.kv.transaction([], writes.splice(0), { deadlineMs: this.#deadlineMs })
+    for await (const { key } of this.entries()) if (writes.push({ key, delete: true }) === transactionItemsMax) await flush()
+    if (writes.length > 0) await flush()
+  }
+}

@@ -1,0 +1,50 @@
+/** How a session is stored, and when it needs a write. Pure. */
+
+import { isDeepStrictEqual } from 'node:util'
+import { ttlMsMax } from '../../model/kv.js'
+
+type Fields = Readonly<Record<string, unknown>>
+
+export interface SessionRecord {
+  readonly id: string
+  /** In the wall time of the process that wrote the record. */
+  readonly endMs: number
+  readonly lifetimeMs: number
+  readonly cookie: Fields | undefined
+  /** The session without its cookie. */
+  readonly data: Fields
+}
+
+/** @param ttlMs The lifetime of a session whose cookie has no expiry. */
+export function recordOf(id: string, session: unknown, ttlMs: number, nowMs: number): SessionRecord {
+  const { cookie, ...data } = JSON.parse(JSON.stringify(session)) as Fields & { readonly cookie?: Fields }
+  const maxAgeMs = [cookie?.originalMaxAge, cookie?.maxAge].find((each) => typeof each === 'number')
+  const expiresMs = typeof cookie?.expires === 'string' ? Date.parse(cookie.expires) : Number.NaN
+  const endMs = Math.min(Number.isNaN(expiresMs) ? nowMs + (maxAgeMs ?? ttlMs) : expiresMs, nowMs + ttlMsMax)
+  return { id, endMs, lifetimeMs: Math.min(maxAgeMs ?? endMs - nowMs, ttlMsMax), cookie, data }
+}
+
+/** A copy that the caller may change. */
+export function sessionOf({ cookie, data }: SessionRecord): Record<string, unknown> {
+  return JSON.parse(JSON.stringify({ cookie, ...data })) as Record<string, unknown>
+}
+
+export function hasSameData(a: SessionRecord, b: SessionRecord): boolean {
+  return isDeepStrictEqual(a.data, b.data)
+}
+
+/** The record that replaces `stored`, or undefined if only the end has moved, by less than a tenth of the lifetime. */
+export function nextRecord(stored: SessionRecord, given: SessionRecord): SessionRecord | undefined {
+  // express-session derives the lifetime from two readings of the clock, so it is not compared exactly.
+  const isShortened = given.lifetimeMs < 0.9 * stored.lifetimeMs && given.endMs < stored.endMs
+  if (isShortened || given.endMs - stored.endMs >= given.lifetimeMs / 10) return given
+  if (hasSameData(stored, given) && isDeepStrictEqual(settingsOf(stored), settingsOf(given))) return undefined
+  if (given.endMs >= stored.endMs) return given
+  // A slow request must not undo the renewal by a later request.
+  return { ...given, endMs: stored.endMs, cookie: given.cookie && { ...given.cookie, expires: stored.cookie?.expires } }
+}
+
+function settingsOf({ cookie }: SessionRecord): Fields {
+  const times = ['expires', 'originalExpires', 'maxAge', 'originalMaxAge']
+  return Object.fromEntries(Object.entries(cookie ?? {}).filter(([name]) => !times.includes(name)))
+}

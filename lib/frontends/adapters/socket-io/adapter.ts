@@ -1,0 +1,187 @@
+/** The adapter of one namespace. socket.io's `ClusterAdapterWithHeartbeat` has the protocol; this class carries its messages. */
+
+import { nanoid } from 'nanoid'
+import {
+  Adapter,
+  type BroadcastOptions,
+  type ClusterAdapterOptions,
+  ClusterAdapterWithHeartbeat,
+  type ClusterMessage,
+  type ClusterResponse,
+  MessageType,
+  type Room,
+} from 'socket.io-adapter'
+import { pause, settlesWithin } from '../../../base/pause.js'
+import { systemClock } from '../../../base/system.js'
+import { real } from '../../../base/timers.js'
+import type { Listener, TopicChannel } from './channel.js'
+import { encodeMessage } from './codec.js'
+
+type Acknowledge = (error: unknown, answers: readonly unknown[]) => void
+
+/** 1 MiB of data, and room for the names of the event, the namespace and the rooms. */
+const messageBytesMax = (1024 + 16) * 1024
+/** One server's answer to `fetchSockets`: about 10,000 sockets. It stays well within the leader's backlog. */
+const socketListBytesMax = 8 * 1024 * 1024
+/** The time that the other servers get to answer a new adapter. A question that is asked earlier would leave them out. */
+const greetingMs = 250
+/** Without a leader, `io.close()` waits this long to say goodbye. */
+const closingMs = 1_000
+const heartbeats = [MessageType.INITIAL_HEARTBEAT, MessageType.HEARTBEAT, MessageType.ADAPTER_CLOSE]
+const ignore = (): void => undefined
+
+export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Listener {
+  /** Begins with the channel's id, which tells other servers where to answer. */
+  protected override readonly uid: string
+  readonly #channel: TopicChannel
+  /** Set while the other servers are still being counted. */
+  #greeting: Promise<void> | undefined
+  #isStarted = false
+  #isClosed = false
+
+  constructor(namespace: unknown, channel: TopicChannel, options: ClusterAdapterOptions) {
+    super(namespace, options)
+    this.uid = `${channel.id}/${nanoid(8)}`
+    this.#channel = channel
+  }
+
+  /** Idempotent: `createAdapter` calls it, because socket.io up to 4.8.1 does not. */
+  override init(): void {
+    if (this.#isStarted) return
+    this.#isStarted = true
+    this.#channel.join(this.nsp.name, this)
+    this.#greet()
+  }
+
+  /** socket.io awaits this, so the goodbye leaves before the app stops its peer. */
+  // oxlint-disable-next-line typescript/no-misused-promises -- `Adapter.close` may return a promise; only the class between says void
+  override async close(): Promise<void> {
+    if (this.#isClosed) return
+    super.close()
+    this.#isClosed = true
+    this.#channel.leave(this.nsp.name, this)
+    await settlesWithin(this.#channel.probe(), systemClock, closingMs)
+  }
+
+  receive(message: object): void {
+    this.onMessage(message as ClusterMessage)
+  }
+
+  receiveAnswer(message: object): void {
+    this.onResponse(message as ClusterResponse)
+  }
+
+  noticeGap(): void {
+    this.#greet()
+  }
+
+  // The base class acts locally only after it has published. These four act at once, and so keep their order with `socket.emit`.
+
+  override async broadcast(packet: unknown, opts: BroadcastOptions): Promise<void> {
+    if (this.#share(MessageType.BROADCAST, opts, { packet })) Adapter.prototype.broadcast.call(this, packet, opts)
+  }
+
+  override async addSockets(opts: BroadcastOptions, rooms: Room[]): Promise<void> {
+    if (this.#share(MessageType.SOCKETS_JOIN, opts, { rooms })) Adapter.prototype.addSockets.call(this, opts, rooms)
+  }
+
+  override async delSockets(opts: BroadcastOptions, rooms: Room[]): Promise<void> {
+    if (this.#share(MessageType.SOCKETS_LEAVE, opts, { rooms })) Adapter.prototype.delSockets.call(this, opts, rooms)
+  }
+
+  override async disconnectSockets(opts: BroadcastOptions, close: boolean): Promise<void> {
+    if (this.#share(MessageType.DISCONNECT_SOCKETS, opts, { close })) Adapter.prototype.disconnectSockets.call(this, opts, close)
+  }
+
+  override broadcastWithAck(packet: unknown, opts: BroadcastOptions, onCount: (count: number) => void, ack: () => void): void {
+    if (opts.flags?.local) {
+      super.broadcastWithAck(packet, opts, onCount, ack)
+      // socket.io waits for a count from every server, also for a local broadcast.
+      return void this.serverCount().then((servers) => Array.from({ length: servers - 1 }, () => onCount(0)))
+    }
+    const trial = { ...this.#message(MessageType.BROADCAST, opts, { packet }), requestId: this.uid }
+    if (this.#encode(trial) === undefined) return
+    // The base class counts the local clients synchronously. That count waits for the leader, so that socket.io reports a
+    // timeout without a quorum, instead of success with only the local answers.
+    let report = (count: number): void => void this.#channel.probe().then(() => onCount(count), ignore)
+    super.broadcastWithAck(packet, opts, (count) => report(count), ack)
+    report = onCount
+  }
+
+  override async serverCount(): Promise<number> {
+    await this.#greeting
+    return await super.serverCount()
+  }
+
+  override async fetchSockets(opts: BroadcastOptions): Promise<unknown[]> {
+    if (opts.flags?.local) return await Adapter.prototype.fetchSockets.call(this, opts)
+    // Without a leader the other servers seem to have left, and the list would silently lack their sockets.
+    const [sockets] = await Promise.all([super.fetchSockets(opts), this.#channel.probe()])
+    return sockets
+  }
+
+  override async serverSideEmit(packet: unknown[]): Promise<void> {
+    if (this.#greeting !== undefined) await this.#greeting
+    const ack = packet.at(-1) as Acknowledge
+    if (typeof ack !== 'function') return await super.serverSideEmit(packet)
+    const event = packet.slice(0, -1)
+    try {
+      encodeMessage(event, messageBytesMax, `a server-side event of ${this.nsp.name}`)
+    } catch (error) {
+      return ack(error, [])
+    }
+    const failure = this.#channel.probe().catch((error: unknown) => error)
+    const finish: Acknowledge = (error, answers) => void failure.then((cause) => real.nextTick(ack, cause ?? error, answers))
+    await super.serverSideEmit([...event, finish])
+  }
+
+  protected async doPublish(message: ClusterMessage): Promise<string> {
+    this.#send('all', message)
+    return '' // an offset, which only the recovery of connections would use
+  }
+
+  protected async doPublishResponse(requester: string, response: ClusterResponse): Promise<void> {
+    this.#send(requester.split('/', 1)[0] as string, response)
+  }
+
+  #greet(): void {
+    super.init()
+    const greeting = this.#channel
+      .probe()
+      .then(() => pause(systemClock, greetingMs), ignore)
+      .then(() => {
+        if (this.#greeting === greeting) this.#greeting = undefined
+      })
+    this.#greeting = greeting
+  }
+
+  /** False if the message was refused. */
+  #share(type: MessageType, opts: BroadcastOptions, data: object): boolean {
+    return opts.flags?.local === true || this.#send('all', this.#message(type, opts, data))
+  }
+
+  #message(type: MessageType, { rooms, except = new Set(), flags }: BroadcastOptions, data: object) {
+    return { uid: this.uid, nsp: this.nsp.name, type, data: { ...data, opts: { rooms: [...rooms], except: [...except], flags } } }
+  }
+
+  #send(to: string, message: { readonly type: MessageType }): boolean {
+    // After its goodbye, a message would make the other servers count this one again.
+    if (this.#isClosed) return true
+    const bytes = this.#encode(message)
+    if (bytes === undefined) return false
+    this.#channel.send(to, bytes).catch(heartbeats.includes(message.type) ? ignore : (error) => this.#channel.report(error))
+    return true
+  }
+
+  /** Reports instead of throwing: an app that relays a client's message must not crash because of its size. */
+  #encode(message: { readonly type: MessageType }): Buffer | undefined {
+    try {
+      return message.type === MessageType.FETCH_SOCKETS_RESPONSE
+        ? encodeMessage(message, socketListBytesMax, `the answer to fetchSockets in ${this.nsp.name}`)
+        : encodeMessage(message, messageBytesMax, `a message of the namespace ${this.nsp.name}`)
+    } catch (error) {
+      this.#channel.report(error)
+      return undefined
+    }
+  }
+}

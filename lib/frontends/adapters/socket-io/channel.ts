@@ -1,0 +1,94 @@
+/** Connects one socket.io server with the others. All its namespaces share two topics: one for all servers, one for answers. */
+
+import { nanoid } from 'nanoid'
+import { systemClock } from '../../../base/system.js'
+import { real } from '../../../base/timers.js'
+import type { Topics } from '../../../protocol/contract/topics.js'
+import { decodeMessage } from './codec.js'
+import { Outbox } from './outbox.js'
+import { isPart, Joiner } from './parts.js'
+
+/** The adapter of one namespace. */
+export interface Listener {
+  receive(message: object): void
+  receiveAnswer(message: object): void
+  /** Messages may have been lost. */
+  noticeGap(): void
+}
+
+export interface ChannelSettings {
+  readonly prefix: string
+  readonly deadlineMs: number
+  readonly onError: (error: Error) => void
+}
+
+export class TopicChannel {
+  readonly id = nanoid()
+  readonly #topics: Topics
+  readonly #settings: ChannelSettings
+  readonly #outbox: Outbox
+  readonly #listeners = new Map<string, Listener>()
+  #listening: AbortController | undefined
+
+  constructor(topics: Topics, settings: ChannelSettings) {
+    this.#topics = topics
+    this.#settings = settings
+    this.#outbox = new Outbox(topics, this.id, settings.deadlineMs)
+  }
+
+  join(namespace: string, listener: Listener): void {
+    this.#listeners.set(namespace, listener)
+    if (this.#listening !== undefined) return
+    this.#listening = new AbortController()
+    const [{ signal }, report] = [this.#listening, (error: unknown) => this.report(error)]
+    this.#listen(this.#topicOf('all'), 'receive', signal).catch(report)
+    this.#listen(this.#topicOf(this.id), 'receiveAnswer', signal).catch(report)
+  }
+
+  leave(namespace: string, listener: Listener): void {
+    if (this.#listeners.get(namespace) === listener) this.#listeners.delete(namespace)
+    if (this.#listeners.size > 0) return
+    this.#listening?.abort()
+    this.#listening = undefined
+  }
+
+  /** @param to `all`, or the id of a channel. */
+  send(to: string, bytes: Uint8Array): Promise<void> {
+    return this.#outbox.send(this.#topicOf(to), bytes)
+  }
+
+  /** Resolves when the leader has all earlier messages, and rejects without a leader. */
+  probe(): Promise<void> {
+    return this.send(this.id, new Uint8Array())
+  }
+
+  report(error: unknown): void {
+    // Outside the current call, so that an exception in the app's listener cannot end a subscription.
+    real.nextTick(this.#settings.onError, error)
+  }
+
+  #topicOf(to: string): string {
+    return `${this.#settings.prefix}${to}`
+  }
+
+  async #listen(topic: string, method: 'receive' | 'receiveAnswer', signal: AbortSignal): Promise<void> {
+    const joiner = new Joiner()
+    const onGap = (): void => {
+      if (method === 'receive') for (const listener of this.#listeners.values()) listener.noticeGap()
+    }
+    const trimming = real.setInterval(() => joiner.trim(systemClock.now()), 10_000).unref()
+    try {
+      for await (const part of this.#topics.subscribe(topic, { signal, onGap })) {
+        const bytes = isPart(part) && part.from !== this.id ? joiner.take(part, systemClock.now()) : undefined
+        const message = (bytes && decodeMessage(bytes)) as { readonly nsp: string } | null | undefined
+        try {
+          if (message) this.#listeners.get(message.nsp)?.[method](message)
+        } catch (error) {
+          this.report(error) // thrown by a listener of `serverSideEmit`
+        }
+      }
+    } finally {
+      real.clearInterval(trimming)
+    }
+  }
+}

@@ -1,0 +1,63 @@
+/**
+ * skein/socket.io: connects socket.io servers through the cluster's topics.
+ * @module
+ */
+
+import type { Adapter } from 'socket.io-adapter'
+import { timerMaxMs } from '../../../base/clock.js'
+import { stderrLogger } from '../../../base/loggers.js'
+import { invalidOption } from '../../../protocol/contract/call-options.js'
+import type { Topics } from '../../../protocol/contract/topics.js'
+import { checkArguments, checkWhole, warn } from '../options.js'
+import { SkeinAdapter } from './adapter.js'
+import { TopicChannel } from './channel.js'
+
+/** The prefix of the adapter's topics, its time limits, and the listener for its errors. */
+export interface AdapterOptions {
+  /** The beginning of the topics' names, of at most 200 bytes. Servers with the same prefix act as one. Default `socket.io/`. */
+  readonly prefix?: string | undefined
+  /** How long a message waits for a leader before it is dropped. Default 5,000. */
+  readonly deadlineMs?: number | undefined
+  /** How long a server may be silent before the others stop waiting for its answers. Default 10,000. */
+  readonly silenceMs?: number | undefined
+  /** Called for each message that is refused or cannot be sent. By default, a warning goes to stderr. */
+  readonly onError?: ((error: Error) => void) | undefined
+}
+
+/**
+ * Makes the adapter for a socket.io server. Without a quorum, broadcasts reach only the server's own clients, and questions to
+ * the other servers fail.
+ * @throws ERR_SKEIN_INVALID_OPTION
+ * @example
+ * import { createAdapter } from 'skein/socket.io'
+ * import { Server } from 'socket.io'
+ *
+ * const io = new Server(3000, { adapter: createAdapter(cluster) })
+ * io.to('kitchen').emit('order', { item: 'tea' })
+ */
+export function createAdapter(
+  cluster: Topics,
+  options: AdapterOptions = {},
+): (namespace: { readonly server: object }) => Adapter {
+  checkArguments('createAdapter', cluster, 'subscribe', options, ['silenceMs', 'onError'])
+  checkWhole('createAdapter', 'silenceMs', options.silenceMs, timerMaxMs)
+  const { prefix = 'socket.io/', deadlineMs = 5_000, silenceMs = 10_000, onError = warning() } = options
+  if (typeof onError !== 'function') throw invalidOption('onError', 'createAdapter: onError: expected a function', undefined)
+  const channels = new WeakMap<object, TopicChannel>()
+  // socket.io calls this with `new`, so it cannot be an arrow function.
+  return function adapterOf(namespace) {
+    const { _opts: server } = namespace.server as { readonly _opts?: { readonly connectionStateRecovery?: unknown } }
+    if (server?.connectionStateRecovery && !channels.has(namespace.server))
+      warn('createAdapter', 'connectionStateRecovery is not supported, so a client that reconnects starts afresh; leave it off')
+    const channel = channels.get(namespace.server) ?? new TopicChannel(cluster, { prefix, deadlineMs, onError })
+    channels.set(namespace.server, channel)
+    const adapter = new SkeinAdapter(namespace, channel, { heartbeatInterval: silenceMs / 3, heartbeatTimeout: silenceMs })
+    adapter.init()
+    return adapter
+  }
+}
+
+function warning(): (error: Error) => void {
+  const logger = stderrLogger()
+  return (error) => logger.warn({ error }, 'socket.io')
+}

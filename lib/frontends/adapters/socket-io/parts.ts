@@ -1,0 +1,79 @@
+/** Splits messages into parts that fit a topic, and joins them again. Pure. */
+
+import { messageBytesMax } from '../../../model/topic.js'
+
+export interface Part {
+  /** The sending server. */
+  readonly from: string
+  /** The number of the message among those of its sender. */
+  readonly serial: number
+  readonly index: number
+  readonly count: number
+  readonly data: Uint8Array
+}
+
+interface Incomplete {
+  readonly serial: number
+  readonly count: number
+  readonly beganMs: number
+  readonly pieces: Buffer[]
+}
+
+/** Leaves room for the other fields of a part. */
+export const partBytes = messageBytesMax - 256
+/** All incomplete messages together, which is about 32 senders in the middle of 1 MiB. Beyond it, the oldest are dropped. */
+export const heldBytesMax = 32 * 1024 * 1024
+/** An incomplete message is dropped after this time, because its sender has probably died. */
+export const heldMsMax = 60_000
+
+export function split(from: string, serial: number, bytes: Uint8Array): Part[] {
+  const count = Math.max(1, Math.ceil(bytes.length / partBytes))
+  return Array.from({ length: count }, (_, index) => {
+    return { from, serial, index, count, data: bytes.subarray(index * partBytes, (index + 1) * partBytes) }
+  })
+}
+
+export function isPart(value: unknown): value is Part {
+  const { from, serial, index, count, data } = (value ?? {}) as Partial<Part>
+  return typeof from === 'string' && [serial, index, count].every(Number.isInteger) && ArrayBuffer.isView(data)
+}
+
+/** A topic keeps each sender's order, so a sender has at most one incomplete message. A missing part loses only its message. */
+export class Joiner {
+  /** By sender, oldest first. */
+  readonly #incomplete = new Map<string, Incomplete>()
+  #pieces = 0
+
+  /** Every piece counts as a full part, so that many small pieces are bounded too. */
+  get heldBytes(): number {
+    return this.#pieces * messageBytesMax
+  }
+
+  /** Returns the message that this part completes. */
+  take({ from, serial, index, count, data }: Part, nowMs: number): Buffer | undefined {
+    if (index === 0) {
+      this.#drop(from)
+      this.#incomplete.set(from, { serial, count, beganMs: nowMs, pieces: [] })
+    }
+    const message = this.#incomplete.get(from)
+    if (message?.serial !== serial || message.pieces.length !== index) return this.#drop(from)
+    // A copy, because `data` may be a view of a whole page of the topic.
+    message.pieces.push(Buffer.from(data))
+    this.#pieces++
+    if (message.pieces.length < message.count) return this.trim(nowMs)
+    this.#drop(from)
+    return message.count === 1 ? message.pieces[0] : Buffer.concat(message.pieces)
+  }
+
+  trim(nowMs: number): undefined {
+    for (const [from, { beganMs }] of this.#incomplete) {
+      if (this.heldBytes <= heldBytesMax && nowMs - beganMs < heldMsMax) return
+      this.#drop(from)
+    }
+  }
+
+  #drop(from: string): undefined {
+    this.#pieces -= this.#incomplete.get(from)?.pieces.length ?? 0
+    this.#incomplete.delete(from)
+  }
+}

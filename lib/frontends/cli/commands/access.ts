@@ -1,0 +1,84 @@
+import { type Command, InvalidArgumentError, Option } from 'commander'
+import { parseDurationMs } from '../../../features/stacks/compose/duration.js'
+import { type KeyRole, keyRoles } from '../../../model/access-key.js'
+import { namespaceOf } from '../../../model/namespace.js'
+import type { AccessKey } from '../../../protocol/contract/access.js'
+import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
+import { type ExitCode, exitCodes } from '../exit-codes.js'
+import type { Column } from '../print.js'
+import { privateAddressHint } from '../private-addresses.js'
+import type { Session } from '../session.js'
+import { removeEach } from './remove-each.js'
+
+const rights: Readonly<Record<KeyRole, string>> = {
+  viewer: 'read services, tasks, logs and events',
+  coordinator: 'use kv, locks, schedules, queues, topics and state machines',
+  deployer: 'deploy, read logs, run commands in tasks, and use kv, locks and topics',
+  admin: 'do everything',
+}
+const dayMs = 86_400_000
+
+export function addAccessCommands(program: Command, act: Act): void {
+  const access = program.command('access').description('access keys, which give a person or a program one role')
+  const add = (usage: string, words: string): Command => addSharedOptions(access.command(usage).description(words))
+  add('create <name>', 'print a new key for --connect, once; an admin without --namespace gets the cluster')
+    .addOption(new Option('--role <role>', 'what the key may do').choices(keyRoles).makeOptionMandatory())
+    .option('--expires <duration>', 'end the key after this time, as 90d or 12h (default never)', lifetime)
+    .action(act(create))
+  add('ls', 'list the keys, with the hour of their last use').addOption(allNamespacesOption()).action(act(list))
+  add('revoke <name...>', 'end keys, with their links and open streams').alias('rm').action(act(revoke))
+}
+
+/** A duration that may begin with days. */
+function lifetime(text: string): number {
+  const [, days = '0', rest = text] = /^(\d{1,9})d(.*)$/.exec(text) ?? []
+  const ms = Number(days) * dayMs + (parseDurationMs(rest || '0') ?? Number.NaN)
+  if (ms > 0 && ms <= 36_500 * dayMs) return ms
+  throw new InvalidArgumentError('Expected a duration above 0 and up to 36500d, as 90d or 12h.')
+}
+
+async function create(
+  session: Session,
+  name: string,
+  flags: { readonly role: KeyRole; readonly expires?: number },
+): Promise<ExitCode> {
+  const { access } = await session.cluster()
+  const made = await access.create({ name, role: flags.role, expiresInMs: flags.expires }, session.call)
+  const where = made.reach === 'cluster' ? 'the whole cluster' : `namespace ${namespaceOf(made)}`
+  const until = made.expiresAt === undefined ? 'until it is revoked' : `until ${minuteOf(made.expiresAt)}`
+  session.output.say(`access key ${name} may ${rights[made.role]} in ${where}, ${until}. It is shown only now`)
+  if (made.warning !== undefined) session.output.say({ sign: '○', tone: 'waiting', text: made.warning })
+  const hint = privateAddressHint(made.key)
+  if (hint !== undefined) session.output.say(hint)
+  session.output.value(made, made.key, made.key)
+  return exitCodes.done
+}
+
+async function list(session: Session): Promise<ExitCode> {
+  const keys = await (await session.cluster()).access.list(session.call)
+  const hasExpired = ({ expiresAt }: AccessKey): boolean =>
+    expiresAt !== undefined && expiresAt.getTime() <= session.world.clock.wallMs()
+  const columns: readonly Column<AccessKey>[] = [
+    { head: 'NAME', text: ({ name }) => name },
+    { head: 'ROLE', text: ({ role }) => role },
+    { head: 'REACHES', text: (key) => (key.reach === 'cluster' ? '(the cluster)' : namespaceOf(key)) },
+    {
+      head: 'EXPIRES',
+      text: (key) => (hasExpired(key) ? 'expired' : minuteOf(key.expiresAt)),
+      tone: (key) => (hasExpired(key) ? 'bad' : 'plain'),
+    },
+    { head: 'LAST USED', text: ({ lastUsedAt }) => minuteOf(lastUsedAt) },
+    { head: 'CREATED BY', text: ({ createdBy }) => createdBy },
+  ]
+  session.output.list(keys, columns, ({ id }) => id)
+  return exitCodes.done
+}
+
+async function revoke(session: Session, refs: readonly string[]): Promise<ExitCode> {
+  const { access } = await session.cluster()
+  return await removeEach(session, refs, (ref) => access.revoke(ref, session.call))
+}
+
+function minuteOf(at: Date | undefined): string {
+  return at === undefined ? 'never' : `${at.toISOString().slice(0, 16)}Z`
+}

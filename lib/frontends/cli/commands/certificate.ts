@@ -1,0 +1,41 @@
+/** `skein certificate ls` and `skein certificate renew`. */
+import type { Command } from 'commander'
+import type { Certificate } from '../../../protocol/contract/routes.js'
+import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
+import { type ExitCode, exitCodes } from '../exit-codes.js'
+import type { Column } from '../print.js'
+import type { Session } from '../session.js'
+
+export function addCertificateCommands(program: Command, act: Act): void {
+  const certificate = program.command('certificate').description('the certificates of HTTP routes')
+  const add = (usage: string, words: string): Command => addSharedOptions(certificate.command(usage).description(words))
+  add('ls', 'list them, with their state and end').addOption(allNamespacesOption()).action(act(list))
+  add('renew <host>', 'order a new certificate by ACME now, and wait for it')
+    .option('-d, --detach', 'do not wait')
+    .action(act(renew))
+}
+
+const day = (at: Date | undefined): string => at?.toISOString().slice(0, 10) ?? '-'
+
+const columns: readonly Column<Certificate>[] = [
+  { head: 'HOST', text: ({ host }) => host },
+  { head: 'SERVICE', text: ({ service }) => service },
+  { head: 'SOURCE', text: ({ source }) => source },
+  { head: 'STATE', text: ({ state, renewing, serial }) => (renewing && serial ? `${state}, renewing` : state) },
+  { head: 'EXPIRES', text: ({ notAfter }) => day(notAfter) },
+  { head: 'RENEWS', text: ({ renewsAt }) => day(renewsAt) },
+  { head: 'ISSUER', text: ({ issuer = '-' }) => issuer },
+  { head: 'PROBLEM', text: ({ problem = '' }) => problem },
+]
+
+async function list(session: Session): Promise<ExitCode> {
+  session.output.list(await (await session.cluster()).certificates.list(session.call), columns, ({ host }) => host)
+  return exitCodes.done
+}
+
+async function renew(session: Session, host: string, { detach = false }: { readonly detach?: boolean }): Promise<ExitCode> {
+  const renewed = await (await session.cluster()).certificates.renew(host, { ...session.call, wait: !detach })
+  const words = detach ? 'is being ordered; see skein certificate ls' : `is renewed, and valid until ${day(renewed.notAfter)}`
+  session.output.value(renewed, `the certificate for ${renewed.host} ${words}`, renewed.host)
+  return exitCodes.done
+}

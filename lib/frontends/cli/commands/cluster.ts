@@ -1,0 +1,91 @@
+import { Argument, type Command } from 'commander'
+import { isSkeinError, messageOf } from '../../../base/errors.js'
+import type { NodeRole } from '../../../model/node.js'
+import type { ProblemList } from '../../../protocol/contract/problems.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import type { Status } from '../../../protocol/contract/status.js'
+import { type Act, addSharedOptions } from '../command.js'
+import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { problemLines } from '../problem-lines.js'
+import { notesOn } from '../service-notes.js'
+import type { Session } from '../session.js'
+
+export function addClusterCommands(program: Command, act: Act): void {
+  addSharedOptions(program.command('status').description('the cluster as the asked peer sees it, and what is wrong')).action(
+    act(status),
+  )
+  const role = new Argument('<role>', 'of the machine that joins').choices(['worker', 'manager'])
+  addSharedOptions(program.command('invite').description('print the join string for the next machine').addArgument(role)).action(
+    act(invite),
+  )
+}
+
+async function status(session: Session): Promise<ExitCode> {
+  const answer = await (await session.cluster()).clusterStatus(session.call)
+  if (answer.stale) session.output.sayStale()
+  const isForPeople = session.output.options.format === 'table' && !session.output.options.quiet
+  const [services, list] = await Promise.all([
+    isForPeople && !answer.stale && (answer.level ?? 1) >= 5 ? serviceLines(session) : [],
+    isForPeople || session.output.options.format !== 'table' ? problemsOf(session, answer) : 'not asked',
+  ])
+  const isKnown = typeof list !== 'string'
+  const lines = isKnown ? problemLines(list, session.world.clock.wallMs()) : [`problems not known: ${list}`]
+  const problems = isKnown && {
+    problems: list.items,
+    ...(list.omitted > 0 && { problemsOmitted: list.omitted }),
+    ...(list.unchecked && { problemsUnchecked: list.unchecked }),
+  }
+  session.output.value({ ...answer, ...problems }, [...statusText(answer), ...services, ...lines], answer.cluster)
+  return exitCodes.done
+}
+
+/** Long enough for an election. A worker that reaches no manager need not try for long. */
+const problemsWithinMs = { linked: 6_000, alone: 1_000 } as const
+
+/** Resolves with the reason if there is no list. */
+async function problemsOf(session: Session, { quorum }: Status): Promise<ProblemList | string> {
+  const withinMs = quorum.reachable === 0 ? problemsWithinMs.alone : problemsWithinMs.linked
+  const deadlineMs = Math.ceil(Math.min(withinMs, (session.remainingMs ?? Number.POSITIVE_INFINITY) / 2))
+  try {
+    return await (await session.cluster()).problems({ signal: session.signal, deadlineMs })
+  } catch (error) {
+    return isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD') ? 'the peer runs an older release' : messageOf(error)
+  }
+}
+
+/** The status is asked for when things go wrong, so a slow or refused list must not cost its answer. */
+const servicesWithinMs = 1_000
+
+async function serviceLines(session: Session): Promise<readonly string[]> {
+  const { services } = await session.cluster()
+  const list = await services.list({}, { signal: session.signal, deadlineMs: servicesWithinMs }).catch(() => undefined)
+  // Tasks that are not ready stand in the list of problems.
+  const notes = (service: Service) => notesOn({ ...service, ready: service.running })
+  return (list?.items ?? []).flatMap((service) => notes(service).map((note) => `service  ○ ${service.name}: ${note}`))
+}
+
+function statusText(status: Status): readonly string[] {
+  const { quorum } = status
+  const has = quorum.reachable * 2 > quorum.voters
+  const sign = has ? (quorum.why ? '○' : quorum.unknown ? '?' : '✔') : '✖'
+  const note = quorum.why ? `: ${quorum.why}` : quorum.unknown ? ' if they can dial each other' : ''
+  const leader = status.leader === undefined ? '✖ none known' : `★ ${status.leaderName ?? status.leader} (${status.leader})`
+  const rows = [
+    ['cluster', status.cluster],
+    ['asked', `${status.name} (${status.node}), ${status.role}${status.leading ? ', leads' : ''}`],
+    ['leader', `${leader}, term ${status.term}`],
+    ['quorum', `${sign} ${quorum.reachable} of ${quorum.voters} managers reachable, may lose ${quorum.mayLose}${note}`],
+    ['level', `${status.level ?? 1}`],
+    ['log', `committed ${status.commitIndex}, applied ${status.appliedIndex}`],
+  ] as const
+  return rows.map(([name, value]) => `${name.padEnd(8)} ${value}`)
+}
+
+async function invite(session: Session, role: NodeRole): Promise<ExitCode> {
+  const join = await (await session.cluster()).invite(role, session.call)
+  session.output.value({ role, join }, join, join)
+  if (!session.output.options.quiet && session.output.options.format === 'table') {
+    session.output.say('Whoever has this string can join. On the next machine: skein up --join THE-STRING')
+  }
+  return exitCodes.done
+}

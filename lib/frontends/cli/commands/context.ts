@@ -1,0 +1,119 @@
+import type { Command } from 'commander'
+import { SkeinError } from '../../../base/errors.js'
+import { isAccessString, parseAccessString } from '../../../protocol/security/access-key.js'
+import { parseJoinString } from '../../../protocol/security/join-token.js'
+import { type Act, formatOption } from '../command.js'
+import { type Context, checkContextName, findContext, readContexts, writeContexts } from '../contexts.js'
+import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { namespaceName } from '../flags.js'
+import type { Column } from '../print.js'
+import type { Session } from '../session.js'
+
+/** A context without its key. */
+interface Shown {
+  readonly name: string
+  readonly current: boolean
+  readonly kind: string
+  readonly addresses: readonly string[]
+  readonly namespace: string | undefined
+}
+
+export function addContextCommands(program: Command, act: Act): void {
+  const context = program.command('context').description('the clusters and access keys that this machine remembers')
+  const command = (usage: string, words: string): Command => context.command(usage).description(words).addOption(formatOption())
+  command('add <name> [key]', 'remember an access key or join string; without it as an argument, read it from stdin')
+    .option('--connect <url>', 'the key, as a flag')
+    .option('--namespace <name>', 'the namespace in which commands act', namespaceName)
+    .option('--force', 'replace a context of this name')
+    .action(act(add))
+  command('use [name]', 'let commands ask this cluster from now on')
+    .option('--none', 'use no context, but ./.skein again')
+    .action(act(use))
+  command('ls', 'list the contexts, without their keys').option('-q, --quiet', 'print only names').action(act(list))
+  command('rm <name...>', 'forget contexts; their keys stay valid').action(act(remove))
+}
+
+async function add(
+  session: Session,
+  name: string,
+  given: string | undefined,
+  flags: { readonly force?: boolean },
+): Promise<ExitCode> {
+  const { world, options, output } = session
+  world.setTitle('skein context add')
+  checkContextName(name)
+  const connect = (given === '-' ? undefined : given) ?? options.connect ?? (await keyOfStdin(session))
+  const added: Context = { name, connect: connect.trim(), namespace: options.namespace }
+  const facts = factsOf(added.connect)
+  const all = readContexts(world)
+  const others = all.contexts.filter((each) => each.name !== name)
+  if (others.length < all.contexts.length && !flags.force)
+    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', `context ${name} exists already; --force replaces it`, {
+      kind: 'context',
+      name,
+    })
+  const file = await writeContexts(world, { ...all, contexts: [...others, added] })
+  output.value({ name, ...facts, namespace: added.namespace, file }, `context ${name} is stored in ${file}`, name)
+  if (all.current !== name) output.say(`\`skein context use ${name}\` selects it, and --context ${name} does so for one command`)
+  return exitCodes.done
+}
+
+async function keyOfStdin({ world, output }: Session): Promise<string> {
+  if (world.isTyped) output.say('paste the access key or join string, and press Enter')
+  return Buffer.from(await world.readStdin({ line: true })).toString()
+}
+
+async function use({ world, output }: Session, name: string | undefined, flags: { readonly none?: boolean }): Promise<ExitCode> {
+  if ((name === undefined) !== (flags.none === true))
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'context use: give either a name or --none', { option: 'context' })
+  const all = readContexts(world)
+  const current = name === undefined ? undefined : findContext(all, name).name
+  await writeContexts(world, { ...all, current })
+  output.value(
+    { current: current ?? null },
+    current === undefined ? 'no context is in use' : `context ${current} is in use`,
+    current ?? [],
+  )
+  const winner = ['SKEIN_CONNECT', 'SKEIN_DIR', 'SKEIN_CONTEXT'].find((variable) => world.env[variable])
+  if (winner !== undefined) output.say(`${winner} is set, and wins over this choice`)
+  return exitCodes.done
+}
+
+async function list({ world, output }: Session): Promise<ExitCode> {
+  const { contexts, current } = readContexts(world)
+  const items = contexts
+    .map(({ name, connect, namespace }) => ({ name, current: name === current, ...factsOrDamage(connect), namespace }))
+    .sort((a, b) => (a.name < b.name ? -1 : 1))
+  const columns: readonly Column<Shown>[] = [
+    { head: 'NAME', text: ({ name, current }) => (current ? `${name} *` : name) },
+    { head: 'KIND', text: ({ kind }) => kind },
+    { head: 'NAMESPACE', text: ({ namespace = '' }) => namespace },
+    { head: 'ADDRESSES', text: ({ addresses }) => addresses.join(',') },
+  ]
+  output.list({ items, version: 0, stale: false }, columns, ({ name }) => name)
+  return exitCodes.done
+}
+
+async function remove({ world, output }: Session, names: readonly string[]): Promise<ExitCode> {
+  const all = readContexts(world)
+  const removed = names.map((name) => findContext(all, name).name)
+  const current = removed.includes(all.current ?? '') ? undefined : all.current
+  await writeContexts(world, { ...all, current, contexts: all.contexts.filter(({ name }) => !removed.includes(name)) })
+  output.value({ removed }, removed, removed)
+  return exitCodes.done
+}
+
+/** @throws {SkeinError} ERR_SKEIN_BAD_JOIN_STRING */
+function factsOf(connect: string): Pick<Shown, 'kind' | 'addresses'> {
+  if (isAccessString(connect)) return { kind: 'access key', addresses: parseAccessString(connect).addresses }
+  const { token, addresses } = parseJoinString(connect)
+  return { kind: `${token.role} join string`, addresses }
+}
+
+function factsOrDamage(connect: string): Pick<Shown, 'kind' | 'addresses'> {
+  try {
+    return factsOf(connect)
+  } catch {
+    return { kind: 'damaged', addresses: [] } // a command that uses the context says what is wrong
+  }
+}

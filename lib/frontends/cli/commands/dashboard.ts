@@ -1,0 +1,86 @@
+import { once } from 'node:events'
+import { readFile } from 'node:fs/promises'
+import { resolve } from 'node:path'
+import type { Command } from 'commander'
+import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
+import { checkDashboardOptions, type DashboardOptions } from '../../../model/dashboard-options.js'
+import { allNamespaces } from '../../../model/namespace.js'
+import type { Call } from '../../../protocol/contract/call.js'
+import type { Cluster } from '../../../protocol/contract/cluster.js'
+import { type Act, addSharedOptions } from '../command.js'
+import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { gathered, hostPort } from '../flags.js'
+import type { Session } from '../session.js'
+
+export function addDashboardCommand(program: Command, act: Act): void {
+  addSharedOptions(program.command('dashboard').description('show the cluster in a browser, live, until interrupted'))
+    .option('--listen <host:port>', 'where to serve the page (default 127.0.0.1:0, a free port)', hostPort)
+    .option('--read-only', 'allow no changes, even with an operator’s key')
+    .option(
+      '--tls-cert <file>',
+      'serve HTTPS with this certificate chain (PEM), so that access keys may sign in from other hosts',
+    )
+    .option('--tls-key <file>', 'the private key of that certificate (PEM; default: it is in the same file)')
+    .option('--trusted-proxy <range>', 'believe this proxy or range that a request came over TLS; may be repeated', gathered)
+    .action(act(serve))
+}
+
+interface Flags {
+  readonly listen?: string
+  readonly readOnly?: true
+  readonly tlsCert?: string
+  readonly tlsKey?: string
+  readonly trustedProxy?: readonly string[]
+}
+
+async function serve(session: Session, flags: Flags): Promise<ExitCode> {
+  const { world, output, signal } = session
+  const { serveDashboard } = await import('../../../features/web/dashboard/server.js')
+  const trustedProxies = flags.trustedProxy?.flatMap((list) => list.split(','))
+  const options = checkDashboardOptions({ listen: flags.listen, tls: await readTls(world.cwd, flags), trustedProxies })
+  const cluster = await session.cluster({ discover: true })
+  const access = !flags.readOnly && (await mayOperate(cluster, session.call)) ? 'operate' : 'read'
+  const printLink = (words: string): void => {
+    const url = server.link(access)
+    if (output.options.format === 'table') output.value({ url, access }, `${words}: ${url}`, url)
+    else world.stdout.write(`${JSON.stringify({ url, access })}\n`)
+  }
+  const server = await serveDashboard({
+    cluster: cluster.namespace(session.namespace ?? allNamespaces),
+    namespace: session.namespace === allNamespaces ? undefined : session.namespace,
+    clock: world.clock,
+    ...options,
+    connect: (url, o) => world.connect(url, o),
+    isReadOnly: flags.readOnly,
+    onLinkSpent: () => printLink('next link'),
+  })
+  if (!options.tls && !trustedProxies && !/^(127\.|\[::1\])/.test(server.address))
+    world.stderr.write(
+      `warning: ${server.address} serves unencrypted HTTP, so it accepts no access key; prefer --tls-cert, a TLS proxy or an SSH tunnel\n`,
+    )
+  printLink(`${access === 'read' ? 'read-only' : 'operator’s'} dashboard, the link works once`)
+  if (!signal.aborted) await once(signal, 'abort')
+  await server.stop()
+  return exitCodes.done
+}
+
+async function readTls(cwd: string, { tlsCert, tlsKey = tlsCert }: Flags): Promise<DashboardOptions['tls']> {
+  if (tlsKey === undefined) return undefined
+  if (tlsCert === undefined) throw new SkeinError('ERR_SKEIN_INVALID_OPTION', '--tls-key needs --tls-cert', { option: 'tls-key' })
+  const read = (option: string, file: string): Promise<Buffer> =>
+    readFile(resolve(cwd, file)).catch((cause: unknown) => {
+      throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `--${option}: ${messageOf(cause)}`, { option }, { cause })
+    })
+  return { cert: await read('tls-cert', tlsCert), key: await read('tls-key', tlsKey) }
+}
+
+/** Tries a read that only operators may make. The answer only decides about buttons: the cluster authorizes each change. */
+async function mayOperate(cluster: Cluster, call: Call): Promise<boolean> {
+  try {
+    await cluster.secrets.list({ name: 'dashboard' }, call)
+    return true
+  } catch (error) {
+    // A call is authorized before it needs a quorum.
+    return isSkeinError(error, 'ERR_SKEIN_NO_QUORUM')
+  }
+}

@@ -1,0 +1,92 @@
+import { once } from 'node:events'
+import { readFile } from 'node:fs/promises'
+import { hostname, networkInterfaces } from 'node:os'
+import { resolve } from 'node:path'
+import type { Command } from 'commander'
+import { commandText } from '../../../base/command-text.js'
+import { messageOf, SkeinError } from '../../../base/errors.js'
+import { parseHostPort } from '../../../base/host-port.js'
+import { stderrLogger } from '../../../base/loggers.js'
+import type { Node } from '../../../protocol/contract/nodes.js'
+import type { DockerApiOptions } from '../../docker-api/index.js'
+import { type Act, addSharedOptions } from '../command.js'
+import { type ExitCode, exitCodes } from '../exit-codes.js'
+import type { Session } from '../session.js'
+
+export function addDockerSocketCommand(program: Command, act: Act): void {
+  addSharedOptions(
+    program
+      .command('docker-socket')
+      .description('serve Docker’s API for the whole cluster to Docker’s clients, until interrupted'),
+  )
+    .argument('<path>', 'a Unix socket to create, or tcp://host:port with the three TLS flags')
+    .option('--tls-cert <file>', 'the certificate chain of this server (PEM)')
+    .option('--tls-key <file>', 'the private key of that certificate (PEM; default: it is in the same file)')
+    .option('--tls-ca <file>', 'the authority that signs the certificates of clients (PEM)')
+    .option('--node <node>', 'the node that runs on this host, for the addresses of tasks (default: found by itself)')
+    .action(act(serve))
+}
+
+interface Flags {
+  readonly tlsCert?: string
+  readonly tlsKey?: string
+  readonly tlsCa?: string
+  readonly node?: string
+}
+
+async function serve(session: Session, path: string, flags: Flags): Promise<ExitCode> {
+  const { world, output, signal } = session
+  const place = await placeOf(world.cwd, path, flags)
+  const cluster = await session.cluster({ discover: true })
+  // This also fails at once for a key that may not read, and for a namespace that does not exist.
+  const { items } = await cluster.nodes.list(session.call)
+  const node = flags.node === undefined ? await localNode(session, items) : (await cluster.nodes.get(flags.node, session.call)).id
+  const { serveDockerApi } = await import('../../docker-api/index.js')
+  await using api = await serveDockerApi(cluster, { ...place, node, logger: stderrLogger((text) => world.stderr.write(text)) })
+  if (node === undefined)
+    output.say(
+      'warning: no node of the cluster was found on this host, so tasks are reported without addresses; for Traefik or Prometheus, run this on a node, if need be with --node',
+    )
+  // A client cannot dial the address that stands for all interfaces.
+  const host = api.host.replace(/^tcp:\/\/(?:0\.0\.0\.0|\[::\]):/, `tcp://${hostname()}:`)
+  const endpoint = `host=${host}${place.tls ? ',ca=ca.pem,cert=cert.pem,key=key.pem' : ''}`
+  const command = `docker context create skein --docker ${commandText([endpoint])}`
+  if (output.options.format === 'table') output.value({ host, command }, command, host)
+  else world.stdout.write(`${JSON.stringify({ host, command })}\n`)
+  if (!signal.aborted) await once(signal, 'abort')
+  return exitCodes.done
+}
+
+async function placeOf(cwd: string, path: string, { tlsCert, tlsKey = tlsCert, tlsCa }: Flags): Promise<DockerApiOptions> {
+  const refusal = (option: string, words: string, cause?: unknown) =>
+    new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option }, { cause })
+  const listen = /^tcp:\/\/(.*)$/.exec(path)?.[1] ?? (/^[^/]*:\d+$/.test(path) ? path : undefined)
+  if (listen === undefined) {
+    if (tlsKey ?? tlsCa) throw refusal('tls-cert', 'the TLS flags need tcp://host:port in place of a path')
+    if (path === '' || /^(?!unix:)\w+:\/\//.test(path))
+      throw refusal('path', `expected the path of a Unix socket, or tcp://host:port; got ${JSON.stringify(path)}`)
+    return { path: resolve(cwd, path.replace(/^unix:\/\//, '')) }
+  }
+  if (tlsCert === undefined || tlsKey === undefined || tlsCa === undefined)
+    throw refusal('tls-ca', `${path}: TCP is served only to clients with a certificate; give --tls-cert, --tls-key and --tls-ca`)
+  const read = (option: string, file: string): Promise<Buffer> =>
+    readFile(resolve(cwd, file)).catch((cause: unknown) => {
+      throw refusal(option, `--${option}: ${messageOf(cause)}`, cause)
+    })
+  return {
+    listen,
+    tls: { cert: await read('tls-cert', tlsCert), key: await read('tls-key', tlsKey), ca: await read('tls-ca', tlsCa) },
+  }
+}
+
+/** The node of the directory that was asked. With a key or a join string, a node that has this host's name and address. */
+async function localNode({ dir }: Session, nodes: readonly Node[]): Promise<string | undefined> {
+  if (dir !== undefined) return await (await import('../../../peer/offline/node-of-dir.js')).nodeOfDir(dir)
+  const own = Object.values(networkInterfaces()).flatMap((addresses = []) => addresses.map(({ address }) => address))
+  const node = nodes.find(({ state, address, description }) => {
+    const host = parseHostPort(address)?.host ?? ''
+    const isName = !/^[\d.]+$|:/.test(host)
+    return state !== 'down' && description?.hostname === hostname() && (isName || own.includes(host))
+  })
+  return node?.id
+}

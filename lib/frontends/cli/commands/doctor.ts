@@ -1,0 +1,76 @@
+import type { Command } from 'commander'
+import { isSkeinError } from '../../../base/errors.js'
+import type { Diagnosis, Finding } from '../../../protocol/contract/doctor.js'
+import { type Act, addSharedOptions } from '../command.js'
+import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { printable, type Tone } from '../print.js'
+import type { Session } from '../session.js'
+
+export function addDoctorCommand(program: Command, act: Act): void {
+  const words = 'whether a peer may be stopped now, for an upgrade or for good; exits 1 when not'
+  addSharedOptions(program.command('doctor [node]').description(`${words}. Without a node: any one manager`))
+    .option(
+      '--host',
+      'only test rights, firewall and names for containers, and exit 1 on a warning; without a peer, on this machine',
+    )
+    .action(
+      act((session, ref: string | undefined, flags: { readonly host?: true }) =>
+        (flags.host ? examineHosts : examine)(session, ref),
+      ),
+    )
+}
+
+async function examine(session: Session, ref: string | undefined): Promise<ExitCode> {
+  const { output } = session
+  const { safe, findings } = await (await session.cluster()).doctor({ ...session.call, node: ref })
+  output.value({ safe, findings }, linesOf(findings), safe ? 'safe' : 'unsafe')
+  return safe ? exitCodes.done : exitCodes.failed
+}
+
+async function examineHosts(session: Session, ref: string | undefined): Promise<ExitCode> {
+  const { call, output, options } = session
+  const cluster = await session.cluster().catch((error: unknown) => {
+    const isAlone =
+      isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION') && (error.cause as NodeJS.ErrnoException | undefined)?.code === 'ENOENT'
+    if (!isAlone || ref !== undefined || options.dir !== undefined) throw error
+    return undefined
+  })
+  const { findings } = await (cluster?.doctor({ ...call, node: ref, only: 'hosts' }) ?? checkThisHost(session))
+  const fit = findings.every(({ state }) => state === 'fine')
+  const isUnknown = findings.length === 0
+  const lines = isUnknown ? '? nothing was checked: no ready node has an engine' : [...linesOf(findings), visitors]
+  output.value({ fit, findings, ...(isUnknown && { unknown: true }) }, lines, fit ? 'fit' : 'unfit')
+  return fit ? exitCodes.done : exitCodes.failed
+}
+
+/** Runs a peer without a directory for the time of the check. */
+async function checkThisHost({ world, output, call, signal }: Session): Promise<Diagnosis> {
+  output.say('no peer runs here, so this machine is checked with the rights of this command')
+  const { dockerDriver } = await import('../../../runtime/drivers/index.js')
+  const peer = await world.createPeer({ name: 'localhost', listen: '127.0.0.1:0', drivers: [dockerDriver()], signal })
+  return await peer.doctor({ ...call, only: 'hosts' }).finally(() => peer.stop())
+}
+
+function linesOf(findings: readonly Finding[]) {
+  return findings.map((finding) => ({
+    sign: finding.unknown && finding.state === 'watch' ? '?' : signs[finding.state],
+    tone: tones[finding.state],
+    text: lineOf(finding),
+  }))
+}
+
+/** No host can test its firewall from outside, so this line is no finding and leaves the exit code alone. */
+const visitors = {
+  sign: '?',
+  tone: 'waiting',
+  text: "ports         not checked from outside; unlike Docker's, they obey ufw: run skein why URL on another machine",
+} as const
+
+const signs = { fine: '✔', watch: '○', stop: '✖' } as const
+const tones = { fine: 'good', watch: 'waiting', stop: 'bad' } as const satisfies Record<Finding['state'], Tone>
+/** As long as the longest name of a check. */
+const nameWidth = 'certificates'.length
+
+function lineOf({ check, text, remedy }: Finding): string {
+  return printable(`${check.padEnd(nameWidth)}  ${text}${remedy === undefined ? '' : `: ${remedy}`}`)
+}

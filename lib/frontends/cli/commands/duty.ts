@@ -1,0 +1,69 @@
+import type { Command } from 'commander'
+import { SkeinError } from '../../../base/errors.js'
+import type { Duty, DutyRun } from '../../../protocol/contract/leases.js'
+import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
+import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { age, type Column } from '../print.js'
+import type { Session } from '../session.js'
+
+export function addDutyCommands(program: Command, act: Act): void {
+  const duty = program.command('duty').description('leader work, singletons, schedules and locks of apps')
+  const add = (usage: string, words: string): Command => addSharedOptions(duty.command(usage).description(words))
+  add('ls', 'list duties, schedules and locks with their holders').addOption(allNamespacesOption()).action(act(list))
+  add('runs <name>', 'list the last runs of a duty or schedule').action(act(runs))
+  add('run <name>', 'run a schedule now, besides its own times').action(act(runNow))
+}
+
+async function list(session: Session): Promise<ExitCode> {
+  const duties = await (await session.cluster()).duties.list(session.call)
+  const nowMs = session.world.clock.wallMs()
+  const columns: readonly Column<Duty>[] = [
+    { head: 'NAME', text: ({ name }) => name },
+    { head: 'KIND', text: ({ kind }) => kind },
+    { head: 'NODE', text: ({ holder }) => holder?.nodeName ?? '-' },
+    { head: 'SINCE', text: ({ holder }) => (holder === undefined ? '-' : `${age(holder.since, nowMs)} ago`) },
+    // Each run of a schedule has its own fence.
+    {
+      head: 'FENCE',
+      text: ({ holder, runs }) => String(runs.find(({ outcome }) => outcome !== 'skipped')?.fence ?? holder?.fence ?? '-'),
+    },
+    { head: 'WAITING', text: ({ waiting }) => String(waiting.length) },
+    { head: 'SCHEDULE', text: ({ schedule }) => (schedule === undefined ? '-' : `${schedule.expression} ${schedule.timezone}`) },
+    { head: 'LAST OUTCOME', text: (duty) => lastOutcome(duty, nowMs) },
+  ]
+  session.output.list(duties, columns, ({ name }) => name)
+  return exitCodes.done
+}
+
+async function runs(session: Session, name: string): Promise<ExitCode> {
+  const duties = await (await session.cluster()).duties.list(session.call)
+  const duty = duties.items.find((each) => each.name === name)
+  if (duty === undefined)
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', `no duty is named ${name}; see skein duty ls`, { kind: 'duty', ref: name })
+  const columns: readonly Column<DutyRun>[] = [
+    { head: 'FENCE', text: ({ fence }) => String(fence) },
+    { head: 'NODE', text: ({ nodeName }) => nodeName },
+    { head: 'SCHEDULED', text: scheduledTimes },
+    { head: 'STARTED', text: ({ startedAt }) => startedAt.toISOString() },
+    { head: 'OUTCOME', text: ({ outcome, error }) => (error === undefined ? outcome : `${outcome}: ${error}`) },
+  ]
+  session.output.list({ ...duties, items: duty.runs }, columns, ({ fence }) => String(fence))
+  return exitCodes.done
+}
+
+async function runNow(session: Session, name: string): Promise<ExitCode> {
+  await (await session.cluster()).duties.run(name, session.call)
+  session.output.value({ name }, `Requested a run of ${name}. See skein duty runs ${name}.`, name)
+  return exitCodes.done
+}
+
+function scheduledTimes({ scheduledFor, skippedUntil = scheduledFor }: DutyRun): string {
+  return [...new Set([scheduledFor?.toISOString(), skippedUntil?.toISOString()])].join(' to ') || '-'
+}
+
+function lastOutcome({ runs }: Duty, nowMs: number): string {
+  const ended = runs.find(({ endedAt }) => endedAt !== undefined)
+  if (ended?.endedAt === undefined) return runs[0]?.outcome ?? '-'
+  const text = `${ended.outcome} ${age(ended.endedAt, nowMs)} ago${ended.error === undefined ? '' : `: ${ended.error}`}`
+  return ended === runs[0] && !runs.some(({ outcome }) => outcome === 'running') ? text : `running; ${text}`
+}

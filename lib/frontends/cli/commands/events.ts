@@ -1,0 +1,62 @@
+import type { Command } from 'commander'
+import { namespaceOf } from '../../../model/namespace.js'
+import type { ClusterEvent, EventOptions } from '../../../protocol/contract/events.js'
+import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
+import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { printable } from '../print.js'
+import { printStream } from '../print-stream.js'
+import type { Session } from '../session.js'
+import { type LogFlags, sinceOf } from './logs.js'
+
+export function addHistoryCommands(program: Command, act: Act): void {
+  addSharedOptions(program.command('events').description('what happened: changes, rollouts, failed tasks, nodes, elections'))
+    .option('--since <when>', 'only events since, as 10m or 2026-01-31T12:00:00Z')
+    .option('-f, --follow', 'go on with new events until interrupted')
+    .addOption(allNamespacesOption())
+    .action(act(showEvents))
+  addSharedOptions(program.command('audit').description('who changed what, and from where; also refusals and exec'))
+    .option('--since <when>', 'only entries since, as 10m or 2026-01-31T12:00:00Z')
+    .option('-f, --follow', 'go on with new entries until interrupted; with --format jsonl, one object a line')
+    .addOption(allNamespacesOption().hideHelp())
+    .action(act(showAudit))
+}
+
+type Flags = Pick<LogFlags, 'since' | 'follow'>
+
+async function showEvents(session: Session, flags: Flags): Promise<ExitCode> {
+  const { events } = await session.cluster()
+  return await showHistory(session, flags, events, (event) => textOf(event, session.options.allNamespaces))
+}
+
+async function showAudit(session: Session, flags: Flags): Promise<ExitCode> {
+  const { audit } = await session.cluster()
+  return await showHistory(session, flags, audit, ({ at, text }) => [printable(`${at.toISOString()} ${text}`)])
+}
+
+async function showHistory<Item extends Pick<ClusterEvent, 'id' | 'stale'>>(
+  session: Session,
+  flags: Flags,
+  read: (o: EventOptions) => AsyncIterable<Item>,
+  linesOf: (item: Item) => readonly string[],
+): Promise<ExitCode> {
+  const { output, signal } = session
+  const options = { ...sinceOf(flags, session), follow: flags.follow ?? false, signal }
+  const events = read(options)
+  const print = (event: Item): void => output.value(event, linesOf(event), String(event.id))
+  if (options.follow) return await printStream(session, events, print)
+  const items: Item[] = []
+  for await (const event of events) items.push(event)
+  const stale = items.some((event) => event.stale)
+  if (stale) output.sayStale()
+  if (output.options.format === 'json') output.value({ items, stale }, '', '')
+  else for (const event of items) print(event)
+  return exitCodes.done
+}
+
+function textOf(event: ClusterEvent, showsNamespace = false): readonly string[] {
+  const { at, text, lines = [] } = event
+  return [
+    `${at.toISOString()} ${showsNamespace ? `[${namespaceOf(event)}] ` : ''}${text}`,
+    ...lines.map((line) => `  | ${line}`),
+  ].map(printable)
+}

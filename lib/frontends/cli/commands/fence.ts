@@ -1,0 +1,22 @@
+import type { Command } from 'commander'
+import { defaultImageDriver } from '../../../model/driver-abilities.js'
+import { removeGuarded } from '../../../runtime/drivers/docker/container-guard.js'
+import { driverDirOf } from '../../../runtime/drivers/driver-dir.js'
+import { type Act, formatOption } from '../command.js'
+import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { dataDir, type Session } from '../session.js'
+
+export function addFenceCommand(program: Command, act: Act): void {
+  program
+    .command('fence')
+    .description('remove the self-fencing containers of a peer that has ended; for ExecStopPost= of a systemd unit')
+    .option('--dir <dir>', 'the data directory of that peer (env SKEIN_DIR, default ./.skein)')
+    .addOption(formatOption())
+    .action(act(fence))
+}
+
+async function fence({ world, options, output }: Session): Promise<ExitCode> {
+  const removed = await removeGuarded(driverDirOf(dataDir(world, options), defaultImageDriver))
+  output.value({ removed }, `self-fencing containers removed: ${removed.length}`, removed)
+  return exitCodes.done
+}

@@ -1,0 +1,52 @@
+/** `skein why`, `skein service hold` and `skein service release`. */
+import type { Command } from 'commander'
+import { holdMsMax } from '../../../model/http-route.js'
+import type { Hold } from '../../../protocol/contract/routes.js'
+import { type Act, addSharedOptions } from '../command.js'
+import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { duration } from '../flags.js'
+import { durationText } from '../print.js'
+import type { Session } from '../session.js'
+
+export function addWhyCommand(program: Command, act: Act): void {
+  const command = program.command('why <url>').description('follow a URL to a task, and name the first broken step')
+  addSharedOptions(command.option('--address <ip>', 'take this as the address of the host, without asking DNS')).action(act(why))
+}
+
+export function addHoldCommands(service: Command, act: Act): void {
+  const command = service.command('hold <service>').description('keep its new requests waiting, for up to 30 s')
+  addSharedOptions(command.option('--for <duration>', 'how long (default 30s)', duration)).action(act(hold))
+  addSharedOptions(service.command('release <service>').description('end a hold early')).action(act(release))
+}
+
+async function why(session: Session, url: string, { address }: { readonly address?: string }): Promise<ExitCode> {
+  const answer = await (await session.cluster()).why(url, { ...session.call, ...(address !== undefined && { address }) })
+  const { steps, broken } = answer
+  if (answer.stale === true) session.output.sayStale()
+  const lines = steps.map(
+    ({ step, state, text, unknown }) => `${(unknown ? 'unknown' : state).padEnd(9)}${step.padEnd(16)}${text}`,
+  )
+  const end = steps.at(-1)?.step === 'option' ? 'the route answers the request by itself' : 'the request reaches a task'
+  const unchecked = steps.flatMap(({ step, unknown }) => (unknown ? step : [])).join(', ')
+  const unbroken = unchecked === '' ? end : `no step is known to be broken; not checked: ${unchecked}`
+  const errors = steps.at(-1)?.step === 'answer' ? ', but recent requests have failed' : ''
+  const verdict = broken === undefined ? unbroken + errors : `first broken step: ${broken.step}`
+  session.output.value(answer, [...lines, verdict], broken?.step ?? 'ok')
+  return broken === undefined ? exitCodes.done : exitCodes.failed
+}
+
+async function hold(session: Session, ref: string, { for: forMs = holdMsMax }: { readonly for?: number }): Promise<ExitCode> {
+  const held = await (await session.cluster()).services.hold(ref, { ...session.call, forMs })
+  return show(session, held, `is held for ${durationText(forMs)}, or until \`skein service release ${held.service}\``)
+}
+
+async function release(session: Session, ref: string): Promise<ExitCode> {
+  return show(session, await (await session.cluster()).services.release(ref, session.call), 'is released')
+}
+
+function show({ output }: Session, held: Hold, words: string): ExitCode {
+  output.value(held, `${held.service} ${words}`, held.service)
+  if (held.unconfirmed.length === 0) return exitCodes.done
+  output.say(`these nodes did not confirm: ${held.unconfirmed.join(', ')}`)
+  return exitCodes.failed
+}

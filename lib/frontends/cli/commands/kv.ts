@@ -1,0 +1,159 @@
+import { type Command, InvalidArgumentError } from 'commander'
+import { SkeinError } from '../../../base/errors.js'
+import { type Act, addSharedOptions } from '../command.js'
+import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { timeout } from '../flags.js'
+import { printLongList } from '../long-list.js'
+import { bytesAsJson } from '../output.js'
+import { type Column, printable } from '../print.js'
+import { printStream } from '../print-stream.js'
+import type { Session } from '../session.js'
+import { removeEach } from './remove-each.js'
+
+export function addKvCommands(program: Command, act: Act): void {
+  const kv = program.command('kv').description('small replicated values')
+  const add = (usage: string, words: string): Command => addSharedOptions(kv.command(usage).description(words))
+  add('get <key>', 'print the value, byte for byte').option('--stale', 'also from a manager without a quorum').action(act(get))
+  add('put <key> <value>', 'set a value; - reads it from stdin')
+    .option('--if-version <version>', 'only if the key is at this version; 0 or absent: only if there is none', versionOrAbsent)
+    .option('--ttl <duration>', 'delete the key after, as 30s', timeout)
+    .action(act(put))
+  add('incr <key>', 'add to a counter and print the sum')
+    .option('--by <n>', 'what to add; may be negative (default 1)', integer)
+    .option('--ttl <duration>', 'if the key is new, delete it after, as 1m', timeout)
+    .action(act(increment))
+  add('watch [prefix]', 'print changes of keys until interrupted')
+    .option('--since <version>', 'begin after this version (default: now)', position)
+    .action(act(watch))
+  add('ls [prefix]', 'list keys').action(act(list))
+  add('rm <key...>', 'remove keys').action(act(remove))
+}
+
+interface Entry {
+  readonly key: string
+  readonly value: Uint8Array
+  readonly version: number
+}
+
+/** The number of leading bytes that decide whether a value is text. */
+const probeBytes = 4 * 1024
+
+/** @param width Terminal width. Only the part of a value that could be shown is decoded. */
+function columnsFor(width: number | undefined): readonly Column<Entry>[] {
+  const bytesMax = width === undefined ? undefined : Math.max(probeBytes, 16 * width)
+  return [
+    { head: 'KEY', text: ({ key }) => key },
+    { head: 'VERSION', text: ({ version }) => String(version) },
+    { head: 'BYTES', text: ({ value }) => String(value.length) },
+    { head: 'VALUE', text: ({ value }) => valueText(value, bytesMax) },
+  ]
+}
+
+function valueText(value: Uint8Array, bytesMax: number | undefined): string {
+  if (!isText(value.subarray(0, probeBytes))) return '(binary)'
+  if (bytesMax === undefined || value.length <= bytesMax) return new TextDecoder().decode(value)
+  return `${new TextDecoder().decode(value.subarray(0, bytesMax), { stream: true })}…`
+}
+
+/** Whether the bytes are UTF-8 without a zero byte. A character cut off at the end is allowed. */
+function isText(beginning: Uint8Array): boolean {
+  if (beginning.includes(0)) return false
+  try {
+    new TextDecoder('utf-8', { fatal: true }).decode(beginning, { stream: true })
+    return true
+  } catch {
+    // Not UTF-8: the only other outcome of a fatal decoder.
+    return false
+  }
+}
+
+function versionOrAbsent(text: string): number | 'absent' {
+  if (text === 'absent') return text
+  const version = /^\d+$/.test(text) ? integer(text) : undefined
+  if (version === undefined) throw new InvalidArgumentError('Expected a version number or absent.')
+  return version === 0 ? 'absent' : version
+}
+
+function integer(text: string): number {
+  if (/^-?\d+$/.test(text) && Number.isSafeInteger(Number(text))) return Number(text)
+  throw new InvalidArgumentError('Expected a whole number.')
+}
+
+function position(text: string): number {
+  if (/^\d{1,15}(?:\.\d+)?$/.test(text)) return Number(text)
+  throw new InvalidArgumentError('Expected a version, as kv put or kv watch prints it.')
+}
+
+function ttlOf({ ttl }: { readonly ttl?: number }): { readonly ttlMs?: number } {
+  return ttl === undefined ? {} : { ttlMs: Math.ceil(ttl) }
+}
+
+async function get(session: Session, key: string, options: { readonly stale?: boolean }): Promise<ExitCode> {
+  const { kv } = await session.cluster()
+  const found = await kv.get(key, { ...session.call, ...(options.stale === undefined ? {} : { stale: options.stale }) })
+  if (found === undefined) throw noSuchKey(key)
+  if (session.output.options.format === 'table') session.output.bytes(found.value)
+  else session.output.value({ key, ...found }, key, key)
+  return exitCodes.done
+}
+
+async function put(
+  session: Session,
+  key: string,
+  value: string,
+  options: { readonly ifVersion?: number | 'absent'; readonly ttl?: number },
+): Promise<ExitCode> {
+  const content = value === '-' ? await session.world.readStdin() : value
+  const { kv } = await session.cluster()
+  const condition = options.ifVersion === undefined ? {} : { ifVersion: options.ifVersion }
+  const version = await kv.put(key, content, { ...session.call, ...condition, ...ttlOf(options) })
+  session.output.value({ key, version }, `${key} is at version ${version}`, String(version))
+  return exitCodes.done
+}
+
+async function increment(
+  session: Session,
+  key: string,
+  options: { readonly by?: number; readonly ttl?: number },
+): Promise<ExitCode> {
+  const { kv } = await session.cluster()
+  const value = await kv.increment(key, options.by, { ...session.call, ...ttlOf(options) })
+  session.output.value({ key, value }, String(value), String(value))
+  return exitCodes.done
+}
+
+async function watch(session: Session, prefix: string | undefined, { since }: { readonly since?: number }): Promise<ExitCode> {
+  const { kv } = await session.cluster()
+  const { output, signal } = session
+  return await printStream(session, kv.watch(prefix ?? '', { signal, ...(since !== undefined && { since }) }), (change) => {
+    if ('key' in change) {
+      const value = change.type === 'set' ? ` ${valueText(change.value, undefined)}` : ''
+      output.value(change, printable(`${change.version} ${change.type} ${change.key}${value}`), printable(change.key))
+    } else if (output.options.format !== 'table') output.line(change, '')
+    else if (change.type === 'resync') output.say('(changes were missed; skein kv ls shows the present keys)')
+    else if (change.type === 'stale') output.say('(no contact with a leader; still waiting)')
+  })
+}
+
+async function list(session: Session, prefix = ''): Promise<ExitCode> {
+  const { kv } = await session.cluster()
+  await printLongList(session, kv.list(prefix, session.call), {
+    columns: columnsFor(session.output.tableWidth),
+    idOf: ({ key }) => key,
+    jsonOf: ({ key, value, version }) => ({ key, value: bytesAsJson(value), version }),
+  })
+  return exitCodes.done
+}
+
+async function remove(session: Session, keys: readonly string[]): Promise<ExitCode> {
+  const { kv } = await session.cluster()
+  return removeEach(session, keys, async (key) => {
+    // The API accepts deleting a missing key, but a user who mistyped the key needs an error.
+    if ((await kv.get(key, session.call)) === undefined) throw noSuchKey(key)
+    await kv.delete(key, session.call)
+  })
+}
+
+function noSuchKey(key: string): SkeinError<'ERR_SKEIN_NOT_FOUND'> {
+  return new SkeinError('ERR_SKEIN_NOT_FOUND', `no key "${key}"; skein kv ls lists what there is`, { kind: 'kv', ref: key })
+}

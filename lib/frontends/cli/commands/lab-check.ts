@@ -1,0 +1,118 @@
+import { realpath, stat, writeFile } from 'node:fs/promises'
+import { resolve } from 'node:path'
+import { type Command, InvalidArgumentError, Option } from 'commander'
+import { commandText } from '../../../base/command-text.js'
+import { messageOf, SkeinError } from '../../../base/errors.js'
+import { type Stage, type StageResult, seedsDefault, stages } from '../../../lab/grader/report.js'
+import { type Act, formatOption } from '../command.js'
+import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { stageLines } from '../grade-text.js'
+import type { Session, SharedOptions } from '../session.js'
+
+interface CheckFlags extends SharedOptions {
+  readonly stage?: Stage
+  readonly seed?: number
+  readonly seeds?: number
+  readonly trace?: boolean
+  readonly course?: string
+  readonly challenge?: string
+}
+
+const starterName = 'raft.mjs'
+
+export function addLabCheckCommands(lab: Command, act: Act): void {
+  lab
+    .command('new')
+    .description('write a starter for a Raft of your own')
+    .argument('[file]', 'the file to write; it must not exist', starterName)
+    .addOption(formatOption())
+    .action(act(writeStarter))
+  lab
+    .command('check')
+    .description("grade a Raft of your own, or judge a challenge's link; exit 1 when it fails. The file runs with your rights")
+    .argument('<file|link>', 'a file made from skein lab new, or a link of the lab in quotes')
+    .addOption(new Option('--stage <stage>', 'run only this stage').choices(stages))
+    .addOption(new Option('--seed <n>', 'run only this seed').argParser(positive).conflicts('seeds'))
+    .option('--seeds <n>', `how many seeds each stage runs (default ${seedsDefault})`, positive)
+    .option('--trace', 'print every step of the run that --stage and --seed name')
+    .option('--challenge <id>', 'judge the link against this challenge, whichever the link names')
+    .option('--course <file>', "also know the challenges of a teacher's YAML file")
+    .addOption(formatOption())
+    .action(act(check))
+}
+
+function positive(text: string): number {
+  if (/^[1-9]\d{0,6}$/.test(text)) return Number(text)
+  throw new InvalidArgumentError('Expected a whole number from 1 to 9999999.')
+}
+
+async function writeStarter({ world, output }: Session, file: string): Promise<ExitCode> {
+  const { starter } = await import('../../../lab/grader/index.js')
+  const path = resolve(world.cwd, file)
+  const name = commandText([file])
+  await writeFile(
+    path,
+    starter.replace('THIS_FILE', () => name.replace(/[\n\r\u2028\u2029]/g, '?')),
+    { flag: 'wx' },
+  ).catch((error: NodeJS.ErrnoException) =>
+    refuse(
+      'file',
+      file,
+      error.code === 'EEXIST' ? `${file} exists already; name another file` : `cannot write ${file} (${error.message})`,
+    ),
+  )
+  output.value({ file: path }, `Wrote ${file}. Fill in its TODOs, and then run: skein lab check ${name}`, path)
+  return exitCodes.done
+}
+
+/** The form decides, and never the disk: a grading script must not run a file that a student has named in place of a link. */
+function check(session: Session, subject: string): Promise<ExitCode> {
+  const flags: CheckFlags = session.options
+  const isLink = flags.challenge !== undefined || /^(?:(?:https?|file):\/\/|#)|#\w+=/.test(subject)
+  const foreign = isLink ? (['stage', 'seed', 'seeds', 'trace'] as const).find((flag) => flags[flag] !== undefined) : undefined
+  if (foreign !== undefined) refuse(foreign, subject, 'applies to a file, and not to a link')
+  return isLink ? checkChallenge(session, subject, flags) : checkFile(session, subject, flags)
+}
+
+async function checkChallenge({ world, output }: Session, link: string, flags: CheckFlags): Promise<ExitCode> {
+  const { checkLink } = await import('../../../lab/raft-lab/check-link.js')
+  const { readCourse } = await import('../../../lab/raft-lab/course-file.js')
+  const course = flags.course === undefined ? undefined : await readCourse(resolve(world.cwd, flags.course))
+  const verdict = checkLink(link, course, flags.challenge)
+  const { outcome, challenge, reason } = verdict
+  const passed = outcome === 'solved'
+  const text = `${outcome}${challenge === undefined ? '' : ` (${challenge.id})`}: ${reason}`
+  output.value({ passed, ...verdict }, { sign: passed ? '✔' : '✖', tone: passed ? 'good' : 'bad', text }, outcome)
+  return { solved: exitCodes.done, unsolved: exitCodes.failed, invalid: exitCodes.usage }[outcome]
+}
+
+async function checkFile({ world, output, signal }: Session, file: string, flags: CheckFlags): Promise<ExitCode> {
+  const isTraced = flags.trace === true
+  if (isTraced && (flags.stage === undefined || flags.seed === undefined)) refuse('trace', true, 'needs --stage and --seed')
+  const path = await realpath(resolve(world.cwd, file)).catch((error: unknown) =>
+    refuse('file', file, `cannot read ${file} (${messageOf(error)}); skein lab new writes a starter`),
+  )
+  if (!(await stat(path)).isFile()) refuse('file', file, `${file} is not a regular file`)
+  const { grade } = await import('../../../lab/grader/index.js')
+  const seeds = flags.seed === undefined ? { from: 1, count: flags.seeds ?? seedsDefault } : { from: flags.seed, count: 1 }
+  const requests = (flags.stage === undefined ? stages : [flags.stage]).map((stage) => ({ stage, seeds, isTraced }))
+  const results: StageResult[] = []
+  for await (const result of grade(path, requests, signal)) {
+    const isFirstFailure = results.every(({ passed }) => passed)
+    results.push(result)
+    if (output.options.format === 'table' && !output.options.quiet)
+      output.line(result, stageLines(result, { file, seeds, isFirstFailure }))
+  }
+  const stagesPassed = results.filter(({ passed }) => passed).length
+  const passed = stagesPassed === results.length
+  output.value(
+    { file, passed, stagesPassed, stages: results },
+    `${stagesPassed} of ${results.length} stages passed`,
+    String(stagesPassed),
+  )
+  return passed ? exitCodes.done : exitCodes.failed
+}
+
+function refuse(option: string, got: unknown, words: string): never {
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: ${words}`, { option, got })
+}

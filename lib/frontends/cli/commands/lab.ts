@@ -1,0 +1,63 @@
+import { writeFile } from 'node:fs/promises'
+import { resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { type Command, Option } from 'commander'
+import { SkeinError } from '../../../base/errors.js'
+import { parseListen } from '../../../overlay/transport/addresses.js'
+import { actIn } from '../command.js'
+import { exitCodes } from '../exit-codes.js'
+import type { CliWorld } from '../world.js'
+import { addLabCheckCommands } from './lab-check.js'
+
+/** The port is fixed so that links to runs, such as those in docs/guides/lessons.md, work on every host. */
+const usualAddress = '127.0.0.1:7238'
+
+export function addLabCommand(program: Command, world: CliWorld, finish: (code: number) => void): void {
+  const lab = program
+    .command('lab')
+    .description("serve the Raft lab: skein's Raft core in a browser, with faults to inject, lessons and challenges")
+    .option('--listen <host:port>', `where to serve the page (default ${usualAddress}, or a free port if that is taken)`)
+    .option('--course <file>', "add the lessons and challenges of a teacher's YAML file")
+    .addOption(new Option('--out <file>', 'write the lab as one HTML file that works offline, and exit').conflicts('listen'))
+    .action(async ({ listen, out, course }: { listen?: string; out?: string; course?: string }) => {
+      if (out === undefined) await serve(world, listen, course)
+      else await save(world, resolve(world.cwd, out), course)
+      finish(exitCodes.done)
+    })
+  addLabCheckCommands(lab, actIn(world, finish))
+}
+
+async function pageOf(world: CliWorld, coursePath: string | undefined) {
+  const { readLabPage } = await import('../../../lab/raft-lab/serve.js')
+  if (coursePath === undefined) return readLabPage()
+  const { readCourse } = await import('../../../lab/raft-lab/course-file.js')
+  return readLabPage(await readCourse(resolve(world.cwd, coursePath)))
+}
+
+async function serve(world: CliWorld, listen: string | undefined, course: string | undefined): Promise<void> {
+  const { host, port } = parseListen(listen ?? usualAddress)
+  const { serveLab } = await import('../../../lab/raft-lab/serve.js')
+  const page = await pageOf(world, course)
+  const lab = await serveLab(page, host, port).catch((error: Error) =>
+    listen === undefined ? serveLab(page, host, 0) : refuse('listen', listen, error),
+  )
+  await new Promise<void>((interrupted) => {
+    const unsubscribe = world.onSignal(() => {
+      unsubscribe()
+      interrupted()
+    })
+    world.stdout.write(`${lab.url}\n`)
+    world.stderr.write('Open this address in a browser. Ctrl-C stops serving the Raft lab.\n')
+  })
+  await lab.stop()
+}
+
+async function save(world: CliWorld, path: string, course: string | undefined): Promise<void> {
+  const { html } = await pageOf(world, course)
+  await writeFile(path, html).catch((error: Error) => refuse('out', path, error))
+  world.stdout.write(`${pathToFileURL(path)}\n`)
+}
+
+function refuse(option: string, got: string, cause: Error): never {
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: cannot use ${got} (${cause.message})`, { option, got }, { cause })
+}

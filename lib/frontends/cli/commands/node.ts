@@ -1,0 +1,201 @@
+import type { Command } from 'commander'
+import { SkeinError } from '../../../base/errors.js'
+import { memory } from '../../../base/size-text.js'
+import { driverTroubles } from '../../../model/driver-status.js'
+import { ofKind } from '../../../model/generic.js'
+import { softwareOf } from '../../../model/level.js'
+import { allNamespaces, qualifiedName } from '../../../model/namespace.js'
+import type { Node } from '../../../protocol/contract/nodes.js'
+import { type Act, addSharedOptions } from '../command.js'
+import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { duration, gathered } from '../flags.js'
+import { namespaceColumn } from '../output.js'
+import { planLines } from '../plan-text.js'
+import { type Column, labelTexts } from '../print.js'
+import { shownCall } from '../progress.js'
+import type { Session } from '../session.js'
+import { TransferProgress } from '../transfer-progress.js'
+import { removeEach } from './remove-each.js'
+import type { WaitOptions } from './service-wait.js'
+import { taskColumns } from './task.js'
+import { sayKept } from './volume-transfers.js'
+
+export function addNodeCommands(program: Command, act: Act): void {
+  const node = program.command('node').description('machines of the cluster')
+  const add = (usage: string, words: string): Command => addSharedOptions(node.command(usage).description(words))
+  add('ls', 'list the nodes').action(act(list))
+  add('ps <node>', 'list its tasks, of every namespace unless one is named').action(act(ps))
+  add('inspect <node>', 'everything about one node, as JSON').action(act(inspect))
+  add('drain <node>', 'move its tasks elsewhere, give it no new ones, and wait until its processes have ended')
+    .option('-d, --detach', 'do not wait')
+    .option('--hold <duration>', 'let tasks that no other node can take run this long, as 60s; then all are stopped', duration)
+    .option(
+      '--move-volumes',
+      'first move its volumes and bound directories to other nodes; this is waited for even with --detach',
+    )
+    .option('--plan', 'show where its tasks would go, and change nothing')
+    .action(act(drain))
+  add('pause <node>', 'give it no new tasks; those that run stay').action(act(setAvailability('pause')))
+  add('activate <node>', 'give it tasks again').action(act(setAvailability('activate')))
+  add('promote <node>', 'turn a worker into a manager; its tasks keep running').action(act(setRole('promote')))
+  add('demote <node>', 'turn a manager into a worker; its tasks keep running').action(act(setRole('demote')))
+  add('label <node> [key=value...]', 'set labels, remove them with --remove')
+    .option('--remove <key>', 'label to remove; may be repeated', gathered)
+    .action(act(label))
+  add('rm <node...>', 'forget nodes for ever; they must be down')
+    .option('--force', 'also when the node is not down')
+    .action(act(remove))
+}
+
+export const nodeColumns: readonly Column<Node>[] = [
+  { head: 'ID', text: ({ id }) => id },
+  { head: 'NAME', text: ({ name }) => name },
+  { head: 'ROLE', text: ({ role, becoming }) => (becoming === undefined ? role : `${role} → ${becoming}`) },
+  { head: 'RAFT', text: ({ leader, raft }) => (leader ? '★ leader' : (raft ?? '-')) },
+  { head: 'STATE', text: ({ state }) => `${stateSigns[state]} ${state}`, tone: ({ state }) => stateTones[state] },
+  { head: 'AVAIL', text: ({ availability }) => availability },
+  {
+    head: 'CPU',
+    text: ({ reserved, description }) =>
+      `${reserved.cpus}/${description === undefined ? '?' : description.resources.cpuNanos / 1e9}`,
+  },
+  {
+    head: 'MEMORY',
+    text: ({ reserved, description }) =>
+      `${memory(reserved.memoryBytes)} / ${description === undefined ? '?' : memory(description.resources.memoryBytes)}`,
+  },
+  { head: 'TASKS', text: ({ tasks }) => String(tasks) },
+  { head: 'VERSION', text: (node) => softwareOf(node)?.version ?? '?' },
+  { head: 'ADDRESS', text: ({ address }) => address },
+  { head: 'WHY', text: (node) => (node.state === 'ready' ? (driverTroubles(node) ?? '') : node.why) },
+]
+
+const genericColumn: Column<Node> = {
+  head: 'GENERIC',
+  text: ({ reserved, description }) =>
+    Object.entries(description?.generic ?? {})
+      .map(([kind, count]) => `${kind} ${ofKind(reserved.generic, kind) ?? 0}/${count}`)
+      .join(', '),
+}
+
+const stateSigns = { ready: '✔', down: '✖', degraded: '◐', unknown: '○' } as const
+const stateTones = { ready: 'good', down: 'bad', degraded: 'waiting', unknown: 'waiting' } as const
+
+async function list(session: Session): Promise<ExitCode> {
+  const nodes = await (await session.cluster()).nodes.list(session.call)
+  const hasGeneric = nodes.items.some(({ description }) => description?.generic !== undefined)
+  const at = nodeColumns.findIndex(({ head }) => head === 'TASKS')
+  session.output.list(nodes, hasGeneric ? nodeColumns.toSpliced(at, 0, genericColumn) : nodeColumns, ({ id }) => id)
+  return exitCodes.done
+}
+
+async function ps(session: Session, ref: string): Promise<ExitCode> {
+  const cluster = (await session.cluster()).namespace(session.namespace ?? allNamespaces)
+  const tasks = await cluster.tasks.list({ node: ref }, session.call)
+  const columns = taskColumns(session.world.clock.wallMs(), tasks.items)
+  const isMixed = session.namespace === undefined && tasks.items.some(({ namespace }) => namespace !== undefined)
+  session.output.list(tasks, isMixed ? [namespaceColumn, ...columns] : columns, ({ id }) => id)
+  return exitCodes.done
+}
+
+async function inspect(session: Session, ref: string): Promise<ExitCode> {
+  session.output.whole(await (await session.cluster()).nodes.get(ref, session.call))
+  return exitCodes.done
+}
+
+async function drain(
+  session: Session,
+  ref: string,
+  {
+    detach = false,
+    hold,
+    moveVolumes,
+    plan,
+  }: WaitOptions & { readonly hold?: number; readonly moveVolumes?: boolean; readonly plan?: boolean },
+): Promise<ExitCode> {
+  const { nodes } = await session.cluster()
+  if (plan) {
+    const plans = await nodes.planDrain(ref, session.call)
+    const lines = plans.flatMap((each) =>
+      planLines({ ...each, name: qualifiedName(each, each.name), action: 'update', changes: [] }),
+    )
+    session.output.value(plans, lines.length > 0 ? lines : `${ref} runs no task`, [])
+    return exitCodes.done
+  }
+  const begin = async (): Promise<Node> => {
+    using progress = new TransferProgress(session)
+    const moves = moveVolumes && { moveVolumes, onProgress: progress.onProgress }
+    return await nodes.drain(ref, { ...session.call, ...(hold !== undefined && { timeoutMs: hold }), ...moves })
+  }
+  let node = await begin()
+  if (moveVolumes) {
+    const { items } = await (await session.cluster()).namespace(session.namespace ?? allNamespaces).volumes.copies(session.call)
+    sayKept(
+      session,
+      items.filter(({ nodeName }) => nodeName === node.name),
+    )
+  }
+  if (!detach) {
+    await (await session.cluster()).waitFor([{ name: node.name, goal: { type: 'drained', node: node.id } }], shownCall(session))
+    node = await nodes.get(node.id, session.call)
+    for (const task of node.drain?.stopped ?? [])
+      session.output.say(
+        `${task} was stopped without a replacement: see skein task why ${task.replace(/^(.+)\/(.+)$/, '$2 --namespace $1')}`,
+      )
+  }
+  return printAvailability(session, node)
+}
+
+function setAvailability(verb: 'pause' | 'activate'): (session: Session, ref: string) => Promise<ExitCode> {
+  return async (session, ref) => {
+    const { nodes } = await session.cluster()
+    return printAvailability(session, await nodes[verb](ref, session.call))
+  }
+}
+
+function printAvailability(session: Session, node: Node): ExitCode {
+  session.output.value(node, `${node.name} is set to ${node.availability}`, node.id)
+  return exitCodes.done
+}
+
+function setRole(verb: 'promote' | 'demote'): (session: Session, ref: string) => Promise<ExitCode> {
+  return async (session, ref) => {
+    const { nodes } = await session.cluster()
+    const node = await nodes[verb](ref, session.call)
+    const words = node.becoming === undefined ? `is a ${node.role}` : `is to become a ${node.becoming}`
+    session.output.value(node, `${node.name} ${words}`, node.id)
+    return exitCodes.done
+  }
+}
+
+async function label(
+  session: Session,
+  ref: string,
+  pairs: readonly string[],
+  options: { readonly remove?: readonly string[] },
+): Promise<ExitCode> {
+  // No prototype, so that any key becomes an own property.
+  const labels = Object.create(null) as Record<string, string | null>
+  for (const key of options.remove ?? []) labels[key] = null
+  for (const pair of pairs) {
+    const equals = pair.indexOf('=')
+    if (equals <= 0) {
+      throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `label: expected KEY=VALUE, got "${pair}"`, { option: 'label', got: pair })
+    }
+    labels[pair.slice(0, equals)] = pair.slice(equals + 1)
+  }
+  if (Object.keys(labels).length === 0) {
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'label: give at least one KEY=VALUE or --remove KEY', { option: 'label' })
+  }
+  const node = await (await session.cluster()).nodes.label(ref, { ...labels }, session.call)
+  const shown = labelTexts(node.labels)
+  session.output.value(node, `${node.name}: ${shown.length === 0 ? 'no labels' : shown.join(' ')}`, node.id)
+  return exitCodes.done
+}
+
+async function remove(session: Session, refs: readonly string[], options: { readonly force?: boolean }): Promise<ExitCode> {
+  const { nodes } = await session.cluster()
+  return removeEach(session, refs, (ref) =>
+    nodes.remove(ref, { ...session.call, ...(options.force === undefined ? {} : { force: options.force }) }),
+  )
+}

@@ -1,0 +1,174 @@
+import { type Command, InvalidArgumentError, Option } from 'commander'
+import { SkeinError } from '../../../base/errors.js'
+import { jobStates } from '../../../model/queue.js'
+import type { QueueJobState, QueueJobSummary, QueueStatus } from '../../../protocol/contract/queues.js'
+import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
+import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { count } from '../flags.js'
+import { age, type Column } from '../print.js'
+import type { Session } from '../session.js'
+
+type Removable = Exclude<QueueJobState, 'active'>
+
+const removable = jobStates.filter((state) => state !== 'active')
+/** Scripts read the columns of `ls` by position, and a purge of completed jobs includes the cancelled ones. */
+const isMain = (state: QueueJobState): boolean => state !== 'cancelled'
+const pageMax = 500
+const deadShown = 10
+
+export function addQueueCommands(program: Command, act: Act): void {
+  const queue = program.command('queue').description('job queues of apps')
+  const add = (usage: string, words: string): Command => addSharedOptions(queue.command(usage).description(words))
+  add('ls', 'list queues with their numbers of jobs').addOption(allNamespacesOption()).action(act(list))
+  add('inspect <queue> [id]', 'print a queue with its oldest dead jobs, or one job with its data').action(act(inspect))
+  add('jobs <queue>', 'list the jobs of a queue')
+    .addOption(new Option('--state <state>', 'only jobs in this state').choices(jobStates))
+    .option('--limit <n>', 'the most jobs to list (default 100)', count)
+    .action(act(jobs))
+  add('retry <queue> [id...]', 'run dead jobs again; without ids, all of them').action(act(retry))
+  add('cancel <queue> <id...>', 'end jobs for good, and abort those that run')
+    .option('--force', 'let their groups go on, although a handler may still run')
+    .action(act(cancel))
+  add('purge <queue> [id...]', 'remove jobs; without ids and flags, the finished ones')
+    .option('--state <state>', 'remove the jobs in this state; may be repeated', states)
+    .addOption(new Option('--all', 'remove all jobs that are not active').conflicts('state'))
+    .action(act(purge))
+  add('pause <queue>', 'start no further job; active jobs go on').action(act(pause))
+  add('resume <queue>', 'end a pause').action(act(resume))
+}
+
+async function list(session: Session): Promise<ExitCode> {
+  const queues = await (await session.cluster()).queues.list(session.call)
+  const columns: readonly Column<QueueStatus>[] = [
+    { head: 'NAME', text: ({ name }) => name },
+    ...jobStates
+      .filter(isMain)
+      .map((state) => ({ head: state.toUpperCase(), text: ({ counts }: QueueStatus) => String(counts[state]) })),
+    { head: 'WORKERS', text: ({ workers }) => (queues.stale ? '-' : String(workers)) },
+    { head: 'OLDEST', text: ({ counts, oldestWaitingMs }) => (counts.waiting === 0 ? '-' : age(new Date(0), oldestWaitingMs)) },
+    { head: 'STATE', text: ({ isPaused }) => (isPaused ? 'paused' : 'running') },
+  ]
+  session.output.list(queues, columns, ({ name }) => name)
+  return exitCodes.done
+}
+
+async function inspect(session: Session, name: string, id: string | undefined): Promise<ExitCode> {
+  const { queues, status } = await find(session, name)
+  if (id === undefined) {
+    const dead = await queues.jobs(name, { ...session.call, state: 'dead', limit: deadShown })
+    session.output.whole({ ...status, deadJobs: dead.items })
+    return exitCodes.done
+  }
+  const job = await queues.job(name, id, session.call)
+  if (job === undefined) throw notFound('job', id, `queue ${name} has no job ${id}; see skein queue jobs`)
+  session.output.whole(job)
+  return exitCodes.done
+}
+
+async function jobs(
+  session: Session,
+  name: string,
+  o: { readonly state?: QueueJobState; readonly limit?: number },
+): Promise<ExitCode> {
+  const [{ queues, version }, { state, limit = 100 }] = [await find(session, name), o]
+  const items: QueueJobSummary[] = []
+  let after: string | undefined
+  do {
+    const page = await queues.jobs(name, { ...session.call, state, after, limit: Math.min(limit - items.length, pageMax) })
+    items.push(...page.items)
+    after = page.next
+  } while (after !== undefined && items.length < limit)
+  const columns: readonly Column<QueueJobSummary>[] = [
+    { head: 'ID', text: ({ id }) => id },
+    { head: 'STATE', text: (job) => job.state },
+    { head: 'AT', text: ({ at }) => at.toISOString() },
+    { head: 'ATTEMPTS', text: ({ attempts }) => String(attempts) },
+    { head: 'GROUP', text: ({ group }) => group ?? '-' },
+    { head: 'NODE', text: ({ node }) => node ?? '-' },
+    { head: 'LAST ERROR', text: ({ errors }) => errors.at(-1)?.message ?? '-' },
+  ]
+  session.output.list({ items, version, stale: false }, columns, ({ id }) => id)
+  if (after !== undefined) session.output.say('there are more jobs; raise --limit, or choose a --state')
+  return exitCodes.done
+}
+
+async function retry(session: Session, name: string, ids: readonly string[]): Promise<ExitCode> {
+  const { queues } = await find(session, name)
+  const retried = await queues.retry(name, { ...session.call, ids: ids.length === 0 ? undefined : ids })
+  return report(session, name, ids, ['retried', retried], 'unknown, or not dead')
+}
+
+async function cancel(
+  session: Session,
+  name: string,
+  ids: readonly string[],
+  o: { readonly force?: boolean },
+): Promise<ExitCode> {
+  const { queues } = await find(session, name)
+  return report(
+    session,
+    name,
+    ids,
+    ['cancelled', await queues.cancel(name, ids, { ...session.call, force: o.force })],
+    'unknown, or finished',
+  )
+}
+
+async function purge(
+  session: Session,
+  name: string,
+  ids: readonly string[],
+  o: { readonly state?: readonly Removable[]; readonly all?: boolean },
+): Promise<ExitCode> {
+  const { queues } = await find(session, name)
+  const which = { ids: ids.length === 0 ? undefined : ids, states: o.all ? removable.filter(isMain) : o.state }
+  const removed = await queues.purge(name, { ...session.call, ...which })
+  return report(session, name, ids, ['removed', removed], o.state ? 'unknown, or in another state' : 'unknown, or active')
+}
+
+/** A queue can be paused before its first job. */
+async function pause(session: Session, name: string): Promise<ExitCode> {
+  await (await session.cluster()).queues.pause(name, session.call)
+  session.output.value({ name, isPaused: true }, `queue ${name} is paused`, name)
+  return exitCodes.done
+}
+
+async function resume(session: Session, name: string): Promise<ExitCode> {
+  await (await find(session, name)).queues.resume(name, session.call)
+  session.output.value({ name, isPaused: false }, `queue ${name} runs`, name)
+  return exitCodes.done
+}
+
+/** The API takes an unknown queue for an empty one, which would hide a typing error. */
+async function find(session: Session, name: string) {
+  const { queues } = await session.cluster()
+  const { items, version } = await queues.list(session.call)
+  const status = items.find((each) => each.name === name)
+  if (status === undefined) throw notFound('queue', name, `no queue named ${name} has a job or a setting; see skein queue ls`)
+  return { queues, status, version }
+}
+
+function report(
+  { output }: Session,
+  name: string,
+  ids: readonly string[],
+  [verb, done]: readonly [string, number],
+  whyNot: string,
+): ExitCode {
+  output.value({ name, [verb]: done }, `queue ${name}: ${verb} ${done} ${done === 1 ? 'job' : 'jobs'}`, String(done))
+  const missed = new Set(ids).size - done
+  if (missed <= 0) return exitCodes.done
+  output.say(`${missed} of the named jobs ${missed === 1 ? 'is' : 'are'} ${whyNot}`)
+  return exitCodes.failed
+}
+
+function states(text: string, before: readonly Removable[] = []): readonly Removable[] {
+  const state = removable.find((each) => each === text)
+  if (state === undefined)
+    throw new InvalidArgumentError(`Expected one of ${removable.join(', ')}. Active jobs are never removed.`)
+  return before.includes(state) ? before : [...before, state]
+}
+
+function notFound(kind: string, ref: string, words: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind, ref })
+}

@@ -1,0 +1,110 @@
+import { Argument, type Command } from 'commander'
+import type { NodeRole } from '../../../model/node.js'
+import type { CertificateAuthority } from '../../../protocol/contract/authority.js'
+import type { Node } from '../../../protocol/contract/nodes.js'
+import { type Act, addSharedOptions, formatOption } from '../command.js'
+import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { lineOfStdin, noPassphrase, passphraseOf } from '../passphrase.js'
+import { dataDir, passphraseIn, type Session } from '../session.js'
+
+export function addSecurityCommands(program: Command, act: Act): void {
+  const role = new Argument('<role>', 'whose join token').choices(['worker', 'manager'])
+  const token = program.command('token').description('join tokens')
+  addSharedOptions(
+    token.command('rotate').description('revoke a join token and print the join string with the next one').addArgument(role),
+  ).action(act(rotateToken))
+  const newOne = token.command('new').description('print a new founding token, for skein up --expect; it asks no cluster')
+  newOne.addOption(formatOption()).action(act(newToken))
+  const ca = program.command('ca').description("the cluster's certificate authority")
+  addSharedOptions(ca.command('show').description('its roots, and the nodes that a rotation waits for')).action(act(showRoots))
+  const rotating =
+    "make a new root; every node renews by itself. The manager's join string and its clients stop working at once, the worker's when the old root is retired"
+  addSharedOptions(ca.command('rotate').description(rotating)).action(act(rotateRoot))
+  const passphrase = 'the passphrase is SKEIN_PASSPHRASE, or the first line of stdin'
+  addDirCommand(program, 'lock', `seal the keys of a stopped peer with a passphrase; ${passphrase}`)
+    .option('--change', 'change the passphrase: SKEIN_PASSPHRASE is the current one, the first line of stdin the new one')
+    .action(act(lock))
+  addDirCommand(program, 'unlock', `take the passphrase off the keys of a stopped peer; ${passphrase}`).action(act(unlock))
+}
+
+function addDirCommand(program: Command, name: string, words: string): Command {
+  return program
+    .command(name)
+    .description(words)
+    .option('--dir <dir>', 'data directory of a peer that does not run (env SKEIN_DIR, default ./.skein)')
+    .addOption(formatOption())
+}
+
+async function newToken(session: Session): Promise<ExitCode> {
+  const { makeFoundingToken } = await import('../../../protocol/security/join-token.js')
+  const token = makeFoundingToken()
+  session.output.value({ token }, token, token)
+  return exitCodes.done
+}
+
+async function rotateToken(session: Session, role: NodeRole): Promise<ExitCode> {
+  const join = await (await session.cluster()).tokens.rotate(role, session.call)
+  session.output.value({ role, join }, join, join)
+  return exitCodes.done
+}
+
+async function showRoots(session: Session): Promise<ExitCode> {
+  const cluster = await session.cluster()
+  const authority = await cluster.ca.show(session.call)
+  if (authority.stale === true) session.output.sayStale()
+  return say(session, authority, authority.waitingFor.length === 0 ? [] : (await cluster.nodes.list(session.call)).items)
+}
+
+async function rotateRoot(session: Session): Promise<ExitCode> {
+  const cluster = await session.cluster()
+  // List the nodes first: after the rotation, a client certified by the old root is refused.
+  const { items } = await cluster.nodes.list(session.call)
+  return say(session, await cluster.ca.rotate(session.call), items, [
+    "the manager's join string has ended, and clients that use it are refused; on a manager's machine take the next one: skein invite manager",
+    "the worker's join string ends when the old root is retired (skein ca show); take the next one: skein invite worker",
+  ])
+}
+
+function say(session: Session, authority: CertificateAuthority, nodes: readonly Node[], more: readonly string[] = []): ExitCode {
+  const [first] = authority.roots
+  const lines = authority.roots.map(
+    ({ digest, state, notAfter }, at) =>
+      `${at === 0 ? '★ issues ' : `○ ${state}`.padEnd(9)} ${digest}  until ${notAfter.toISOString().slice(0, 10)}`,
+  )
+  const { waitingFor } = authority
+  if (waitingFor.length > 0) {
+    const names = new Map(nodes.map(({ id, name }) => [id, name]))
+    const count = waitingFor.length === 1 ? '1 node has' : `${waitingFor.length} nodes have`
+    lines.push(`rotating: ${count} not renewed yet: ${waitingFor.map((id) => names.get(id) ?? id).join(' ')}`)
+  }
+  session.output.value(authority, [...lines, ...more], first?.digest ?? '')
+  return exitCodes.done
+}
+
+interface LockFlags {
+  readonly change?: boolean
+}
+
+async function lock(session: Session, { change = false }: LockFlags): Promise<ExitCode> {
+  const dir = dataDir(session.world, session.options)
+  const { lockPeerDir } = await import('../../../peer/offline/passphrase-lock.js')
+  if (change) await lockPeerDir(dir, ...(await nextAndPresent(session)))
+  else await lockPeerDir(dir, await passphraseOf(session))
+  session.output.value({ dir, locked: true }, `the keys in ${dir} are locked; start the peer with SKEIN_PASSPHRASE set`, dir)
+  return exitCodes.done
+}
+
+async function unlock(session: Session): Promise<ExitCode> {
+  const dir = dataDir(session.world, session.options)
+  const { unlockPeerDir } = await import('../../../peer/offline/passphrase-lock.js')
+  await unlockPeerDir(dir, await passphraseOf(session))
+  session.output.value({ dir, locked: false }, `the keys in ${dir} are unlocked`, dir)
+  return exitCodes.done
+}
+
+async function nextAndPresent({ world }: Session): Promise<[next: string, present: string]> {
+  const present = passphraseIn(world)
+  if (present === undefined)
+    throw noPassphrase('set SKEIN_PASSPHRASE to the present one; the next one is the first line of stdin')
+  return [await lineOfStdin(world, 'give the next one on stdin; SKEIN_PASSPHRASE is the present one'), present]
+}

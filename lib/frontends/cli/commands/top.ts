@@ -1,0 +1,92 @@
+/** `skein top`. */
+import { Argument, type Command, Option } from 'commander'
+import { messageOf } from '../../../base/errors.js'
+import { pause } from '../../../base/pause.js'
+import type { Cluster } from '../../../protocol/contract/cluster.js'
+import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
+import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { printStream } from '../print-stream.js'
+import type { Session } from '../session.js'
+import { type Frame, type Sort, type Subject, sorted, sorts, subjects, topLines } from '../top-view.js'
+
+interface TopFlags {
+  readonly service?: string
+  readonly node?: string
+  readonly sort: Sort
+  readonly once?: boolean
+}
+
+/** Nodes measure their tasks this often. */
+const refreshMs = 2_000
+/** The figures of tasks cost a call to each of their nodes, so more tasks are shown only on request. */
+const unaskedTasksMax = 1_000
+const [home, eraseLine, eraseBelow] = ['\x1b[H', '\x1b[K', '\x1b[J']
+
+export function addTopCommand(program: Command, act: Act): void {
+  addSharedOptions(program.command('top').description('what nodes, services and tasks use; live on a terminal'))
+    .addArgument(new Argument('[what]', 'show only this table').choices(subjects))
+    .option('--service <service>', 'only this service and its tasks')
+    .option('--node <node>', 'only this node and its tasks')
+    .addOption(new Option('--sort <by>', 'the order of the rows').choices(sorts).default('cpu'))
+    .option('--once', 'print once, also on a terminal')
+    .addOption(allNamespacesOption())
+    .action(act(top))
+}
+
+async function top(session: Session, what: Subject | undefined, flags: TopFlags): Promise<ExitCode> {
+  const { world, output } = session
+  const read = await readerOf(session, await session.cluster(), what, flags)
+  const first = await read()
+  const { format, quiet, showsNamespaces } = output.options
+  if (format === 'table' && !quiet && !flags.once && world.stdout.isTTY && world.env.TERM !== 'dumb') {
+    const draw = (frame: Frame): void => {
+      const lines = topLines(frame, { showsNamespaces, width: world.stdout.columns || 80, height: (world.stdout.rows || 24) - 1 })
+      world.stdout.write(home + lines.map((line) => `${eraseLine}${line}\n`).join('') + eraseBelow)
+    }
+    return await printStream(session, frames(session, first, read), draw)
+  }
+  const items = subjects.flatMap((subject) => (first[subject] ?? []).map((item) => ({ kind: subject.slice(0, -1), ...item })))
+  if (format === 'jsonl') for (const item of items) output.line(item, '')
+  else
+    output.value(
+      first,
+      topLines(first, { showsNamespaces }),
+      items.map(({ id }) => id),
+    )
+  return exitCodes.done
+}
+
+/** After a failed reading the old figures are gone from the screen, so that they cannot pass for current ones. */
+async function* frames({ world, signal }: Session, first: Frame, read: () => Promise<Frame>): AsyncGenerator<Frame> {
+  for (let frame = first; !signal.aborted; ) {
+    yield frame
+    await pause(world.clock, refreshMs, signal)
+    if (!signal.aborted)
+      frame = await read().catch((error: unknown) => ({ unreported: [], stale: true, failure: messageOf(error) }))
+  }
+}
+
+async function readerOf(session: Session, cluster: Cluster, what: Subject | undefined, flags: TopFlags) {
+  const service = flags.service === undefined ? undefined : (await cluster.services.get(flags.service, session.call)).id
+  const node = flags.node === undefined ? undefined : (await cluster.nodes.get(flags.node, session.call)).id
+  const filter = { ...(service && { service }), ...(node && { node }) }
+  const isFiltered = (service ?? node) !== undefined
+  /** A service's sums cover all nodes, and a node's all services. So a filter by one leaves out the table of the other. */
+  const shows = (subject: Subject, own: string | undefined): boolean =>
+    what === undefined ? own !== undefined || !isFiltered : what === subject
+  return async (): Promise<Frame> => {
+    const { services, nodes, unreported, stale } = await cluster.usage.get(session.call)
+    const isFew = services.reduce((sum, { tasks }) => sum + tasks, 0) <= unaskedTasksMax
+    const showsTasks = what === undefined ? isFew || isFiltered : what === 'tasks'
+    const tasks = showsTasks ? await cluster.usage.tasks(filter, session.call) : undefined
+    const only = <T extends { readonly id: string }>(items: readonly T[], id: string | undefined): readonly T[] =>
+      items.filter((item) => id === undefined || item.id === id)
+    return {
+      ...(shows('nodes', node) && { nodes: sorted(only(nodes, node), flags.sort) }),
+      ...(shows('services', service) && { services: sorted(only(services, service), flags.sort) }),
+      ...(tasks && { tasks: sorted(tasks.items, flags.sort) }),
+      unreported: tasks?.unreported ?? unreported,
+      stale,
+    }
+  }
+}

@@ -1,0 +1,60 @@
+import type { Command } from 'commander'
+import { SkeinError } from '../../../base/errors.js'
+import type { Webhook } from '../../../protocol/contract/problems.js'
+import { type Act, addSharedOptions } from '../command.js'
+import { type ExitCode, exitCodes } from '../exit-codes.js'
+import type { Session } from '../session.js'
+
+export function addWebhookCommands(program: Command, act: Act): void {
+  const webhook = program.command('webhook').description('the URL that learns when a problem begins and ends')
+  const add = (usage: string, words: string): Command => addSharedOptions(webhook.command(usage).description(words))
+  add('set <url>', 'set or replace it; with - the URL is read from stdin')
+    .option('--secret-stdin', 'sign each message with the secret on stdin, which follows the URL if that is read too')
+    .action(act(set))
+  add('show', 'the URL, and why the last message failed').action(act(show))
+  add('test', 'send a test message; exits 1 if the receiver does not take it').action(act(test))
+  add('rm', 'send nothing any more').action(act(remove))
+}
+
+async function set(session: Session, given: string, flags: { readonly secretStdin?: true }): Promise<ExitCode> {
+  const { world } = session
+  world.setTitle('skein webhook set')
+  const isRead = (given === '-' || flags.secretStdin) && !world.isTyped
+  const lines = isRead
+    ? Buffer.from(await world.readStdin())
+        .toString()
+        .split(/\r?\n/)
+    : []
+  const nextLine = (option: string): string => {
+    const line = lines.shift()
+    if (line) return line
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: expected it on a line of stdin; pipe it in`, { option })
+  }
+  const spec = { url: given === '-' ? nextLine('url') : given, ...(flags.secretStdin && { secret: nextLine('secret') }) }
+  const webhook = await (await session.cluster()).webhook.set(spec, session.call)
+  session.output.value(webhook, `problems are reported to ${new URL(webhook.url).origin}; try it with skein webhook test`, [])
+  return exitCodes.done
+}
+
+async function show(session: Session): Promise<ExitCode> {
+  const webhook = await (await session.cluster()).webhook.get(session.call)
+  session.output.value(webhook ?? {}, webhook === undefined ? 'no webhook is set' : linesOf(webhook), webhook?.url ?? [])
+  return exitCodes.done
+}
+
+function linesOf({ url, isSigned, updatedAt, failure }: Webhook): readonly string[] {
+  const failed = failure === undefined ? [] : [`failure  ✖ ${failure}`]
+  return [`url      ${url}`, `signed   ${isSigned ? 'yes' : 'no'}`, `set      ${updatedAt.toISOString()}`, ...failed]
+}
+
+async function test(session: Session): Promise<ExitCode> {
+  await (await session.cluster()).webhook.test(session.call)
+  session.output.value({ delivered: true }, 'the receiver has taken the test message', [])
+  return exitCodes.done
+}
+
+async function remove(session: Session): Promise<ExitCode> {
+  await (await session.cluster()).webhook.remove(session.call)
+  session.output.value({ removed: ['webhook'] }, 'the webhook is removed', [])
+  return exitCodes.done
+}

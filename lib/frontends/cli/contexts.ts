@@ -1,0 +1,99 @@
+/** The clusters that a user's machine remembers. The file holds keys, so only its owner may read it. */
+import { readFileSync } from 'node:fs'
+import { mkdir } from 'node:fs/promises'
+import { dirname, isAbsolute, join } from 'node:path'
+import * as v from 'valibot'
+import { messageOf, SkeinError } from '../../base/errors.js'
+import { writeWhole } from '../../base/storage/whole-file.js'
+import { namespaceForm } from '../../model/namespace.js'
+import type { CliWorld } from './world.js'
+
+export interface Context {
+  readonly name: string
+  /** An access key or a join string. */
+  readonly connect: string
+  readonly namespace?: string | undefined
+}
+
+export interface Contexts {
+  /** The name that `context use` chose. */
+  readonly current?: string | undefined
+  readonly contexts: readonly Context[]
+}
+
+type Place = Pick<CliWorld, 'env'>
+
+const nameForm = /^[A-Za-z0-9][\w.@-]{0,62}$/
+const fileSchema = v.looseObject({
+  current: v.optional(v.string()),
+  contexts: v.array(
+    v.looseObject({ name: v.string(), connect: v.string(), namespace: v.optional(v.pipe(v.string(), v.regex(namespaceForm))) }),
+  ),
+})
+
+/** Undefined for a user without a home directory. */
+function fileOf({ env: { XDG_CONFIG_HOME: config = '', HOME: home = '' } }: Place): string | undefined {
+  if (isAbsolute(config)) return join(config, 'skein', 'contexts.json')
+  return isAbsolute(home) ? join(home, '.config', 'skein', 'contexts.json') : undefined
+}
+
+/** @throws {SkeinError} ERR_SKEIN_CORRUPT; the message never quotes the file */
+export function readContexts(place: Place): Contexts {
+  const file = fileOf(place)
+  if (file === undefined) return { contexts: [] }
+  try {
+    return v.parse(fileSchema, JSON.parse(readFileSync(file, 'utf8')))
+  } catch (error) {
+    const { code, syscall } = error as NodeJS.ErrnoException
+    // After `sudo -u`, HOME may still be the home of another user, whose contexts are not ours.
+    if (code === 'ENOENT' || code === 'ENOTDIR' || code === 'EACCES') return { contexts: [] }
+    const why = syscall === undefined ? 'it is not a list of contexts' : messageOf(error)
+    throw new SkeinError('ERR_SKEIN_CORRUPT', `${file}: ${why}; mend or delete it, or use --connect or --dir`, { file })
+  }
+}
+
+/** @returns The file. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_STORAGE */
+export async function writeContexts(place: Place, contexts: Contexts): Promise<string> {
+  const file = fileOf(place)
+  if (file === undefined) throw invalid('there is no place for the file; set HOME or XDG_CONFIG_HOME')
+  try {
+    await mkdir(dirname(file), { recursive: true, mode: 0o700 })
+    await writeWhole(file, `${JSON.stringify(contexts, undefined, 2)}\n`)
+  } catch (cause) {
+    throw new SkeinError('ERR_SKEIN_STORAGE', `${file} cannot be written: ${messageOf(cause)}`, { file }, { cause })
+  }
+  return file
+}
+
+/** The error does not repeat the text, which may be a key in the wrong place. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export function checkContextName(name: string): string {
+  if (nameForm.test(name)) return name
+  throw invalid('expected a name of 1 to 63 letters, digits, -, _, . and @')
+}
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export function findContext({ contexts }: Contexts, name: string): Context {
+  const found = contexts.find((each) => each.name === checkContextName(name))
+  if (found !== undefined) return found
+  throw invalid(`there is none named ${checkContextName(name)}; skein context ls lists them, and skein context add adds one`)
+}
+
+/** The context that a command uses. A flag wins over any variable, and the variables over `context use`. */
+export function chosenContext(
+  place: Place,
+  flags: { readonly connect?: string; readonly dir?: string; readonly context?: string },
+): (Context & { readonly isImplied: boolean }) | undefined {
+  if (flags.connect !== undefined || flags.dir !== undefined) return undefined
+  const { SKEIN_CONNECT, SKEIN_DIR, SKEIN_CONTEXT } = place.env
+  if (flags.context === undefined && (SKEIN_CONNECT || SKEIN_DIR)) return undefined
+  const [all, named] = [readContexts(place), flags.context ?? SKEIN_CONTEXT]
+  const name = named ?? all.current
+  // A job whose secret is missing must not act with whatever key the machine remembers.
+  if (name !== undefined && flags.context === undefined && SKEIN_CONNECT === '')
+    throw invalid(`SKEIN_CONNECT is set and empty; give it a key, or unset it to use the context ${checkContextName(name)}`)
+  return name === undefined ? undefined : { ...findContext(all, name), isImplied: named === undefined }
+}
+
+function invalid(words: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_INVALID_OPTION', `context: ${words}`, { option: 'context' })
+}

@@ -1,0 +1,198 @@
+import { type ChildProcess, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { fileURLToPath } from 'node:url'
+import { messageOf } from '../../../base/errors.js'
+import type { LinkOrder } from './link-order.js'
+import { descendantsOf, isRunning, type ProcessId } from './processes.js'
+
+/** The line that `skein up --invite --format json` prints when the peer is ready. */
+export interface Ready {
+  readonly id: string
+  readonly name: string
+  readonly address: string
+  readonly role: 'manager' | 'worker'
+  readonly cluster: string
+  readonly pid: number
+  readonly invite?: { readonly manager: string; readonly worker: string }
+}
+
+/** One peer of the demo: its directory outlives its process. */
+export interface DemoPeer {
+  readonly name: string
+  readonly role: 'manager' | 'worker'
+  readonly dir: string
+  process: ChildProcess | undefined
+  ready: Ready | undefined
+}
+
+const peerFile = fileURLToPath(new URL('./peer-process.js', import.meta.url))
+const janitorFile = fileURLToPath(new URL('./janitor.js', import.meta.url))
+/** A peer that is not ready within this time counts as failed. */
+const readyTimeoutMs = 30_000
+
+/**
+ * Real peers as processes on loopback, in one temporary directory. A janitor process holds a pipe from this process. When the
+ * pipe closes for any reason, the janitor kills the peers and removes the directory. Each peer's guardian kills its tasks.
+ */
+export class Fleet implements AsyncDisposable {
+  readonly dir: string
+  readonly peers: DemoPeer[] = []
+  /** When `kill` last ended a peer, by `performance.now()`. */
+  lastKillMs = Number.NEGATIVE_INFINITY
+  /** The path of the program that each peer runs. */
+  readonly #program: string
+  readonly #janitor: ChildProcess
+  readonly #keep: boolean
+  /** Every process ever seen in this fleet, for the final check that none is left. */
+  readonly #seen = new Map<string, ProcessId>()
+
+  private constructor(dir: string, janitor: ChildProcess, keep: 'keep' | 'remove', program: string) {
+    this.#program = program
+    this.dir = dir
+    this.#janitor = janitor
+    this.#keep = keep === 'keep'
+  }
+
+  static async open(keep: 'keep' | 'remove', program = peerFile): Promise<Fleet> {
+    const dir = await mkdtemp(join(tmpdir(), 'skein-demo-'))
+    const janitor = spawn(process.execPath, [janitorFile, dir, keep], { stdio: ['pipe', 'ignore', 'ignore'], detached: true })
+    janitor.stdin?.on('error', () => undefined) // the janitor has already exited
+    janitor.unref()
+    return new Fleet(dir, janitor, keep, program)
+  }
+
+  peer(name: string): DemoPeer {
+    const found = this.peers.find((each) => each.name === name)
+    if (found === undefined) throw new Error(`no peer ${name}`)
+    return found
+  }
+
+  add(name: string, role: 'manager' | 'worker'): DemoPeer {
+    const peer: DemoPeer = { name, role, dir: join(this.dir, name), process: undefined, ready: undefined }
+    this.peers.push(peer)
+    return peer
+  }
+
+  /** Starts the peer and waits until it is ready. Without `joinString` it resumes from its directory or founds a cluster. */
+  async start(peer: DemoPeer, joinString?: string, flags: readonly string[] = []): Promise<Ready> {
+    const args = [this.#program, 'up', '--dir', peer.dir, '--name', peer.name, '--invite', '--format', 'json', ...flags]
+    if (joinString !== undefined) args.push('--join', joinString)
+    // A session of its own: Ctrl-C in the terminal reaches only the demo, which then stops the peers in order.
+    const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe', 'ipc'], detached: true })
+    peer.process = child
+    this.#janitor.stdin?.write(`${child.pid}\n`)
+    const words: string[] = []
+    createInterface({ input: child.stderr as NodeJS.ReadableStream }).on('line', (line) => {
+      words.push(line)
+      if (words.length > 20) words.shift()
+    })
+    const ready = await firstLine(peer.name, child, words)
+    peer.ready = ready
+    return ready
+  }
+
+  /** SIGKILL: what a crash of the host looks like. Resolves when the process is gone. */
+  async kill(peer: DemoPeer): Promise<void> {
+    const child = peer.process
+    if (child === undefined || child.exitCode !== null || child.signalCode !== null) return
+    this.noteProcesses()
+    const gone = once(child, 'exit')
+    child.kill('SIGKILL')
+    this.lastKillMs = performance.now()
+    await gone
+    peer.process = undefined
+  }
+
+  /** Cuts the host's links and datagrams, like a dead switch. Its process, its tasks and its open tunnels keep running. */
+  async silence(peer: DemoPeer): Promise<void> {
+    await this.#order(peer, 'silent')
+  }
+
+  /** Reconnects the host. Messages that were held back are delivered. */
+  async heal(peer: DemoPeer): Promise<void> {
+    await this.#order(peer, 'healed')
+  }
+
+  /** Applies the order at both ends of each of the host's links. */
+  async #order(peer: DemoPeer, links: LinkOrder['links']): Promise<void> {
+    const names = peer.ready === undefined ? [] : [peer.ready.id, peer.ready.address]
+    const live = this.peers.filter((each) => this.alive(each))
+    await Promise.all(live.map((each) => tell(each, { links, names: each === peer ? [] : names })))
+  }
+
+  alive(peer: DemoPeer): boolean {
+    const child = peer.process
+    return child !== undefined && child.exitCode === null && child.signalCode === null
+  }
+
+  /** Records every descendant process of the running peers. */
+  noteProcesses(): void {
+    for (const peer of this.peers) {
+      const pid = peer.process?.pid
+      if (pid === undefined || !this.alive(peer)) continue
+      for (const found of descendantsOf(pid)) this.#seen.set(`${found.pid}/${found.startedAt}`, found)
+    }
+  }
+
+  /** Processes of this fleet that still run. */
+  leftOver(): readonly ProcessId[] {
+    return [...this.#seen.values()].filter(isRunning)
+  }
+
+  /** Stops every peer (which stops its tasks), then removes the directory. Any number of times. */
+  async stop(): Promise<void> {
+    this.noteProcesses()
+    await Promise.all(this.peers.map((peer) => this.#stopOne(peer)))
+    if (!this.#keep) await rm(this.dir, { recursive: true, force: true, maxRetries: 5 })
+    this.#janitor.stdin?.end()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop()
+  }
+
+  async #stopOne(peer: DemoPeer): Promise<void> {
+    const child = peer.process
+    if (child === undefined || !this.alive(peer)) return
+    const gone = once(child, 'exit')
+    child.kill('SIGTERM')
+    // A peer that does not end in time is a bug; the check of left-over processes will say so.
+    const late = setTimeout(() => child.kill('SIGKILL'), 20_000)
+    await gone
+    clearTimeout(late)
+    peer.process = undefined
+  }
+}
+
+/** Sends the order and waits until the peer confirms it or exits. */
+async function tell({ name, process: child }: DemoPeer, order: LinkOrder): Promise<void> {
+  if (child === undefined) throw new Error(`${name} does not run`)
+  const done = Promise.race([once(child, 'message'), once(child, 'exit')])
+  child.send(order)
+  await done
+}
+
+async function firstLine(name: string, child: ChildProcess, words: readonly string[]): Promise<Ready> {
+  const lines = createInterface({ input: child.stdout as NodeJS.ReadableStream })
+  const giveUp = new AbortController()
+  const timer = setTimeout(() => giveUp.abort(new Error(`not usable after ${readyTimeoutMs} ms`)), readyTimeoutMs)
+  try {
+    const line = once(lines, 'line', { signal: giveUp.signal }).then(([text]) => String(text))
+    const exit = once(child, 'exit', { signal: giveUp.signal }).then(([code, by]) => {
+      throw new Error(`it ended with ${by ?? `code ${code}`}`)
+    })
+    exit.catch(() => undefined) // the loser of the race
+    const said = JSON.parse(await Promise.race([line, exit])) as Ready | { readonly error: { readonly message: string } }
+    if ('error' in said) throw new Error(said.error.message)
+    return said
+  } catch (cause) {
+    throw new Error(`${name} did not start: ${messageOf(cause)}\n${words.join('\n')}`, { cause })
+  } finally {
+    clearTimeout(timer)
+    giveUp.abort()
+  }
+}

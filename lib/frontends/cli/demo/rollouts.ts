@@ -1,0 +1,59 @@
+/** The demo's rolling update, and its bad update that rolls back. */
+
+import { isSkeinError } from '../../../base/errors.js'
+import type { Cluster } from '../../../protocol/contract/cluster.js'
+import { allAnswer, running, since } from './observe.js'
+import type { Stage } from './stage.js'
+
+const service = 'demo_web'
+/** Each task gets a free port, so two tasks of a slot may overlap. A short monitoring keeps the demo brisk. */
+const update = { order: 'start-first', monitorMs: 500 } as const
+const lastWords = 'cannot read its settings'
+
+/** Rolls out the next release, and returns its number. */
+export async function rollOutGood(cluster: Cluster): Promise<string | undefined> {
+  const { spec } = await cluster.services.update(
+    service,
+    ({ task, ...rest }) => ({
+      ...rest,
+      update,
+      task: { ...task, env: { ...task.env, RELEASE: String(Number(task.env?.RELEASE ?? 1) + 1) } },
+    }),
+    { wait: true },
+  )
+  return spec.task.env?.RELEASE
+}
+
+/** Rolls out a release that crashes, and returns why it was rolled back. @throws if the rollout ends in any other way */
+export async function rollOutBad(cluster: Cluster): Promise<{ readonly reason: string; readonly lines: readonly string[] }> {
+  const command = [process.execPath, '-e', `console.error('${lastWords}'); process.exit(1)`]
+  // On a busy host, even a crash takes its time.
+  const patient = { ...update, monitorMs: 30_000 }
+  try {
+    await cluster.services.update(service, (spec) => ({ ...spec, update: patient, task: { ...spec.task, command } }), {
+      wait: true,
+    })
+  } catch (error) {
+    if (isSkeinError(error, 'ERR_SKEIN_ROLLED_BACK')) return error.detail
+    throw error
+  }
+  throw new Error('the bad release was not rolled back')
+}
+
+export async function playRollouts({ fleet, cluster, ms, check }: Stage, replicas: number): Promise<void> {
+  const runningIds = async (): Promise<readonly string[]> => (await running(cluster, fleet, replicas)).map(({ id }) => id)
+  await check('a rolling update replaces every task', async () => {
+    const [before, fromMs] = [await runningIds(), performance.now()]
+    await rollOutGood(cluster)
+    ms.updated = since(fromMs)
+    const left = (await runningIds()).find((id) => before.includes(id))
+    return left === undefined ? await allAnswer(cluster) : `${left} was not replaced`
+  })
+  await check('a bad update rolls back and stops no task', async () => {
+    const [before, fromMs] = [await runningIds(), performance.now()]
+    const { lines } = await rollOutBad(cluster)
+    ms.rolledBack = since(fromMs)
+    if (!lines.includes(lastWords)) return 'the last lines of the failed task are missing'
+    return (await runningIds()).join() === before.join() ? await allAnswer(cluster) : 'a good task was replaced'
+  })
+}

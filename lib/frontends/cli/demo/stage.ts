@@ -1,0 +1,33 @@
+/** What the scenes of the demo share. */
+import type { Cluster } from '../../../protocol/contract/cluster.js'
+import type { Fleet } from './fleet.js'
+
+export type DemoCluster = Cluster & AsyncDisposable
+
+/** The state that all steps of the story share. */
+export interface Stage {
+  readonly fleet: Fleet
+  readonly cluster: DemoCluster
+  readonly ms: StoryTimes
+  /** Runs, prints and records a check. `claim` returns the reason for a failure, or undefined. @throws {CheckFailed} */
+  check(name: string, claim: () => Promise<string | undefined>): Promise<void>
+}
+
+/** Milliseconds from the event named to the state named; undefined while it has not been reached. */
+export interface StoryTimes {
+  leader?: number
+  allRunning?: number
+  newLeaderAfterKill?: number
+  healedAfterLeaderKill?: number
+  rejoined?: number
+  newLeaderAfterSilence?: number
+  settledAfterManagerHealed?: number
+  settledAfterWorkerHealed?: number
+  healedAfterWorkerKill?: number
+  scaledUp?: number
+  scaledDown?: number
+  updated?: number
+  rolledBack?: number
+  autoscaled?: number
+  woken?: number
+}

@@ -1,0 +1,86 @@
+/** The flags of `skein up` that concern the Docker engine. */
+import { existsSync } from 'node:fs'
+import { delimiter, join } from 'node:path'
+import type { Command } from 'commander'
+import { SkeinError } from '../../base/errors.js'
+import type { PeerOptions } from '../../peer/options.js'
+import type { CliWorld } from './world.js'
+
+export interface EngineFlags {
+  readonly docker?: string | false
+  readonly allowPrivileged?: boolean
+  readonly addressPool?: readonly string[]
+  readonly credentialHelper?: readonly string[]
+  readonly keepTasks?: boolean
+}
+
+export function addEngineFlags(command: Command): Command {
+  return command
+    .optionsGroup('Containers:')
+    .option('--docker <socket>', "the Docker engine's socket (default: DOCKER_HOST, or a usual socket if there is one)")
+    .option('--no-docker', 'run no containers, even if there is an engine')
+    .option('--allow-privileged', 'run privileged containers on this node')
+    .option(
+      '--address-pool <range>',
+      'addresses for networks, such as 10.208.0.0/12; may be repeated',
+      (pool, pools: string[] = []) => [...pools, pool],
+    )
+    .option(
+      '--credential-helper <registry=name>',
+      'get logins to a registry from docker-credential-NAME; may be repeated',
+      (helper, helpers: string[] = []) => [...helpers, helper],
+    )
+    .option(
+      '--keep-tasks',
+      'leave containers and their proxy running when this peer stops; the cluster waits 60 s for its next start',
+    )
+    .optionsGroup('Options:')
+}
+
+/** Adds the docker driver to the default drivers if this host has an engine. */
+export async function engineOptions(world: CliWorld, flags: EngineFlags, dir: string): Promise<Pick<PeerOptions, 'drivers'>> {
+  const { allowPrivileged = false, addressPool: addressPools, credentialHelper } = flags
+  const socket = flags.docker ?? world.findEngine?.()
+  if (socket === undefined || socket === false) {
+    if (!allowPrivileged && addressPools === undefined && credentialHelper === undefined) return {}
+    const option = allowPrivileged ? '--allow-privileged' : addressPools ? '--address-pool' : '--credential-helper'
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option} needs a Docker engine; name its socket with --docker`, { option })
+  }
+  const helpers = credentialHelper?.map(helperOf)
+  for (const helper of helpers ?? []) warnOfMissingHelper(world, helper)
+  const [{ dockerDriver }, { defaultDrivers }] = await Promise.all([
+    import('../../runtime/drivers/index.js'),
+    import('../../peer/options.js'),
+  ])
+  return {
+    drivers: [
+      ...defaultDrivers(dir),
+      dockerDriver({
+        socket,
+        allowPrivileged,
+        ...(addressPools && { addressPools }),
+        ...(helpers && { credentialHelpers: Object.fromEntries(helpers) }),
+      }),
+    ],
+  }
+}
+
+/** `skein down` needs the socket to remove the kept containers. */
+export async function rememberEngine(world: CliWorld, flags: EngineFlags, dir: string): Promise<void> {
+  const socket = flags.docker ?? world.findEngine?.()
+  if (typeof socket === 'string') await (await import('../../peer/offline/down.js')).noteEngine(dir, socket)
+}
+
+/** Otherwise the mistake would first show in a failover. */
+function warnOfMissingHelper({ env, stderr }: CliWorld, [registry, name]: readonly [string, string]): void {
+  const program = `docker-credential-${name}`
+  if (!(env.PATH ?? '').split(delimiter).some((dir) => existsSync(join(dir, program))))
+    stderr.write(`warning: ${program} is not on the PATH; this node cannot pull from ${registry} until you install it\n`)
+}
+
+function helperOf(given: string): readonly [string, string] {
+  const [, registry, name] = /^([^=]+)=(?:docker-credential-)?(.+)$/.exec(given) ?? []
+  if (registry !== undefined && name !== undefined) return [registry, name]
+  const words = `--credential-helper: expected REGISTRY=NAME, such as 123.dkr.ecr.eu-west-1.amazonaws.com=ecr-login, got ${given}`
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: '--credential-helper', got: given })
+}

@@ -1,0 +1,35 @@
+import { messageOf, SkeinError } from '../../base/errors.js'
+import { visibleJson, visibleMessage } from '../../base/visible.js'
+import { withNamespaceFlag } from '../../model/namespace-flag.js'
+import type { CliWorld } from './world.js'
+
+/** The error's code (see `base/errors`), or UNEXPECTED if it has none. */
+export function codeOf(error: unknown): string {
+  return error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : 'UNEXPECTED'
+}
+
+/** A failure that is already part of the JSON on stdout. Printing a second value would make the output invalid. */
+export class FailureInJson extends Error {
+  override readonly name = 'FailureInJson'
+
+  constructor(cause: unknown) {
+    super(messageOf(cause), { cause })
+  }
+}
+
+/** Prints the failure on stderr. In JSON format, also prints it as the single value on stdout. */
+export function sayFailure(world: CliWorld, error: unknown, format: 'text' | 'json', namespace?: string): void {
+  world.stderr.write(`✖ ${visibleMessage(`${codeOf(error)}: ${withNamespaceFlag(messageOf(error), namespace)}`)}\n`)
+  const stack =
+    error instanceof Error && !(error instanceof SkeinError) && world.env.DEBUG !== undefined ? error.stack : undefined
+  if (stack !== undefined) world.stderr.write(`${visibleMessage(stack)}\n`)
+  if (format === 'json') writeJsonFailure(world, codeOf(error), messageOf(error))
+}
+
+export function jsonFailure(error: unknown): { readonly error: { readonly code: string; readonly message: string } } {
+  return { error: { code: codeOf(error), message: messageOf(error) } }
+}
+
+export function writeJsonFailure(world: CliWorld, code: string, message: string): void {
+  world.stdout.write(`${visibleJson(JSON.stringify({ error: { code, message } }))}\n`)
+}

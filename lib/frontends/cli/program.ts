@@ -1,0 +1,40 @@
+import { Command } from 'commander'
+import { visible } from '../../base/visible.js'
+import { addSharedOptions, ownFlagsFirst } from './command.js'
+import { addUpCommand } from './commands/up.js'
+import { exitCodeHelp } from './exit-codes.js'
+import type { CliWorld } from './world.js'
+
+/**
+ * Builds the command-line parser. `finish` receives the exit code of the command that ran.
+ * @param first The first word of the command line, if known.
+ */
+export async function buildProgram(world: CliWorld, finish: (code: number) => void, first?: string): Promise<Command> {
+  const program = new Command('skein')
+    .description('Processes form a cluster and run services: Raft managers, replicated services, workers.')
+    .version(world.version)
+    .exitOverride()
+    .configureOutput({
+      writeOut: (text) => world.stdout.write(text),
+      writeErr: (text) => world.stderr.write(text),
+      // The message quotes the wrong word. Only commander's suggestion stands on a line of its own.
+      outputError: (text, write) =>
+        write(
+          `${text
+            .trimEnd()
+            .split(/\n(?=\(Did you mean [^\n]*$)/)
+            .map(visible)
+            .join('\n')}\n`,
+        ),
+    })
+    .showHelpAfterError('(add --help for the usage)')
+    .configureHelp(ownFlagsFirst)
+    .addHelpText('after', exitCodeHelp)
+  // Inherited by every subcommand made after it; lets `skein --format json node ls` and `skein node ls --format json` mean the same.
+  program.enablePositionalOptions()
+  addSharedOptions(program)
+  // A peer's start is part of every outage, and needs no other command.
+  const addCommands = first === 'up' ? addUpCommand : (await import('./all-commands.js')).addAllCommands
+  addCommands(program, world, finish)
+  return program
+}

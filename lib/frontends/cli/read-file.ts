@@ -1,0 +1,22 @@
+import type { ReadFile } from '../../features/stacks/compose/contents.js'
+import { readAtMost } from '../../features/stacks/compose/read-at-most.js'
+import type { Session } from './session.js'
+
+/** After this time the command prints which file it is waiting for. */
+const patienceMs = 2_000
+
+/** Reads a file argument; `-` is stdin. Waiting for a pipe or a terminal prints a notice, and ends on Ctrl-C or `--timeout`. */
+export function fileReader({ world, output, signal }: Session): ReadFile {
+  return async (file, bytesMax) => {
+    const sayWaiting = (): void =>
+      output.say(
+        `waiting for ${file === '-' ? 'standard input' : file}: it is a pipe or a terminal, and not at its end; Ctrl-C gives up`,
+      )
+    const cancel = world.clock.after(patienceMs, sayWaiting)
+    try {
+      return file === '-' ? await world.readStdin() : await readAtMost(file, bytesMax, signal)
+    } finally {
+      cancel()
+    }
+  }
+}

@@ -1,0 +1,75 @@
+import { CommanderError } from 'commander'
+import { deferred } from '../../base/deferred.js'
+import { allOptions } from './command.js'
+import { type ExitCode, exitCodeOf, exitCodes } from './exit-codes.js'
+import { FailureInJson, sayFailure, writeJsonFailure } from './failure.js'
+import { hintFor } from './hints.js'
+import { buildProgram } from './program.js'
+import type { CliWorld } from './world.js'
+
+/**
+ * Runs one command line (without node and script) and resolves with its exit code; never rejects, never exits the process.
+ * A second SIGINT or SIGTERM resolves at once, whatever the command still does.
+ */
+export async function runCli(argv: readonly string[], world: CliWorld): Promise<number> {
+  const forced = deferred<ExitCode>()
+  /** Whether stdout is closed or unwritable. */
+  let isUnread = false
+  const forget = world.onSignal((signal, count) => {
+    isUnread ||= signal === 'SIGPIPE' || signal === 'unwritable'
+    if (count > 1 && signal !== 'unwritable') forced.resolve(exitCodes.interrupted)
+  })
+  try {
+    const code = await Promise.race([runCommand(argv, world, () => isUnread), forced.promise])
+    // A closed pipe is not a failure. Other write errors have already been reported and have set the process's exit code.
+    return isUnread && code === exitCodes.interrupted ? exitCodes.done : code
+  } finally {
+    forget()
+  }
+}
+
+async function runCommand(argv: readonly string[], world: CliWorld, isUnread: () => boolean): Promise<number> {
+  let code: number = exitCodes.done
+  const finish = (given: number): void => {
+    code = given
+  }
+  let isJson = wantsJson(argv)
+  let namespace: string | undefined
+  try {
+    const program = await buildProgram(world, finish, argv[0])
+    // Once the flags are parsed, a `--format` among the words of a user's command no longer counts.
+    program.hook('preAction', (_program, command) => {
+      isJson = (allOptions(command).format ?? 'table') !== 'table'
+      namespace = allOptions(command).namespace
+    })
+    await program.parseAsync(argv, { from: 'user' })
+    return code
+  } catch (thrown) {
+    const isInJson = thrown instanceof FailureInJson
+    const error = isInJson ? thrown.cause : thrown
+    if (!(error instanceof CommanderError)) {
+      const code = exitCodeOf(error)
+      const format = isJson && !isInJson ? 'json' : 'text'
+      if (!(isUnread() && code === exitCodes.interrupted)) sayFailure(world, error, format, namespace)
+      return code
+    }
+    if (error.exitCode === 0) return exitCodes.done // help that was asked for, or the version
+    // commander has already printed its message on stderr.
+    const hint = hintFor(error.message)
+    if (hint !== undefined) world.stderr.write(`(here: ${hint})\n`)
+    const words = error.code === 'commander.help' ? 'expected a command' : error.message.replace(/^error: /, '')
+    if (isJson) writeJsonFailure(world, 'ERR_SKEIN_INVALID_OPTION', words)
+    return exitCodes.usage
+  }
+}
+
+/** Scans the raw arguments, because a usage error can occur before the flags are parsed. */
+function wantsJson(argv: readonly string[]): boolean {
+  const end = argv.indexOf('--')
+  const flags = end < 0 ? argv : argv.slice(0, end)
+  return flags.some((word, index) => {
+    const value =
+      word === '--format' ? flags[index + 1] : word.startsWith('--format=') ? word.slice('--format='.length) : undefined
+    return value === 'json' || value === 'jsonl'
+  })
+}

@@ -1,0 +1,110 @@
+/** The flags for images, mounts, ports and containers. Their names are those of `docker service create`. */
+import { InvalidArgumentError } from 'commander'
+import type { Route } from '../../../model/http-route.js'
+import type { Mount } from '../../../model/mount.js'
+import type { Port } from '../../../model/port.js'
+import { integer, pairOf } from '../flags.js'
+import { mountIn, mountText, portName, portsIn, portText, routeIn, routeName, routeText, securityOptionIn } from './long-flags.js'
+import {
+  asCommand,
+  asCount,
+  asMemory,
+  asOptionalText,
+  asText,
+  list,
+  map,
+  type Setting,
+  toggle,
+  value,
+  wordsOf,
+} from './setting.js'
+
+const at = 'task.container'
+const capability = (name: unknown): string => String(name).toUpperCase().replace(/^CAP_/, '')
+const asCapability = { nameOf: capability, show: capability }
+const beforeColon = (text: unknown): string => String(text).replace(/[:=].*/, '')
+
+export const portSetting: Setting = list(
+  'publish <port>',
+  'ports',
+  'as 8080:80, or published=8080,target=80,mode=host; without a target the task gets $PORT',
+  {
+    short: '-p',
+    parse: portsIn,
+    expand: (item) => [item].flat().flatMap(portsIn),
+    nameOf: (item) => portName(item as Port),
+    nameIn: (text) => portName(/^[a-z][-\w]*$/i.test(text) ? { name: text } : (portsIn(text)[0] as Port)),
+    show: (item) => portText(item as Port),
+    removedBy: 'target',
+  },
+)
+
+export const routeSetting: Setting = list('route <route>', 'routes', 'as example.com/api, or host=example.com,port=80,tls=acme', {
+  parse: routeIn,
+  nameOf: (item) => routeName(item as Route),
+  nameIn: (text) => routeName(routeIn(text)),
+  show: (item) => routeText(item as Route),
+  removedBy: 'route',
+})
+
+export const containerSettings: readonly Setting[] = [
+  value('image <image>', 'task.image', 'run a container of this image', { ...asText, clears: ['task.localImage'] }),
+  value('entrypoint <command>', `${at}.entrypoint`, "replaces the image's entrypoint", {
+    ...asCommand,
+    parse: (text) => (text === '' ? [] : wordsOf(text)),
+  }),
+  list('mount <mount>', 'task.mounts', 'as data:/var/lib/data, or type=bind,source=/srv,target=/srv,readonly', {
+    parse: mountIn,
+    nameOf: (item) => (item as Mount).target,
+    show: (item) => mountText(item as Mount),
+    isKeyed: true,
+    removedBy: 'target',
+  }),
+  value('user <user>', `${at}.user`, 'name, uid or uid:gid', { ...asOptionalText, short: '-u' }),
+  list('group <group>', `${at}.groups`, 'additional group of the user'),
+  value('hostname <name>', `${at}.hostname`, 'may hold templates, as web-{{.Task.Slot}}', asOptionalText),
+  map('container-label <key=value>', `${at}.labels`, 'label of the containers'),
+  value('platform <platform>', `${at}.platform`, 'as linux/arm64', asOptionalText),
+  toggle('init', `${at}.init`, 'run an init process that forwards signals'),
+  { ...toggle('tty', `${at}.tty`, 'give the container a terminal'), short: '-t' },
+  toggle('read-only', `${at}.readOnly`, 'mount the root file system read-only'),
+  toggle('privileged', `${at}.privileged`, 'only on nodes whose operator allows it'),
+  list('cap-add <capability>', `${at}.capAdd`, 'add a capability', { ...asCapability, opposite: 'cap-drop' }),
+  list('cap-drop <capability>', `${at}.capDrop`, 'drop a capability', { ...asCapability, opposite: 'cap-add' }),
+  list('security-opt <option>', `${at}.securityOptions`, 'as no-new-privileges, or seccomp=FILE', { parse: securityOptionIn }),
+  map('sysctl <key=value>', `${at}.sysctls`, 'kernel parameter'),
+  map('ulimit <name=soft[:hard]>', `${at}.ulimits`, 'as nofile=1024:4096', { parse: ulimitIn, show: ulimitText }),
+  list('host <name:address>', `${at}.hosts`, 'entry of /etc/hosts', {
+    parse: (text) => text.replace('=', ':'),
+    nameOf: beforeColon,
+    nameIn: beforeColon,
+  }),
+  list('dns <address>', `${at}.dns.servers`, 'DNS server'),
+  list('dns-search <domain>', `${at}.dns.search`, 'DNS search domain'),
+  list('dns-option <option>', `${at}.dns.options`, 'resolver option'),
+  list('device <path>', `${at}.devices`, 'device of the node, as /dev/dri', { nameOf: beforeColon, nameIn: beforeColon }),
+  value('network-mode <mode>', `${at}.networkMode`, 'host or none, instead of networks', { ...asOptionalText, fallback: 'off' }),
+  value('shm-size <amount>', `${at}.shmBytes`, 'size of /dev/shm', asMemory),
+  value('oom-score-adj <n>', `${at}.oomScoreAdj`, 'from -1000 to 1000', { parse: integer, show: String }),
+  value('limit-pids <n>', 'task.resources.limit.pids', 'processes and threads of each task', { ...asCount, none: ['0'] }),
+  value('log-driver <name>', `${at}.logging.driver`, "the engine's logging driver", {
+    ...asOptionalText,
+    fallback: "the engine's",
+  }),
+  // The values are not shown, because they may hold a token.
+  map('log-opt <key=value>', `${at}.logging.options`, 'option of the logging driver', { show: (item) => (item as [string])[0] }),
+]
+
+type Ulimit = readonly [name: string, limits: { readonly soft: number; readonly hard: number }]
+
+function ulimitIn(text: string): Ulimit {
+  const [name, limits] = pairOf(text)
+  const [soft = '', hard = soft, excess] = limits.split(':')
+  if (excess !== undefined) throw new InvalidArgumentError('Expected NAME=SOFT[:HARD].')
+  return [name, { soft: integer(soft), hard: integer(hard) }]
+}
+
+function ulimitText(item: unknown): string {
+  const [name, { soft, hard }] = item as Ulimit
+  return `${name}=${soft}:${hard}`
+}

@@ -1,0 +1,67 @@
+/** What differs between two specs of a service, in words: one line for each setting. Pure. */
+import { isDeepStrictEqual } from 'node:util'
+import type { ServiceSpec } from '../../../model/service.js'
+import { itemsOf, valueAt } from './change.js'
+import { isKeyed, type ListSetting, map, ofPair, type Setting, type ValueSetting, value } from './setting.js'
+import { settings } from './settings.js'
+
+export interface Difference {
+  /** The setting's flag, without dashes. */
+  readonly flag: string
+  readonly type: 'added' | 'removed' | 'changed'
+  /** For example `~ replicas 1 → 3`. A variable's value is never shown, because it may be a secret. */
+  readonly text: string
+}
+
+/** Settings of stack files and of the API, for which there is no flag. */
+const unflagged: readonly Setting[] = [
+  ...Object.entries({
+    'driver-options': 'task.options',
+    'local-image': 'task.localImage.ids',
+    'stored-image': 'task.localImage.stored',
+    completions: 'mode.job.completions',
+    aliases: 'task.container.aliases',
+    'stdin-open': 'task.container.openStdin',
+    pid: 'task.container.pidMode',
+    ipc: 'task.container.ipcMode',
+  }).map(([name, path]) => value(name, path, '', { parse: String, show: (given) => JSON.stringify(given) })),
+  map('pre-deploy-env', 'preDeploy.env', '', { show: ofPair.nameOf }),
+]
+
+/** In the order of the table of settings. A default that is written out is no difference. */
+export function differences(was: ServiceSpec, now: ServiceSpec): readonly Difference[] {
+  return [...settings, ...unflagged].flatMap((setting: Setting) =>
+    setting.kind === 'value' ? ofValue(was, now, setting) : ofItems(was, now, setting),
+  )
+}
+
+function ofValue(was: ServiceSpec, now: ServiceSpec, setting: ValueSetting): readonly Difference[] {
+  const [before, after] = [valueAt(was, setting.path), valueAt(now, setting.path)]
+  if (isDeepStrictEqual(before, after)) return []
+  const textOf = (value: unknown): string => (value === undefined ? setting.fallback : setting.show(value))
+  const isDefault = (value: unknown): boolean => value === undefined || textOf(value) === setting.fallback
+  if (isDefault(before) && isDefault(after)) return []
+  // `args` is the flag by which an update gives a command.
+  const what = setting.flag === 'args' ? 'command' : setting.flag
+  const type = isDefault(after) ? 'removed' : isDefault(before) ? 'added' : 'changed'
+  return [{ flag: setting.flag, type, text: `~ ${what} ${textOf(before)} → ${textOf(after)}` }]
+}
+
+function ofItems(was: ServiceSpec, now: ServiceSpec, setting: ListSetting): readonly Difference[] {
+  const { flag, nameOf, show } = setting
+  const identityOf = isKeyed(setting) ? nameOf : show
+  const before = new Map(itemsOf(was, setting).map((item) => [identityOf(item), item]))
+  const after = new Map(itemsOf(now, setting).map((item) => [identityOf(item), item]))
+  const found: Difference[] = []
+  for (const [identity, item] of before) {
+    const next = after.get(identity)
+    if (next === undefined) found.push({ flag, type: 'removed', text: `- ${flag} ${show(item)}` })
+    else if (isKeyed(setting) && !isDeepStrictEqual(item, next)) {
+      const [old, text] = [show(item), show(next)]
+      found.push({ flag, type: 'changed', text: `~ ${flag} ${old === text ? text : `${old} → ${text}`}` })
+    }
+  }
+  for (const [identity, item] of after)
+    if (!before.has(identity)) found.push({ flag, type: 'added', text: `+ ${flag} ${show(item)}` })
+  return found
+}

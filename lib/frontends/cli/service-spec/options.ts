@@ -1,0 +1,200 @@
+/** Turns the table of settings into commander options, and parsed options into changes of a spec. */
+
+import { type Command, InvalidArgumentError, Option, type OptionValues } from 'commander'
+import { SkeinError } from '../../../base/errors.js'
+import { gathered } from '../flags.js'
+import { autoscalePrefix, autoscaleSettings } from './autoscale-settings.js'
+import type { Change } from './change.js'
+import { mountIn } from './long-flags.js'
+import type { FlagWorld, ListSetting, Setting, ValueSetting } from './setting.js'
+import { settings } from './settings.js'
+
+/** A flag value that clears a setting in an update. In a whole new spec the same text is parsed as an ordinary value. */
+class Nothing {
+  readonly text: string
+  constructor(text: string) {
+    this.text = text
+  }
+}
+
+/** The values of `--mode`. */
+export const modes = {
+  replicated: undefined,
+  global: 'global',
+  'replicated-job': { job: {} },
+  'global-job': { job: 'global' },
+} as const
+
+/** The flags of `service create`. */
+export function addSpecOptions(command: Command, surroundings: FlagWorld): Command {
+  command.option('--name <name>', 'name of the service (default: the image or command with a random ending)')
+  for (const option of createOptions(surroundings)) command.addOption(option)
+  for (const setting of settings) {
+    if (setting.kind === 'value') {
+      if (!setting.isUpdateOnly) addValueOption(command, setting, valueOption(setting, surroundings))
+    } else command.addOption(listOption(setting, surroundings))
+  }
+  return command.addOption(envFileOption())
+}
+
+/** The flags of both forms of `service update`. Those that fit one form only are refused in the other by `refuseMixedForms`. */
+export function addChangeOptions(command: Command, surroundings: FlagWorld): Command {
+  command.addOption(new Option('--name <service>', 'replace the whole spec').hideHelp())
+  for (const option of createOptions(surroundings)) command.addOption(option.hideHelp())
+  for (const setting of settings) {
+    if (setting.kind === 'value') addValueOption(command, setting, valueOption(setting, surroundings, setting.none))
+    else if (setting.opposite !== undefined) command.addOption(listOption(setting, surroundings))
+    else {
+      const { short: _, flag, removedBy = setting.kind === 'map' ? 'key' : 'name', ...rest } = setting
+      const remove = optionOf({ ...rest, flag: `${flag}-rm`, placeholder: `<${removedBy}>` }, 'take one away; may be repeated')
+      command.addOption(listOption(setting, surroundings).hideHelp())
+      command.addOption(listOption({ ...rest, flag: `${flag}-add` }, surroundings)).addOption(remove.argParser(removal(setting)))
+    }
+  }
+  return command.addOption(envFileOption())
+}
+
+/** The flags of `service autoscale`. */
+export function addAutoscaleOptions(command: Command, surroundings: FlagWorld): Command {
+  for (const setting of autoscaleSettings) {
+    const short = { ...setting, flag: setting.flag.slice(autoscalePrefix.length) }
+    command.addOption(valueOption(short, surroundings, setting.removes === 'autoscale' ? [] : setting.none))
+  }
+  return command
+}
+
+/** The changes that the flags of `service autoscale` ask for. */
+export function autoscaleChangesFrom(options: OptionValues): readonly Change[] {
+  return autoscaleSettings.flatMap((setting): readonly Change[] => {
+    const value: unknown = options[attributeOf(setting.flag.slice(autoscalePrefix.length))]
+    return value === undefined ? [] : [{ type: 'set', setting, value: value instanceof Nothing ? undefined : value }]
+  })
+}
+
+/**
+ * Converts flags to changes. With `create` they apply to a bare spec, with `update` to the service's current spec.
+ * @param fileEnv The variables from `--env-file`. Flags override them.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
+ */
+export function changesFrom(
+  form: 'create' | 'update',
+  options: OptionValues,
+  { fileEnv, ...surroundings }: FlagWorld & { readonly fileEnv: Readonly<Record<string, string>> },
+): readonly Change[] {
+  return settings.flatMap((setting): readonly Change[] => {
+    if (setting.kind === 'value') {
+      const value: unknown = options[attributeOf(setting.flag)]
+      if (value === undefined) return []
+      // commander stores `--x` as true and `--no-x` as false.
+      if (typeof value === 'boolean') return [{ type: 'set', setting, value: value !== isNegative(setting) || undefined }]
+      if (!(value instanceof Nothing)) return [{ type: 'set', setting, value }]
+      return [{ type: 'set', setting, value: form === 'update' ? undefined : parsed(setting, value.text, surroundings) }]
+    }
+    const { flag, opposite } = setting
+    const itemsAt = (name: string) => options[attributeOf(name)] as readonly string[] | undefined
+    const items = [
+      ...(flag === 'env' ? Object.entries(fileEnv) : []),
+      ...((flag === 'mount' && itemsAt('volume')) || []),
+      ...(itemsAt(form === 'create' || opposite !== undefined ? flag : `${flag}-add`) ?? []),
+    ]
+    const names = opposite === undefined ? itemsAt(`${flag}-rm`) : itemsAt(opposite)?.map(setting.nameOf)
+    return [
+      ...(names === undefined ? [] : [{ type: 'remove' as const, setting, names }]),
+      ...(items.length === 0 ? [] : [{ type: form === 'create' ? ('list' as const) : ('add' as const), setting, items }]),
+    ]
+  })
+}
+
+/**
+ * Refuses flags that mean something in the other form of `service update` only: each form has its own for lists and maps.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
+ */
+export function refuseMixedForms(form: 'create' | 'update', options: OptionValues): void {
+  if (form === 'update' && options.mode !== undefined)
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', '--mode: a service keeps its mode; remove it and create it again', {
+      option: 'mode',
+    })
+  for (const setting of settings) {
+    if (setting.kind !== 'value' && setting.opposite !== undefined) continue
+    const { flag } = setting
+    const others = setting.kind === 'value' ? (setting.isUpdateOnly ? [flag] : []) : [`${flag}-add`, `${flag}-rm`]
+    const wrong = form === 'update' ? (setting.kind === 'value' ? [] : [flag]) : others
+    const found = wrong.find((name) => options[attributeOf(name)] !== undefined)
+    if (found === undefined) continue
+    const words =
+      form === 'update'
+        ? `--${found} describes a whole service; to change this one use --${found}-add or --${found}-rm`
+        : `--${found} changes single settings, and --name replaces all of them; leave --name out: skein service update SERVICE --${found} …`
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: found })
+  }
+}
+
+function valueOption(setting: ValueSetting, surroundings: FlagWorld, none: readonly string[] = []): Option {
+  const { placeholder, words, fallback, choices } = setting
+  const remedy = none.length === 0 ? '' : none[0] === '' ? "; '' takes it away" : `; ${none[0]} takes it away`
+  if (placeholder === '') return optionOf(setting, words)
+  const option = optionOf(setting, `${words}${fallback === 'none' ? '' : ` (default ${fallback})`}${remedy}`)
+  if (choices !== undefined) return option.choices(choices)
+  return option.argParser((text: string) => (none.includes(text) ? new Nothing(text) : setting.parse(text, surroundings)))
+}
+
+function listOption(setting: ListSetting, surroundings: FlagWorld): Option {
+  return optionOf(setting, `${setting.words}; may be repeated`).argParser(gathering(setting, surroundings))
+}
+
+function optionOf({ short, flag, placeholder, group }: Setting, words: string): Option {
+  const option = new Option(`${short === undefined ? '' : `${short}, `}--${flag} ${placeholder}`.trim(), words)
+  return group === undefined ? option : option.helpGroup(group)
+}
+
+/** A flag without a value also gets its negation. The positive form comes first, or commander would make it the default. */
+function addValueOption(command: Command, setting: ValueSetting, option: Option): void {
+  const { flag, placeholder } = setting
+  if (placeholder !== '') command.addOption(option)
+  else if (isNegative(setting)) command.addOption(new Option(`--${flag.slice('no-'.length)}`).hideHelp()).addOption(option)
+  else command.addOption(option).addOption(new Option(`--no-${flag}`).hideHelp())
+}
+
+function isNegative({ flag }: Setting): boolean {
+  return flag.startsWith('no-')
+}
+
+/** Flags outside the table of settings. They describe a whole service. */
+function createOptions(surroundings: FlagWorld): readonly Option[] {
+  return [
+    new Option('--mode <mode>', 'a number of tasks or one on each node; a job runs to completion').choices(Object.keys(modes)),
+    new Option('-v, --volume <mount>', 'the same as --mount').argParser(gathering({ parse: mountIn }, surroundings)),
+  ]
+}
+
+function envFileOption(): Option {
+  return new Option('--env-file <file>', 'file of KEY=VALUE lines; single variables win; may be repeated').argParser(gathered)
+}
+
+function gathering(
+  { parse, expand = (item) => [item] }: Pick<ListSetting, 'parse' | 'expand'>,
+  surroundings: FlagWorld,
+): (text: string, before?: unknown[]) => unknown[] {
+  return (text, before = []) => {
+    const item = parse(text, surroundings)
+    return item === undefined ? before : [...before, ...expand(item)]
+  }
+}
+
+function removal({ nameIn = String }: ListSetting): (text: string, before?: readonly string[]) => readonly string[] {
+  return (text, before = []) => [...before, nameIn(text)]
+}
+
+/** The property name under which commander stores the flag. */
+function attributeOf(flag: string): string {
+  return new Option(`--${flag}`).attributeName()
+}
+
+function parsed({ flag, parse }: ValueSetting, text: string, surroundings: FlagWorld): unknown {
+  try {
+    return parse(text, surroundings)
+  } catch (error) {
+    if (!(error instanceof InvalidArgumentError)) throw error
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `--${flag}: ${error.message}`, { option: flag, got: text }, { cause: error })
+  }
+}

@@ -1,0 +1,69 @@
+/** Parses `--secret` and `--config` into a source name and the settings of its file. */
+import { SkeinError } from '../../../base/errors.js'
+import type { ConfigUse, SecretUse } from '../../../model/service.js'
+import { count, fileMode } from '../flags.js'
+
+type File = Omit<SecretUse, 'secret'>
+
+export function secretUse(flag: string): string | SecretUse {
+  const [secret, file] = nameAndFile('secret', flag)
+  return Object.keys(file).length === 0 ? secret : { secret, ...file }
+}
+
+export function configUse(flag: string): string | ConfigUse {
+  const [config, file] = nameAndFile('config', flag)
+  return Object.keys(file).length === 0 ? config : { config, ...file }
+}
+
+/**
+ * The files of a process have a fixed owner and mode. Drops a mode that says the same, and refuses anything else.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
+ */
+export function forProcess<Use extends SecretUse | ConfigUse>(use: string | Use): string | Use {
+  if (typeof use === 'string') return use
+  const [option, name] = 'secret' in use ? (['secret', use.secret] as const) : (['config', use.config] as const)
+  const { uid, gid, mode, ...rest } = use
+  if (uid !== undefined || gid !== undefined)
+    throw refusal(
+      option,
+      name,
+      `${uid === undefined ? 'gid' : 'uid'}: files belong to the user that the peer and its tasks run as; leave it out`,
+    )
+  if (mode === undefined) return use
+  if (mode !== fileMode(fileModes[option]))
+    throw refusal(option, name, `mode: files of ${option}s have ${fileModes[option]} and no other; leave it out`)
+  return use.target === undefined ? name : (rest as Use)
+}
+
+function nameAndFile(option: 'secret' | 'config', flag: string): readonly [name: string, file: File] {
+  if (longForm.test(flag)) return readLongForm(option, flag)
+  const equals = flag.indexOf('=')
+  return equals < 0 ? [flag, {}] : [flag.slice(0, equals), { target: flag.slice(equals + 1) }]
+}
+
+/** Docker's long syntax: `source=NAME,target=PATH`. */
+const longForm = /^(?:source|src|target|uid|gid|mode)=/
+const fileModes = { secret: '0400', config: '0444' } as const
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+function readLongForm(option: 'secret' | 'config', flag: string): readonly [name: string, file: File] {
+  const refuse = (why: string): SkeinError => refusal(option, flag, why)
+  let source: string | undefined
+  let file: File = {}
+  for (const part of flag.split(',')) {
+    const equals = part.indexOf('=')
+    const [key, value] = [part.slice(0, Math.max(0, equals)), part.slice(equals + 1)]
+    if (value === '') throw refuse(`expected a value in ${part}`)
+    if (key === 'source' || key === 'src') source = value
+    else if (key === 'target') file = { ...file, target: value }
+    else if (key === 'uid' || key === 'gid') file = { ...file, [key]: count(value) }
+    else if (key === 'mode') file = { ...file, mode: fileMode(value) }
+    else throw refuse(`expected source=NAME,target=PATH,mode=${fileModes[option]}, got ${part}`)
+  }
+  if (source === undefined) throw refuse(`add source=NAME, the ${option}`)
+  return [source, file]
+}
+
+function refusal(option: string, flag: string, why: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_INVALID_OPTION', `--${option} ${flag}: ${why}`, { option, got: flag })
+}

@@ -1,0 +1,316 @@
+/**
+ * The settings of a service as flags. One table serves `service create`, both forms of `service update` and the printed
+ * differences.
+ *
+ * A setting is a single value, a list or a map. A single value has the same flag everywhere. Lists and maps follow Docker:
+ * `--env` in `create`, and `--env-add` and `--env-rm` in an update.
+ */
+
+import { resolve } from 'node:path'
+import type { ConfigUse, SecretUse } from '../../../model/service.js'
+import { integer, pairOf, spreadOf } from '../flags.js'
+import { autoscaleSettings } from './autoscale-settings.js'
+import { containerSettings, portSetting, routeSetting } from './container-settings.js'
+import { configUse, secretUse } from './payload-flag.js'
+import { placementSettings } from './placement-settings.js'
+import { healthSettings, jobSettings, rolloutSettings } from './rollout-settings.js'
+import {
+  asCommand,
+  asCount,
+  asCpus,
+  asDuration,
+  asMemory,
+  asName,
+  asText,
+  type FlagWorld,
+  ofPair,
+  type Pair,
+  type Setting,
+  value,
+} from './setting.js'
+
+export const settings: readonly Setting[] = [
+  {
+    kind: 'value',
+    flag: 'args',
+    placeholder: '<command>',
+    words: 'the new command in one text, quoted as in a shell; the same as -- COMMAND...',
+    path: ['task', 'command'],
+    fallback: 'none',
+    ...asCommand,
+    isUpdateOnly: true,
+  },
+  {
+    kind: 'value',
+    flag: 'replicas',
+    placeholder: '<n>',
+    words: 'how many tasks to keep running',
+    path: ['mode', 'replicas'],
+    fallback: '1',
+    ...asCount,
+  },
+  {
+    kind: 'map',
+    flag: 'env',
+    short: '-e',
+    placeholder: '<key=value>',
+    words: 'environment variable; KEY alone takes the value of this shell',
+    path: ['task', 'env'],
+    parse: variable,
+    ...ofPair,
+    show: ofPair.nameOf,
+  },
+  {
+    kind: 'list',
+    flag: 'secret',
+    placeholder: '<name[=target]>',
+    words: 'give the tasks this secret, as a file named target; also source=NAME,target=FILE',
+    path: ['task', 'secrets'],
+    parse: secretUse,
+    nameOf: (item) => (typeof item === 'string' ? item : (item as SecretUse).secret),
+    show: (item) => (typeof item === 'string' ? item : useText((item as SecretUse).secret, item as SecretUse)),
+  },
+  {
+    kind: 'list',
+    flag: 'config',
+    placeholder: '<name[=target]>',
+    words: 'give the tasks this config, as a file at path target; also source=NAME,target=PATH',
+    path: ['task', 'configs'],
+    parse: configUse,
+    nameOf: (item) => (typeof item === 'string' ? item : (item as ConfigUse).config),
+    show: (item) => (typeof item === 'string' ? item : useText((item as ConfigUse).config, item as ConfigUse)),
+  },
+  {
+    kind: 'list',
+    flag: 'network',
+    placeholder: '<name>',
+    words: 'network the tasks belong to (default: default)',
+    path: ['task', 'networks'],
+    ...asName,
+    fallback: ['default'],
+  },
+  {
+    kind: 'value',
+    flag: 'workdir',
+    short: '-w',
+    placeholder: '<dir>',
+    words: 'working directory on the nodes; relative to this directory',
+    path: ['task', 'workingDir'],
+    fallback: "the peer's",
+    parse: (text, { cwd }) => resolve(cwd, text),
+    show: String,
+    none: [''],
+  },
+  value('files <dir>', 'task.files', 'send this folder to the nodes, and start the process in it', {
+    parse: (text, { cwd }) => resolve(cwd, text),
+    show: (files) => String(files).replace(/^(sha256:.{12}).*/, '$1'),
+    none: [''],
+  }),
+  {
+    kind: 'value',
+    flag: 'stop-signal',
+    placeholder: '<signal>',
+    words: 'asks a task to stop',
+    path: ['task', 'stopSignal'],
+    fallback: 'SIGTERM',
+    ...asText,
+    none: [''],
+  },
+  {
+    kind: 'value',
+    flag: 'stop-grace-period',
+    placeholder: '<duration>',
+    words: 'between the stop signal and SIGKILL',
+    path: ['task', 'stopGraceMs'],
+    fallback: '10s',
+    ...asDuration,
+  },
+  {
+    kind: 'value',
+    flag: 'priority',
+    placeholder: '<number>',
+    words: 'when room is scarce, pending tasks of a higher priority are placed first',
+    path: ['priority'],
+    fallback: '0',
+    parse: integer,
+    show: String,
+    none: ['0'],
+  },
+  {
+    kind: 'value',
+    flag: 'drain-time',
+    placeholder: '<duration>',
+    words: 'how long open connections, idle ones too, may delay the stop signal',
+    path: ['drainMs'],
+    fallback: '30s for busy connections',
+    ...asDuration,
+    none: [''],
+  },
+  {
+    kind: 'value',
+    flag: 'self-fence-after',
+    placeholder: '<duration>',
+    words: 'stop a task when its node has reached no manager for this long',
+    path: ['task', 'selfFenceAfterMs'],
+    fallback: 'never',
+    ...asDuration,
+    none: ['0', '0s'],
+  },
+  {
+    kind: 'value',
+    flag: 'restart-condition',
+    placeholder: '<when>',
+    words: 'when to replace a task that ended',
+    path: ['restart', 'when'],
+    fallback: 'any',
+    ...asText,
+    choices: ['any', 'on-failure', 'none'],
+  },
+  {
+    kind: 'value',
+    flag: 'restart-delay',
+    placeholder: '<duration>',
+    words: 'before a replacement starts',
+    path: ['restart', 'delayMs'],
+    fallback: '5s',
+    ...asDuration,
+  },
+  {
+    kind: 'value',
+    flag: 'restart-max-attempts',
+    placeholder: '<n>',
+    words: 'restarts per slot, 0 for no bound',
+    path: ['restart', 'attemptsMax'],
+    fallback: '0',
+    ...asCount,
+  },
+  {
+    kind: 'value',
+    flag: 'restart-window',
+    placeholder: '<duration>',
+    words: 'count only restarts within it, 0s for all',
+    path: ['restart', 'windowMs'],
+    fallback: '0s',
+    ...asDuration,
+  },
+  {
+    kind: 'list',
+    flag: 'constraint',
+    placeholder: '<expression>',
+    words: 'as node.labels.zone==eu; all must hold',
+    path: ['placement', 'constraints'],
+    parse: asText.parse,
+    nameOf: (item) => constraintText(String(item)),
+    nameIn: constraintText,
+    removedBy: 'expression',
+    show: (item) => constraintText(String(item)),
+  },
+  {
+    kind: 'list',
+    flag: 'placement-pref',
+    placeholder: '<spread=attribute>',
+    words: 'as spread=node.labels.zone',
+    path: ['placement', 'spread'],
+    parse: spreadOf,
+    nameOf: String,
+    nameIn: spreadOf,
+    removedBy: 'spread=attribute',
+    show: (item) => `spread=${String(item)}`,
+  },
+  {
+    kind: 'value',
+    flag: 'replicas-max-per-node',
+    placeholder: '<n>',
+    words: 'at most this many tasks on one node, 0 for no bound',
+    path: ['placement', 'maxPerNode'],
+    fallback: '0',
+    ...asCount,
+  },
+  {
+    kind: 'value',
+    flag: 'reserve-cpu',
+    placeholder: '<cpus>',
+    words: 'CPUs set aside for each task, as 0.5',
+    path: ['task', 'resources', 'reserve', 'cpus'],
+    fallback: 'none',
+    ...asCpus,
+  },
+  {
+    kind: 'value',
+    flag: 'reserve-memory',
+    placeholder: '<amount>',
+    words: 'memory set aside for each task, as 64M',
+    path: ['task', 'resources', 'reserve', 'memoryBytes'],
+    fallback: 'none',
+    ...asMemory,
+  },
+  {
+    kind: 'value',
+    flag: 'limit-cpu',
+    placeholder: '<cpus>',
+    words: 'CPUs of each container; not enforced for processes',
+    path: ['task', 'resources', 'limit', 'cpus'],
+    fallback: 'none',
+    ...asCpus,
+  },
+  {
+    kind: 'value',
+    flag: 'limit-memory',
+    placeholder: '<amount>',
+    words: 'memory of each container; not enforced for processes',
+    path: ['task', 'resources', 'limit', 'memoryBytes'],
+    fallback: 'none',
+    ...asMemory,
+  },
+  {
+    kind: 'map',
+    flag: 'label',
+    short: '-l',
+    placeholder: '<key=value>',
+    words: 'label of the service',
+    path: ['labels'],
+    parse: pairOf,
+    ...ofPair,
+    show: (item) => (item as Pair).join('='),
+  },
+  {
+    kind: 'value',
+    flag: 'driver',
+    placeholder: '<name>',
+    words: 'what runs the tasks; docker if there is an image',
+    path: ['task', 'driver'],
+    fallback: 'process',
+    ...asText,
+    none: [''],
+  },
+  portSetting,
+  routeSetting,
+  ...inGroup('Placement:', placementSettings),
+  ...inGroup('Containers:', containerSettings),
+  ...inGroup('Health:', healthSettings),
+  ...inGroup('Rollouts:', rolloutSettings),
+  ...inGroup('Autoscaling:', autoscaleSettings),
+  ...inGroup('Jobs:', jobSettings),
+]
+
+function inGroup(group: string, members: readonly Setting[]): readonly Setting[] {
+  return members.map((setting) => ({ ...setting, group }))
+}
+
+/** Parses `KEY=VALUE`. `KEY` alone takes the shell's value, and yields undefined if the variable is not set. */
+function variable(text: string, { env }: FlagWorld): Pair | undefined {
+  const equals = text.indexOf('=')
+  if (equals >= 0) return [text.slice(0, equals), text.slice(equals + 1)]
+  const value = env[text]
+  return value === undefined ? undefined : [text, value]
+}
+
+/** Spaces around the operator mean nothing. */
+function constraintText(text: string): string {
+  return text.trim().replace(/\s*(==|!=)\s*/, '$1')
+}
+
+function useText(name: string, { target = name, uid, gid, mode }: SecretUse | ConfigUse): string {
+  const access = Object.entries({ uid, gid, mode: mode?.toString(8) }).filter(([, value]) => value !== undefined)
+  return [target === name ? name : `${name}=${target}`, ...access.map((pair) => pair.join('='))].join(',')
+}

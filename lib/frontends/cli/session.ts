@@ -1,0 +1,247 @@
+import { existsSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
+import { join, resolve } from 'node:path'
+import { timerMaxMs } from '../../base/clock.js'
+import { deferred } from '../../base/deferred.js'
+import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
+import { allNamespaces, namespaceForm, namespaceWords } from '../../model/namespace.js'
+import type { Call } from '../../protocol/contract/call.js'
+import { deadlineMsMax } from '../../protocol/contract/call.js'
+import type { Cluster } from '../../protocol/contract/cluster.js'
+import { chosenContext } from './contexts.js'
+import { FailureInJson } from './failure.js'
+import { type Format, Output } from './output.js'
+import { privateAddressHint } from './private-addresses.js'
+import type { CliWorld } from './world.js'
+
+/** The flags of every command that contacts a cluster. */
+export interface SharedOptions {
+  readonly connect?: string
+  readonly context?: string
+  readonly dir?: string
+  readonly namespace?: string
+  /** Only lists have this flag. */
+  readonly allNamespaces?: boolean
+  readonly format?: Format
+  readonly quiet?: boolean
+  readonly wide?: boolean
+  /** Milliseconds. */
+  readonly timeout?: number
+}
+
+/** A running peer writes its address and the credentials to reach it into this file. */
+const controlFile = 'control.json'
+/** Calls enforce the time limit themselves, with better errors. The session aborts this much later, as a fallback. */
+const timeoutGraceMs = 500
+/** How long aborted work may take to report its outcome. */
+const stopGraceMs = 1_000
+
+/** One run of one command: its output, its time limit, and a connection once it asks for one. */
+export class Session implements AsyncDisposable {
+  readonly world: CliWorld
+  readonly options: SharedOptions
+  readonly output: Output
+  readonly #startMs: number
+  readonly #stopping = new AbortController()
+  readonly #cancelTimer: () => void
+  readonly #forgetSignals: () => void
+  #repair: Promise<void> | undefined
+  #connected: Promise<Cluster & AsyncDisposable> | undefined
+  #dir: string | undefined
+
+  constructor(world: CliWorld, options: SharedOptions) {
+    this.world = world
+    this.#startMs = world.clock.now()
+    this.options = options
+    // Hide the token from the process list, as `skein up --join` does. A command may follow logs for days.
+    if (options.connect !== undefined) world.setTitle('skein')
+    this.output = new Output(world, {
+      format: options.format ?? 'table',
+      quiet: options.quiet ?? false,
+      wide: options.wide ?? false,
+      showsNamespaces: options.allNamespaces ?? false,
+      hintNamespace: options.namespace,
+    })
+    const timeoutMs = options.timeout
+    const timedOut = (): void =>
+      this.#stopping.abort(
+        new SkeinError('ERR_SKEIN_TIMEOUT', `no answer within ${timeoutMs} ms; a change that was sent may still take effect`, {
+          what: 'command',
+          timeoutMs: timeoutMs ?? 0,
+        }),
+      )
+    this.#cancelTimer =
+      timeoutMs === undefined ? () => undefined : world.clock.after(Math.min(timeoutMs + timeoutGraceMs, timerMaxMs), timedOut)
+    this.#forgetSignals = world.onSignal((signal) =>
+      this.#stopping.abort(new SkeinError('ERR_SKEIN_ABORTED', `interrupted by ${signal}`, { what: 'command' })),
+    )
+  }
+
+  /** Aborted, with the error to report as its reason, by Ctrl-C or past the time limit. */
+  get signal(): AbortSignal {
+    return this.#stopping.signal
+  }
+
+  /** Milliseconds left of the time limit, at least 1; undefined when there is none. */
+  get remainingMs(): number | undefined {
+    const { timeout } = this.options
+    return timeout === undefined ? undefined : Math.max(1, timeout - Math.round(this.world.clock.now() - this.#startMs))
+  }
+
+  /** The options for one API call. The deadline is capped, because `--timeout` may exceed the limit for a call. */
+  get call(): Call {
+    const { remainingMs } = this
+    return { signal: this.signal, ...(remainingMs === undefined ? {} : { deadlineMs: Math.min(remainingMs, deadlineMsMax) }) }
+  }
+
+  /** Connects at the first call. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION when there is nowhere to connect to, ERR_SKEIN_UNREACHABLE */
+  async cluster(o: { readonly discover?: boolean } = {}): Promise<Cluster> {
+    const { namespace } = this
+    this.#connected ??= this.#connect(o)
+    const cluster = await this.#connected
+    return namespace === undefined ? cluster : cluster.namespace(namespace)
+  }
+
+  /** The directory of the peer that `cluster()` has asked. Undefined if it connected with a key or a join string. */
+  get dir(): string | undefined {
+    return this.#dir
+  }
+
+  /** The namespace that the flags, the environment or the context name. Without one, the cluster takes that of the key, or `default`. */
+  get namespace(): string | undefined {
+    return this.options.allNamespaces
+      ? allNamespaces
+      : (this.options.namespace ?? namespaceIn(this.world) ?? chosenContext(this.world, this.options)?.namespace)
+  }
+
+  async #connect(o: { readonly discover?: boolean }): Promise<Cluster & AsyncDisposable> {
+    const context = chosenContext(this.world, this.options)
+    if (context?.isImplied && existsSync(join(dataDir(this.world, {}), controlFile)))
+      this.output.say(`(asking context ${context.name}; --dir .skein asks the peer of this directory)`)
+    const { url, dir } = context === undefined ? await controlUrl(this.world, this.options) : { url: context.connect }
+    this.#dir = dir
+    // A peer writes a new key into its control file at each start, and before the last one expires.
+    const renewal = dir === undefined ? {} : { reread: async () => (await controlUrl(this.world, { dir })).url }
+    // An abort ends only the attempt to connect. An aborted command still needs its connection to clean up.
+    const connecting = new AbortController()
+    const giveUp = (): void => connecting.abort(this.signal.reason)
+    this.signal.addEventListener('abort', giveUp, { once: true })
+    if (this.signal.aborted) giveUp()
+    try {
+      return await this.world.connect(url, { ...o, ...renewal, signal: connecting.signal })
+    } catch (error) {
+      const hint = dir === undefined ? privateAddressHint(url) : undefined
+      const isUnanswered = isSkeinError(error, 'ERR_SKEIN_UNREACHABLE') || isSkeinError(this.signal.reason, 'ERR_SKEIN_TIMEOUT')
+      if (hint !== undefined && isUnanswered && this.output.options.format === 'table') this.output.say(hint)
+      if (dir === undefined || !isSkeinError(error, 'ERR_SKEIN_UNREACHABLE')) throw error
+      // A killed peer leaves its control file behind.
+      const words = `${error.message}; the peer of ${dir} does not run any more, it seems: start it again with \`skein up --dir ${dir}\` (if it runs with --listen none, its managers do not answer)`
+      throw new SkeinError(error.code, words, error.detail, { cause: error })
+    } finally {
+      this.signal.removeEventListener('abort', giveUp)
+    }
+  }
+
+  /** Awaits the work. After an abort, rejects with the abort reason within `stopGraceMs`, even if the work ignores the signal. */
+  async untilStopped<T>(work: Promise<T>): Promise<T> {
+    const stopped = deferred<never>()
+    const giveUpSoon = (): void =>
+      void this.world.clock.after(stopGraceMs, () => {
+        if (this.#repair === undefined) stopped.reject(this.signal.reason)
+        else void this.#repair.then(giveUpSoon, giveUpSoon)
+      })
+    this.signal.addEventListener('abort', giveUpSoon, { once: true })
+    try {
+      return await Promise.race([work, stopped.promise])
+    } catch (error) {
+      throw this.signal.aborted && !(error instanceof FailureInJson) ? this.signal.reason : error
+    }
+  }
+
+  /** Marks work that must not be left half done, until the returned function is called. Only a second signal ends the command before. */
+  beginRepair(): () => void {
+    const repair = deferred<void>()
+    this.#repair = repair.promise
+    return () => {
+      this.#repair = undefined
+      repair.resolve()
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#cancelTimer()
+    this.#forgetSignals()
+    // The caller of `cluster()` has already reported a failed connection.
+    const connected = await this.#connected?.catch(() => undefined)
+    await connected?.[Symbol.asyncDispose]()
+  }
+}
+
+/** The data directory the flags and the environment name, absolute. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export function dataDir(world: CliWorld, options: Pick<SharedOptions, 'dir'>): string {
+  // An empty value usually comes from an unset variable. The peer would found a cluster in the current directory.
+  if (options.dir === '')
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'dir: expected a path, got ""', { option: 'dir', got: '' })
+  return resolve(world.cwd, options.dir ?? nonEmpty(world.env.SKEIN_DIR) ?? '.skein')
+}
+
+/**
+ * Returns SKEIN_PASSPHRASE, or undefined if it is not set. An empty value is refused: it usually comes from an unset variable,
+ * and would leave the keys unencrypted by accident.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
+ */
+export function passphraseIn({ env }: Pick<CliWorld, 'env'>): string | undefined {
+  const { SKEIN_PASSPHRASE: passphrase } = env
+  if (passphrase !== '') return passphrase
+  const words = 'passphrase: SKEIN_PASSPHRASE is set and empty; give a passphrase, or unset it'
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'passphrase', got: '' })
+}
+
+/** An empty value is refused: it usually comes from an unset variable, and would send a team's changes to `default`. */
+function namespaceIn({ env }: Pick<CliWorld, 'env'>): string | undefined {
+  const { SKEIN_NAMESPACE: name } = env
+  if (name === undefined || namespaceForm.test(name)) return name
+  const words = `SKEIN_NAMESPACE is ${JSON.stringify(name)}: expected ${namespaceWords}; correct it, or unset it`
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'namespace', got: name })
+}
+
+/** Finds the cluster's URL where no context is chosen, in this order: `--connect`, `--dir`, SKEIN_CONNECT, SKEIN_DIR, ./.skein. */
+async function controlUrl(world: CliWorld, options: SharedOptions): Promise<{ readonly url: string; readonly dir?: string }> {
+  const given = options.connect ?? (options.dir === undefined ? nonEmpty(world.env.SKEIN_CONNECT) : undefined)
+  if (given !== undefined) return { url: given }
+  const dir = dataDir(world, options)
+  const file = join(dir, controlFile)
+  let text: string
+  try {
+    text = await readFile(file, 'utf8')
+  } catch (error) {
+    const missing = error instanceof Error && 'code' in error && error.code === 'ENOENT'
+    const why = missing ? 'no peer runs there, or a passphrase keeps its key off the disk' : messageOf(error)
+    const remedy = 'start one with `skein up`, or name a cluster with --connect skein://TOKEN@host:port, SKEIN_CONNECT or --dir'
+    throw new SkeinError(
+      'ERR_SKEIN_INVALID_OPTION',
+      `no cluster to talk to: ${file}: ${why}; ${remedy}`,
+      { option: 'connect' },
+      { cause: error },
+    )
+  }
+  const url = urlIn(text)
+  if (url !== undefined) return { url, dir }
+  const words = `${file}: expected {"url": "skein://…"}; start the peer of this directory again, or use --connect`
+  throw new SkeinError('ERR_SKEIN_CORRUPT', words, { file })
+}
+
+function urlIn(text: string): string | undefined {
+  try {
+    const content: unknown = JSON.parse(text)
+    if (typeof content !== 'object' || content === null || !('url' in content)) return undefined
+    return typeof content.url === 'string' ? content.url : undefined
+  } catch {
+    // Not JSON: the caller says what was expected.
+    return undefined
+  }
+}
+
+function nonEmpty(text: string | undefined): string | undefined {
+  return text === '' ? undefined : text
+}

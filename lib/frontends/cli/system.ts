@@ -1,0 +1,109 @@
+import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
+import { isatty, type WriteStream } from 'node:tty'
+import { readStreamAtMost } from '../../base/read-stream.js'
+import { systemClock, systemRandom } from '../../base/system.js'
+import { findEngineSocket } from '../../runtime/drivers/docker/socket.js'
+import { exitCodes } from './exit-codes.js'
+import { outlivesTerminal, tracesOfThisProcess } from './hangup.js'
+import { packageFile } from './package-files.js'
+import { openInput } from './typed-input.js'
+import type { CliSignal, CliWorld, TextSink } from './world.js'
+
+type Heard = Parameters<CliWorld['onSignal']>[0]
+
+/** Signals within this time count as one, because npm forwards a Ctrl-C that the terminal has already delivered. */
+const sameSignalMs = 250
+/** Bounds the read of an endless stdin. No command needs nearly this much. */
+const stdinMaxBytes = 16 * 1024 * 1024
+
+/** The real `CliWorld`. Heavy modules are imported when a command first needs them. */
+export function systemCliWorld(): CliWorld {
+  const listeners = new Set<Heard>()
+  let count = 0
+  let lastMs = Number.NEGATIVE_INFINITY
+  const hear = (signal: CliSignal): void => {
+    const nowMs = systemClock.now()
+    if (nowMs - lastMs < sameSignalMs) return
+    lastMs = nowMs
+    count += 1
+    for (const heard of [...listeners]) heard(signal, count)
+  }
+  process.on('SIGINT', () => hear('SIGINT'))
+  process.on('SIGTERM', () => hear('SIGTERM'))
+  // By default SIGHUP would kill this process and its tasks at once. Stop gracefully instead, or ignore it under `nohup`.
+  const goesOn = outlivesTerminal(tracesOfThisProcess())
+  process.on('SIGHUP', () => (goesOn ? undefined : hear('SIGTERM')))
+  process.stdout.on('error', (error: NodeJS.ErrnoException) => {
+    // The reader has gone (`| head`). Stop as for a signal, instead of crashing in the middle of a write.
+    if (error.code === 'EPIPE') {
+      hear('SIGPIPE')
+      return
+    }
+    if (process.exitCode !== undefined) return // already reported
+    process.exitCode = exitCodes.failed
+    process.stderr.write(`✖ the output could not be written: ${error.message}\n`)
+    for (const heard of [...listeners]) heard('unwritable', count)
+  })
+  process.stderr.on('error', () => undefined) // a broken stderr must not stop the command
+  return {
+    version: packageVersion(),
+    pid: process.pid,
+    cwd: process.cwd(),
+    env: process.env,
+    stdout: sinkOf(process.stdout),
+    stderr: sinkOf(process.stderr),
+    setTitle(title) {
+      process.title = title
+    },
+    clock: systemClock,
+    random: systemRandom,
+    isTyped: isatty(0), // `process.stdin.isTTY` would open the stream, which affects its other readers
+    readStdin: ({ line } = { line: false }) => readStreamAtMost(process.stdin, stdinMaxBytes, { isLine: line }),
+    openInput,
+    onSignal(heard) {
+      listeners.add(heard)
+      return () => void listeners.delete(heard)
+    },
+    connect: async (url, o) => (await import('../../peer/client/connect.js')).connect(url, o),
+    findEngine: findEngineSocket,
+    createPeer: async (options) => (await import('../../peer/peer.js')).createPeer(options),
+    hasMemory: async () => (await import('../../peer/directory/control-file-location.js')).hasMemory(),
+    runDemo: async (options) => (await import('./demo.js')).runDemo(options),
+  }
+}
+
+/** Flushes stdout and stderr, then exits. A further signal exits at once, without waiting for a slow reader. */
+export async function exitWith(code: number): Promise<never> {
+  const beganMs = systemClock.now()
+  const atOnce = (): void => {
+    if (systemClock.now() - beganMs >= sameSignalMs) process.exit(code)
+  }
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, atOnce)
+  for (const stream of [process.stdout, process.stderr]) await new Promise((resolve) => stream.write('', resolve))
+  // `process.exitCode` is set if output could not be written.
+  process.exit(code === exitCodes.done ? process.exitCode : code)
+}
+
+function sinkOf(stream: NodeJS.WriteStream | WriteStream): TextSink {
+  return {
+    write: (text) => void stream.write(text),
+    async ready() {
+      if (stream.writableNeedDrain) await once(stream, 'drain').catch(() => undefined) // the error listeners above handle it
+    },
+    get isTTY() {
+      return stream.isTTY === true // undefined when it is a file or a pipe, whatever its type says
+    },
+    get columns() {
+      return stream.columns as number | undefined
+    },
+    get rows() {
+      return stream.rows as number | undefined
+    },
+  }
+}
+
+function packageVersion(): string {
+  const content: unknown = JSON.parse(readFileSync(packageFile('package.json'), 'utf8'))
+  return typeof content === 'object' && content !== null && 'version' in content ? String(content.version) : 'unknown'
+}

@@ -1,0 +1,44 @@
+/** Waits for the end of a container, and answers its removal. Terraform does both after it has removed a service. */
+import { pause } from '../../../base/pause.js'
+import { retryClassOf } from '../../../base/retry.js'
+import { isTerminal } from '../../../model/task.js'
+import type { Task } from '../../../protocol/contract/tasks.js'
+import { badRequest, DockerError, unsupported } from '../errors.js'
+import { type ApiWorld, type Route, route, stream } from '../route.js'
+import { type ContainerFinder, unlessGone } from './finder.js'
+
+/** A shorter time costs the leader more reads. A longer time delays the answer. */
+const pollMs = 250
+
+export function endRoutes(world: ApiWorld, finder: ContainerFinder): readonly Route[] {
+  return [
+    route('POST /containers/{id}/wait', async (request) => {
+      const condition = request.query.text('condition') || 'not-running'
+      if (!['not-running', 'next-exit', 'removed'].includes(condition)) throw badRequest(`invalid condition: "${condition}"`)
+      const { task } = await finder.find(request)
+      return stream('application/json', endOf(world, task, condition, request.signal))
+    }),
+    route('DELETE /containers/{id}', async (request) => {
+      const { id, task, service } = await finder.find(request)
+      if (service === undefined || task.desired === 'remove')
+        throw new DockerError(409, `removal of container ${id} is already in progress`)
+      throw unsupported('removing single containers', 'use `skein service restart`, `skein service scale` or `skein service rm`')
+    }),
+  ]
+}
+
+async function* endOf({ cluster, clock }: ApiWorld, task: Task, condition: string, signal: AbortSignal): AsyncGenerator<string> {
+  let last = task
+  while (condition === 'removed' || !isTerminal(last.observed)) {
+    await pause(clock, pollMs, signal)
+    if (signal.aborted) return
+    // The wait outlives an election.
+    const now = await cluster.tasks
+      .get(task.id, { signal })
+      .catch((error: unknown) => (retryClassOf(error) ? last : unlessGone(error)))
+    if (now === undefined) break
+    last = now
+  }
+  // A task that was lost or removed before it reported a code must not look like a success.
+  yield `${JSON.stringify({ StatusCode: last.exitCode ?? (last.observed === 'complete' ? 0 : 137) })}\n`
+}

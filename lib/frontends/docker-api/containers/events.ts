@@ -1,0 +1,82 @@
+/** The events of containers, which follow from the changes of their tasks. */
+
+import { constants } from 'node:os'
+import { failingWords, isUnready, programExitedWords, reportedDeadlineMs } from '../../../model/health.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import type { Task } from '../../../protocol/contract/tasks.js'
+import type { DockerEvent, ObjectChange } from '../event-json.js'
+import type { ApiWorld } from '../route.js'
+import { toDocker } from '../service-spec/translate.js'
+import { shownServicesOf } from '../shown-services.js'
+import { containerOf, labelsOf } from './identity.js'
+import { hasHealthCheck, imageOf } from './present.js'
+import { stateOf } from './state.js'
+
+/** Services remembered by one stream. A removed one stays, so that the last events of its containers have their labels. */
+const servicesKeptMax = 1_000
+const life = ['create', 'start', 'die'] as const
+const stepsDone = { none: 0, created: 1, running: 2, exited: 3, dead: 3 }
+const signals: Readonly<Record<string, number>> = constants.signals
+
+/** What happened to the container between two states of its task. `now` is undefined for a task that was deleted. Pure. */
+export function actionsOf(was: Task | undefined, now: Task | undefined): readonly string[] {
+  // A node that is away has not stopped its containers.
+  const stepsOf = (task: Task | undefined): number => stepsDone[(task && stateOf({ ...task, away: false })) ?? 'none']
+  const [before, after] = [stepsOf(was), stepsOf(now)]
+  if (now === undefined) return before === 0 ? [] : [...(before === stepsDone.running ? ['die'] : []), 'destroy']
+  const isStopping = (task: Task | undefined): boolean =>
+    stepsOf(task) === stepsDone.running && (task?.desired === 'shutdown' || task?.desired === 'remove')
+  // A report may skip states, as for a task that ends at once.
+  return [...life.slice(before, after), ...(isStopping(now) && !isStopping(was) && !now.away ? ['kill'] : [])]
+}
+
+/** The container's new health, if it has changed. Only the task's messages tell of a check that its image declares. Pure. */
+export function healthChangeOf(was: Task | undefined, now: Task, { isChecked = false }): 'healthy' | 'unhealthy' | undefined {
+  const fails = (task: Task | undefined): boolean =>
+    task?.observed === 'failed'
+      ? /^(?:unhealthy after|not healthy within) /.test(task.why)
+      : task?.why.startsWith(failingWords) === true && !task.why.endsWith(programExitedWords)
+  if (fails(now)) return fails(was) ? undefined : 'unhealthy'
+  if (now.observed !== 'running' || now.desired !== 'running' || now.away || isUnready({ message: now.why })) return undefined
+  if (was?.observed === 'running') return fails(was) ? 'healthy' : undefined
+  return isChecked || reportedDeadlineMs({ message: was?.why ?? '' }) > 0 ? 'healthy' : undefined
+}
+
+/** Returns a function for one stream, which must get the changes of services too. */
+export function containerEventsOf(world: ApiWorld): (change: ObjectChange, at: Date) => Promise<readonly DockerEvent[]> {
+  const services = new Map<string, Service | undefined>()
+  const keep = (id: string, service: Service | undefined): void => {
+    services.delete(id)
+    if (services.size >= servicesKeptMax) services.delete(services.keys().next().value as string)
+    services.set(id, service)
+  }
+  return async (change, at) => {
+    const object = change.type === 'set' ? change.object : change.was
+    if (change.kind === 'service') keep(object.id, object as Service)
+    if (change.kind !== 'task') return []
+    const task = { ...(object as Task), away: false }
+    const [was, now] = [change.was as Task | undefined, change.type === 'set' ? (object as Task) : undefined]
+    const actions = [...actionsOf(was, now)]
+    if (actions.length === 0 && !(now && healthChangeOf(was, now, { isChecked: true }))) return []
+    if (!services.has(task.service)) keep(task.service, (await shownServicesOf(world).find(task.service))?.service)
+    const service = services.get(task.service)
+    const shown = service && { service, spec: toDocker(service), previous: undefined, networks: [] }
+    const container = containerOf({ ...task, serviceName: service?.name ?? task.serviceName }, shown)
+    if (container === undefined) return []
+    const health = now && healthChangeOf(was, now, { isChecked: hasHealthCheck(container) })
+    if (health !== undefined) actions.splice(actions.indexOf('start') + 1, 0, `health_status: ${health}`)
+    return actions.map((action) => ({
+      type: 'container',
+      action,
+      id: container.id,
+      at,
+      attributes: {
+        ...labelsOf(container),
+        ...(action === 'die' && task.exitCode !== undefined && { exitCode: String(task.exitCode) }),
+        ...(action === 'kill' && { signal: String(signals[container.template.stopSignal ?? 'SIGTERM']) }),
+        image: imageOf(container),
+        name: container.name,
+      },
+    }))
+  }
+}

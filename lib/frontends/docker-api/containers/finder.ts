@@ -1,0 +1,44 @@
+/** Reads the cluster's tasks as containers. */
+import { isSkeinError } from '../../../base/errors.js'
+import { DockerError } from '../errors.js'
+import type { ApiRequest, ApiWorld } from '../route.js'
+import { shownServicesOf } from '../shown-services.js'
+import { listTasks } from '../tasks.js'
+import { meant } from './choose.js'
+import { type Container, containerOf } from './identity.js'
+
+export class ContainerFinder {
+  readonly #world: ApiWorld
+  /** The task ids of the last list, by container id. Tools inspect each container of a list, which must not cost a list each. */
+  #listed = new Map<string, string>()
+
+  constructor(world: ApiWorld) {
+    this.#world = world
+  }
+
+  all(): Promise<readonly Container[]> {
+    const world = this.#world
+    return world.reads.get('containers', async () => {
+      const [tasks, services] = await Promise.all([listTasks(world), shownServicesOf(world).list()])
+      const byId = new Map(services.map((shown) => [shown.service.id, shown]))
+      const containers = tasks.flatMap((task) => containerOf(task, byId.get(task.service)) ?? [])
+      this.#listed = new Map(containers.flatMap(({ id, task }) => [id, id.slice(0, 12)].map((key) => [key, task.id])))
+      return containers
+    })
+  }
+
+  /** @throws {DockerError} 400, 404 */
+  async find({ ref, call }: Pick<ApiRequest, 'ref' | 'call'>): Promise<Container> {
+    const listed = this.#listed.get(ref)
+    if (listed === undefined) return meant(await this.all(), ref)
+    const task = await this.#world.cluster.tasks.get(listed, call).catch(unlessGone)
+    const container = task && containerOf(task, await shownServicesOf(this.#world).find(task.service))
+    if (container === undefined) throw new DockerError(404, `No such container: ${ref}`)
+    return container
+  }
+}
+
+export function unlessGone(error: unknown): undefined {
+  if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return undefined
+  throw error
+}

@@ -1,0 +1,44 @@
+/** How a task appears as a container: its id, name, labels and state. A process appears like any other task. Pure. */
+
+import type { TaskTemplate } from '../../../model/service.js'
+import { stackLabel } from '../../../model/stack-label.js'
+import type { Task } from '../../../protocol/contract/tasks.js'
+import type { ShownService } from '../present-service.js'
+import { dockerTaskName } from '../present-task.js'
+import { containerIdOf, dockerTaskId } from '../task-id.js'
+import { type ContainerState, stateOf } from './state.js'
+
+export interface Container {
+  readonly id: string
+  readonly name: string
+  readonly state: ContainerState
+  readonly task: Task
+  /** Undefined while the tasks of a removed service stop. */
+  readonly service: ShownService['service'] | undefined
+  readonly template: TaskTemplate
+  /** False if a client has sent only a tag. The digest that the leader has added is then not shown. */
+  readonly showsDigest: boolean
+}
+
+export function containerOf(task: Task, shown: ShownService | undefined): Container | undefined {
+  const [state, service] = [stateOf(task), shown?.service]
+  if (state === undefined || task.node === undefined) return undefined
+  const template = (task.current ? service?.spec : (service?.previous ?? service?.spec))?.task ?? {}
+  const sent = task.current ? shown?.spec : (shown?.previous ?? shown?.spec)
+  const showsDigest = sent?.TaskTemplate?.ContainerSpec?.Image?.includes('@') ?? false
+  return { id: containerIdOf(task), name: dockerTaskName(task, shown), state, task, service, template, showsDigest }
+}
+
+export function labelsOf({ name, task, service, template }: Container): Readonly<Record<string, string>> {
+  const stack = service?.spec.labels?.[stackLabel]
+  return {
+    ...(stack !== undefined && { [stackLabel]: stack }),
+    ...template.container?.labels,
+    'com.docker.swarm.node.id': task.node ?? '',
+    'com.docker.swarm.service.id': task.service,
+    'com.docker.swarm.service.name': task.serviceName,
+    'com.docker.swarm.task': '',
+    'com.docker.swarm.task.id': dockerTaskId(task),
+    'com.docker.swarm.task.name': name,
+  }
+}

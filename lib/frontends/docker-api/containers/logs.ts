@@ -1,0 +1,148 @@
+/** The logs of containers, tasks and services. A line is fetched only when the client has taken the last. */
+import { messageOf } from '../../../base/errors.js'
+import { pause } from '../../../base/pause.js'
+import { isTerminal } from '../../../model/task.js'
+import type { LogLine } from '../../../protocol/contract/logs.js'
+import type { Task } from '../../../protocol/contract/tasks.js'
+import { type Answer, type ApiRequest, type ApiWorld, type Route, route, stream } from '../route.js'
+import { shownServicesOf } from '../shown-services.js'
+import { dockerTaskId } from '../task-id.js'
+import { findTask } from '../tasks.js'
+import { type ContainerFinder, unlessGone } from './finder.js'
+import { contentTypeOf, framed } from './frames.js'
+import { containerOf } from './identity.js'
+import { type LogAsk, lineBytes, logAskOf } from './log-format.js'
+
+/** A followed task that has been silent for this long is checked for its end. */
+const silenceMs = 1_000
+/** A followed service replaces its tasks without end. Beyond this number they are looked up again. */
+const knownTasksMax = 100_000
+
+interface Source {
+  readonly ask: LogAsk
+  readonly lines: AsyncIterable<LogLine>
+  readonly isRaw: boolean
+  /** Undefined drops the line. */
+  detailsOf(line: LogLine): string | undefined | Promise<string | undefined>
+}
+
+export function logRoutes(world: ApiWorld, finder: ContainerFinder): readonly Route[] {
+  const { tasks, services } = world.cluster
+  return [
+    route('GET /containers/{id}/logs', async (request) => {
+      const ask = logAskOf(request.query)
+      const { task, template } = await finder.find(request)
+      const lines = linesOfTask(world, task, ask, request.signal)
+      return answer(request, {
+        ask,
+        lines,
+        isRaw: template.container?.tty ?? false,
+        detailsOf: (line) => (isAbout(task, line) ? '' : undefined),
+      })
+    }),
+    route('GET /tasks/{id}/logs', async (request) => {
+      const ask = logAskOf(request.query)
+      const task = await findTask(world, request.ref)
+      const shown = await shownServicesOf(world).find(task.service)
+      const isRaw = (containerOf(task, shown)?.template ?? shown?.service.spec.task)?.container?.tty ?? false
+      const lines = linesOfTask(world, task, ask, request.signal)
+      return answer(request, { ask, lines, isRaw, detailsOf: (line) => (isAbout(task, line) ? detailsOf(task) : undefined) })
+    }),
+    route('GET /services/{id}/logs', async (request) => {
+      const { query, ref, call, signal } = request
+      const ask = logAskOf(query)
+      const { id, spec } = await services.get(ref, call)
+      const listed = (await tasks.list({ service: id }, call)).items.filter(({ node }) => node !== undefined)
+      const known = new Map<string, string | undefined>(listed.map((task) => [task.id, detailsOf(task)]))
+      return answer(request, {
+        ask,
+        lines: services.logs(id, { ...ask.options, signal }),
+        isRaw: spec.task.container?.tty ?? false,
+        // `docker service logs` inspects the task of each line, and gives up if that fails. Nodes also keep lines of removed tasks.
+        async detailsOf(line) {
+          const task = line.notice
+            ? (listed.find(({ nodeName }) => nodeName === line.node) ?? listed.find((each) => isAbout(each, line)))?.id
+            : line.task
+          if (task === undefined || known.has(task)) return known.get(task ?? '')
+          if (known.size >= knownTasksMax) known.clear()
+          const found = await tasks.get(task, call).catch(unlessGone)
+          return known.set(task, found && detailsOf(found)).get(task)
+        },
+      })
+    }),
+  ]
+}
+
+/** skein asks every node for lines, and names each node that does not answer. Only the task's own node has its lines. */
+export function isAbout({ nodeName }: Pick<Task, 'nodeName'>, { notice, node }: Pick<LogLine, 'notice' | 'node'>): boolean {
+  return notice !== 'unanswered' || node === nodeName
+}
+
+function detailsOf(task: Task): string {
+  const { node = '', service } = task
+  return `com.docker.swarm.node.id=${node},com.docker.swarm.service.id=${service},com.docker.swarm.task.id=${dockerTaskId(task)}`
+}
+
+function answer({ signal, minor }: ApiRequest, { ask, lines, isRaw, detailsOf }: Source): Answer {
+  async function* chunks(): AsyncGenerator<Uint8Array> {
+    try {
+      for await (const line of lines) {
+        // Docker says nothing of the lines that it has rotated away.
+        const isLeftOut = line.notice === 'deleted' || (ask.until !== undefined && line.at > ask.until)
+        const details = isLeftOut ? undefined : await detailsOf(line)
+        if (details !== undefined) yield lineBytes(line, ask, details, isRaw)
+      }
+    } catch (error) {
+      if (!signal.aborted) yield framed('failure', Buffer.from(`Error grabbing logs: ${messageOf(error)}\n`), isRaw)
+    }
+  }
+  return stream(contentTypeOf(isRaw, minor), chunks())
+}
+
+/** Docker ends a followed log with its container, and skein never does. */
+async function* linesOfTask({ cluster, clock }: ApiWorld, task: Task, ask: LogAsk, signal: AbortSignal): AsyncGenerator<LogLine> {
+  const { options, until } = ask
+  const isPast = (): boolean => until !== undefined && clock.wallMs() > until.getTime()
+  if (!options.follow || isTerminal(task.observed) || isPast())
+    return yield* cluster.tasks.logs(task.id, { ...options, follow: false, signal })
+  const over = new AbortController()
+  const stop = (): void => over.abort()
+  let last: LogLine | undefined
+  let waitingSinceMs: number | undefined = clock.now()
+  const isSilent = (): boolean => waitingSinceMs !== undefined && clock.now() - waitingSinceMs >= silenceMs
+  const watch = async (): Promise<void> => {
+    while (!over.signal.aborted) {
+      await pause(clock, silenceMs, over.signal)
+      if (isPast() && (isSilent() || (until && last && last.at > until))) stop()
+      if (over.signal.aborted || !isSilent()) continue
+      // The stream itself reports a failure that lasts.
+      const now = await cluster.tasks
+        .get(task.id, { signal })
+        .catch(unlessGone)
+        .catch(() => task)
+      if ((now === undefined || isTerminal(now.observed)) && isSilent()) stop()
+    }
+  }
+  signal.addEventListener('abort', stop)
+  try {
+    signal.throwIfAborted()
+    void watch()
+    for await (last of cluster.tasks.logs(task.id, { ...options, signal: over.signal })) {
+      waitingSinceMs = undefined
+      yield last
+      waitingSinceMs = clock.now()
+    }
+  } catch (error) {
+    if (!over.signal.aborted) throw error
+  } finally {
+    signal.removeEventListener('abort', stop)
+    stop()
+  }
+  // The last lines may still have been on their way.
+  const rest = last === undefined ? options : { streams: options.streams, since: new Date(last.at.getTime() + 1) }
+  try {
+    if (!signal.aborted) yield* cluster.tasks.logs(task.id, { ...rest, follow: false, signal })
+  } catch (error) {
+    unlessGone(error)
+  }
+}

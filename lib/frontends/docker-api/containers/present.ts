@@ -1,0 +1,190 @@
+/** Docker's JSON for a container. It holds what the cluster knows, so what only an image or an engine says is empty. Pure. */
+import { isFailing, isUnready } from '../../../model/health.js'
+import type { Mount } from '../../../model/mount.js'
+import { shownImage } from '../service-spec/container-fields.js'
+import { type Container, labelsOf } from './identity.js'
+
+export interface Facts {
+  readonly address: string | undefined
+  /** The ids of the networks, by name. */
+  readonly networks: ReadonlyMap<string, string>
+}
+
+const never = '0001-01-01T00:00:00Z'
+
+export function summaryOf(container: Container, facts: Facts, nowMs: number) {
+  const { id, name, state, task } = container
+  return {
+    Id: id,
+    Names: [`/${name}`],
+    Image: imageOf(container),
+    ImageID: imageIdOf(container),
+    Command: wordsOf(container)
+      .map((word, at) => (at > 0 && word.includes(' ') ? `'${word}'` : word))
+      .join(' '),
+    Created: Math.floor(task.createdAt.getTime() / 1000),
+    Ports: portsOf(container),
+    Labels: labelsOf(container),
+    State: state,
+    Status: statusOf(container, nowMs),
+    HostConfig: { NetworkMode: networksOf(container)[0] ?? 'default' },
+    NetworkSettings: { Networks: endpointsOf(container, facts) },
+    Mounts: mountsOf(container),
+  }
+}
+
+export function detailsOf(container: Container, facts: Facts) {
+  const { id, name, task, template } = container
+  const { container: settings = {}, env = {}, resources, stopGraceMs } = template
+  const [path = '', ...args] = wordsOf(container)
+  const ports = portsOf(container)
+  const keyOf = ({ PrivatePort, Type }: (typeof ports)[number]): string => `${PrivatePort}/${Type}`
+  const bindings = Object.fromEntries(
+    ports.map((port) => [keyOf(port), [{ HostIp: port.IP, HostPort: String(port.PublicPort) }]]),
+  )
+  return {
+    Id: id,
+    Created: task.createdAt.toISOString(),
+    Path: path,
+    Args: args,
+    State: stateDetailsOf(container),
+    Image: imageIdOf(container),
+    Name: `/${name}`,
+    RestartCount: 0,
+    Platform: 'linux',
+    HostConfig: {
+      NetworkMode: networksOf(container)[0] ?? 'default',
+      PortBindings: bindings,
+      RestartPolicy: { Name: 'no', MaximumRetryCount: 0 },
+      LogConfig: { Type: settings.logging?.driver ?? 'json-file', Config: settings.logging?.options ?? {} },
+      Memory: resources?.limit?.memoryBytes ?? 0,
+      NanoCpus: Math.round((resources?.limit?.cpus ?? 0) * 1e9),
+      PidsLimit: resources?.limit?.pids ?? null,
+      CapAdd: settings.capAdd ?? null,
+      CapDrop: settings.capDrop ?? null,
+      Init: settings.init ?? null,
+      Privileged: settings.privileged ?? false,
+      ReadonlyRootfs: settings.readOnly ?? false,
+    },
+    Mounts: mountsOf(container),
+    Config: {
+      Hostname: settings.hostname ?? '',
+      User: settings.user ?? '',
+      ExposedPorts: Object.fromEntries(ports.map((port) => [keyOf(port), {}])),
+      Tty: settings.tty ?? false,
+      OpenStdin: settings.openStdin ?? false,
+      Env: Object.entries(env).map(([variable, value]) => `${variable}=${value}`),
+      Cmd: template.command ?? null,
+      Entrypoint: settings.entrypoint ?? null,
+      Image: imageOf(container),
+      WorkingDir: template.workingDir ?? '',
+      Labels: labelsOf(container),
+      StopSignal: template.stopSignal,
+      StopTimeout: stopGraceMs === undefined ? undefined : Math.ceil(stopGraceMs / 1000),
+    },
+    NetworkSettings: { Ports: bindings, Networks: endpointsOf(container, facts) },
+  }
+}
+
+export function imageOf({ task: { image }, template, showsDigest }: Container): string {
+  const name = image === undefined || image.startsWith('sha256:') ? shownImage(template) : image
+  return showsDigest ? name : name.replace(/@.*/, '')
+}
+
+export function imageIdOf({ task, template }: Container): string {
+  return /sha256:\w+$/.exec(task.image ?? template.image ?? '')?.[0] ?? ''
+}
+
+/** The cluster does not know whether an image has a check of its own. */
+export function hasHealthCheck({ template: { health } }: Container): boolean {
+  return (health?.command ?? health?.http ?? health?.tcp) !== undefined
+}
+
+export function healthOf(container: Container): 'starting' | 'healthy' | 'unhealthy' | 'none' {
+  const { state, task } = container
+  if (state !== 'running' || !hasHealthCheck(container)) return 'none'
+  if (task.observed === 'starting') return 'starting'
+  return isFailing({ message: task.why }) && !isUnready({ message: task.why }) ? 'unhealthy' : 'healthy'
+}
+
+/** By name. */
+export function networksOf({ template: { container, networks = [] } }: Container): readonly string[] {
+  if (container?.networkMode !== undefined) return [container.networkMode]
+  return networks.length === 0 ? ['default'] : networks
+}
+
+/** As in Swarm, a port in ingress mode belongs to the service, and only a port in host mode to the container. */
+export function portsOf({ state, service }: Container) {
+  return (state === 'running' ? (service?.ports ?? []) : []).flatMap(
+    ({ mode, published, target = published, protocol, address }) =>
+      mode === 'host' && published && target
+        ? { IP: address ?? '0.0.0.0', PrivatePort: target, PublicPort: published, Type: protocol }
+        : [],
+  )
+}
+
+export function mountsOf({ template: { mounts = [] } }: Container) {
+  return mounts.map((mount: Mount) => ({
+    Type: mount.type === 'files' ? 'bind' : mount.type,
+    ...(mount.type === 'volume' && { Name: mount.source ?? '', Driver: mount.driver ?? 'local' }),
+    Source: mount.type === 'bind' || mount.type === 'files' ? mount.source : '',
+    Destination: mount.target,
+    RW: mount.readOnly !== true,
+  }))
+}
+
+/** The words of Docker's tools for a duration. */
+export function durationText(ms: number): string {
+  const [seconds, minutes, hours] = [Math.floor(ms / 1000), Math.floor(ms / 60_000), Math.round(ms / 3_600_000)]
+  if (seconds < 1) return 'Less than a second'
+  if (seconds < 60) return seconds === 1 ? '1 second' : `${seconds} seconds`
+  if (minutes < 60) return minutes === 1 ? 'About a minute' : `${minutes} minutes`
+  if (hours < 48) return hours === 1 ? 'About an hour' : `${hours} hours`
+  const days = Math.floor(hours / 24)
+  if (days < 14) return `${days} days`
+  if (days < 60) return `${Math.floor(days / 7)} weeks`
+  return days < 730 ? `${Math.floor(days / 30)} months` : `${Math.floor(days / 365)} years`
+}
+
+function wordsOf({ template: { container, command = [] } }: Container): readonly string[] {
+  return [...(container?.entrypoint ?? []), ...command]
+}
+
+function statusOf(container: Container, nowMs: number): string {
+  const { state, task } = container
+  const since = durationText(nowMs - task.updatedAt.getTime())
+  if (state === 'exited') return `Exited (${task.exitCode ?? 0}) ${since} ago`
+  if (state !== 'running') return state === 'created' ? 'Created' : 'Dead'
+  const health = healthOf(container)
+  return health === 'none' ? `Up ${since}` : `Up ${since} (${health === 'starting' ? 'health: starting' : health})`
+}
+
+/** The cluster keeps only the time of a task's last state, so a task that has ended shows its creation as its start. */
+function stateDetailsOf(container: Container) {
+  const { state, task } = container
+  const health = healthOf(container)
+  return {
+    Status: state,
+    Running: state === 'running',
+    Paused: false,
+    Restarting: false,
+    OOMKilled: state === 'exited' && /out of memory/i.test(task.why),
+    Dead: state === 'dead',
+    Pid: 0,
+    ExitCode: task.exitCode ?? 0,
+    Error: state === 'dead' ? `its node ${task.nodeName} is away` : '',
+    StartedAt: state === 'created' ? never : (state === 'running' ? task.updatedAt : task.createdAt).toISOString(),
+    FinishedAt: state === 'exited' ? task.updatedAt.toISOString() : never,
+    ...(health !== 'none' && { Health: { Status: health, FailingStreak: health === 'unhealthy' ? 1 : 0, Log: [] } }),
+  }
+}
+
+function endpointsOf(container: Container, { address, networks }: Facts) {
+  const IPAddress = container.template.container?.networkMode === undefined ? (address ?? '') : ''
+  return Object.fromEntries(
+    networksOf(container).map((name) => [
+      name,
+      { NetworkID: networks.get(name) ?? '', IPAddress, IPPrefixLen: IPAddress === '' ? 0 : 32, Gateway: '', MacAddress: '' },
+    ]),
+  )
+}

@@ -1,0 +1,113 @@
+/** Carries a request to its route, and the route's answer to the client. */
+import { once } from 'node:events'
+import { type IncomingMessage, type Server, ServerResponse } from 'node:http'
+import type { Socket } from 'node:net'
+import { Readable } from 'node:stream'
+import { messageOf } from '../../../base/errors.js'
+import { forEngineOnly } from '../../../base/own-socket.js'
+import { releaseVersion } from '../../../base/version.js'
+import { DockerError, dockerErrorOf } from '../errors.js'
+import { apiMinor } from '../meta.js'
+import { withoutValues } from '../rights.js'
+import type { Answer, ApiWorld, Route } from '../route.js'
+import { Bodies } from './body.js'
+import { routerOf } from './router.js'
+
+/** A client that takes nothing of an answer for this long loses its connection. Streams hold no backlog, so they may wait. */
+const stalledMs = 60_000
+
+const ownHeaders = new Map([
+  ['Api-Version', `1.${apiMinor}`],
+  ['Docker-Experimental', 'false'],
+  ['Ostype', 'linux'],
+  ['Server', `skein/${releaseVersion}`],
+])
+
+export function answerRequests(server: Server, world: ApiWorld, routes: readonly Route[]): void {
+  const find = routerOf(routes)
+  const bodies = new Bodies()
+
+  async function exchange(request: IncomingMessage, response: ServerResponse, upgraded?: Socket): Promise<void> {
+    const over = new AbortController()
+    const { signal } = over
+    // A reason of our own spares each request the stack trace of a DOMException.
+    response.setHeaders(ownHeaders).on('close', () => over.abort(ended))
+    try {
+      if (forEngineOnly.header in request.headers)
+        throw new DockerError(forEngineOnly.status, 'this is the socket of `skein docker-socket`, not of a Docker engine')
+      const { route, ...parts } = find(request.method ?? '', request.url ?? '')
+      const answer = await route.handle({
+        ...parts,
+        signal,
+        call: { signal },
+        header: (name) => request.headers[name]?.toString(),
+        body: async (reader) => reader(await bodies.json(request, upgraded), ''),
+      })
+      if (answer.type === 'whole') {
+        const hides = answer.json !== undefined && !(await world.rights()).seesValues
+        sendWhole(response, answer, hides)
+      } else if (answer.type === 'hijack' && upgraded) await sendRaw(upgraded, answer)
+      else await sendStream(response, answer, signal)
+    } catch (error) {
+      if (signal.aborted) return
+      const { status, message } = dockerErrorOf(error)
+      if (!response.headersSent) return sendWhole(response, { type: 'whole', status, json: { message } }, false)
+      world.logger.warn({}, `${request.method} ${request.url?.split('?')[0]} broke off: ${messageOf(error)}`)
+      response.destroy()
+    } finally {
+      // The rest of a refused body is dropped as it arrives, so that the client gets to read the refusal.
+      request.resume()
+    }
+  }
+
+  async function sendRaw(socket: Socket, { contentType, run }: Answer & { type: 'hijack' }): Promise<void> {
+    socket.setTimeout(0)
+    socket.write(`HTTP/1.1 101 UPGRADED\r\nContent-Type: ${contentType}\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n`)
+    try {
+      await run(socket, socket)
+    } catch (error) {
+      if (!socket.destroyed) world.logger.warn({}, `a raw stream broke off: ${messageOf(error)}`)
+    }
+    finish(socket)
+  }
+
+  server.on('request', (request, response) => void exchange(request, response))
+  server.on('upgrade', (request: IncomingMessage, socket: Socket, head: Buffer) => {
+    socket.allowHalfOpen = true
+    socket.on('error', () => socket.destroy()).setTimeout(stalledMs)
+    socket.on('timeout', () => socket.destroy()).unshift(head)
+    const response = new ServerResponse(request)
+    response.shouldKeepAlive = false
+    response.assignSocket(socket)
+    response.on('finish', () => finish(socket))
+    void exchange(request, response, socket)
+  })
+}
+
+const ended = new Error('the request has ended')
+
+/** Closing with unread input would reset the connection, and the client could lose the end of the output. */
+function finish(socket: Socket): void {
+  socket.setTimeout(stalledMs).end().resume()
+}
+
+function sendWhole(response: ServerResponse, answer: Answer & { type: 'whole' }, hidesValues: boolean): void {
+  const { status, json, text, headers } = answer
+  const body = json === undefined ? text : `${JSON.stringify(json, hidesValues ? withoutValues : undefined)}\n`
+  const type = json === undefined ? 'text/plain; charset=utf-8' : 'application/json'
+  response.statusCode = status
+  for (const [name, value] of Object.entries({ ...(body !== undefined && { 'Content-Type': type }), ...headers }))
+    response.setHeader(name, value)
+  response.setTimeout(stalledMs).end(body)
+}
+
+async function sendStream(
+  response: ServerResponse,
+  answer: Exclude<Answer, { type: 'whole' }>,
+  signal: AbortSignal,
+): Promise<void> {
+  response.setTimeout(0).writeHead(200, { 'Content-Type': answer.contentType }).flushHeaders()
+  if (answer.type === 'hijack') await answer.run(Readable.from([]), response)
+  else for await (const chunk of answer.chunks) if (!response.write(chunk)) await once(response, 'drain', { signal })
+  response.end()
+}

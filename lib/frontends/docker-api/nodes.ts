@@ -1,0 +1,100 @@
+/** `/nodes`. */
+import { isSkeinError } from '../../base/errors.js'
+import { checkLabels } from '../../model/check-node.js'
+import type { Call } from '../../protocol/contract/call.js'
+import type { Node } from '../../protocol/contract/nodes.js'
+import { mapOf, string, struct } from './decode.js'
+import { badRequest, outOfSequence, rpcError } from './errors.js'
+import { dockerNodeOf } from './node-json.js'
+import { type ApiRequest, type ApiWorld, empty, json, type Route, route } from './route.js'
+import { trustOf } from './trust.js'
+import { labelChange, UpdateTurns } from './updates.js'
+
+/** `Name` is ignored: a node keeps the name that it joined with. */
+const nodeSpec = struct({ Name: string, Labels: mapOf(string), Role: string, Availability: string })
+const availabilityCalls = { active: 'activate', pause: 'pause', drain: 'drain' } as const
+
+export function nodeRoutes(world: ApiWorld): readonly Route[] {
+  const { cluster, reads } = world
+  const readTrust = trustOf(world)
+  const turns = new UpdateTurns()
+  const all = async (): Promise<readonly Node[]> => (await reads.get('nodes', () => cluster.nodes.list())).items
+
+  /** Scripts also name a node by its host, which is not always its name. */
+  async function find(ref: string, call: Call): Promise<Node> {
+    try {
+      return await cluster.nodes.get(ref, call)
+    } catch (error) {
+      if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
+      const [first, ...more] = (await all()).filter(({ description }) => description?.hostname === ref)
+      if (more.length > 0) throw badRequest(`node ${ref} is ambiguous (${more.length + 1} matches found)`)
+      if (first === undefined) throw error
+      return first
+    }
+  }
+
+  async function list({ query }: ApiRequest) {
+    const filters = query.filters(['id', 'name', 'label', 'node.label', 'role', 'membership'])
+    for (const role of filters.values('role')) oneOf('role filter', role, ['manager', 'worker'])
+    for (const membership of filters.values('membership')) oneOf('membership filter', membership, ['accepted', 'pending'])
+    const [nodes, trust] = await Promise.all([all(), readTrust()])
+    const found = nodes.filter(
+      ({ id, name, role, labels }) =>
+        filters.prefix('id', id) &&
+        filters.prefix('name', name) &&
+        filters.some('role', (value) => value.toLowerCase() === role) &&
+        filters.some('membership', (value) => value.toLowerCase() === 'accepted') &&
+        filters.labels('node.label', labels) &&
+        filters.labels('label', {}), // the labels of an engine, which skein does not read
+    )
+    return json(found.map((node) => dockerNodeOf(node, trust.ofNode(node))))
+  }
+
+  async function update({ ref, query, body, call }: ApiRequest) {
+    const { Labels = {}, Role = '', Availability = '' } = await body(nodeSpec)
+    const version = query.version('node')
+    const role = oneOf('Role', Role, ['manager', 'worker'])
+    const availability = oneOf('Availability', Availability, ['active', 'pause', 'drain'])
+    checkLabels(Labels)
+    const { id } = await find(ref, call)
+    await turns.take(id, async () => {
+      const node = await cluster.nodes.get(id, call)
+      if (node.version !== version) throw outOfSequence()
+      // The changes that the cluster most often refuses come first, so that a refusal leaves the labels alone.
+      if (role !== (node.becoming ?? node.role)) await cluster.nodes[role === 'manager' ? 'promote' : 'demote'](id, call)
+      if (availability !== node.availability) await cluster.nodes[availabilityCalls[availability]](id, call)
+      await cluster.nodes.label(id, labelChange(node.labels, Labels), call)
+    })
+    return empty()
+  }
+
+  async function remove({ ref, query, call }: ApiRequest) {
+    const { id, role, becoming } = await find(ref, call)
+    // Scripts for Swarm count on `force` never removing a manager that runs.
+    const isManager = (becoming ?? role) === 'manager'
+    await cluster.nodes.remove(id, { ...call, force: query.flag('force') && !isManager }).catch((error: unknown) => {
+      if (!isSkeinError(error, 'ERR_SKEIN_PRECONDITION')) throw error
+      const ofManager = 'is a cluster manager and is a member of the raft cluster. It must be demoted to worker before removal'
+      if (isManager) throw rpcError('FailedPrecondition', `node ${id} ${ofManager}`)
+      if (error.detail.what !== 'node is not down') throw error
+      throw rpcError('FailedPrecondition', `node ${id} is not down and can't be removed`)
+    })
+    return empty()
+  }
+
+  return [
+    route('GET /nodes', list),
+    route('GET /nodes/{id}', async ({ ref, call }) => {
+      const [node, trust] = await Promise.all([find(ref, call), readTrust()])
+      return json(dockerNodeOf(node, trust.ofNode(node)))
+    }),
+    route('POST /nodes/{id}/update', update),
+    route('DELETE /nodes/{id}', remove),
+  ]
+}
+
+function oneOf<const Word extends string>(what: string, given: string, words: readonly Word[]): Word {
+  const word = words.find((each) => each === given.toLowerCase())
+  if (word !== undefined) return word
+  throw badRequest(`invalid ${what}: ${JSON.stringify(given)}`)
+}

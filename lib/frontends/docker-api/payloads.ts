@@ -1,0 +1,132 @@
+/** `/secrets` and `/configs`. */
+
+import { isSkeinError } from '../../base/errors.js'
+import type { PayloadKind } from '../../model/payload.js'
+import type { Call } from '../../protocol/contract/call.js'
+import type { Configs, Secret, Secrets } from '../../protocol/contract/payloads.js'
+import { bytes, mapOf, string, struct } from './decode.js'
+import { notFound, outOfSequence, rpcError, unsupported } from './errors.js'
+import { labelsForData } from './generations.js'
+import { usersIn } from './in-use.js'
+import { metaOf } from './meta.js'
+import { type ApiRequest, type ApiWorld, empty, json, type Route, route } from './route.js'
+import { noteFor, sentIn } from './sent-note.js'
+import { labelChange, UpdateTurns } from './updates.js'
+
+const driver = struct({ Name: string, Options: mapOf(string) })
+const payloadSpec = struct({ Name: string, Labels: mapOf(string), Data: bytes, Driver: driver, Templating: driver })
+
+type Payload = Secret & { readonly data?: Uint8Array }
+
+/** Swarm lists configs with their data, and Ansible compares it. Past this total, a list leaves the data of the rest out. */
+const listedBytesMax = 16 * 1024 ** 2
+const readsAtOnce = 16
+
+export function payloadRoutes(world: ApiWorld): readonly Route[] {
+  return [...routesOf(world, 'secret', world.cluster.secrets), ...routesOf(world, 'config', world.cluster.configs)]
+}
+
+function routesOf({ cluster, rights, logger }: ApiWorld, kind: PayloadKind, payloads: Secrets | Configs): readonly Route[] {
+  const turns = new UpdateTurns()
+
+  /** A viewer may list configs, but not get one, because that returns the data. */
+  async function find(ref: string, call: Call): Promise<Payload> {
+    if (kind === 'secret' || (await rights()).seesValues) return await payloads.get(ref, call)
+    const { items } = await payloads.list({}, call)
+    const found = items.find(({ id, name }) => id === ref || name === ref || (ref.length >= 6 && id.startsWith(ref)))
+    if (found === undefined) throw notFound(kind, ref)
+    return found
+  }
+
+  async function withData(configs: readonly Payload[], call: Call): Promise<readonly Payload[]> {
+    const whole: Payload[] = []
+    for (let size = 0; whole.length < configs.length && size < listedBytesMax; ) {
+      const batch = configs.slice(whole.length, whole.length + readsAtOnce).map((config) =>
+        cluster.configs.get(config.id, call).catch((error: unknown): Payload => {
+          if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return config // removed since the list
+          throw error
+        }),
+      )
+      for (const config of await Promise.all(batch)) {
+        whole.push(config)
+        size += config.data?.length ?? 0
+      }
+    }
+    return [...whole, ...configs.slice(whole.length)]
+  }
+
+  async function list({ query, call }: ApiRequest) {
+    const filters = query.filters(['id', 'name', 'names', 'label'])
+    const found = (await payloads.list({}, call)).items.filter(
+      ({ id, name, labels }) =>
+        filters.prefix('id', id) &&
+        filters.prefix('name', name) &&
+        filters.exact('names', name) &&
+        filters.labels('label', labels),
+    )
+    const hasData = kind === 'config' && (await rights()).seesValues
+    return json((hasData ? await withData(found, call) : found).map(dockerPayloadOf))
+  }
+
+  async function create({ body, call }: ApiRequest) {
+    const { Name: name = '', Labels: labels = {}, Data: data = new Uint8Array(), Driver, Templating } = await body(payloadSpec)
+    if (Driver?.Name) throw unsupported(`the secret driver ${Driver.Name}`, 'store the value itself with `skein secret create`')
+    const isTemplate = Boolean(Templating?.Name)
+    const { id } = await payloads.create({ name, labels, data, ...noteFor(isTemplate ? { Templating } : {}) }, call)
+    const warning = `${kind} ${name}: skein fills in no template, so tasks get the data as it was sent`
+    // Docker's command prints no warning of this answer.
+    if (isTemplate) logger.warn({}, warning)
+    // The engine sends `ID`, and clients that were generated from its definition read `Id`.
+    return json({ ID: id, Id: id, ...(isTemplate && { Warnings: [warning] }) }, 201)
+  }
+
+  async function update({ ref, query, body, call }: ApiRequest) {
+    const { Name, Labels = {}, Data } = await body(payloadSpec)
+    const version = query.version(kind)
+    const first = await payloads.get(ref, call)
+    const { id, name } = first
+    const added = Data?.length ? await labelsForData(cluster, kind, first, Data, call) : {}
+    if (Name !== name || added === undefined) throw rpcError('InvalidArgument', 'only updates to Labels are allowed')
+    await turns.take(id, async () => {
+      const now = await payloads.get(id, call)
+      if (now.version !== version) throw outOfSequence()
+      const labels = labelChange(now.labels, { ...Labels, ...added })
+      // Each `docker stack deploy` sends every secret and config again, and should leave no trace if nothing differs.
+      const isChanged = Object.entries(labels).some(([label, value]) => now.labels[label] !== value)
+      if (isChanged) await payloads.update(id, { labels }, call)
+    })
+    return empty()
+  }
+
+  async function remove({ ref, call }: ApiRequest) {
+    await payloads.remove(ref, call).catch((error: unknown) => {
+      const use = usersIn(error)
+      if (use === undefined) throw error
+      const services = use.users.includes(',') ? 'services' : 'service'
+      throw rpcError('InvalidArgument', `${kind} '${use.name}' is in use by the following ${services}: ${use.users}`)
+    })
+    return empty(204)
+  }
+
+  return [
+    route(`GET /${kind}s`, list),
+    route(`POST /${kind}s/create`, create),
+    route(`GET /${kind}s/{id}`, async ({ ref, call }) => json(dockerPayloadOf(await find(ref, call)))),
+    route(`POST /${kind}s/{id}/update`, update),
+    route(`DELETE /${kind}s/{id}`, remove),
+  ]
+}
+
+function dockerPayloadOf(payload: Payload) {
+  const { name, labels, data } = payload
+  const { Templating } = sentIn(payload, payloadSpec)
+  return {
+    ...metaOf(payload),
+    Spec: {
+      Name: name,
+      Labels: labels,
+      ...(data && { Data: Buffer.from(data).toString('base64') }),
+      ...(Templating && { Templating }),
+    },
+  }
+}

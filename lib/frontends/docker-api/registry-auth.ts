@@ -1,0 +1,44 @@
+/** Swarm keeps the header `X-Registry-Auth` with each service. skein keeps one login for each registry and namespace. */
+import { isOneOf, messageOf } from '../../base/errors.js'
+import { type Credentials, readImage, tokenUser } from '../../model/image.js'
+import { resolveServiceSpec } from '../../model/resolve-service.js'
+import type { ServiceSpec } from '../../model/service.js'
+import { string, struct } from './decode.js'
+import type { ApiRequest, ApiWorld } from './route.js'
+
+const readAuth = struct({ username: string, password: string, identitytoken: string })
+
+/** Stores the request's login for the image's registry. Resolves with a warning if the login is not stored. */
+export async function storeLogin(
+  { cluster }: ApiWorld,
+  { header, call }: ApiRequest,
+  spec: ServiceSpec,
+): Promise<readonly string[]> {
+  const credentials = credentialsIn(header('x-registry-auth'))
+  const registry = readImage(spec.task.image ?? '')?.registry
+  if (credentials === undefined || registry === undefined) return []
+  // A request that is refused must change nothing.
+  resolveServiceSpec(spec)
+  try {
+    const present = (await cluster.registries.list(call)).items.find((login) => login.registry === registry)
+    // A build job's short-lived token must not replace the login on which other services depend.
+    if (present !== undefined && present.username !== credentials.username)
+      return [`the login for ${registry} stays that of ${present.username}; to replace it, run skein registry login ${registry}`]
+    await cluster.registries.login({ registry, ...credentials }, call)
+    return []
+  } catch (error) {
+    if (!isOneOf(error, ['ERR_SKEIN_FORBIDDEN', 'ERR_SKEIN_PRECONDITION'])) throw error
+    return [`the login for ${registry} was not stored: ${messageOf(error)}`]
+  }
+}
+
+/** As the engine does, this takes a malformed header for none. */
+function credentialsIn(header = ''): Credentials | undefined {
+  try {
+    const { username, password, identitytoken } = readAuth(JSON.parse(Buffer.from(header, 'base64url').toString()), '')
+    if (identitytoken) return { username: tokenUser, password: identitytoken }
+    return username && password ? { username, password } : undefined
+  } catch {
+    return undefined
+  }
+}

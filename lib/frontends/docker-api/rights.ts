@@ -1,0 +1,35 @@
+/** What the server's connection may see. The cluster refuses what it may not do. */
+import { isOneOf } from '../../base/errors.js'
+import { hiddenValue, isPrivateLabel } from '../../model/hidden.js'
+import type { Cluster } from '../../protocol/contract/cluster.js'
+
+export interface Rights {
+  /** True for an access key that reaches one namespace. Asking for what it may not have would fill the audit trail. */
+  readonly isConfined: boolean
+  /** False for a viewer, which gets no values of variables and no data of configs. */
+  readonly seesValues: boolean
+}
+
+/** The role of a key never changes, so the first answer is kept. */
+export function rightsOf(cluster: Cluster): () => Promise<Rights> {
+  let known: Rights | undefined
+  return async () => {
+    if (known !== undefined) return known
+    const key = await cluster.access.self().catch((error: unknown) => {
+      // A cluster below level 5 has no access keys.
+      if (isOneOf(error, ['ERR_SKEIN_UNKNOWN_METHOD', 'ERR_SKEIN_PRECONDITION'])) return undefined
+      throw error
+    })
+    known = {
+      isConfined: key?.reach === 'namespace',
+      seesValues: key === undefined || key.role === 'deployer' || key.role === 'admin',
+    }
+    return known
+  }
+}
+
+/** A replacer for `JSON.stringify`. It searches the whole answer, so that no route can hand a viewer a value by mistake. */
+export function withoutValues(name: string, value: unknown): unknown {
+  if (name === 'Env' && Array.isArray(value)) return value.map((pair) => String(pair).replace(/=.*/s, `=${hiddenValue}`))
+  return isPrivateLabel(name) ? hiddenValue : value
+}

@@ -1,0 +1,87 @@
+/** What a noun's file needs to serve its paths: the world, the request, and the kinds of answer. */
+import type { Readable, Writable } from 'node:stream'
+import type { Clock } from '../../base/clock.js'
+import type { Logger } from '../../base/logger.js'
+import type { Cluster } from '../../protocol/contract/cluster.js'
+import type { Reader } from './decode.js'
+import type { Query } from './query.js'
+import type { Rights } from './rights.js'
+import type { SharedReads } from './shared-reads.js'
+import type { TaskAddresses } from './task-addresses.js'
+
+/** What all routes of one server share. */
+export interface ApiWorld {
+  /** Has the rights and the namespace of the server. The object stays the same across restarts of peers. */
+  readonly cluster: Cluster
+  /** The id of the node on whose host the server runs. Undefined on a laptop. */
+  readonly node: string | undefined
+  readonly clock: Clock
+  readonly logger: Logger
+  /** Aborts when the server stops. */
+  readonly stopping: AbortSignal
+  readonly reads: SharedReads
+  readonly addresses: TaskAddresses
+  rights(): Promise<Rights>
+}
+
+export interface ApiRequest {
+  /** The decoded part of the path that stands for `{id}` or `{name}`. Empty if the route has none. */
+  readonly ref: string
+  readonly query: Query
+  /** The minor number of the API version in the path: 41 for `/v1.41/`. Without a prefix, that of the advertised version. */
+  readonly minor: number
+  /** Aborts when the client has gone, the answer has ended, or the server stops. */
+  readonly signal: AbortSignal
+  /** The options for a call of the cluster. */
+  readonly call: { readonly signal: AbortSignal }
+  /** @param name in lower case */
+  header(name: string): string | undefined
+  /** Reads the JSON body. An empty body counts as `{}`. @throws {DockerError} 400, 413 */
+  body<T>(reader: Reader<T>): Promise<T>
+}
+
+export type Answer =
+  | {
+      readonly type: 'whole'
+      readonly status: number
+      readonly json?: unknown
+      readonly text?: string
+      readonly headers?: Readonly<Record<string, string>>
+    }
+  | { readonly type: 'stream'; readonly contentType: string; readonly chunks: AsyncIterable<Uint8Array | string> }
+  | { readonly type: 'hijack'; readonly contentType: string; run(input: Readable, output: Writable): Promise<void> }
+
+export interface Route {
+  /** A method and a path without a version, such as `GET /nodes/{id}`. `{name}` may contain slashes, and `*` is any method. */
+  readonly pattern: string
+  handle(request: ApiRequest): Promise<Answer>
+}
+
+export function route(pattern: string, handle: Route['handle']): Route {
+  return { pattern, handle }
+}
+
+/** The server hides in it what a viewer may not see. */
+export function json(value: unknown, status = 200): Answer {
+  return { type: 'whole', status, json: value }
+}
+
+export function empty(status = 200): Answer {
+  return { type: 'whole', status }
+}
+
+/**
+ * The headers leave at once, and the next chunk is pulled only when the client has taken the last. So check the request before
+ * this answer: an error of `chunks` can only break the connection. `chunks` must end when the request's signal aborts.
+ */
+export function stream(contentType: string, chunks: AsyncIterable<Uint8Array | string>): Answer {
+  return { type: 'stream', contentType, chunks }
+}
+
+/**
+ * Takes over the connection for raw bytes, until `run` resolves. `input` ends when the client closes its half. It is empty for
+ * a client that asked for no upgrade.
+ */
+export function hijack(contentType: string, run: (input: Readable, output: Writable) => Promise<void>): Answer {
+  return { type: 'hijack', contentType, run }
+}

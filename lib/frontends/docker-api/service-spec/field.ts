@@ -1,0 +1,132 @@
+/** One row of the table that translates between Docker's spec and skein's, and the parts from which rows are built. Pure. */
+import type { ServiceSpec } from '../../../model/service.js'
+import { dayMs } from '../../../model/spec-values.js'
+import { invalid } from '../../../model/validate.js'
+import type { DockerSpec } from './shape.js'
+
+/** What a row does with a value that skein cannot honour. Both name the row's field. */
+export interface Objections {
+  warn(words: string): void
+  /** For a value that guards something. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
+  refuse(words: string): never
+}
+
+/** How two values of a list are compared. */
+interface Comparison {
+  /** The order of the list means nothing. The docker command sorts some lists on every update. */
+  readonly isSet?: true
+  /** For a set whose items have several notations. An update keeps the stored notation. */
+  readonly meaningOf?: (item: unknown) => unknown
+}
+
+export interface Lens<Value> extends Comparison {
+  /** The field as Docker's clients see it, judging by skein's spec alone. */
+  show(spec: ServiceSpec): Value | undefined
+  /** Sets what the field stands for, or Swarm's default. Settings that Docker cannot express stay in the spec. */
+  apply(spec: ServiceSpec, sent: Value | undefined, objections: Objections): ServiceSpec
+}
+
+export interface Field extends Lens<unknown> {
+  /** The keys that lead to the field in Docker's spec, joined by dots. */
+  readonly path: string
+}
+
+/** The type at a dotted path, or `never` if there is no such path. */
+export type At<T, Path extends string> = Path extends `${infer Key}.${infer Rest}`
+  ? At<At<T, Key>, Rest>
+  : Path extends keyof T
+    ? NonNullable<T[Path]>
+    : never
+
+export function field<Path extends string>(path: Path, lens: Lens<At<DockerSpec, Path>>): Field {
+  return { path, ...lens }
+}
+
+/** Converts one value. Undefined leaves the field out. */
+export interface Codec<Theirs, Ours> extends Comparison {
+  read(sent: Theirs, objections: Objections): Ours | undefined
+  write(value: Ours): Theirs | undefined
+}
+
+/** A Docker field that stands for the one field of skein at `path`. */
+export function converted<Path extends string, Theirs>(
+  path: Path,
+  { read, write, ...comparison }: Codec<Theirs, At<ServiceSpec, Path>>,
+): Lens<Theirs> {
+  return {
+    show(spec) {
+      const value = valueAt(spec, path) as At<ServiceSpec, Path> | undefined
+      return value === undefined || isEmpty(value) ? undefined : write(value)
+    },
+    apply: (spec, sent, objections) => withValue(spec, path, sent === undefined ? sent : read(sent, objections)),
+    ...comparison,
+  }
+}
+
+/** A field that has the same value on both sides. Zero, false and empty values are the defaults of both. */
+export function same<Path extends string>(path: Path): Lens<At<ServiceSpec, Path>> {
+  const unlessZero = (value: At<ServiceSpec, Path>) => value || undefined
+  return converted(path, { read: unlessZero, write: unlessZero })
+}
+
+export function asSet<Value>(lens: Lens<Value>): Lens<Value> {
+  return { ...lens, isSet: true }
+}
+
+/** A field that skein has no setting for. Only the note keeps it. */
+export function unsupported<Value>(object: (sent: Value, objections: Objections) => void): Lens<Value> {
+  return {
+    show: () => undefined,
+    apply(spec, sent, objections) {
+      if (sent !== undefined) object(sent, objections)
+      return spec
+    },
+  }
+}
+
+export function objectionsTo(path: string, warnings: string[] = []): Objections {
+  return {
+    warn: (words) => void warnings.push(`${path}: ${words}`),
+    refuse(words) {
+      throw invalid(path, words, undefined)
+    },
+  }
+}
+
+export function valueAt(root: unknown, path: string): unknown {
+  return path.split('.').reduce((value, key) => (value as Readonly<Record<string, unknown>> | undefined)?.[key], root)
+}
+
+/** A copy with another value at the path. An empty value removes the key, and every parent that becomes empty. */
+export function withValue<Root extends object>(root: Root, path: string, value: unknown): Root {
+  const [key = '', ...rest] = path.split('.')
+  const { [key]: old, ...others } = root as Readonly<Record<string, object | undefined>>
+  const next = rest.length === 0 ? value : withValue(old ?? {}, rest.join('.'), value)
+  return (next === undefined || isEmpty(next) ? others : { ...root, [key]: next }) as Root
+}
+
+function isEmpty(value: unknown): boolean {
+  return typeof value === 'object' && value !== null && Object.keys(value).length === 0
+}
+
+/** Drops the keys whose value is undefined. */
+export function defined<T extends object>(value: T): { [Key in keyof T]?: Exclude<T[Key], undefined> } {
+  return Object.fromEntries(Object.entries(value).filter(([, each]) => each !== undefined)) as never
+}
+
+export function unlessEmpty<T extends object>(value: T | undefined): T | undefined {
+  return isEmpty(value) ? undefined : value
+}
+
+const nanosPerMs = 1e6
+
+/** Rounds up, because skein takes some zeros for "no limit". */
+export function toMs(nanos: number, objections: Objections, mostMs = dayMs): number {
+  if (nanos < 0) objections.refuse('a duration cannot be negative')
+  if (nanos > mostMs * nanosPerMs) objections.warn(`shortened to ${mostMs / 3_600_000} hours, the most that skein allows`)
+  return Math.min(mostMs, Math.ceil(nanos / nanosPerMs))
+}
+
+export function toNanos(ms: number): number {
+  return ms * nanosPerMs
+}

@@ -1,0 +1,24 @@
+/** `docker stack deploy` drops the keys `network_mode` and `security_opt`. A stack's service keeps what skein has made of them. Pure. */
+import type { ServiceSpec } from '../../../model/service.js'
+import { stackLabel } from '../../../model/stack-label.js'
+import { valueAt, withValue } from './field.js'
+import { noteOf } from './note.js'
+
+export function withIsolationKept(was: ServiceSpec, spec: ServiceSpec, warnings: string[]): ServiceSpec {
+  const stack = spec.labels?.[stackLabel]
+  if (stack === undefined) return spec
+  const { networkMode, securityOptions = [] } = was.task.container ?? {}
+  let kept = spec
+  const keep = (key: string, ...paths: readonly string[]): void => {
+    warnings.push(`${spec.name} keeps its ${key}, which Docker's client does not send; change it with \`skein stack deploy\``)
+    for (const path of paths) kept = withValue(kept, path, valueAt(was, path))
+  }
+  // A file for Swarm can join the network `host`, and leave it again.
+  const hasLeftHost = noteOf(was).sent.TaskTemplate?.Networks?.[0]?.Target === 'host'
+  if (networkMode !== undefined && !hasLeftHost && spec.task.networks?.join() === `${stack}_default`)
+    keep('network_mode', 'task.networks', 'task.container.aliases', 'task.container.networkMode')
+  const left = spec.task.container?.securityOptions ?? []
+  if (left.length < securityOptions.length && left.every((option) => securityOptions.includes(option)))
+    keep('security_opt', 'task.container.securityOptions')
+  return kept
+}

@@ -1,0 +1,70 @@
+/**
+ * skein turns a relative path of a stack file into sent files, a bound directory or a volume. Docker's client sends the same line as
+ * a plain bind of an absolute path. This file recognises such lines, so that the tasks keep their data. Pure.
+ */
+import { posix } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
+import { placeOf } from '../../../model/data-switch.js'
+import type { Mount } from '../../../model/mount.js'
+import type { ServiceSpec } from '../../../model/service.js'
+import { type Objections, withValue } from './field.js'
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC if the update may hide data by accident */
+export function withMountsKept(
+  was: ServiceSpec,
+  spec: ServiceSpec,
+  { isEcho, warn, refuse }: Objections & { readonly isEcho: boolean },
+): ServiceSpec {
+  const [old = [], sent = []] = [was.task.mounts, spec.task.mounts]
+  const hides = (before: Mount, mount: Mount): never =>
+    refuse(
+      `${mount.target} would show ${placeOf(mount)}, and hide what tasks have written to ${placeOf(before)}; make this change with \`skein stack deploy\` or \`skein service update\``,
+    )
+  const unnamed = old.filter((before) => sent.every((mount) => mount.type === 'files' || !hasSameTarget(mount, before)))
+  const next = sent.map((mount) => {
+    if (mount.type === 'files') return mount
+    const before = old.find((each) => hasSameTarget(each, mount))
+    if (before !== undefined && !isEcho && standsFor(before, mount))
+      return withValue(before, 'readOnly', mount.readOnly || undefined)
+    if (before !== undefined && (isCopy(before) || (!isEcho && isOtherCheckout(before, mount)))) return hides(before, mount)
+    const moved = isEcho || before ? undefined : unnamed.find((each) => isCopy(each) && standsFor(each, mount))
+    return moved === undefined ? mount : hides(moved, mount)
+  })
+  for (const mount of isEcho ? [] : next)
+    if (mount.type === 'files')
+      warn(`${mount.target} keeps ${placeOf(mount)}; only \`skein stack deploy\` sends ${mount.source} again, or removes it`)
+  // Another order would replace the tasks.
+  const isSame = next.length === old.length && next.every((mount) => old.some((each) => isDeepStrictEqual(each, mount)))
+  return isSame
+    ? { ...spec, task: { ...spec.task, ...(was.task.mounts && { mounts: old }) } }
+    : withValue(spec, 'task.mounts', next)
+}
+
+/** True if skein may have made `own` of the line that Docker's client sends as `sent`. */
+export function standsFor(own: Mount, sent: Mount): boolean {
+  if (sent.type !== 'bind' || (own.type === 'files' && own.copy === undefined && !sent.readOnly)) return false
+  const tail = tailOf(own)
+  return tail === '' ? hasSameTarget(own, sent) : tail !== undefined && posix.resolve('/', sent.source).endsWith(`/${tail}`)
+}
+
+export function isCopy(mount: Mount): boolean {
+  return mount.type === 'files' && mount.copy !== undefined
+}
+
+export function hasSameTarget(one: Mount, other: Mount): boolean {
+  return posix.resolve('/', one.target) === posix.resolve('/', other.target)
+}
+
+/** The end of the path from which skein has made the mount. A namespace keeps `./a/b` in the volume `STACK_dir.a.b`. */
+function tailOf(mount: Mount): string | undefined {
+  if (mount.type === 'files') return posix.resolve('/', mount.source).slice(1)
+  const folder = mount.type === 'volume' ? /_dir\.(.+)$/.exec(mount.source ?? '')?.[1] : undefined
+  const path = folder?.replace(/\.\.?/g, (dots) => (dots === '.' ? '/' : '.'))
+  return path && posix.resolve('/', path).slice(1)
+}
+
+/** The same relative path gives another absolute path in each checkout. */
+function isOtherCheckout(own: Mount, sent: Mount): boolean {
+  if (own.type !== 'bind' || sent.type !== 'bind' || !own.createSource || own.readOnly || sent.createSource) return false
+  return posix.relative(own.source, sent.source) !== '' && posix.basename(own.source) === posix.basename(sent.source)
+}

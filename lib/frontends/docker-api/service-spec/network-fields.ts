@@ -1,0 +1,79 @@
+/** Translates ports and networks. Networks go by name here; see `references` for their ids. Pure. */
+import type { Port } from '../../../model/port.js'
+import type { ServiceSpec } from '../../../model/service.js'
+import { parsePorts } from '../../../model/short-ports.js'
+import { defined, type Lens, unlessEmpty, withValue } from './field.js'
+import type { DockerPort, DockerTemplate } from './shape.js'
+
+export function showPort({ name, protocol = 'tcp', target, published, mode = 'ingress' }: Port): DockerPort {
+  return defined({ Name: name, Protocol: protocol, TargetPort: target, PublishedPort: published || undefined, PublishMode: mode })
+}
+
+function portsOf({ ports = [] }: ServiceSpec): readonly Port[] {
+  return ports.flatMap((port) => (typeof port === 'object' ? port : parsePorts(port)))
+}
+
+/** A port with neither number only gives a process a free port of its node. Docker has no such port. */
+function isShown({ target, published }: Port): boolean {
+  return target !== undefined || published !== undefined
+}
+
+export const ports: Lens<readonly DockerPort[]> = {
+  isSet: true,
+  show: (spec) => unlessEmpty(portsOf(spec).filter(isShown).map(showPort)),
+  apply(spec, sent = [], { warn }) {
+    const old = portsOf(spec)
+    const next = sent.flatMap(
+      ({ Name, Protocol: protocol = 'tcp', TargetPort: target, PublishedPort, PublishMode: mode }): Port[] => {
+        if (protocol === 'sctp') {
+          warn(`skein carries only TCP and UDP, so port ${target}/sctp is not published`)
+          return []
+        }
+        // Swarm takes any text as a name.
+        const name = /^[A-Za-z0-9][-\w]{0,62}$/.test(Name ?? '') ? Name : undefined
+        const published = PublishedPort ?? (target === undefined ? 0 : undefined)
+        const alike = old.filter((each) => isShown(each) && each.target === target && (each.protocol ?? 'tcp') === protocol)
+        // A port on 127.0.0.1 must not open to everyone because its target has changed.
+        const retargeted = old.find((each) => published && each.published === published && (each.protocol ?? 'tcp') === protocol)
+        const {
+          address = retargeted?.address,
+          balance,
+          proxyProtocol,
+        } = alike.find((each) => each.published === published) ?? alike[0] ?? {}
+        const unusual = { protocol: protocol === 'tcp' ? undefined : protocol, mode: mode === 'host' ? mode : undefined }
+        return [defined({ name, target, published, ...unusual, address, balance, proxyProtocol })]
+      },
+    )
+    return withValue(spec, 'ports', [...next, ...old.filter((port) => !isShown(port))])
+  },
+}
+
+/** Every engine has these networks. skein has a `networkMode` for the first two. */
+export const predefinedNetworks = ['host', 'none', 'bridge']
+
+export const networks: Lens<NonNullable<DockerTemplate['Networks']>> = {
+  isSet: true,
+  show({ task: { networks: names = [], container: { networkMode, aliases = {} } = {} } }) {
+    if (networkMode !== undefined) return [{ Target: networkMode }]
+    const aliasesOn = (name: string) => (Object.hasOwn(aliases, name) ? unlessEmpty(aliases[name]) : undefined)
+    return unlessEmpty(names.map((name) => defined({ Target: name, Aliases: aliasesOn(name) })))
+  },
+  apply(spec, sent = [], { warn, refuse }) {
+    const networkMode = sent.find(({ Target }) => Target === 'host' || Target === 'none')?.Target
+    if (networkMode !== undefined && sent.length > 1) refuse(`a task on the network ${networkMode} can join no other network`)
+    const joined = sent.filter(({ Target = '' }) => !predefinedNetworks.includes(Target))
+    for (const { Target, DriverOpts } of sent) {
+      if (Target === 'bridge') warn("tasks join skein's networks, and not the engine's network bridge")
+      if (DriverOpts !== undefined) warn(`skein ignores the DriverOpts for ${Target}`)
+    }
+    // Aliases on the implicit network `default` are not shown, so they stay while the task names no network.
+    const hidden = spec.task.networks === undefined && sent.length === 0 ? spec.task.container?.aliases : undefined
+    const aliases = hidden ?? Object.fromEntries(joined.flatMap(({ Target, Aliases }) => (Aliases ? [[Target, Aliases]] : [])))
+    const values = {
+      networks: joined.map(({ Target }) => Target),
+      'container.aliases': aliases,
+      'container.networkMode': networkMode,
+    }
+    return Object.entries(values).reduce((next, [path, value]) => withValue(next, `task.${path}`, value), spec)
+  },
+}

@@ -1,0 +1,104 @@
+/** Compares what a service promises before and after a write by one of Docker's clients. Pure. */
+import { parseRule } from '../../../features/stacks/compose/traefik-labels.js'
+import { placeOf } from '../../../model/data-switch.js'
+import { routeKey } from '../../../model/http-route.js'
+import type { ServiceSpec } from '../../../model/service.js'
+import { promisesOf } from '../../../model/spec-promises.js'
+import { invalid } from '../../../model/validate.js'
+import { isCopy, standsFor } from './kept-mounts.js'
+
+/** The loader makes no routes of a rule with more matches. */
+const matchesMax = 1_000
+
+/** What a client that sends a whole spec changes, or fails to change, without seeing it. */
+export function promiseWarnings(was: ServiceSpec, now: ServiceSpec): readonly string[] {
+  if (was.task.mounts === undefined && now.routes === undefined) return []
+  const [before, after] = [promisesOf(was), promisesOf(now)]
+  const ofMounts = before.mounts.flatMap(({ target, data, tie }) => {
+    const next = after.mounts.find((each) => each.target === target)
+    if (next?.data !== data) return `${now.name}: ${target} no longer shows ${data}${next ? `, but ${next.data}` : ''}`
+    return next.tie === tie ? [] : `${now.name}: ${data} at ${target} was ${tie}, and is now ${next.tie}`
+  })
+  if (after.routes.length === 0) return ofMounts
+  const routes = after.routes.map(({ key, guards }) => `${key} (${Object.keys(guards).join(', ') || 'no guard'})`).join(', ')
+  const remedy = "Docker's clients send no x-skein-routes, so change routes and guards with `skein stack deploy`"
+  return [...ofMounts, `${now.name} keeps its routes as they are: ${routes}; ${remedy}`]
+}
+
+/** Names the folders of which other services of the stack write a copy that this service does not see. */
+export function splitFolderWarnings({ name, task }: ServiceSpec, stack: readonly ServiceSpec[]): readonly string[] {
+  const copies = stack.flatMap((other) => (other.name === name ? [] : (other.task.mounts ?? []).filter(isCopy)))
+  return (task.mounts ?? []).flatMap((mount) => {
+    const copy = copies.find((each) => standsFor(each, mount))
+    if (copy === undefined) return []
+    return `${name}: ${mount.target} shows ${placeOf(mount)}, and other services have ${placeOf(copy)}; to share that copy, use \`skein stack deploy\``
+  })
+}
+
+/**
+ * Only the loader of stack files makes routes of Traefik's labels. A changed label would be stored, and have no effect.
+ * @param stack The stack's services. A router may use the middlewares of any of them.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC
+ */
+export function refuseStaleRoutes(was: ServiceSpec, now: ServiceSpec, stack: readonly ServiceSpec[]): void {
+  const changed = changedRouteLabels(was, now)
+  if (changed.length === 0) return
+  for (const routed of [was, ...stack].filter(isRoutedByLabels)) {
+    const used = middlewaresOf(routed, stack)
+    const label = changed.find((name) => routed === was || used.has(/^traefik\.http\.middlewares\.([^.]+)/.exec(name)?.[1] ?? ''))
+    if (label === undefined) continue
+    const words = `skein has made the routes of ${routed.name} from Traefik's labels, and they would not follow the change of ${label}; deploy the file with \`skein stack deploy\``
+    throw invalid('Labels', words, undefined)
+  }
+}
+
+/** In a stack whose labels skein has read, a user expects a route of each new rule too. */
+export function unroutedWarnings(
+  was: ServiceSpec | undefined,
+  now: ServiceSpec,
+  stack: readonly ServiceSpec[],
+): readonly string[] {
+  const rules = changedRouteLabels(was, now).filter((name) => name.endsWith('.rule') && routeLabelsOf(now).has(name))
+  if (rules.length === 0 || !stack.some(isRoutedByLabels)) return []
+  return [`${now.name} gets no route or guard from ${rules.join(', ')}; only \`skein stack deploy\` reads Traefik's labels`]
+}
+
+export function changedRouteLabels(was: ServiceSpec | undefined, now: ServiceSpec): readonly string[] {
+  const [before, after] = [was ? routeLabelsOf(was) : new Map<string, string>(), routeLabelsOf(now)]
+  return [...new Set([...after.keys(), ...before.keys()])].filter((name) => before.get(name) !== after.get(name))
+}
+
+function routeLabelsOf({ labels, task }: ServiceSpec): ReadonlyMap<string, string> {
+  const all = Object.entries({ ...task.container?.labels, ...labels })
+  return new Map(
+    all.flatMap(([name, value]) => (/^traefik\.(?:enable$|http\.)/i.test(name) ? [[name.toLowerCase(), value]] : [])),
+  )
+}
+
+/** False if the labels are only for the user's own Traefik. */
+function isRoutedByLabels(spec: ServiceSpec): boolean {
+  const keys = new Set(spec.routes?.map(routeKey))
+  const bound = (matches: number): void => {
+    if (matches > matchesMax) throw invalid('Labels', `a rule of ${spec.name} has more than ${matchesMax} matches`, undefined)
+  }
+  const rules = keys.size === 0 ? [] : [...routeLabelsOf(spec)].filter(([name]) => name.endsWith('.rule'))
+  return rules.some(([, rule]) => parseRule(rule, bound)?.some((route) => keys.has(routeKey(route))))
+}
+
+/** The names of the middlewares that a service's routers use, also through chains. */
+function middlewaresOf(spec: ServiceSpec, stack: readonly ServiceSpec[]): ReadonlySet<string> {
+  const listed = (specs: readonly ServiceSpec[], prefix: string): readonly string[] =>
+    specs
+      .flatMap((each) => [...routeLabelsOf(each)])
+      .filter(([name]) => name.startsWith(prefix) && /\.middlewares(?:\[\d+\])?$/.test(name))
+      .flatMap(
+        ([, list]) =>
+          list
+            .toLowerCase()
+            .replace(/@\w+/g, '')
+            .match(/[^\s,]+/g) ?? [],
+      )
+  const used = new Set(listed([spec], 'traefik.http.routers.'))
+  for (const name of used) for (const member of listed(stack, `traefik.http.middlewares.${name}.chain.`)) used.add(member)
+  return used
+}

@@ -1,0 +1,115 @@
+/** Translates a service's spec between Docker and skein, by the rows of `fields`. Pure. */
+import { isDeepStrictEqual } from 'node:util'
+import { isSkeinError } from '../../../base/errors.js'
+import { resolveMode } from '../../../model/resolve-mode.js'
+import type { ServiceSpec } from '../../../model/service.js'
+import { specFields } from '../../../model/spec-fields.js'
+import { isCommon } from '../../../model/spec-promises.js'
+import { isOnNodeDisk } from '../../../model/volume.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import { type Field, objectionsTo, toNanos, valueAt, withValue } from './field.js'
+import { fields } from './fields.js'
+import { withIsolationKept } from './kept-isolation.js'
+import { withMountsKept } from './kept-mounts.js'
+import { noteOf, noteText } from './note.js'
+import { defaultPace } from './policy-fields.js'
+import { type DockerSpec, readDockerSpec } from './shape.js'
+
+/** A stored spec, with the count that its autoscaler has chosen. */
+export type Stored = Pick<Service, 'spec' | 'desired'>
+
+/** Shows each field as it was sent, unless skein's spec has since come to mean something else. */
+export function toDocker(stored: Stored): DockerSpec {
+  const spec = withCount(stored)
+  const { sent } = noteOf(spec)
+  const stillHolds = (field: Field): boolean => {
+    try {
+      return means(field, spec, valueAt(sent, field.path))
+    } catch (error) {
+      if (isSkeinError(error, 'ERR_SKEIN_INVALID_SPEC')) return false
+      throw error
+    }
+  }
+  const changed = fields.filter((field) => field.path === 'Mode' || !stillHolds(field))
+  return readDockerSpec(changed.reduce((shown, { path, show }) => withValue(shown, path, show(spec)), sent))
+}
+
+export interface Translation {
+  readonly spec: ServiceSpec
+  /** One line for each thing that skein does differently from Swarm. */
+  readonly warnings: readonly string[]
+}
+
+/**
+ * The spec for a new service, or for an update of `stored`. An update touches only the fields that change their meaning.
+ * @param isEcho The client sends back what it has read. Swarm raises the version even if nothing changes, and such clients wait
+ * for that. A client that sends its own spec again, as `docker stack deploy` does, changes nothing.
+ * @param mustWrite Even such a client's unchanged spec counts as a write.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC for a field that guards something which skein cannot guard
+ */
+export function toSkein(sent: DockerSpec, stored?: Stored, { isEcho = false, mustWrite = false } = {}): Translation {
+  const was = stored && withCount(stored)
+  const warnings: string[] = []
+  let spec: ServiceSpec = was ?? { name: '', task: {} }
+  for (const field of fields) {
+    const value = valueAt(sent, field.path)
+    const next = field.apply(spec, value, objectionsTo(field.path, warnings))
+    // An earlier row may have changed this row's default, as the monitor of updates does for rollbacks.
+    if (was === undefined || !means(field, isEcho ? was : spec, value)) spec = next
+  }
+  if (was !== undefined)
+    spec = withMountsKept(was, spec, { ...objectionsTo('TaskTemplate.ContainerSpec.Mounts', warnings), isEcho })
+  if (was !== undefined && !isEcho) spec = withIsolationKept(was, spec, warnings)
+  warnings.push(...sharedVolumeWarnings(spec))
+  const { echoes } = noteOf(spec)
+  const noted = (count: number): ServiceSpec => ({
+    ...(spec.autoscale === undefined ? spec : withValue(spec, 'mode', undefined)),
+    note: noteText({ sent, echoes: count }),
+  })
+  return { spec: noted((isEcho || mustWrite) && isDeepStrictEqual(noted(echoes), stored?.spec) ? echoes + 1 : echoes), warnings }
+}
+
+function withCount({ spec, desired }: Stored): ServiceSpec {
+  return spec.autoscale === undefined ? spec : { ...spec, mode: { replicas: desired } }
+}
+
+/** True if the spec already is what this value of the field asks for. */
+function means({ path, show, apply, isSet, meaningOf = (item) => item }: Field, spec: ServiceSpec, value: unknown): boolean {
+  const [now, then] = [show(spec), show(apply(spec, value, objectionsTo(path)))]
+  return isDeepStrictEqual(now, then) || (isSet === true && isDeepStrictEqual(sorted(now, meaningOf), sorted(then, meaningOf)))
+}
+
+function sorted(items: unknown, meaningOf: (item: unknown) => unknown): readonly string[] {
+  const withSortedKeys = (_key: string, value: unknown): unknown =>
+    value?.constructor === Object ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))) : value
+  return ((items ?? []) as readonly unknown[]).map((item) => JSON.stringify(meaningOf(item), withSortedKeys)).sort()
+}
+
+/** Swarm gives each node a volume of its own. skein keeps the tasks with their data. */
+function sharedVolumeWarnings({ name, mode, task: { mounts = [] } }: ServiceSpec): readonly string[] {
+  if (resolveMode(mode).replicas < 2) return []
+  return mounts.flatMap((mount) => {
+    if (mount.type !== 'volume' || mount.source === undefined || mount.shared || !isOnNodeDisk(mount)) return []
+    const { source } = mount
+    if (!isCommon(mount)) return []
+    return `the replicas of ${name} share the volume ${source}, so all run on the node that has its data; for a volume each, name it ${source}-{{.Task.Slot}}`
+  })
+}
+
+/** Adds what Swarm adds for `insertDefaults`. */
+export function withDefaults(spec: DockerSpec): DockerSpec {
+  const { TaskTemplate: template = {}, UpdateConfig, RollbackConfig, EndpointSpec = {} } = spec
+  const ContainerSpec = {
+    StopGracePeriod: toNanos(specFields.task.fields.stopGraceMs.default),
+    DNSConfig: {},
+    ...template.ContainerSpec,
+  }
+  const RestartPolicy = { Delay: toNanos(specFields.restart.fields.delayMs.default), ...template.RestartPolicy }
+  return readDockerSpec({
+    ...spec,
+    TaskTemplate: { Resources: {}, Placement: {}, ...template, ContainerSpec, RestartPolicy },
+    UpdateConfig: { ...defaultPace, ...UpdateConfig },
+    RollbackConfig: { ...defaultPace, ...RollbackConfig },
+    EndpointSpec,
+  })
+}

@@ -1,0 +1,91 @@
+/** An export under way: the names that are taken, and what has been written so far. */
+
+import type { ResolvedServiceSpec, ServiceSpec } from '../../model/service.js'
+import type { SpecPromises } from '../../model/spec-promises.js'
+import { isLabelValue, plainName } from '../../runtime/drivers/kubernetes/pod-names.js'
+import type { Texts } from '../../runtime/drivers/kubernetes/pod-types.js'
+import type { ExportInput, ExportNote, Manifest } from './input.js'
+
+const apiVersions = {
+  ConfigMap: 'v1',
+  PersistentVolumeClaim: 'v1',
+  Service: 'v1',
+  Deployment: 'apps/v1',
+  StatefulSet: 'apps/v1',
+  DaemonSet: 'apps/v1',
+  Job: 'batch/v1',
+  CronJob: 'batch/v1',
+  Ingress: 'networking.k8s.io/v1',
+  HorizontalPodAutoscaler: 'autoscaling/v2',
+  PodDisruptionBudget: 'policy/v1',
+} as const
+
+export type Kind = keyof typeof apiVersions
+
+/** One service of the stack. */
+export interface App {
+  /** Its name in Kubernetes. */
+  readonly name: string
+  readonly spec: ServiceSpec
+  readonly resolved: ResolvedServiceSpec
+  readonly promises: SpecPromises
+  /** It runs to its end: it is a job, or a command that is never restarted and serves nothing. */
+  readonly isJob: boolean
+}
+
+export class Draft {
+  readonly input: ExportInput
+  readonly manifests: Manifest[] = []
+  readonly commands: string[] = []
+  readonly #notes = new Map<string, ExportNote>()
+  readonly #taken = new Set<string>()
+
+  constructor(input: ExportInput) {
+    this.input = input
+  }
+
+  get notes(): readonly ExportNote[] {
+    return [...this.#notes.values()]
+  }
+
+  /** A name of the cluster as the stack file has it. */
+  short(name: string): string {
+    const prefix = `${this.input.stack}_`
+    return name.startsWith(prefix) ? name.slice(prefix.length) : name
+  }
+
+  /** Takes the nearest valid name that no other object of this kind has. */
+  take(kind: Kind | 'Secret', wanted: string, charsMax = 63): string {
+    let name = plainName(wanted, charsMax)
+    for (let count = 2; this.isTaken(kind, name); count++) name = `${plainName(wanted, charsMax - `-${count}`.length)}-${count}`
+    this.#taken.add(`${kind}/${name}`)
+    return name
+  }
+
+  isTaken(kind: Kind | 'Secret', name: string): boolean {
+    return this.#taken.has(`${kind}/${name}`)
+  }
+
+  /** The labels of the objects of one service, or without a name those of the whole stack. They also select pods. */
+  labels(name?: string): Texts {
+    const { stack } = this.input
+    return {
+      ...(name !== undefined && { 'app.kubernetes.io/name': name }),
+      'app.kubernetes.io/part-of': isLabelValue(stack) ? stack : plainName(stack),
+    }
+  }
+
+  add(
+    kind: Kind,
+    head: { name: string; of?: string; annotations?: Texts | undefined; comment?: string | undefined },
+    body: object,
+  ): void {
+    const { name, of, annotations, comment } = head
+    const metadata = { name, labels: this.labels(of), annotations }
+    this.manifests.push({ object: { apiVersion: apiVersions[kind], kind, metadata, ...body }, comment })
+  }
+
+  note({ spec }: Pick<App, 'spec'>, path: string, why: string): undefined {
+    this.#notes.set(`${spec.name} ${path} ${why}`, { service: spec.name, path, why })
+  }
+}

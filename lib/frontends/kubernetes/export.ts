@@ -1,0 +1,113 @@
+/** Exports a stack, service by service. */
+
+import { SkeinError } from '../../base/errors.js'
+import { isContainer } from '../../model/driver-abilities.js'
+import { variableOf } from '../../model/port.js'
+import { withPorts } from '../../model/resolve-ports.js'
+import { resolveServiceSpec } from '../../model/resolve-service.js'
+import type { ResolvedServiceSpec, ServiceSpec } from '../../model/service.js'
+import { promisesOf } from '../../model/spec-promises.js'
+import { withServiceFacts } from '../../model/task-templates.js'
+import { podGapsOf } from '../../runtime/drivers/kubernetes/pod-gaps.js'
+import { plainName } from '../../runtime/drivers/kubernetes/pod-names.js'
+import { addAutoscaler, addBudget } from './autoscale.js'
+import { type App, Draft } from './draft.js'
+import { specGapsOf } from './fates.js'
+import { imagesOf } from './images.js'
+import { addIngress } from './ingress.js'
+import type { ExportInput, StackExport } from './input.js'
+import { addPreDeploy } from './jobs.js'
+import { Payloads } from './payloads.js'
+import { Services } from './services.js'
+import { Storage } from './storage.js'
+import { addWorkload } from './workload.js'
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION if an image needs a registry, ERR_SKEIN_INVALID_STACK if no service has an image,
+ * or if a command holds a secret */
+export function exportStack(input: ExportInput): StackExport {
+  const draft = new Draft(input)
+  const apps = appsOf(draft)
+  const payloads = new Payloads(draft)
+  const storage = new Storage(draft, apps, payloads)
+  const services = new Services(draft, apps)
+  const parts = {
+    draft,
+    payloads,
+    storage,
+    images: imagesOf(draft, apps),
+    apps: new Map(apps.map((app) => [app.spec.name, app])),
+  }
+  for (const app of apps) {
+    for (const { path, why } of [...podGapsOf(app.resolved.task), ...specGapsOf(app.spec)]) draft.note(app, path, why)
+    refuseSecrets(draft, app)
+    addPreDeploy(parts, app)
+    const workload = addWorkload(parts, app, () => services.headlessName(app))
+    services.add(app)
+    addIngress(draft, app, apps, payloads)
+    addAutoscaler(draft, app, workload)
+    addBudget(draft, app)
+  }
+  return { stack: input.stack, manifests: draft.manifests, commands: draft.commands, notes: draft.notes }
+}
+
+/** A variable or a file can move to a Secret. A command or a label cannot, and would publish the value. */
+function refuseSecrets({ input }: Draft, { spec }: App): void {
+  const { command, container, health, ready } = spec.task
+  const texts = {
+    command: [...(command ?? []), ...(container?.entrypoint ?? [])],
+    'health check': [...(health?.command ?? []), ...(ready?.command ?? [])],
+    'pre-deploy command': spec.preDeploy?.command ?? [],
+    label: [...Object.values(spec.labels ?? {}), ...Object.values(container?.labels ?? {})],
+  }
+  // A whole word that equals a secret, such as a user name, may be a coincidence. The prefix leaves only long values to match.
+  const [place] = Object.entries(texts).find(([, words]) => words.some((word) => input.holdsSecret?.(`: ${word}`))) ?? []
+  if (place === undefined) return
+  const words = `a ${place} of ${spec.name} holds the value of a secret, which would stand in the manifests; pass it in a variable or a file`
+  throw new SkeinError('ERR_SKEIN_INVALID_STACK', words, { file: input.stack })
+}
+
+function appsOf(draft: Draft): readonly App[] {
+  const { stack, services, exposed } = draft.input
+  const specs = services.filter(
+    (spec) =>
+      isContainer(spec.task) ||
+      draft.note({ spec }, '', 'left out, because a pod needs an image; give the service `image` or `build`'),
+  )
+  if (specs.length === 0) {
+    const words = `no service of ${stack} has an image, and Kubernetes runs only containers; give the services \`image\` or \`build\``
+    throw new SkeinError('ERR_SKEIN_INVALID_STACK', words, { file: stack })
+  }
+  // A name that is valid as it is must not go to a service that is renamed.
+  const isValid = ({ name }: ServiceSpec) => Number(plainName(draft.short(name)) === draft.short(name))
+  const names = new Map(
+    specs.toSorted((a, b) => isValid(b) - isValid(a)).map((spec) => [spec, draft.take('Service', draft.short(spec.name))]),
+  )
+  return specs.map((spec) => {
+    const resolved = withTargets(resolveServiceSpec(spec).resolved)
+    const { mode, restart, ports, task } = resolved
+    const serves = ports ?? task.health ?? task.ready ?? spec.autoscale ?? exposed?.get(spec.name)?.[0]
+    const isJob = mode.job !== undefined || (restart.when === 'none' && !mode.isGlobal && serves === undefined)
+    return {
+      name: names.get(spec) as string,
+      spec,
+      resolved: { ...resolved, task: withServiceFacts(resolved) },
+      promises: promisesOf(spec),
+      isJob,
+    }
+  })
+}
+
+/** A node gives a free port to a task whose port has no `target`. A pod has all ports to itself, so a fixed one will do. */
+function withTargets(spec: ResolvedServiceSpec): ResolvedServiceSpec {
+  if (spec.ports === undefined) return spec
+  const taken = new Set(spec.ports.map(({ target }) => target))
+  const chosen: Record<string, string> = {}
+  let next = 8080
+  const ports = spec.ports.map((port) => {
+    if (port.target !== undefined) return port
+    while (taken.has(next)) next++
+    chosen[variableOf(port)] ??= String(next++)
+    return { ...port, target: Number(chosen[variableOf(port)]) }
+  })
+  return withPorts({ ...spec, task: { ...spec.task, env: { ...spec.task.env, ...chosen } } }, ports)
+}

@@ -1,0 +1,88 @@
+/** Completes the pod of the shared mapping with mounts, probes and placement. */
+
+import { posix } from 'node:path'
+import { podSpecOf } from '../../runtime/drivers/kubernetes/pod.js'
+import { unlessEmpty } from '../../runtime/drivers/kubernetes/pod-names.js'
+import type { App, Draft } from './draft.js'
+import { annotationsFrom } from './labels.js'
+import { claimAccessOf, initContainersOf } from './ownership.js'
+import type { Payloads } from './payloads.js'
+import { placementOf } from './placement.js'
+import { probesOf } from './probes.js'
+import type { Storage } from './storage.js'
+import { variablesOf } from './variables.js'
+
+/** What all services of an export share. */
+export interface Parts {
+  readonly draft: Draft
+  readonly payloads: Payloads
+  readonly storage: Storage
+  /** The names that built images have in the registry. */
+  readonly images: ReadonlyMap<string, string>
+  /** By their names in skein. */
+  readonly apps: ReadonlyMap<string, App>
+}
+
+export interface PodTemplate {
+  readonly template: object
+  readonly claimTemplates: readonly object[]
+}
+
+/** @param owner The service whose mounts the pod gets. It differs from `app` for a pre-deploy command. */
+export function podTemplateOf(parts: Parts, app: App, restartPolicy?: string, owner = app): PodTemplate {
+  const { draft, payloads, storage, images, apps } = parts
+  const { task } = app.resolved
+  const {
+    containers,
+    volumes = [],
+    securityContext,
+    ...settings
+  } = podSpecOf(task, {
+    name: app.name,
+    placeOf: (kind, { id, target }) => payloads.placeOf(app, kind, id, target),
+  })
+  const [{ name, image = '', command, args, workingDir, env, volumeMounts = [], ...rest }] = containers
+  const mounted = storage.mountsOf(
+    owner,
+    volumes.map((volume) => volume.name),
+  )
+  const allVolumes = [...volumes, ...mounted.volumes]
+  const group = storage.groupOf(owner)
+  const beside = group === undefined ? undefined : { ...draft.labels(), 'claim-group': group }
+  const checksum = payloads.checksum(
+    allVolumes.flatMap(({ configMap }) => (configMap as { name: string } | undefined)?.name ?? []),
+  )
+  const container = {
+    name,
+    image: images.get(image) ?? image,
+    command,
+    args,
+    workingDir,
+    env: unlessEmpty(variablesOf(draft, payloads, app, env)),
+    ...rest,
+    // Kubernetes refuses two mounts at one path.
+    volumeMounts: unlessEmpty([
+      ...new Map([...mounted.mounts, ...volumeMounts].map((each) => [posix.resolve(each.mountPath), each])).values(),
+    ]),
+    ...probesOf(draft, app),
+  }
+  const template = {
+    metadata: {
+      labels: { ...draft.labels(app.name), ...beside },
+      annotations: unlessEmpty({
+        ...annotationsFrom(draft, app, task.container?.labels, 'task.container.labels'),
+        'checksum/config': checksum,
+      }),
+    },
+    spec: {
+      restartPolicy,
+      initContainers: initContainersOf(draft, app, mounted.folders, container),
+      containers: [container],
+      volumes: unlessEmpty(allVolumes),
+      ...settings,
+      securityContext: { ...securityContext, ...claimAccessOf(draft, app, mounted.folders) },
+      ...placementOf(draft, app, apps, beside),
+    },
+  }
+  return { template, claimTemplates: mounted.templates }
+}

@@ -1,0 +1,40 @@
+/** Translates health and ready checks to probes. */
+
+import { type HealthCheck, healthTimes, readyDefaults, startAllowanceMs } from '../../model/health.js'
+import { literal, seconds } from '../../runtime/drivers/kubernetes/pod-names.js'
+import type { App, Draft } from './draft.js'
+
+export function probesOf(draft: Draft, app: App): object {
+  const { health = { disabled: true }, ready } = app.resolved.task
+  const readinessProbe = ready && { ...actionOf(app, ready), ...timesOf({ ...readyDefaults, ...ready }) }
+  if (health.disabled) return { readinessProbe }
+  const action = actionOf(app, health)
+  if (action === undefined) {
+    draft.note(app, 'task.health', "Kubernetes ignores the image's HEALTHCHECK; write its command under `test`")
+    return { readinessProbe }
+  }
+  const times = healthTimes(health)
+  const periodSeconds = seconds(times.startIntervalMs)
+  const steady = { ...action, ...timesOf(times) }
+  return {
+    startupProbe: {
+      ...steady,
+      periodSeconds,
+      failureThreshold: Math.min(Math.ceil(seconds(startAllowanceMs(times)) / periodSeconds), 2 ** 31 - 1),
+    },
+    livenessProbe: steady,
+    readinessProbe: readinessProbe ?? (app.isJob ? undefined : steady),
+  }
+}
+
+function timesOf({ intervalMs, timeoutMs, retries }: { intervalMs: number; timeoutMs: number; retries: number }): object {
+  return { periodSeconds: seconds(intervalMs), timeoutSeconds: seconds(timeoutMs), failureThreshold: retries }
+}
+
+function actionOf({ resolved }: App, { command, http, tcp }: HealthCheck): object | undefined {
+  if (command !== undefined) return { exec: { command: command.map(literal) } }
+  const given = (http ?? tcp)?.port
+  const listed = resolved.ports?.find(({ name, protocol }) => protocol === 'tcp' && (given === undefined || name === given))
+  const port = typeof given === 'number' ? given : listed?.target
+  return http ? { httpGet: { path: http.path, port } } : tcp && { tcpSocket: { port } }
+}

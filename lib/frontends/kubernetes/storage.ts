@@ -1,0 +1,267 @@
+/** Translates mounts to volumes and claims. One volume or folder of the stack stays one claim, however many services mount it. */
+
+import { posix } from 'node:path'
+import type { BindMount, FilesMount, Mount } from '../../model/mount.js'
+import { hasTemplate, replaceTemplates } from '../../model/task-templates.js'
+import { bytesQuantity, plainName } from '../../runtime/drivers/kubernetes/pod-names.js'
+import type { Volume, VolumeMount } from '../../runtime/drivers/kubernetes/pod-types.js'
+import type { App, Draft } from './draft.js'
+import { annotationsFrom } from './labels.js'
+import type { Payloads } from './payloads.js'
+
+/** A stack states no size. */
+const claimSize = '1Gi'
+/** The root of a new disk has `lost+found`, and databases refuse a directory that is not empty. */
+const claimFolder = 'data'
+
+export interface Mounted {
+  readonly volumes: Volume[]
+  readonly mounts: VolumeMount[]
+  /** The `volumeClaimTemplates` of a StatefulSet. */
+  readonly templates: object[]
+  readonly folders: DataFolder[]
+}
+
+/** A mounted folder that starts empty, and that Kubernetes creates for root. */
+export interface DataFolder {
+  /** The mount's path in the spec. */
+  readonly at: string
+  readonly mount: VolumeMount
+  readonly isClaim: boolean
+  readonly users: ReadonlySet<App>
+  /** The users that write this very folder. A claim may hold several folders. */
+  readonly writers: readonly App[]
+}
+
+/** Data that outlives pods. */
+interface Store {
+  readonly source: string
+  readonly users: Set<App>
+  isShared: boolean
+  /** All replicas of a service see the same data. */
+  readonly isCommon: boolean
+  claim?: string
+}
+
+export class Storage {
+  readonly #draft: Draft
+  readonly #payloads: Payloads
+  readonly #stores = new Map<string, Store>()
+  /** The stack's folders that some task writes. */
+  readonly #written = new Set<string>()
+  /** Services that are linked by claims which only one node can mount. */
+  readonly #groups = new Map<App, { readonly name: string; readonly members: App[] }>()
+
+  constructor(draft: Draft, apps: readonly App[], payloads: Payloads) {
+    this.#draft = draft
+    this.#payloads = payloads
+    const uses = apps.flatMap((app) =>
+      (app.resolved.task.mounts ?? []).map((mount, at) => ({ app, mount, promise: app.promises.mounts[at] })),
+    )
+    for (const { mount } of uses) {
+      const isFolder = (mount.type === 'files' || this.#isLocal(mount)) && !this.#isFile(mount)
+      if (isFolder && !mount.readOnly) this.#written.add(mount.source)
+    }
+    for (const { app, mount, promise } of uses) {
+      const source = this.#storeOf(mount)
+      if (source === undefined) continue
+      const store = this.#stores.get(source) ?? {
+        source,
+        users: new Set(),
+        isShared: false,
+        isCommon: promise?.isCommon === true,
+      }
+      this.#stores.set(source, store)
+      store.users.add(app)
+      store.isShared ||= promise?.tie === 'shared'
+    }
+    for (const store of this.#stores.values()) if (!store.isShared && !isForEachPod(store)) this.#join(store)
+  }
+
+  /** The name of the group of pods that must run on one node with this service's pods. */
+  groupOf(app: App): string | undefined {
+    return this.#groups.get(app)?.name
+  }
+
+  /** True if each pod of the service has a claim of its own. */
+  hasTemplates(app: App): boolean {
+    return (app.resolved.task.mounts ?? []).some((mount) => {
+      const store = this.#stores.get(this.#storeOf(mount) ?? '')
+      return store !== undefined && isForEachPod(store)
+    })
+  }
+
+  /** @param taken The names of the pod's other volumes. */
+  mountsOf(app: App, taken: readonly string[]): Mounted {
+    const mounted: Mounted = { volumes: [], mounts: [], templates: [], folders: [] }
+    const names = new Map<string, string>(taken.map((name) => [name, '']))
+    for (const [index, mount] of (app.resolved.task.mounts ?? []).entries()) {
+      const at = `task.mounts[${index}]`
+      const { wanted, source, template, ...settings } = this.#volumeOf(app, mount, at)
+      const identity = mount.type === 'tmpfs' || mount.source === undefined ? at : JSON.stringify([wanted, source])
+      const near = plainName(wanted, 58)
+      const name = (names.get(near) ?? identity) === identity ? near : `${near}-${index}`
+      if (!names.has(name) && template !== undefined)
+        mounted.templates.push({ metadata: { name, ...template.metadata }, spec: template.spec })
+      else if (!names.has(name)) mounted.volumes.push({ name, ...source })
+      names.set(name, identity)
+      const made = { name, mountPath: mount.target, readOnly: mount.readOnly || undefined, ...settings }
+      mounted.mounts.push(made)
+      const users = this.#stores.get(this.#storeOf(mount) ?? '')?.users
+      const writers = [...(users ?? [])].filter((user) => writes(user, app.promises.mounts[index]?.data))
+      if (users !== undefined) mounted.folders.push({ at, mount: made, isClaim: !('hostPath' in source), users, writers })
+      if (hasTemplate(mount.target) || (mount.type === 'bind' && hasTemplate(mount.source)))
+        this.#draft.note(app, at, 'Kubernetes fills in no template in a path')
+    }
+    return mounted
+  }
+
+  #volumeOf(app: App, mount: Mount, at: string): Translated {
+    if (mount.type === 'tmpfs') {
+      const sizeLimit = mount.sizeBytes && bytesQuantity(mount.sizeBytes)
+      return { wanted: mount.target, source: { emptyDir: { medium: 'Memory', sizeLimit } } }
+    }
+    const store = this.#stores.get(this.#storeOf(mount) ?? '')
+    if (store !== undefined) return this.#claimed(app, mount, store, at)
+    if (mount.type === 'files') {
+      const { name, source, key } = this.#payloads.sent(app, at, mount.source, this.#isFile(mount))
+      return { wanted: name, source, subPath: key, readOnly: true }
+    }
+    if (mount.type !== 'bind') return { wanted: mount.target, source: { emptyDir: {} } }
+    const { shown, files } = this.#draft.input.paths?.get(mount.source) ?? {}
+    if (shown === undefined || files === undefined) return this.#onNode(app, mount, at)
+    const { name, source, key } = this.#payloads.folder(app, at, shown, files)
+    if (!mount.readOnly) this.#draft.note(app, at, `${shown} is mounted read-only, from ${name}`)
+    return { wanted: name, source, subPath: key, readOnly: true }
+  }
+
+  #onNode(app: App, { source: path, createSource, readOnly, propagation = 'private' }: BindMount, at: string): Translated {
+    const isSocket = path.endsWith('.sock')
+    const why = path.endsWith('docker.sock')
+      ? "Kubernetes' nodes seldom run Docker, and Docker does not know their pods"
+      : `${path} is a hostPath: each node has its own, and a pod may move to another node; keep data in a claim`
+    this.#draft.note(app, at, why)
+    const isShared = propagation.endsWith('shared')
+    const isPrivileged = app.resolved.task.container?.privileged === true
+    if (isShared && !isPrivileged) this.#draft.note(app, at, 'only a privileged container passes its mounts to the node')
+    // The path may be a file, which `DirectoryOrCreate` would refuse.
+    const type = createSource && !readOnly && !isSocket && !/\.\w+$|^\/(?:etc|dev)\//.test(path) ? 'DirectoryOrCreate' : undefined
+    return {
+      wanted: `host-${posix.basename(path)}`,
+      source: { hostPath: { path: posix.normalize(path), type } },
+      mountPropagation: propagation.endsWith('private')
+        ? undefined
+        : isShared && isPrivileged
+          ? 'Bidirectional'
+          : 'HostToContainer',
+    }
+  }
+
+  #claimed(app: App, mount: Exclude<Mount, { type: 'tmpfs' }>, store: Store, at: string): Translated {
+    const draft = this.#draft
+    const isVolume = mount.type === 'volume'
+    const wanted = plainName(
+      replaceTemplates(isVolume ? draft.short(store.source) : `${[...store.users][0]?.name}-${posix.basename(store.source)}`, ''),
+    )
+    const subPath = posix.join(claimFolder, isVolume ? '' : posix.relative(store.source, mount.source))
+    if (app.resolved.mode.isGlobal && !store.isShared) {
+      const path = posix.join('/var/lib', plainName(draft.input.stack), wanted, subPath)
+      draft.note(app, at, `the pods of a DaemonSet cannot each have a claim, so they use ${path} on each node; it starts empty`)
+      const others = [...store.users].flatMap(({ name, resolved }) => (resolved.mode.isGlobal ? [] : name)).join(', ')
+      if (others !== '') draft.note(app, at, `the data is no longer shared with ${others}; x-skein-shared gives all one claim`)
+      return { wanted, source: { hostPath: { path, type: 'DirectoryOrCreate' } } }
+    }
+    const annotations = isVolume ? annotationsFrom(draft, app, mount.labels, at) : undefined
+    const spec = {
+      accessModes: [store.isShared ? 'ReadWriteMany' : 'ReadWriteOnce'],
+      resources: { requests: { storage: claimSize } },
+    }
+    const empty = `of ${claimSize} that starts empty, without the ${isVolume ? "image's files and the volume's data" : "folder's files"}`
+    if (!isVolume && !mount.readOnly && this.#filesOf(mount) !== undefined)
+      draft.note(app, at, 'if the pods only read this folder, add :ro, and its files travel in a ConfigMap')
+    if (isForEachPod(store)) {
+      draft.note(app, at, `each pod gets a claim ${empty}; check the size, and copy the data`)
+      return { wanted, source: {}, subPath, template: { metadata: { annotations }, spec } }
+    }
+    if (store.claim === undefined) {
+      store.claim = draft.take('PersistentVolumeClaim', wanted)
+      draft.add('PersistentVolumeClaim', { name: store.claim, annotations }, { spec })
+      const needs = store.isShared ? 'its StorageClass must offer ReadWriteMany' : 'its pods are kept on one node'
+      draft.note(app, at, `${store.claim} is a claim ${empty}; ${needs}; check the size, and copy the data`)
+    }
+    if (fitsStatefulSet(store)) draft.note(app, at, carryOverWords(app, wanted, store.claim))
+    if (!store.isCommon) draft.note(app, at, `the template is not filled in, so all pods share ${store.claim}`)
+    return { wanted: store.claim, source: { persistentVolumeClaim: { claimName: store.claim } }, subPath }
+  }
+
+  /** The volume's name, or the outermost written folder that holds the mount. Undefined if the mount needs no claim. */
+  #storeOf(mount: Mount): string | undefined {
+    if (mount.type === 'tmpfs') return undefined
+    if (mount.type === 'volume') return mount.source
+    if (mount.type === 'bind' && !this.#isLocal(mount)) return undefined
+    // A file must not become a folder of an empty claim.
+    if (this.#isFile(mount)) return undefined
+    let outermost: string | undefined
+    for (let path = mount.source; path !== posix.dirname(path); path = posix.dirname(path))
+      if (this.#written.has(path)) outermost = path
+    const hasFiles = mount.type === 'files' ? mount.digest !== undefined : this.#filesOf(mount) !== undefined
+    return outermost ?? (hasFiles ? undefined : mount.source)
+  }
+
+  /** The spec of a sent path does not say whether it is a file, so its name decides. */
+  #isFile(mount: BindMount | FilesMount): boolean {
+    if (mount.type === 'bind') return this.#filesOf(mount)?.[0]?.path === ''
+    return mount.digest !== undefined && /(?:\.(?!d$)[a-z]\w*|[a-z]file)$/i.test(mount.source)
+  }
+
+  #isLocal(mount: Mount): mount is BindMount {
+    return mount.type === 'bind' && this.#draft.input.paths?.has(mount.source) === true
+  }
+
+  #filesOf({ source }: { readonly source: string }) {
+    return this.#draft.input.paths?.get(source)?.files
+  }
+
+  #join({ users }: Store): void {
+    const apps = [...users].filter(({ resolved }) => !resolved.mode.isGlobal)
+    const [first] = apps
+    if (first === undefined) return
+    const group = this.#groups.get(first) ?? { name: first.name, members: [] }
+    for (const app of apps.flatMap((each) =>
+      this.#groups.get(each) === group ? [] : (this.#groups.get(each)?.members ?? each),
+    )) {
+      this.#groups.set(app, group)
+      group.members.push(app)
+    }
+  }
+}
+
+interface Translated extends Omit<VolumeMount, 'name' | 'mountPath'> {
+  /** What the pod's volume should be called. */
+  readonly wanted: string
+  readonly source: object
+  readonly template?: { readonly metadata: object; readonly spec: object }
+}
+
+function writes({ promises }: App, data: string | undefined): boolean {
+  return promises.mounts.some((mount) => mount.isWritten && mount.data === data)
+}
+
+/** Replicas that share their data need one claim. */
+function isForEachPod(store: Store): boolean {
+  const isAlone = ({ spec, resolved }: App): boolean => (spec.autoscale?.max ?? resolved.mode.replicas) <= 1
+  return fitsStatefulSet(store) && (!store.isCommon || [...store.users].every(isAlone))
+}
+
+function carryOverWords({ name }: App, volume: string, claim: string): string {
+  const earlier = `an export of one replica, or by skein 0.5.0, gave each pod a claim ${volume}-${name}-N`
+  const steps = `save it with kubectl cp, run kubectl delete statefulset ${name}, apply, and copy it into a new pod`
+  return `the replicas share the claim ${claim}; ${earlier}; to carry that data over, ${steps}`
+}
+
+/** Only a StatefulSet gives each pod a claim. A pre-deploy Job could not mount such a claim. */
+function fitsStatefulSet({ source, users, isShared }: Store): boolean {
+  const [app] = users
+  if (app === undefined || users.size > 1 || app.isJob || app.resolved.mode.isGlobal) return false
+  return app.spec.preDeploy === undefined && (hasTemplate(source) || !isShared)
+}

@@ -1,0 +1,89 @@
+import type { Random } from '../../base/random.js'
+import type { Runtime } from './globals.js'
+import { limits } from './limits.js'
+import type { Finding } from './report.js'
+
+/** The methods of Node's timers that code commonly calls. */
+interface Timer {
+  dueMs: number
+  readonly callback: () => void
+  readonly everyMs: number | undefined
+  ref(): Timer
+  unref(): Timer
+  refresh(): Timer
+}
+
+export interface LifeOptions {
+  readonly nowMs: number
+  readonly random: Random
+  readonly print: (values: readonly unknown[]) => void
+  readonly refuse: (finding: Finding) => never
+}
+
+/** One server from a start to a crash. Its clock moves only when the schedule says so. */
+export class Life implements Runtime {
+  nowMs: number
+  /** The student's object. */
+  raft: object = {}
+  /** After a crash within a call, the rest of that call runs without effect. */
+  isDead = false
+  hasMadePromise = false
+  readonly random: Random
+  readonly print: LifeOptions['print']
+  readonly refuse: LifeOptions['refuse']
+  /** Sorted by `dueMs`, and then by creation. */
+  readonly #timers: Timer[] = []
+
+  constructor({ nowMs, random, print, refuse }: LifeOptions) {
+    this.nowMs = nowMs
+    this.random = random
+    this.print = print
+    this.refuse = refuse
+  }
+
+  get nextDueMs(): number {
+    return this.#timers[0]?.dueMs ?? Number.POSITIVE_INFINITY
+  }
+
+  /** Moves the clock to the next timer, and returns its callback. There must be a timer. */
+  takeTimer(): () => void {
+    const timer = this.#timers.shift() as Timer
+    this.nowMs = timer.dueMs
+    if (timer.everyMs !== undefined) this.#arm(timer, timer.everyMs)
+    return timer.callback
+  }
+
+  setTimer(callback: () => void, delay: unknown, kind: 'once' | 'repeating'): Timer {
+    if (this.#timers.length >= limits.timers)
+      this.refuse({ property: 'flood', message: `has more than ${limits.timers} timers. Clear a timer before you replace it` })
+    // As in Node, a delay that is too small or no number is 1 ms.
+    const delayMs = Number(delay) >= 1 ? Math.trunc(Number(delay)) : 1
+    const timer: Timer = {
+      dueMs: 0,
+      callback,
+      everyMs: kind === 'repeating' ? delayMs : undefined,
+      ref: () => timer,
+      unref: () => timer,
+      refresh: () => {
+        this.clearTimer(timer)
+        return this.#arm(timer, delayMs)
+      },
+    }
+    return this.#arm(timer, delayMs)
+  }
+
+  clearTimer(timer: unknown): void {
+    const at = this.#timers.indexOf(timer as Timer)
+    if (at >= 0) this.#timers.splice(at, 1)
+  }
+
+  madePromise(): void {
+    this.hasMadePromise = true
+  }
+
+  #arm(timer: Timer, delayMs: number): Timer {
+    timer.dueMs = this.nowMs + delayMs
+    this.#timers.splice(this.#timers.findLastIndex(({ dueMs }) => dueMs <= timer.dueMs) + 1, 0, timer)
+    return timer
+  }
+}

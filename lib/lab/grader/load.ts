@@ -1,0 +1,69 @@
+import { spawnSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { basename } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { decodeText } from '../../base/decode-text.js'
+import { seededRandom } from '../../base/random.js'
+import type { Runtime } from './globals.js'
+import { limits } from './limits.js'
+import type { Finding } from './report.js'
+import { showError } from './show.js'
+import type { Subject } from './subject.js'
+
+/** The globals at the top level of the student's file: a clock that stands still, no timers, and no output. */
+export class TopLevel implements Runtime {
+  readonly nowMs = 0
+  readonly random = seededRandom(0)
+  refusal: Finding | undefined
+  #prints = 0
+
+  setTimer(): void {}
+
+  clearTimer(): void {}
+
+  madePromise(): void {}
+
+  print(): void {
+    if (++this.#prints > limits.printsPerCall)
+      this.refuse({ property: 'flood', message: `prints more than ${limits.printsPerCall} lines at once` })
+  }
+
+  refuse({ property, message }: Finding): never {
+    this.refusal ??= { property, message: `the top level of the file ${message}` }
+    throw new Error(message)
+  }
+}
+
+/** Imports the student's file, whose path has no symbolic links. */
+export async function load(path: string): Promise<Subject | Finding> {
+  const source = pathToFileURL(path).href
+  let exported: { readonly Raft?: unknown; readonly default?: { readonly Raft?: unknown } }
+  try {
+    exported = await import(source).catch((error: unknown) => importAsModule(path, source, error))
+  } catch (error) {
+    const line = error instanceof SyntaxError ? lineOfSyntaxError(path) : undefined
+    return { property: 'load', message: showError(error, source) + (line === undefined ? '' : `, at ${basename(path)}:${line}`) }
+  }
+  const Raft = exported.Raft ?? exported.default?.Raft ?? exported.default
+  if (typeof Raft === 'function') return { Raft: Raft as Subject['Raft'], source }
+  return { property: 'load', message: 'the file exports no class. Expected: export class Raft { … }' }
+}
+
+/** Node takes a `.js` file for CommonJS if a package.json above it says so. It refuses unknown names, and reads only UTF-8. */
+function importAsModule(path: string, source: string, error: unknown): Promise<object> {
+  const isUnknown = error instanceof Error && 'code' in error && error.code === 'ERR_UNKNOWN_FILE_EXTENSION'
+  const isReadRight = path.endsWith('.mjs') && !readFileSync(path).includes(0)
+  if (isReadRight || !(isUnknown || error instanceof SyntaxError)) throw error
+  const text = `${textOf(path)}\n//# sourceURL=${source}`
+  return import(`data:text/javascript;base64,${Buffer.from(text).toString('base64')}`)
+}
+
+/** The error of an import has no position. Node prints one only for an error that nothing catches. */
+function lineOfSyntaxError(path: string): string | undefined {
+  const options = { input: textOf(path), encoding: 'utf8' } as const
+  return /^\[stdin\]:(\d+)/.exec(spawnSync(process.execPath, ['--check', '--input-type=module'], options).stderr)?.[1]
+}
+
+function textOf(path: string): string {
+  return decodeText(readFileSync(path)).text
+}

@@ -1,0 +1,57 @@
+import { below, pick } from '../../../base/random.js'
+import type { CrashPoint, Message } from '../actions.js'
+import type { Director, Scenario } from '../director.js'
+import { type Stage, stages } from '../report.js'
+
+const movesPerRun = 30
+const crashPoints: readonly CrashPoint[] = ['reply', 'reply', 'call', 'store', 'apply']
+
+/** Whole moves, such as an election by a bare majority, reach deep states far sooner than single random deliveries do. */
+export function randomFaults(stage: Stage): Scenario {
+  const has = (from: Stage): boolean => stages.indexOf(stage) >= stages.indexOf(from)
+  return {
+    name: 'random faults',
+    play(d) {
+      const { world, random } = d
+      const anyServer = (): number => pick(random, d.all) as number
+      const leader = (): number => world.judge.leaderAmong(d.all)?.id ?? anyServer()
+      const mostlyLeader = (): number => (d.chance(0.8) ? leader() : anyServer())
+      const someBut = (id: number): number[] => d.allBut(id).filter(() => d.chance(0.6))
+      const heartbeat = (id: number): void => d.heartbeat(id, someBut(id))
+      const crash = (): CrashPoint | undefined => (has('persistence') && d.chance(0.15) ? pick(random, crashPoints) : undefined)
+      const deliverSome = (messages: () => readonly Message[]): void => {
+        for (let left = 1 + below(random, 6); left > 0; left--) {
+          const message = pick(random, messages())
+          if (message !== undefined && d.chance(0.5)) d.exchange(message, crash())
+          else if (message !== undefined) d.deliver(message, crash())
+        }
+      }
+      const act = (kind: 'wake' | 'submit' | 'snapshot', server: number): void => {
+        const point = crash()
+        d.act({ kind, server, ...(point && { crash: point }) })
+      }
+      const moves: (readonly [from: Stage, weight: number, move: (id: number) => unknown])[] = [
+        ['election', 2, (id) => d.elect(id, d.majorityWith(id))],
+        ['election', 1, (id) => d.flow(id, someBut(id), { exchangesMax: 1 + below(random, 6) })],
+        ['election', has('replication') ? 1 : 3, (id) => act('wake', id)],
+        ['election', 2, () => heartbeat(mostlyLeader())],
+        ['election', 4, () => deliverSome(() => d.pending().slice(-12))],
+        ['election', 3, () => deliverSome(() => world.messages.slice(d.chance(0.5) ? -40 : 0))],
+        ['replication', 4, () => act('submit', mostlyLeader())],
+        ['replication', 4, () => commitWith(d, leader())],
+        ['persistence', 2, (id) => (d.chance(0.3) ? d.examine(id) : d.restart(id))],
+        ['snapshots', 4, (id) => act('snapshot', d.chance(0.5) ? leader() : id)],
+      ]
+      const deck = moves.flatMap(([from, weight, move]) => (has(from) ? Array.from({ length: weight }, () => move) : []))
+      if (has('replication')) d.install(anyServer())
+      for (let done = 0; done < movesPerRun; done++) pick(random, deck)?.(anyServer())
+      const survivor = anyServer()
+      if (d.chance(0.3)) d.settle([survivor, ...d.majorityWith(survivor)].sort((one, other) => one - other))
+    },
+  }
+}
+
+function commitWith(d: Director, leader: number): void {
+  if (!d.leads(leader)) d.elect(leader, d.allBut(leader))
+  d.commit(leader, d.majorityWith(leader).slice(d.chance(0.2) ? 1 : 0))
+}

@@ -1,0 +1,99 @@
+import '../../../features/web/theme.css'
+import './lab.css'
+import './ring.css'
+import './presenting.css'
+import { render } from 'preact'
+import { builtInCourse, type Course } from '../course.js'
+import { ChallengeCard, LessonCard } from './cards.js'
+import { ClusterControls, Header, RuleSwitches, ServerControls, TimeControls } from './controls.js'
+import { Logs } from './logs.js'
+import { Messages, OpenedMessage } from './messages.js'
+import { Departures, Lamps, Notes, Requests } from './panels.js'
+import { Player, type Props } from './player.js'
+import { Presenting } from './presenting.js'
+import { Ring } from './ring.js'
+
+function Lab({ player }: Props) {
+  return (
+    <>
+      <Header player={player} />
+      <RuleSwitches player={player} />
+      <div class="pinned">
+        <TimeControls player={player} />
+        <Lamps player={player} />
+      </div>
+      <main>
+        <LessonCard player={player} />
+        <ChallengeCard player={player} />
+        <section class="panel stage" aria-label="Cluster">
+          <ClusterControls player={player} />
+          <div id="ring" />
+          <OpenedMessage player={player} />
+          <p class="muted hint">Click a server or a message. Drag across lines to cut them, or between servers for one way.</p>
+        </section>
+        <div class="column">
+          <ServerControls player={player} />
+          <Logs player={player} />
+          <Requests player={player} />
+          <Notes player={player} />
+        </div>
+        <Messages player={player} />
+        <Departures />
+      </main>
+      <footer class="muted">
+        Keys: <kbd>Space</kbd> play or pause, <kbd>←</kbd> <kbd>→</kbd> step, <kbd>1</kbd>–<kbd>9</kbd> select, <kbd>P</kbd>{' '}
+        propose, <kbd>K</kbd> crash the leader, <kbd>H</kbd> heal, <kbd>F</kbd> fork, <kbd>R</kbd> the lesson's rule, <kbd>M</kbd>{' '}
+        presenting mode. Sections (§) refer to Diego Ongaro's thesis, <cite>Consensus: Bridging Theory and Practice</cite>.
+      </footer>
+    </>
+  )
+}
+
+const courseBlock = document.getElementById('course')
+const course = courseBlock === null ? builtInCourse : (JSON.parse(courseBlock.textContent) as Course)
+
+// The ring is a root of its own, because it alone changes in every frame.
+const player: Player = new Player(course, (part) => {
+  const Page = player.timeline.link.isPresenting ? Presenting : Lab
+  if (part === 'all') render(<Page player={player} />, document.getElementById('lab')!)
+  render(<Ring player={player} />, document.getElementById('ring')!)
+})
+
+const shortcuts: Record<string, () => void> = {
+  ' ': () => player.toggle(),
+  arrowleft: () => player.step('back'),
+  arrowright: () => player.step('forward'),
+  p: () => player.propose(),
+  k: () => player.crashLeader(),
+  h: () => player.act('heal'),
+  f: () => player.fork(),
+  r: () => player.contrast(),
+  m: () => player.present(),
+}
+
+/** A presenter's remote control sends Page Down and Page Up. */
+const presentingShortcuts: Record<string, () => void> = {
+  ...shortcuts,
+  ' ': () => player.next(),
+  arrowright: () => player.next(),
+  pagedown: () => player.next(),
+  arrowleft: () => player.back(),
+  pageup: () => player.back(),
+  escape: () => player.present(),
+}
+
+addEventListener('keydown', (event) => {
+  const { isPresenting } = player.timeline.link
+  const controlsUsingKey = event.key === ' ' ? 'select, input, button, summary' : 'select, [type=range], .scroll'
+  const keys = isPresenting ? presentingShortcuts : shortcuts
+  // After a lesson was chosen, the list has the focus. The remote control must go on with that lesson, not choose another.
+  const isForPresenter = isPresenting && event.key !== ' '
+  if (event.ctrlKey || event.metaKey || event.altKey || (!isForPresenter && (event.target as Element).matches(controlsUsingKey)))
+    return
+  const shortcut = /^[1-9]$/.test(event.key) ? () => player.selectServer(Number(event.key)) : keys[event.key.toLowerCase()]
+  if (shortcut === undefined) return
+  event.preventDefault()
+  shortcut()
+})
+addEventListener('hashchange', () => player.load())
+player.load()

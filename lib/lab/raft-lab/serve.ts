@@ -1,0 +1,41 @@
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { readPage } from '../../features/web/read-page.js'
+import type { Course } from './course.js'
+
+interface Page {
+  readonly html: string
+  readonly policy: string
+}
+
+/** The lab's page. A course goes in as a block of data, which a browser does not run. */
+export async function readLabPage(course?: Course): Promise<Page> {
+  const { html, policy } = await readPage('raft-lab')
+  if (course === undefined) return { html, policy }
+  // Without "<", no text of a teacher can end the block.
+  const block = `<script type="application/json" id="course">${JSON.stringify(course).replaceAll('<', '\\u003c')}</script>\n`
+  const at = html.lastIndexOf('</body>')
+  return { html: html.slice(0, at) + block + html.slice(at), policy }
+}
+
+/** Serves the lab's page, and nothing else. The simulation runs in the browser. */
+export async function serveLab(
+  { html, policy }: Page,
+  host: string,
+  port: number,
+): Promise<{ readonly url: string; stop(): Promise<void> }> {
+  const server = createServer(({ method, url = '' }, response) => {
+    if (url.split('?')[0] !== '/') response.writeHead(404).end()
+    else if (method !== 'GET' && method !== 'HEAD') response.writeHead(405, { allow: 'GET, HEAD' }).end()
+    else response.writeHead(200, { 'content-type': 'text/html; charset=utf-8', 'content-security-policy': policy }).end(html)
+  })
+  await once(server.listen(port, host), 'listening')
+  return {
+    url: `http://${host.includes(':') ? `[${host}]` : host}:${(server.address() as AddressInfo).port}/`,
+    async stop() {
+      server.close().closeAllConnections()
+      await once(server, 'close')
+    },
+  }
+}

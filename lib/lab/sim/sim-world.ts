@@ -1,0 +1,100 @@
+import type { Random } from '../../base/random.js'
+import type { Moment } from '../../raft/core/lease.js'
+import type { MemoryStorageStart } from '../../raft/core/memory-storage.js'
+import type { Message } from '../../raft/core/messages.js'
+import type { Ready } from '../../raft/core/ready.js'
+import type { ConfChange, ConfState, Entry, RaftId, Storage } from '../../raft/core/state.js'
+import type { BasicStatus, RaftStatus } from '../../raft/core/status.js'
+import type { Checks } from './checks.js'
+import type { Damage } from './sim-disk.js'
+import type { SimPlan } from './sim-plan.js'
+
+/** An event in virtual time. `life` counts a node's starts, to identify events from before a restart. */
+export type SimEvent =
+  /** The sender is not always `message.from`: a follower forwards what others asked. */
+  | { readonly type: 'deliver'; readonly sender: RaftId; readonly message: Message }
+  | { readonly type: 'tick'; readonly node: RaftId; readonly life: number }
+  | { readonly type: 'synced'; readonly node: RaftId; readonly life: number }
+  | { readonly type: 'applied'; readonly node: RaftId; readonly life: number }
+  | { readonly type: 'flush'; readonly node: RaftId; readonly life: number }
+  /** Ends a pause. The missed ticks are processed before any deferred event. */
+  | { readonly type: 'wake'; readonly node: RaftId; readonly life: number; readonly ticks: number }
+  /** A deliberately faulty node stops waiting for its disk. */
+  | { readonly type: 'impatient'; readonly node: RaftId; readonly life: number; readonly responses: readonly Message[] }
+  /** A client requests a lease read. */
+  | { readonly type: 'lease-read'; readonly node: RaftId; readonly life: number; readonly request: number }
+  | { readonly type: 'unreachable'; readonly node: RaftId; readonly to: RaftId }
+  /** A node receives a possibly false report that another process is dead. */
+  | { readonly type: 'refused'; readonly node: RaftId; readonly by: RaftId }
+  /** The node's turn to campaign after the leader was lost. */
+  | { readonly type: 'turn'; readonly node: RaftId; readonly life: number }
+  | { readonly type: 'snapshot-sent'; readonly node: RaftId; readonly to: RaftId; readonly arrived: boolean }
+  | { readonly type: 'restart'; readonly node: RaftId }
+  | { readonly type: 'work' }
+  | { readonly type: 'trouble' }
+
+/** What a simulated node needs of a core; `RawNode` has it. */
+export interface SimCore {
+  tick(): void
+  campaign(): void
+  propose(data: Uint8Array): void
+  proposeConfChange(change: ConfChange): void
+  applyConfChange(change: ConfChange, index: number): ConfState
+  step(message: Message): void
+  hasReady(): boolean
+  ready(): Ready
+  advance(): void
+  basicStatus(): BasicStatus
+  status(): RaftStatus
+  transferLeader(id: RaftId): void
+  forgetLeader(): void
+  readIndex(requestCtx: Uint8Array): void
+  heartbeatsLeave(at: Moment): void
+  leaseIndex(now: Moment): number | undefined
+  reportUnreachable(id: RaftId): void
+  reportSnapshot(id: RaftId, arrived: boolean): void
+}
+
+/** The settings, storage and randomness with which the simulator starts one node's core. */
+export type SimCoreConfig = SimPlan['core'] & {
+  readonly id: RaftId
+  readonly storage: Storage
+  readonly applied: number
+  readonly random: Random
+}
+
+/** Hooks that let a test inject bugs, to prove that the checks catch them. All are off by default. */
+export interface SimHooks {
+  /** Makes the core of a node at each of its starts. Default: a `RawNode`. */
+  readonly createCore?: ((config: SimCoreConfig) => SimCore) | undefined
+  /** Changes what a node finds on its disk at a restart. */
+  readonly found?: ((start: MemoryStorageStart, node: RaftId) => MemoryStorageStart) | undefined
+  /** Changes or drops what is on its way between nodes. */
+  readonly carry?: (message: Message) => Message | undefined
+  /** Changes or leaves out what the state machine is given. */
+  readonly apply?: (entry: Entry, node: RaftId) => Entry | undefined
+  /** When the disk acknowledges a write. */
+  readonly diskAnswers?: 'when-durable' | 'at-once' | 'after-a-while' | undefined
+  /** Time units that a tick of a node lasts, in place of what was planned. */
+  readonly tickLength?: ((planned: number, node: RaftId) => number) | undefined
+  /** Whether nodes act on reports that a process is dead. */
+  readonly evidence?: 'believed' | 'ignored' | undefined
+  /** What a failed sync does. */
+  readonly syncFailure?: 'stops-the-node' | 'goes-unnoticed' | undefined
+  /** Salvages a damaged log, so that the node keeps its id. Returning undefined retires the node, which is correct behaviour. */
+  readonly readDamaged?: (start: MemoryStorageStart, damage: Damage, node: RaftId) => MemoryStorageStart | undefined
+}
+
+/** What a node needs of the run it is in. */
+export interface SimWorld {
+  readonly plan: SimPlan
+  readonly checks: Checks
+  readonly hooks: SimHooks
+  /** Receives trace lines. Undefined when tracing is off. */
+  readonly trace: ((line: string) => void) | undefined
+  readonly now: number
+  after(delay: number, event: SimEvent): void
+  post(sender: RaftId, message: Message): void
+  /** The process of a node is gone. */
+  died(id: RaftId): void
+}

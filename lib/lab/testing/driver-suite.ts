@@ -1,0 +1,372 @@
+import { type DriverAbility, driverAbilities } from '../../model/driver-abilities.js'
+import type { Mount } from '../../model/mount.js'
+import { hasOwnAddress } from '../../model/port.js'
+import type { LogOptions, UnitLogLine } from '../../model/task-io.js'
+import type { Assigned, RuntimeDriver, Unit } from '../../runtime/drivers/driver.js'
+import { plainTask } from './plain-task.js'
+
+/** The part of a test framework that the suites need. tap's `t` fits without an adapter. */
+export interface SuiteTest {
+  /** Runs a subtest, and resolves when it has ended. */
+  test(name: string, body: (t: SuiteTest) => Promise<void>): PromiseLike<unknown>
+  /** Fails the test unless both values are the same. */
+  equal(found: unknown, wanted: unknown, ...message: [] | [string]): unknown
+  /** Fails the test unless the value is truthy. */
+  ok(found: unknown, ...message: [] | [string]): unknown
+}
+
+/** The `spec.command` that produces each test behaviour with the driver under test. */
+export interface DriverCommands {
+  /** Prints `ready` once it can handle a stop request, then runs until it gets one. */
+  readonly sleep: readonly string[]
+  /** Prints `ready`, then ignores stop requests. */
+  readonly ignoreStop: readonly string[]
+  /** Ends with this exit code. */
+  exit(code: number): readonly string[]
+  /** Prints these lines, each to the stream named, in order, and ends with 0. */
+  print(lines: readonly { readonly stream: 'stdout' | 'stderr'; readonly text: string }[]): readonly string[]
+  /** Prints `ready`, then `lines` lines of `lineBytes` bytes to stdout, then exits with 0. */
+  flood(lines: number, lineBytes: number): readonly string[]
+  /** Prints the value of this variable and ends with 0. */
+  printEnv(name: string): readonly string[]
+  /** Writes the text to the file at this path and ends with 0. Needed by a driver that declares `mounts`. */
+  writeFile?(path: string, text: string): readonly string[]
+  /** Prints the file at this path and ends with 0. Needed by a driver that declares `mounts`. */
+  printFile?(path: string): readonly string[]
+  /** Cannot be prepared on this node. */
+  readonly missing: readonly string[]
+}
+
+/** Tells `testDriver` how to make your driver, and which commands it can run. */
+export interface DriverSuite {
+  /** Appears in the names of the tests. */
+  readonly name: string
+  /** A fresh driver; the suite closes it. */
+  readonly make: () => RuntimeDriver | Promise<RuntimeDriver>
+  /** The commands that make this driver's tasks do what the tests need. */
+  readonly commands: DriverCommands
+  /** Turns one of `commands` into fields of the spec, for a driver that needs an image or options. */
+  readonly spec?: ((command: readonly string[]) => Partial<Assigned['spec']>) | undefined
+  /** The driver's size limit for one task's log. The flood test writes several times as much. */
+  readonly logBytesMax: number
+  /** Whether all drivers from `make` share a directory, so that logs outlive a driver. */
+  readonly keepsLogs?: boolean | undefined
+  /** The runtime keeps one log for both streams, so the driver reports every line as stdout. */
+  readonly mergesStreams?: boolean | undefined
+  /** A writable mount that outlives a task. Needed by a driver that declares `mounts`. The caller removes its data. */
+  readonly mount?: Mount | undefined
+}
+
+const longMs = 60_000
+const shortMs = 50
+const never = new AbortController().signal
+
+/**
+ * What every RuntimeDriver must do. Times are never asserted; a driver that hangs fails by the runner's timeout.
+ * @example
+ * import type { RuntimeDriver } from 'skein/drivers'
+ * import { type DriverCommands, type SuiteTest, testDriver } from 'skein/testing'
+ *
+ * declare const t: SuiteTest // such as tap's
+ * declare const myDriver: () => RuntimeDriver
+ * declare const commands: DriverCommands // how your driver's tasks sleep, print and exit
+ *
+ * await testDriver(t, { name: 'mine', make: myDriver, commands, logBytesMax: 1024 * 1024 })
+ */
+export async function testDriver(t: SuiteTest, suite: DriverSuite): Promise<void> {
+  const { commands } = suite
+  const check = (name: string, body: (t: SuiteTest, make: Make, driver: RuntimeDriver) => Promise<void>): PromiseLike<unknown> =>
+    t.test(`${suite.name}: ${name}`, async (t) => {
+      const driver = await suite.make()
+      const units: Unit[] = []
+      try {
+        await body(
+          t,
+          async (command, more) => {
+            const unit = await driver.prepare(assigned(suite, command, more), never)
+            units.push(unit)
+            return unit
+          },
+          driver,
+        )
+      } finally {
+        for (const unit of units) await unit.stop(0)
+        for (const unit of units) await unit.remove()
+        await driver.close?.()
+      }
+    })
+
+  await t.test(`${suite.name}: reports its name and its resources`, async (t) => {
+    const driver = await suite.make()
+    const { cpus, memoryBytes } = await driver.describe()
+    t.ok(driver.name.length > 0, 'a name')
+    t.ok(cpus > 0, 'at least some of a CPU')
+    t.ok(memoryBytes > 0, 'at least some memory')
+    await driver.close?.()
+  })
+
+  await check('prepare rejects a command that cannot run, and names it', async (t, make) => {
+    const error = await make(commands.missing).then(
+      () => undefined,
+      (error: unknown) => error,
+    )
+    t.ok(error instanceof Error, 'prepare rejects')
+    t.ok(error instanceof Error && error.message.includes(commands.missing[0] ?? ''), 'the message names what is missing')
+  })
+
+  for (const code of [0, 1, 42]) {
+    await check(`reports exit code ${code}`, async (t, make) => {
+      const unit = await make(commands.exit(code))
+      await unit.start(never)
+      t.equal((await unit.wait()).code, code)
+      t.equal((await unit.wait()).code, code, 'and again when asked again')
+    })
+  }
+
+  await check('does not start what is only prepared', async (t, make) => {
+    const unit = await make(commands.print([{ stream: 'stdout', text: 'too early' }]))
+    await unit.stop(0)
+    const end = await unit.wait()
+    t.ok(end.code !== 0, 'a unit stopped before its start has not succeeded')
+    t.equal((await linesOf(unit)).length, 0, 'and has written nothing')
+  })
+
+  await check('does not start after its start was cancelled', async (t, make) => {
+    const unit = await make(commands.print([{ stream: 'stdout', text: 'too late' }]))
+    const started = await unit.start(AbortSignal.abort()).then(
+      () => true,
+      () => false,
+    )
+    t.equal(started, false)
+    t.equal((await linesOf(unit)).length, 0)
+  })
+
+  await check('stops a unit that obeys long before its grace is over', async (t, make) => {
+    const unit = await running(make, commands.sleep)
+    await unit.stop(longMs)
+    const end = await unit.wait()
+    t.ok(!(end.why ?? '').includes('did not stop within'), 'it was not forced')
+  })
+
+  await check('forces a unit that ignores the stop signal, and says so', async (t, make) => {
+    const unit = await running(make, commands.ignoreStop)
+    await unit.stop(shortMs)
+    const end = await unit.wait()
+    t.equal(end.code, 137)
+    t.ok((end.why ?? '').includes('did not stop within'), `the reason is reported, got: ${end.why}`)
+  })
+
+  await check('may be stopped and removed any number of times, in any order', async (t, make) => {
+    const unit = await running(make, commands.sleep)
+    await Promise.all([unit.stop(longMs), unit.stop(longMs), unit.stop(0)])
+    await unit.stop(longMs)
+    await unit.remove()
+    await unit.remove()
+    await unit.stop(0)
+    t.ok(Number.isInteger((await unit.wait()).code))
+  })
+
+  await check('gives the task the environment of its spec', async (t, make) => {
+    const unit = await make(commands.printEnv('GREETING'), { env: { GREETING: 'hello from the spec' } })
+    await unit.start(never)
+    await unit.wait()
+    t.equal((await linesOf(unit))[0]?.text, 'hello from the spec')
+  })
+
+  await check('keeps lines with stream and time, in order within a stream', async (t, make) => {
+    const texts = ['one', '', 'two words', 'ünïcödé ✓', '  spaces  ']
+    const printed = texts.map((text) => ({ stream: 'stdout' as const, text }))
+    const unit = await make(commands.print([...printed, { stream: 'stderr', text: 'oops' }]))
+    await unit.start(never)
+    await unit.wait()
+    const lines = await linesOf(unit)
+    const isMerged = suite.mergesStreams === true
+    // A merged log has no order between the streams.
+    const [errors, output] = isMerged
+      ? [lines.filter(({ text }) => text === 'oops'), lines.filter(({ text }) => text !== 'oops')]
+      : [lines, lines]
+    t.equal(textsOf(output, 'stdout'), texts.join('\n'))
+    t.equal(textsOf(errors, isMerged ? 'stdout' : 'stderr'), 'oops')
+    t.ok(
+      lines.every(({ at }) => !Number.isNaN(at.getTime())),
+      'every line has a time',
+    )
+    const lastTwo = textsOf(lines, 'stdout').split('\n').slice(-2).join('\n')
+    t.equal(textsOf(await linesOf(unit, { tail: 2, streams: ['stdout'] }), 'stdout'), lastTwo, 'tail')
+    t.equal((await linesOf(unit, { streams: ['stderr'] })).length, isMerged ? 0 : 1, 'one stream')
+    t.equal((await linesOf(unit, { since: new Date(Date.now() + longMs) })).length, 0, 'since')
+    t.equal((await linesOf(unit, { tail: 0 })).length, 0, 'none')
+  })
+
+  await check('keeps the lines of a unit that has ended until it is removed', async (t, make) => {
+    const unit = await make(
+      commands.print([
+        { stream: 'stdout', text: 'first' },
+        { stream: 'stdout', text: 'last' },
+      ]),
+    )
+    await unit.start(never)
+    await unit.wait()
+    for (const options of [{}, { follow: true }]) t.equal(textsOf(await linesOf(unit, options), 'stdout'), 'first\nlast')
+    await unit.remove()
+    t.equal((await linesOf(unit)).length, 0)
+  })
+
+  await check('follows a log until the unit ends', async (t, make) => {
+    const unit = await make(commands.sleep)
+    const followed = linesOf(unit, { follow: true })
+    await unit.start(never)
+    await firstLine(unit)
+    await unit.stop(longMs)
+    t.equal((await followed)[0]?.text, 'ready')
+  })
+
+  await check('stops following when the reader aborts', async (t, make) => {
+    const unit = await running(make, commands.sleep)
+    const reader = new AbortController()
+    const seen: string[] = []
+    for await (const line of unit.logs({ follow: true, signal: reader.signal })) {
+      seen.push(line.text)
+      reader.abort()
+    }
+    t.equal(seen.join(), 'ready')
+  })
+
+  await check('keeps the newest lines of a flood, and no more than its bound', async (t, make) => {
+    const lineBytes = 1000
+    const lines = Math.ceil((suite.logBytesMax * 4) / lineBytes)
+    const unit = await make(commands.flood(lines, lineBytes))
+    await unit.start(never)
+    t.equal((await unit.wait()).code, 0)
+    const kept = await linesOf(unit)
+    const keptBytes = kept.reduce((sum, { text }) => sum + Buffer.byteLength(text), 0)
+    t.ok(kept.length > 0, 'some lines are kept')
+    t.ok(keptBytes <= suite.logBytesMax, `within the bound, got ${keptBytes} of ${suite.logBytesMax}`)
+    t.ok(kept.at(-1)?.text.length === lineBytes, 'the last line is whole')
+    t.ok(kept[0]?.text !== 'ready', 'the oldest went first')
+  })
+
+  if (suite.keepsLogs === true)
+    await t.test(
+      `${suite.name}: keeps the lines of ended tasks for the next driver, until it is told to remove them`,
+      async (t) => {
+        const first = await suite.make()
+        const task = assigned(suite, commands.print([{ stream: 'stderr', text: 'why it ended' }]), { id: 'kept/1.1' })
+        const unit = await first.prepare(task, never)
+        await unit.start(never)
+        await unit.wait()
+        await first.close?.()
+        const next = await suite.make()
+        const log = (await next.kept?.())?.get(task.id)
+        t.equal(log && textsOf(await all(log.logs({})), suite.mergesStreams ? 'stdout' : 'stderr'), 'why it ended')
+        t.equal(log && (await all(log.logs({ follow: true, tail: 1 }))).length, 1, 'nothing more will come')
+        await log?.remove()
+        await next.close?.()
+        const last = await suite.make()
+        t.equal((await last.kept?.())?.has(task.id), false, 'it is removed for ever')
+        await last.close?.()
+      },
+    )
+
+  await check('does what it declares, and declares what it does', async (t, make, driver) => {
+    if (driver.abilities === undefined) return void t.ok(true, 'it declares nothing')
+    await checkAbilities(t, suite, make, driver)
+  })
+
+  await check('runs many units side by side', async (t, make) => {
+    const units = await Promise.all([3, 4, 5].map((code) => make(commands.exit(code), { id: `many.${code}` })))
+    await Promise.all(units.map((unit) => unit.start(never)))
+    const ends = await Promise.all(units.map((unit) => unit.wait()))
+    t.equal(ends.map(({ code }) => code).join(), '3,4,5')
+  })
+}
+
+async function checkAbilities(t: SuiteTest, suite: DriverSuite, make: Make, driver: RuntimeDriver): Promise<void> {
+  const { commands, mount } = suite
+  const can = (ability: DriverAbility): boolean => driver.abilities?.includes(ability) === true
+  const specOf = (command: readonly string[]): Assigned['spec'] => assigned(suite, command).spec
+  t.equal(driver.abilities?.filter((word) => !driverAbilities.includes(word)).join(), '', 'it declares no unknown ability')
+  // A driver whose tasks end with their peer may have the method too, to clean up after them.
+  if (can('recover')) t.ok(driver.recover, 'recover: the driver has this method')
+  const spec = specOf(commands.sleep)
+  t.equal(spec.image !== undefined, can('images'), "images: declared if the suite's `spec` gives its tasks an image")
+  if (can('networks')) t.ok(can('images'), 'networks: only containers join them, so it declares images too')
+
+  const unit = await running(make, commands.sleep)
+  if (hasOwnAddress(spec)) t.ok(unit.host ?? unit.forwardedPorts, 'images: a container has an address')
+  t.equal(unit.exec !== undefined, can('exec'), 'exec: declared if a unit has this method')
+  if (unit.exec) t.equal(await unit.exec(specOf(commands.exit(3)).command, { signal: never }), 3, 'exec: the exit code')
+  t.equal(unit.stats !== undefined, can('stats'), 'stats: declared if a unit has this method')
+  if (unit.stats) t.ok((await unit.stats(never)).memoryBytes >= 0, 'stats: a measurement')
+
+  // On a host where it cannot enforce a limit, a driver that declares limits rejects the task.
+  const { limits } = await driver.describe()
+  const limited = () => make(commands.sleep, { limit: { cpuNanos: 5e8, memoryBytes: 2 ** 28 } })
+  const keepsLimits =
+    limits === 'enforced' ||
+    (can('limits') &&
+      (await limited().then(
+        () => false,
+        () => true,
+      )))
+  t.equal(keepsLimits, can('limits'), 'limits: declared if describe() reports that they are enforced')
+
+  if (!can('mounts')) return
+  if (mount === undefined || commands.writeFile === undefined || commands.printFile === undefined)
+    return void t.ok(false, 'mounts: give the suite `mount`, `commands.writeFile` and `commands.printFile`')
+  const path = `${mount.target}/note`
+  let printed = ''
+  for (const command of [commands.writeFile(path, 'kept'), commands.printFile(path)]) {
+    const user = await make(command, { mounts: [mount] })
+    await user.start(never)
+    await user.wait()
+    printed = textsOf(await linesOf(user), 'stdout')
+    await user.remove()
+  }
+  t.equal(printed, 'kept', 'mounts: a task reads what an earlier task wrote')
+}
+
+type More = Partial<Assigned['spec']> & { readonly id?: string }
+type Make = (command: readonly string[], more?: More) => Promise<Unit>
+
+let made = 0
+
+function assigned(suite: DriverSuite, command: readonly string[], { id, ...more }: More = {}): Assigned {
+  return {
+    id: id ?? `suite.${++made}.1`,
+    service: 'suite',
+    slot: '1',
+    spec: { ...plainTask, driver: '', command, stopGraceMs: longMs, ...more, ...suite.spec?.(command) },
+    secrets: new Map(),
+    configs: new Map(),
+  }
+}
+
+async function running(make: Make, command: readonly string[]): Promise<Unit> {
+  const unit = await make(command)
+  await unit.start(never)
+  await firstLine(unit)
+  return unit
+}
+
+async function firstLine(unit: Unit): Promise<UnitLogLine | undefined> {
+  for await (const line of unit.logs({ follow: true })) return line
+  return undefined
+}
+
+function linesOf(unit: Unit, options: LogOptions = {}): Promise<UnitLogLine[]> {
+  return all(unit.logs(options))
+}
+
+async function all(log: AsyncIterable<UnitLogLine>): Promise<UnitLogLine[]> {
+  const lines: UnitLogLine[] = []
+  for await (const line of log) lines.push(line)
+  return lines
+}
+
+function textsOf(lines: readonly UnitLogLine[], stream: UnitLogLine['stream']): string {
+  return lines
+    .filter((line) => line.stream === stream)
+    .map(({ text }) => text)
+    .join('\n')
+}

@@ -1,0 +1,23 @@
+/** A message about a place in a stack file. */
+import type { Route } from '../http-route.js'
+
+/** A message about one location in a stack file. */
+export interface Note {
+  /** Key path: `services.web.deploy.replicas`, `services.web.command[2]`. */
+  readonly path: string
+  /** Line in the file, from 1. */
+  readonly line: number
+  /** The message, for a person to read. */
+  readonly why: string
+  /** Left out for the stack's only or first file. */
+  readonly file?: string
+  /** Set if the note is the reason why Traefik's labels give fewer routes. */
+  readonly withheld?: {
+    /** The host and path of each route that is not made. */
+    readonly keys: readonly string[]
+    /** What the service's `x-skein-routes` must list to serve everything. */
+    readonly routes: readonly Route[]
+  }
+}
+
+export type Place = Pick<Note, 'path' | 'line'>

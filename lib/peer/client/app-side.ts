@@ -1,0 +1,55 @@
+/** The part of a peer or client that runs the app's code: the public calls, and the holders of locks, duties and jobs. */
+
+import { CallQueue } from '../../control/client/connection/call-queue.js'
+import { PutGatherer } from '../../control/client/connection/put-gatherer.js'
+import type { Coordinator } from '../../features/coordination/index.js'
+import { callClockOf } from '../../features/coordination/world.js'
+import type { Cluster } from '../../protocol/contract/cluster.js'
+import type { Replication } from '../../protocol/contract/machines.js'
+import { type ApiWorld, apiOver, NamespaceApis } from './namespace-apis.js'
+
+/** What a peer tells the holders of all namespaces. See `Coordinator`. */
+export interface Holders {
+  readonly hasLeaderWork: boolean
+  leadsIn(term: number | undefined): void
+  managerLost(): void
+  finishJobs(withinMs: number): void
+  stop(deserted?: AbortSignal): Promise<void>
+}
+
+export class AppSide implements Holders {
+  readonly api: Cluster & Replication
+  readonly onLeader: Coordinator['onLeader']
+  readonly #coordinator: Coordinator
+  readonly #namespaces: NamespaceApis
+
+  constructor(world: ApiWorld) {
+    const clock = callClockOf(world)
+    const caller = new CallQueue(new PutGatherer(world.caller, clock), clock)
+    this.#namespaces = new NamespaceApis({ ...world, caller })
+    const { api, coordinator } = apiOver({ ...world, caller }, this.#namespaces.get)
+    this.api = api
+    this.onLeader = coordinator.onLeader
+    this.#coordinator = coordinator
+  }
+
+  get hasLeaderWork(): boolean {
+    return this.#coordinator.hasLeaderWork
+  }
+
+  leadsIn(term: number | undefined): void {
+    this.#coordinator.leadsIn(term)
+  }
+
+  managerLost(): void {
+    this.#coordinator.managerLost(this.#namespaces.coordinators())
+  }
+
+  finishJobs(withinMs: number): void {
+    for (const each of [this.#coordinator, ...this.#namespaces.coordinators()]) void each.finishJobs(withinMs)
+  }
+
+  async stop(deserted?: AbortSignal): Promise<void> {
+    await Promise.all([this.#coordinator.stop(deserted), this.#namespaces.stop(deserted)])
+  }
+}

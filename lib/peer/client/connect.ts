@@ -1,0 +1,68 @@
+import { makeId } from '../../base/ids.js'
+import type { Logger } from '../../base/logger.js'
+import { guarded, isLogger, loggerWords, stderrLogger } from '../../base/loggers.js'
+import { systemClock, systemRandom } from '../../base/system.js'
+import { ClientLinks, type ClientNetwork } from '../../control/client/connection/client-links.js'
+import { LinkCaller } from '../../control/client/connection/link-caller.js'
+import { ManagerChoice } from '../../control/client/connection/manager-choice.js'
+import { OptionWarnings } from '../../model/option-warnings.js'
+import { invalidOption, refuseUnknown, sharedOptions } from '../../protocol/contract/call-options.js'
+import type { Client } from '../../protocol/contract/cluster.js'
+import { AppSide } from './app-side.js'
+
+export interface ClientOptions {
+  /** Stops the client when aborted. */
+  readonly signal?: AbortSignal | undefined
+  /** Also fails over to managers that the URL does not name. */
+  readonly discover?: boolean | undefined
+  /** Default: warnings go to stderr. */
+  readonly logger?: Logger | undefined
+  /** Asked for the current URL before each new link, as for a control file. If it rejects, the last URL stays. */
+  readonly reread?: (() => Promise<string>) | undefined
+}
+
+/** The public `connect` of `peer/connect`, without a thread. */
+export async function connect(url: string, o: ClientOptions = {}): Promise<Client> {
+  return await connectOver({ clock: systemClock }, url, o)
+}
+
+/** Like `connect`, over a custom network. @internal */
+export async function connectOver(network: ClientNetwork, url: string, o: ClientOptions = {}): Promise<Client> {
+  const { links, world } = clientParts(network, url, o.reread, checkConnect(url, o))
+  const app = new AppSide(world)
+  const stop = (): Promise<void> => {
+    o.signal?.removeEventListener('abort', stop)
+    return app.stop().then(() => links.stop())
+  }
+  o.signal?.addEventListener('abort', stop, { once: true })
+  try {
+    await links.reach(o.signal)
+  } catch (error) {
+    await stop()
+    throw error
+  }
+  if (o.discover === true) void links.discoverManagers()
+  return { ...app.api, stop, [Symbol.asyncDispose]: stop }
+}
+
+/** Returns the logger to use. @internal */
+export function checkConnect(url: string, o: ClientOptions): Logger {
+  refuseUnknown('connect', o, ['signal', 'discover', 'logger', 'reread', 'thread', 'hangMs'], sharedOptions)
+  if (typeof url !== 'string') throw invalidOption('url', `connect: expected a join string, got ${typeof url}`, undefined)
+  if (o.logger !== undefined && !isLogger(o.logger)) throw invalidOption('logger', `connect: logger: ${loggerWords}`, undefined)
+  if (o.reread !== undefined && typeof o.reread !== 'function')
+    throw invalidOption('reread', 'connect: reread: expected a function that resolves with a URL', undefined)
+  const logger = o.logger === undefined ? stderrLogger() : guarded(o.logger)
+  new OptionWarnings(logger).flag('connect', 'discover', o.discover, 'only the managers in the URL are used')
+  return logger
+}
+
+/** @internal */
+export function clientParts(network: ClientNetwork, url: string, reread: ClientOptions['reread'], logger: Logger) {
+  const { clock } = network
+  const links = new ClientLinks(network, url, reread)
+  const choice = new ManagerChoice(links)
+  const caller = new LinkCaller({ clock, random: systemRandom, choice, isClient: true, stopping: links.stopping })
+  const self = { node: `client-${makeId(systemRandom)}` }
+  return { links, world: { caller, clock, random: systemRandom, logger, self: () => self, task: process.env.SKEIN_TASK } }
+}

@@ -1,0 +1,112 @@
+/** The public objects, one for each namespace. Each namespace has leases of its own, which end when the peer or client stops. */
+
+import type { Logger } from '../../base/logger.js'
+import { callsOver } from '../../control/client/calls.js'
+import { coreMembers } from '../../control/client/index.js'
+import { callerIn } from '../../control/client/namespaces.js'
+import { coreNeeds, featureMembers } from '../../features/client-list.js'
+import { Coordinator } from '../../features/coordination/index.js'
+import { callClockOf, type HolderWorld } from '../../features/coordination/world.js'
+import type { OwnMachines } from '../../features/machines/index.js'
+import { OptionWarnings } from '../../model/option-warnings.js'
+import type { Cluster } from '../../protocol/contract/cluster.js'
+import type { ControlCaller } from '../../protocol/contract/control.js'
+import type { KV } from '../../protocol/contract/kv.js'
+import type { Replication } from '../../protocol/contract/machines.js'
+
+export interface ApiWorld extends HolderWorld {
+  readonly logger: Logger
+  /** Undefined for a client. */
+  readonly machines?: OwnMachines
+  readonly refusesMachines?: boolean
+}
+
+interface Made {
+  readonly api: Cluster & Replication
+  readonly coordinator: Coordinator
+}
+
+/** Builds the public object of one namespace. A member that neither the core nor a feature supplies fails to compile here. */
+export function apiOver(world: ApiWorld, inNamespace: Cluster['namespace']): Made {
+  const { caller, logger, machines, refusesMachines, namespace } = world
+  const coordinator = new Coordinator(world)
+  const client = {
+    ...callsOver(caller, callClockOf(world), new OptionWarnings(logger)),
+    logger,
+    coordinator,
+    own: machines,
+    refusesMachines,
+    namespace,
+    get cluster(): Cluster {
+      return api
+    },
+  }
+  const api: Made['api'] = { ...coreMembers(client, coreNeeds), ...featureMembers(client), namespace: inNamespace }
+  return { api, coordinator }
+}
+
+const names = new WeakMap<Cluster, string>()
+
+/** The name with which `cluster.namespace()` gave this object. Undefined for a peer or client itself. */
+export function namespaceOfApi(api: Cluster): string | undefined {
+  return names.get(api)
+}
+
+export function worldIn(namespace: string, world: ApiWorld): ApiWorld {
+  const detour = () => {
+    const other = world.detour?.()
+    return other && callerIn(namespace, other)
+  }
+  return { ...world, namespace, caller: callerIn(namespace, world.caller), detour }
+}
+
+/**
+ * An object that nobody uses is left to the garbage collector, so a platform may touch any number of namespaces. Each part of an
+ * object, and each of its leases and subscriptions, refers to its caller, and the caller keeps the object.
+ */
+export class NamespaceApis {
+  readonly #world: ApiWorld
+  readonly #made = new Map<string, WeakRef<Made>>()
+  readonly #keptBy = new WeakMap<ControlCaller | Disposable, Made>()
+  /** The registrations of `kv.onLost`, which must outlast a time without leases. */
+  readonly #listening = new Set<Disposable>()
+  readonly #collected = new FinalizationRegistry<string>((name) => {
+    if (this.#made.get(name)?.deref() === undefined) this.#made.delete(name)
+  })
+  #isStopped = false
+
+  constructor(world: ApiWorld) {
+    this.#world = world
+  }
+
+  readonly get = (name: string): Cluster & Replication => this.#made.get(name)?.deref()?.api ?? this.#make(name)
+
+  coordinators(): readonly Coordinator[] {
+    return [...this.#made.values()].flatMap((ref) => ref.deref()?.coordinator ?? [])
+  }
+
+  /** As `Coordinator.stop`. */
+  async stop(deserted?: AbortSignal): Promise<void> {
+    this.#isStopped = true
+    await Promise.all(this.coordinators().map((coordinator) => coordinator.stop(deserted)))
+  }
+
+  #make(name: string): Cluster & Replication {
+    const world = worldIn(name, this.#world)
+    const { api: cluster, coordinator } = apiOver(world, this.get)
+    if (this.#isStopped) void coordinator.stop()
+    const onLost: KV['onLost'] = (listener) => {
+      const registration = cluster.kv.onLost(listener)
+      this.#listening.add(registration)
+      this.#keptBy.set(registration, made)
+      return { [Symbol.dispose]: () => void (this.#listening.delete(registration) && registration[Symbol.dispose]()) }
+    }
+    const api = { ...cluster, kv: { ...cluster.kv, onLost } }
+    const made: Made = { api, coordinator }
+    names.set(api, name)
+    this.#made.set(name, new WeakRef(made))
+    this.#keptBy.set(world.caller, made)
+    this.#collected.register(made, name)
+    return api
+  }
+}

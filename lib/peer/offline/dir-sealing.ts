@@ -1,0 +1,12 @@
+import { KeyStore, type RecordSealing } from '../../protocol/security/index.js'
+import { readIdentity, stateDirAt } from '../directory/state-dir.js'
+
+/**
+ * The key material for a stopped manager's log and tables; undefined if the directory lacks the identity or data key.
+ * @throws {SkeinError} ERR_SKEIN_LOCKED (no passphrase, or a wrong one), ERR_SKEIN_CORRUPT, ERR_SKEIN_DIR_UNUSABLE
+ */
+export async function dirSealing(path: string, passphrase: string | undefined): Promise<RecordSealing | undefined> {
+  const identity = await readIdentity(stateDirAt(path))
+  const keys = await new KeyStore(path).read(passphrase)
+  return identity && keys?.dataKey && { cluster: identity.cluster, dataKey: keys.dataKey }
+}

@@ -1,0 +1,102 @@
+/** Ends all that runs for a peer's directory: the peer, the containers that it has kept, and their proxy. */
+import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises'
+import { join, resolve } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { SkeinError } from '../../base/errors.js'
+import { keptProxiesOf } from '../../runtime/ingress/index.js'
+import { readIdentity, type StateDir, stateDirAt } from '../directory/state-dir.js'
+import { withDownNote } from '../stopping/down-note.js'
+
+export interface DownOptions {
+  readonly dir: string
+  /** The engine's socket. Default: the socket that `noteEngine` has recorded, or else `usualSocket`. */
+  readonly socket: string | undefined
+  readonly usualSocket: string | undefined
+  readonly signal: AbortSignal
+}
+
+export interface Down {
+  readonly hasStoppedPeer: boolean
+  readonly containers: readonly string[]
+  readonly proxies: number
+}
+
+const engineFile = (dir: string): string => join(stateDirAt(dir).tasks, 'engine')
+
+/** Never rejects, because the socket can also be named later. */
+export async function noteEngine(dir: string, socket: string): Promise<void> {
+  const absolute = socket.includes('://') ? socket : resolve(socket)
+  await mkdir(stateDirAt(dir).tasks, { mode: 0o700 }).catch(() => undefined) // it exists
+  await writeFile(engineFile(dir), absolute).catch(() => undefined)
+}
+
+/** The directory stays, so the node can start again. @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_UNREACHABLE */
+export async function bringDown({ dir, socket, usualSocket, signal }: DownOptions): Promise<Down> {
+  const identity = await readIdentity(stateDirAt(dir))
+  if (identity === undefined)
+    throw new SkeinError('ERR_SKEIN_DIR_UNUSABLE', `dir ${dir}: no peer has run there; name its directory with --dir`, { dir })
+  const engine = socket ?? (await readFile(engineFile(dir), 'utf8').catch(() => usualSocket))
+  const pid = await runningPeerOf(stateDirAt(dir))
+  const byPeer = pid === undefined ? undefined : await stopPeer(dir, pid, identity.node, engine, signal)
+  // Stopping containers may still call each other, so the proxy ends last. It also ends if the engine is away.
+  const proxies = await keptProxiesOf(dir)
+  try {
+    const { removeKept } = await import('../../runtime/drivers/docker/remove-kept.js')
+    const removed = engine === undefined ? [] : await removeKept(identity.node, engine)
+    return {
+      hasStoppedPeer: byPeer !== undefined,
+      containers: [...new Set([...(byPeer?.containers ?? []), ...removed])],
+      proxies: Math.max(byPeer?.proxies ?? 0, proxies.count),
+    }
+  } finally {
+    await proxies.end()
+  }
+}
+
+async function runningPeerOf(dir: StateDir): Promise<number | undefined> {
+  if (process.platform === 'linux') return holderOf(dir)
+  if ((await stat(join(dir.path, 'control.json')).catch(() => undefined)) === undefined) return undefined
+  const words = `dir ${dir.path}: its peer seems to run; stop the peer first, or remove control.json if it has crashed`
+  throw new SkeinError('ERR_SKEIN_DIR_IN_USE', words, { dir: dir.path })
+}
+
+/**
+ * The peer stops its containers itself, so that they are drained and the cluster does not wait for their return. Resolves with
+ * what the peer had.
+ */
+async function stopPeer(
+  path: string,
+  pid: number,
+  node: string,
+  engine: string | undefined,
+  signal: AbortSignal,
+): Promise<Omit<Down, 'hasStoppedPeer'>> {
+  const dir = stateDirAt(path)
+  const { listKept } = await import('../../runtime/drivers/docker/remove-kept.js')
+  // The removal of what is left reports an engine that is away.
+  const containers = engine === undefined ? [] : await listKept(node, engine).catch(() => [])
+  const proxies = await keptProxiesOf(path)
+  proxies.leave()
+  await withDownNote(dir, pid, async () => {
+    if ((await holderOf(dir)) === pid) process.kill(pid, 'SIGTERM')
+    while ((await holderOf(dir)) === pid) await sleep(100, undefined, { signal })
+  })
+  return { containers, proxies: proxies.count }
+}
+
+/** The process that has locked the directory. To try the lock would write files, which may then belong to another user. */
+async function holderOf({ db }: StateDir): Promise<number | undefined> {
+  const lock = await stat(join(db, 'LOCK')).catch(() => undefined)
+  if (lock === undefined) return undefined
+  const [major, minor] = [(lock.dev >> 8) & 0xfff, (lock.dev & 0xff) | ((lock.dev >>> 12) & 0xfff00)]
+  const own = `${[major, minor].map((each) => each.toString(16).padStart(2, '0')).join(':')}:${lock.ino}`
+  for (const [, pid, file] of (await readFile('/proc/locks', 'latin1')).matchAll(/^\d+: POSIX +\w+ +WRITE +([1-9]\d*) (\S+)/gm)) {
+    if (file === own) return Number(pid)
+    // btrfs and overlayfs report another device there. Open files are hidden if the process has more rights than this one.
+    for (const fd of await readdir(`/proc/${pid}/fd`).catch(() => [])) {
+      const open = await stat(`/proc/${pid}/fd/${fd}`).catch(() => undefined)
+      if (open?.ino === lock.ino && open.dev === lock.dev) return Number(pid)
+    }
+  }
+  return undefined
+}

@@ -1,0 +1,146 @@
+/** Creates the directory of a founding manager whose tables are already filled. */
+
+import { access, type FileHandle, mkdir, open, readdir, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { assert } from '../../base/assert.js'
+import { codeOf, isSkeinError, SkeinError } from '../../base/errors.js'
+import type { Random } from '../../base/random.js'
+import { LevelStorage } from '../../base/storage/index.js'
+import { systemClock } from '../../base/system.js'
+import { releaseLevel } from '../../base/version.js'
+import { certificateFacts, writeFirstLog } from '../../control/manager/index.js'
+import type { CopyPart, Founder } from '../../features/backup/index.js'
+import { KeyStore, keyFile, type StoredKeys, sealSecret } from '../../protocol/security/index.js'
+import { AppliedNote } from '../../protocol/store/applied-note.js'
+import type { Tables } from '../../protocol/store/index.js'
+import { ignoreInGit } from '../directory/git-ignore.js'
+import { openStateDir, type StoredIdentity, stateDirAt, unusable, writeIdentity } from '../directory/state-dir.js'
+import { planPeer } from '../joining/startup-plan.js'
+
+export interface PlannedFounder extends Founder {
+  readonly identity: StoredIdentity
+  readonly keys: StoredKeys
+  readonly dataKey: Uint8Array
+}
+
+export interface FounderOptions {
+  readonly dir: string
+  readonly name: string
+  readonly nowMs: number
+  /** Must not be guessable. */
+  readonly random: Random
+}
+
+/** A new cluster with keys, root and tokens of its own; writes nothing. */
+export async function planFounder({ dir, name, nowMs, random }: FounderOptions): Promise<PlannedFounder> {
+  const nobody = { joinString: undefined, stored: undefined, keys: undefined }
+  const plan = await planPeer({ dir, name, isNamed: true, nowMs, random, ...nobody })
+  const { founding: _, ...identity } = plan.identity
+  const { founding: access, certificate, dataKey } = plan.keys
+  const { cluster, node: id, raftId } = identity
+  assert(access !== undefined && certificate !== undefined && dataKey !== undefined, 'a founder has the first record')
+  assert(raftId !== undefined, 'a founder has a raft id')
+  return {
+    // The first records are already written, so the peer starts like a restarted manager.
+    identity: { ...identity, format: releaseLevel, hasLog: true, epoch: 0 },
+    keys: { ...plan.keys, founding: undefined },
+    dataKey,
+    cluster,
+    access,
+    node: { id, name, raftId, certificate: certificateFacts(certificate, access) },
+    sealSecret: (secret, data) => sealSecret(secret, data, { cluster, dataKey }),
+    nowMs,
+    random,
+  }
+}
+
+/** Entries that hold no state: that of a freshly formatted volume, and what `rm dir/*` leaves behind. */
+const notOurs = new Set(['lost+found', '.gitignore'])
+
+/** @throws {SkeinError} ERR_SKEIN_DIR_IN_USE (a peer runs there), ERR_SKEIN_PRECONDITION (it is not empty), ERR_SKEIN_DIR_UNUSABLE */
+export async function refuseUsed(dir: string): Promise<void> {
+  const names = await namesIn(dir)
+  if (names.length === 0) return
+  if (names.includes('db')) await refuseRunning(dir)
+  const shown = names.slice(0, 3).join(', ')
+  const words = `dir ${dir}: it is not empty (${shown}${names.length > 3 ? ', …' : ''}); restore into a new directory. Nothing in it was changed`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'directory is not empty' })
+}
+
+/**
+ * Writes the keys first and the identity last, so that a peer refuses a directory left incomplete by a crash.
+ * @throws {SkeinError} as `refuseUsed`, and ERR_SKEIN_STORAGE
+ */
+export async function writeFounder(
+  path: string,
+  founder: PlannedFounder,
+  tables: Tables,
+  copies: AsyncIterable<CopyPart> | readonly CopyPart[] = [],
+): Promise<void> {
+  const { cluster, node, identity, keys, dataKey } = founder
+  const wasThere = await access(path).then(
+    () => true,
+    () => false,
+  )
+  const dir = await openStateDir(path)
+  await refuseUsed(path) // check again: reading the backup took time
+  // The open database locks out peers and other restores.
+  const storage = await LevelStorage.open(dir.db)
+  let isDone = false
+  try {
+    await new KeyStore(path).write(keys)
+    await writeFirstLog(tables, { dir: dir.raft, raftId: node.raftId, sealing: { cluster, dataKey } })
+    const note = await AppliedNote.open(storage, systemClock)
+    note.reached(tables.version)
+    await note.close()
+    await writeCopies(dir.blobs, copies).catch((cause: unknown) => {
+      throw cause instanceof SkeinError ? cause : unusable(dir, cause)
+    })
+    await writeIdentity(dir, identity)
+    await ignoreInGit(path)
+    isDone = true
+  } finally {
+    await storage.close()
+    // On failure, remove only what this call created.
+    const made = wasThere ? [keyFile, 'raft', 'identity.json', 'db', 'blobs'].map((name) => join(path, name)) : [path]
+    if (!isDone) for (const each of made) await rm(each, { recursive: true, force: true })
+  }
+}
+
+async function writeCopies(dir: string, copies: AsyncIterable<CopyPart> | readonly CopyPart[]): Promise<void> {
+  let last: { readonly file: string; readonly handle: FileHandle } | undefined
+  try {
+    for await (const { file, data } of copies) {
+      if (last?.file !== file) {
+        await last?.handle.datasync()
+        await last?.handle.close()
+        await mkdir(dir, { recursive: true, mode: 0o700 })
+        last = { file, handle: await open(join(dir, file), 'w', 0o600) }
+      }
+      await last.handle.writeFile(data)
+    }
+    await last?.handle.datasync()
+  } finally {
+    await last?.handle.close()
+  }
+}
+
+async function namesIn(dir: string): Promise<readonly string[]> {
+  try {
+    return (await readdir(dir)).filter((name) => !notOurs.has(name)).sort()
+  } catch (error) {
+    if (codeOf(error) === 'ENOENT') return []
+    throw unusable({ path: dir }, error)
+  }
+}
+
+/** The database's lock is the directory's lock. */
+async function refuseRunning(dir: string): Promise<void> {
+  try {
+    await (await LevelStorage.open(stateDirAt(dir).db)).close()
+  } catch (error) {
+    if (!isSkeinError(error, 'ERR_SKEIN_DIR_IN_USE')) return // the caller refuses a damaged database as "not empty"
+    const words = `dir ${dir}: a peer runs on it; restore into a new directory. Nothing in it was changed`
+    throw new SkeinError('ERR_SKEIN_DIR_IN_USE', words, { dir }, { cause: error })
+  }
+}

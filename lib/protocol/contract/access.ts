@@ -1,0 +1,124 @@
+/** Access keys: for people and programs that get less than a join string gives. */
+
+import * as v from 'valibot'
+import { accessKeysMax, type KeyRole, keyRoles } from '../../model/access-key.js'
+import type { Call } from './call.js'
+import { returns, verb } from './define.js'
+import type { List, Meta } from './objects.js'
+import { byRef, nothing, shortText } from './schemas.js'
+
+/** What the cluster knows about an access key. */
+export interface AccessKey extends Meta {
+  /** Unique in its namespace. Events and the audit trail name the caller by it. */
+  readonly name: string
+  /** What the key may do. */
+  readonly role: KeyRole
+  /** `cluster` for an admin without a namespace. Any other key reaches only its own namespace. */
+  readonly reach: 'cluster' | 'namespace'
+  /** The caller that created the key, named as in events. */
+  readonly createdBy: string
+  /** When the key ends. It stays in the list until it is revoked. */
+  readonly expiresAt?: Date
+  /** The start of the last hour in which the key was connected. Absent if it never was. */
+  readonly lastUsedAt?: Date
+}
+
+/** An access key with its secret string, which the cluster cannot show again. */
+export interface NewAccessKey extends AccessKey {
+  /** The string for `connect()` and `--connect`. It cannot be shown again. */
+  readonly key: string
+  /** Set if the key is worth more than its role suggests. */
+  readonly warning?: string
+}
+
+/** What `access.create` needs: a name, a role, and optionally a namespace and a lifetime. */
+export interface AccessKeySpec {
+  /** 1 to 63 letters, digits, `-`, `_`, `.` and `@`. */
+  readonly name: string
+  /** What the key may do. */
+  readonly role: KeyRole
+  /** Default: the namespace of the call or of the caller's key. Without any, an admin gets the cluster and other roles `default`. */
+  readonly namespace?: string | undefined
+  /** Milliseconds from now after which the key ends. Default: never. */
+  readonly expiresInMs?: number | undefined
+}
+
+/** `cluster.access`: credentials for people and programs, each with a role and revocable by itself. */
+export interface AccessKeys {
+  /**
+   * Creates a key. The key is made in this process, and the cluster gets only a hash of its public half.
+   * @example
+   * const { key } = await cluster.access.create({ name: 'ci', role: 'deployer', namespace: 'shop' })
+   * console.log(key)
+   * @throws ERR_SKEIN_ALREADY_EXISTS, also if `requestId` is that of a call that has returned its key; ERR_SKEIN_TOO_LARGE,
+   * ERR_SKEIN_FORBIDDEN
+   */
+  create(spec: AccessKeySpec, o?: Call): Promise<NewAccessKey>
+  /** Lists the keys of the call's namespace. The cluster's admin gets all keys, unless it names a namespace. */
+  list(o?: Call): Promise<List<AccessKey>>
+  /** The key that makes this call, for any role and also without a quorum. Undefined for a caller that has no access key. */
+  self(o?: Call): Promise<AccessKey | undefined>
+  /**
+   * Ends a key, with its links and open streams. `ref` is the name or the id of a key in `list`.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS if several namespaces have the name
+   */
+  revoke(ref: string, o?: Call): Promise<void>
+}
+
+/** A hundred years. */
+const lifeMsMax = 36_525 * 86_400_000
+const lifeWords = 'expected milliseconds above 0, and at most 100 years'
+
+/** @internal */
+export const accessVerbs = {
+  'access.create': verb({
+    params: v.strictObject({
+      name: v.string(),
+      role: v.picklist(keyRoles, `expected one of ${keyRoles.join(', ')}`),
+      fingerprint: v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/)),
+      expiresInMs: v.optional(v.pipe(v.number(lifeWords), v.minValue(1, lifeWords), v.maxValue(lifeMsMax, lifeWords))),
+    }),
+    result: returns<{ readonly created: AccessKey; readonly anchor: string; readonly addresses: readonly string[] }>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'admin',
+    level: 5,
+  }),
+  'access.list': verb({
+    params: nothing,
+    result: returns<List<AccessKey>>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'operators',
+    keyRole: 'admin',
+    level: 5,
+    isList: true,
+  }),
+  'access.self': verb({
+    params: nothing,
+    result: returns<{ readonly key?: AccessKey }>(),
+    effect: 'read',
+    stale: 'always',
+    access: 'everybody',
+    keyRole: 'any',
+    level: 5,
+  }),
+  'access.revoke': verb({
+    params: byRef,
+    result: returns<null>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'admin',
+    level: 5,
+  }),
+  /** A manager reports the keys that have links to it, once an hour for each key. */
+  'access.used': verb({
+    params: v.strictObject({ ids: v.pipe(v.array(shortText), v.maxLength(accessKeysMax)) }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'managers',
+    keyRole: 'none',
+    audit: 'refusals',
+    level: 5,
+  }),
+}

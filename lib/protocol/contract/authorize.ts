@@ -1,0 +1,118 @@
+/** Says which role may call which method over a link. It reads the declarations; an undeclared method is denied. */
+import { SkeinError } from '../../base/errors.js'
+import { type KeyHolder, labelOfKey } from '../../model/access-key.js'
+import type { LinkRole } from '../security/index.js'
+import type { CallLane } from './call.js'
+import { type AnyVerb, traitsOf, verbNames } from './control.js'
+import { type Method, peerMethods } from './peers/methods.js'
+import { accesses, hasRole, type NeededRole, type Principal, type Scope } from './principal.js'
+
+const controlPrefix = 'control.'
+
+/** The name under which a verb travels on a link. @internal */
+export function methodOf(verb: AnyVerb): string {
+  return controlPrefix + verb
+}
+
+/** True for the method of any verb, even of a newer release. */
+export function isControl(method: string): boolean {
+  return method.startsWith(controlPrefix)
+}
+
+/** Everything that a link carries. Only a verb has a `level`. */
+export const methods: ReadonlyMap<string, Method & { readonly level?: number }> = new Map([
+  ...Object.entries(peerMethods),
+  ...verbNames.map((verb) => [methodOf(verb), methodFor(verb)] as const),
+])
+
+function methodFor(verb: AnyVerb): Method & { readonly level: number } {
+  const { access, keyRole, lane, level } = traitsOf(verb)
+  return { scopes: { ...accesses[access], ...(keyRole !== 'none' && { key: 'any' }) }, lane, level }
+}
+
+export function laneOf(method: string): CallLane {
+  return methods.get(method)?.lane ?? 'other'
+}
+
+/** Returns the role's scope for the method, or an error that includes the remedy. */
+export function authorize(role: LinkRole, method: string): Scope | SkeinError<'ERR_SKEIN_FORBIDDEN'> {
+  return methods.get(method)?.scopes[role] ?? forbidden(role, method)
+}
+
+/** The refusal for an access key that lacks the role. @param what The verb, or the part of it that needs the role. @internal */
+export function authorizeKey(
+  principal: Principal,
+  verb: AnyVerb,
+  needed: NeededRole = traitsOf(verb).keyRole,
+  what = `call ${verb}`,
+): SkeinError<'ERR_SKEIN_FORBIDDEN'> | undefined {
+  const { key } = principal
+  if (key === undefined || hasRole(principal, needed)) return undefined
+  const words = `access ${labelOfKey(key)} has the role ${key.role}, and may not ${what}; ${remedyFor(key, needed)}`
+  return new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role: key.role, verb: methodOf(verb) })
+}
+
+function remedyFor({ namespace }: KeyHolder, needed: NeededRole): string {
+  if (needed === 'none') return remedies.key
+  if (needed === 'clusterAdmin') return `the key reaches namespace ${namespace} only, and this is for the cluster's admin`
+  return `that needs the role ${needed}, and an admin of namespace ${namespace} can create such a key`
+}
+
+/** Authorizes a method that targets a node. A caller with the scope `own` may only target itself. */
+export function authorizeNode(
+  { role, node }: Pick<Principal, 'role' | 'node'>,
+  method: string,
+  named: string | undefined,
+): SkeinError<'ERR_SKEIN_FORBIDDEN'> | undefined {
+  const scope = authorize(role, method)
+  if (scope instanceof SkeinError) return scope
+  const isAllowed = scope === 'any' || (named !== undefined && named === node)
+  return isAllowed ? undefined : forbidden(role, `${method} on another node than its own (${node})`)
+}
+
+/**
+ * Checks whether a caller with role `asker` may send this method to a peer with `role`. A worker is only sent verbs that it may
+ * call anyway.
+ * @returns The refusal, if any: ERR_SKEIN_NOT_LEADER redirects to a manager, ERR_SKEIN_FORBIDDEN is final.
+ */
+export function refuseToAsk(role: LinkRole, method: string, asker: LinkRole): SkeinError | undefined {
+  if (role === 'manager') return undefined
+  const alsoAsks = methods.get(method)?.alsoAsks
+  if (alsoAsks === 'anybody' || (alsoAsks === 'workers' && role === 'worker')) return undefined
+  // A worker cannot check an access key, and would forward the call with its own rights.
+  if (role === 'worker' && isControl(method) && asker !== 'key') {
+    const own = authorize(asker, method)
+    if (own instanceof SkeinError) return own
+    const scope = authorize(role, method)
+    if (scope instanceof SkeinError) return scope
+    // The worker forwards under its own identity, so an `own` verb would be authorized for the wrong node.
+    if (scope === 'any') return undefined
+  }
+  const remedy = 'ask by --dir of a manager, or by --connect or connect() with the manager’s join string'
+  const words = `${method} is for managers, and ${articles[role] ?? 'a'} ${role} was reached; ${remedy}`
+  return new SkeinError('ERR_SKEIN_NOT_LEADER', words, { leader: undefined })
+}
+
+function forbidden(role: LinkRole, verb: string): SkeinError<'ERR_SKEIN_FORBIDDEN'> {
+  return new SkeinError('ERR_SKEIN_FORBIDDEN', `${articles[role] ?? 'a'} ${role} may not call ${verb}; ${remedies[role]}`, {
+    role,
+    verb,
+  })
+}
+
+const articles: Partial<Readonly<Record<LinkRole, string>>> = { operator: 'an', app: 'an' }
+
+const remedies: Readonly<Record<LinkRole, string>> = {
+  manager: 'this verb cannot be called over a link',
+  operator: 'this verb is for peers',
+  worker:
+    'its key reads, uses keys and acts on its own node: call this on a manager’s peer, or connect() with the manager’s join string',
+  // A client that connects through a worker's directory also has this role, and gave no join string.
+  app:
+    'a worker’s directory or join string lets one read and use keys: ask a manager, by --dir of a manager, ' +
+    'or by --connect or connect() with the manager’s join string',
+  key: 'this verb is for peers',
+  newcomer: 'it has no certificate yet: join first',
+  returning: 'its certificate is of a retired root: it must renew it first',
+  demoted: 'it was demoted, and its certificate is still a manager’s: it must renew it first',
+}

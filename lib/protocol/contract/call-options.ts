@@ -1,0 +1,62 @@
+/** Validates the options of public calls in the caller's process. A misspelt option would otherwise be silently ignored. */
+import { nanoid } from 'nanoid'
+import type { Clock } from '../../base/clock.js'
+import { invalidOption, refuseUnknown } from '../../model/options.js'
+import type { Call, CallHead } from './call.js'
+import { deadlineMsMax, requestIdCharsMax } from './call.js'
+
+export { invalidOption, refuseUnknown }
+
+/** A symbol keeps the fence out of the public options. */
+const fenceKey = Symbol('fence')
+type FencedCall = Call & { readonly [fenceKey]?: CallHead['deploy'] }
+
+const defaultDeadlineMs = 10_000
+/** Every call accepts these options even if it does not use them, because programs share one object between calls. */
+export const sharedOptions = ['signal', 'deadlineMs', 'requestId'] as const satisfies readonly (keyof Call)[]
+
+/**
+ * Validates a call's options and fills in the defaults.
+ * @param own the options this call accepts besides the shared options
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
+ */
+export function headOf(call: string, o: FencedCall | undefined, own: readonly string[] = []): CallHead {
+  if (o === undefined || o === null) return { requestId: nanoid(), deadlineMs: defaultDeadlineMs }
+  refuseUnknown(call, o, [...sharedOptions, ...own])
+  const deadlineMs = o.deadlineMs ?? defaultDeadlineMs
+  const requestId = o.requestId ?? nanoid()
+  if (!(deadlineMs > 0 && deadlineMs <= deadlineMsMax)) {
+    const words = `deadlineMs: expected milliseconds above 0, at most ${deadlineMsMax}, got ${deadlineMs}`
+    throw invalidOption('deadlineMs', words, deadlineMs)
+  }
+  if (!(requestId.length > 0 && requestId.length <= requestIdCharsMax)) {
+    const words = `requestId: expected 1 to ${requestIdCharsMax} characters, got ${requestId.length}`
+    throw invalidOption('requestId', words, requestId)
+  }
+  return { requestId, deadlineMs, ...signalOf(o), ...(o[fenceKey] && { deploy: o[fenceKey] }) }
+}
+
+/** Makes a call a write of the deploy. */
+export function withFence(o: Call, fence: CallHead['deploy']): FencedCall {
+  return fence === undefined ? o : { ...o, [fenceKey]: fence }
+}
+
+export function signalOf(o: Call | undefined): Pick<CallHead, 'signal'> {
+  return o?.signal === undefined ? {} : { signal: o.signal }
+}
+
+/** The options for a step that has its own deadline. */
+export function stepOf(o: FencedCall | undefined, deadlineMs: number): Call {
+  return { ...withoutRequestId(o), deadlineMs }
+}
+
+/** Options for one step of a compound call. Each step needs its own request id. */
+export function withoutRequestId(o: FencedCall | undefined): Call {
+  return withFence({ ...signalOf(o), ...(o?.deadlineMs !== undefined && { deadlineMs: o.deadlineMs }) }, o?.[fenceKey])
+}
+
+/** Returns a function that gives the rest of a call's deadline. */
+export function countdown(clock: Clock, head: CallHead): () => CallHead {
+  const endMs = clock.now() + head.deadlineMs
+  return () => ({ ...head, deadlineMs: Math.max(1, endMs - clock.now()) })
+}

@@ -1,0 +1,74 @@
+/** The options and limits of every call. */
+
+import type { DeployFence, StackWrite } from '../../model/release.js'
+import type { Principal } from './principal.js'
+
+/** Longest time one call may be given, in milliseconds. */
+export const deadlineMsMax = 3_600_000
+/** Longest request id. */
+export const requestIdCharsMax = 128
+
+/**
+ * Options of one call. Unknown options are refused with ERR_SKEIN_INVALID_OPTION. `deadlineMs` counts from now (default 10,000,
+ * at most an hour). A write that misses its deadline may still have been applied.
+ */
+export interface Call {
+  /** Ends the call with ERR_SKEIN_ABORTED. A write that was sent may still be applied. */
+  readonly signal?: AbortSignal | undefined
+  /** Milliseconds from now that the call may take, at most an hour. Default 10,000. */
+  readonly deadlineMs?: number | undefined
+  /** Makes a write safe to repeat: the same id gives the first outcome. At most 128 characters. Default: a new id. */
+  readonly requestId?: string | undefined
+}
+
+/**
+ * Options of a call that changes what runs. It returns as soon as the change is recorded, or with `wait: true` once the change is
+ * done: every slot runs the present spec and has done so for 5 s, and every process that was to stop has ended. Tasks on nodes
+ * that are down are not waited for.
+ *
+ * With `wait`, `deadlineMs` covers both the write and the wait. By default a rollout is followed to its end. Any other wait
+ * ends after a minute without progress, or after an hour. A newly running replica counts as progress, and so does a process that
+ * is still stopping. A failed wait does not undo the change.
+ */
+export interface WaitingCall extends Call {
+  /**
+   * Returns when the change is done, not when it is recorded. Default false.
+   * @throws ERR_SKEIN_TASKS_EXHAUSTED with the failing task, ERR_SKEIN_NOT_CONVERGED past the deadline
+   */
+  readonly wait?: boolean | undefined
+}
+
+/** The caller, and the namespace of the call. */
+export interface StreamHead {
+  /** Set by the gate. A manager serves a call without it as a call of its own process. */
+  readonly principal?: Principal | undefined
+  /** A namespace's name, or `allNamespaces`. Default: the only namespace that the caller reaches, or else `default`. */
+  readonly namespace?: string | undefined
+}
+
+/** Metadata sent with a call's parameters. `requestId` makes a retried write apply exactly once. */
+export interface CallHead extends StreamHead {
+  readonly requestId: string
+  readonly deadlineMs: number
+  readonly signal?: AbortSignal
+  /** The call is a write of this deploy or removal. */
+  readonly deploy?: DeployFence | StackWrite | undefined
+  /** Asks that the call counts as this node's, even on a manager, whose calls otherwise count as an operator's. */
+  readonly by?: string
+}
+
+/**
+ * ERR_SKEIN_BUSY reaches the caller after this time. If a refusal came within the same turn, an app that retries at once would
+ * never yield to the event loop, and would block the renewals of its own leases.
+ */
+export const busyPauseMs = 50
+
+/**
+ * Each lane of a link has its own limit on calls in flight, so no lane can starve another.
+ * - `upkeep`: sessions, certificates and renewals of leases. Without these calls a process loses what it holds.
+ * - `grants`: the streams of leases, which stay open.
+ * - `claims`: asking for locks and duties, and releasing them.
+ * - `status`: the probe by which a caller chooses its manager.
+ * - `other`: everything else, such as an app's reads, writes and watches.
+ */
+export type CallLane = 'upkeep' | 'grants' | 'claims' | 'status' | 'other'

@@ -1,0 +1,210 @@
+/**
+ * The whole control API, collected from one file for each noun: the members of `Cluster`, and the verbs.
+ * Names are camelCase and include units, and dates are `Date` objects.
+ * Every write accepts a `requestId`. Repeating the id returns the first outcome. The exception is `services.update`, which may
+ * write more than once. To retry safely, read the service first or use `replace` with the version you saw.
+ */
+
+import type { NodeRole } from '../../model/node.js'
+import { type AccessKeys, accessVerbs } from './access.js'
+import { type AuditEntry, auditVerbs } from './audit.js'
+import { type Authority, authorityVerbs, type Tokens } from './authority.js'
+import { type BackupOptions, backupVerbs } from './backup.js'
+import { type Blobs, blobVerbs } from './blobs.js'
+import type { Call } from './call.js'
+import type { Diagnosis, DoctorOptions } from './doctor.js'
+import { type ClusterEvent, type EventOptions, eventVerbs } from './events.js'
+import { type Images, imageVerbs, type Registries } from './images.js'
+import type { Jobs } from './jobs.js'
+import { type KV, kvVerbs } from './kv.js'
+import { type Coordination, leaseVerbs } from './leases.js'
+import type { Level } from './level.js'
+import { logVerbs } from './logs.js'
+import { machineVerbs, type Replication } from './machines.js'
+import { type Namespaces, namespaceVerbs } from './namespaces.js'
+import { type Networks, networkVerbs } from './networks.js'
+import { type Nodes, nodeVerbs } from './nodes.js'
+import { type Configs, payloadVerbs, type Secrets } from './payloads.js'
+import { type ProblemList, problemVerbs, type Webhooks } from './problems.js'
+import { type Queues, queueVerbs } from './queues.js'
+import { releaseVerbs } from './releases.js'
+import { rolloutVerbs } from './rollouts.js'
+import { type Certificates, certificateVerbs, routeVerbs, type UrlWhy } from './routes.js'
+import { type Services, serviceVerbs } from './services.js'
+import type { Stacks } from './stacks.js'
+import { type Status, statusVerbs } from './status.js'
+import { storedImageVerbs } from './stored-images.js'
+import { type Tasks, taskVerbs } from './tasks.js'
+import { type Topics, topicVerbs } from './topics.js'
+import { transferVerbs } from './transfers.js'
+import { type Usage, usageVerbs } from './usage.js'
+import { type Volumes, volumeVerbs } from './volumes.js'
+import type { GoalOutcome, LongCall, NamedGoal, WaitEvent } from './waiting.js'
+import { type Change, type Followed, type FollowOptions, type Goal, type WatchOptions, watchVerbs } from './watch.js'
+
+/** The cluster, from any peer or client; followers forward to the leader. */
+export interface Cluster extends Topics, Coordination {
+  /** Creates, changes and follows what should run. */
+  readonly services: Services
+  /** Deploys and removes the services of Compose files. */
+  readonly stacks: Stacks
+  /** The attempts to run a service's replicas: their states, their output, and commands inside them. */
+  readonly tasks: Tasks
+  /** Runs a task once. */
+  readonly jobs: Jobs
+  /** Inspects and manages job queues. Apps add and run jobs through `skein/queue`. */
+  readonly queues: Queues
+  /** Checks each step from a URL to a task, and connects to its port from this machine. `address` replaces the look-up of the URL's host. */
+  why(url: string, o?: Call & { readonly address?: string | undefined }): Promise<UrlWhy>
+  /** The certificates of HTTP routes. */
+  readonly certificates: Certificates
+  /** Lists the nodes, and changes their availability, labels and roles. */
+  readonly nodes: Nodes
+  /** Values that only tasks can read. */
+  readonly secrets: Secrets
+  /** Files for tasks, which operators can read back. */
+  readonly configs: Configs
+  /** The groups in which services find each other by name. */
+  readonly networks: Networks
+  /** Builds images, and resolves their tags. */
+  readonly images: Images
+  /** Bytes that travel to the nodes, such as the files of a service. */
+  readonly blobs: Blobs
+  /** The cluster's logins to image registries. */
+  readonly registries: Registries
+  /** The data of containers, and the nodes that hold it. */
+  readonly volumes: Volumes
+  /** The processor use, memory and requests of services, nodes and tasks, now and during the last hour. */
+  readonly usage: Usage
+  /** Creates and revokes access keys. */
+  readonly access: AccessKeys
+  /** Creates namespaces, and sets what each may use. */
+  readonly namespaces: Namespaces
+  /**
+   * The same API, acting in another namespace. With `'*'`, lists, watches and events cover every namespace that the caller reaches.
+   * @example
+   * const shop = cluster.namespace('shop')
+   * await shop.services.create({ name: 'web', task: { image: 'nginx:1.27' } })
+   * @throws ERR_SKEIN_INVALID_OPTION for a malformed name. Calls fail with ERR_SKEIN_NOT_FOUND while the namespace does not exist.
+   */
+  namespace(name: string): Cluster & Replication
+  /** The replicated key-value store. */
+  readonly kv: KV
+  /**
+   * Yields changes from now on, or after `since`. Switches managers if the current manager is lost or cut off from the leader,
+   * and waits indefinitely if none is available. Ends when `signal` aborts or the peer or client stops.
+   * @example
+   * const { items, version } = await cluster.services.list()
+   * console.log(`${items.length} services`)
+   * for await (const change of cluster.watch({ kinds: ['service'], since: version, signal })) {
+   *   if (change.type === 'set') console.log(`${change.object.id} has changed`)
+   *   if (change.type === 'removed') console.log(`${change.was.id} is gone`)
+   * }
+   */
+  watch(o?: WatchOptions): AsyncIterable<Change>
+  /**
+   * Yields the progress of several goals, using one watch, until each is reached or has failed. A failed goal is yielded as
+   * `failed` and does not affect the others.
+   * @throws ERR_SKEIN_ABORTED
+   */
+  follow(goals: readonly Goal[], o?: FollowOptions): AsyncIterable<Followed>
+  /**
+   * Follows several goals to their ends, so that one failure does not hide another. Outcomes are in the order of the goals.
+   * @example
+   * const node = await cluster.nodes.drain('w1')
+   * await cluster.waitFor([{ name: node.name, goal: { type: 'drained', node: node.id } }])
+   * @throws the gravest failure of a goal, once all have ended; ERR_SKEIN_ABORTED
+   */
+  waitFor(goals: readonly NamedGoal[], o?: LongCall<WaitEvent>): Promise<readonly GoalOutcome[]>
+  /**
+   * Finds out whether a peer may be stopped now, for an upgrade or for good, and what else needs attention.
+   * @example
+   * const { safe, findings } = await cluster.doctor({ node: 'm1' })
+   * @throws ERR_SKEIN_NOT_FOUND
+   */
+  doctor(o?: DoctorOptions): Promise<Diagnosis>
+  /**
+   * Yields what has happened in the cluster, oldest first. A bounded number of events is kept.
+   * @example
+   * for await (const { at, text } of cluster.events({ follow: true, signal })) console.log(at.toISOString(), text)
+   */
+  events(o?: EventOptions): AsyncIterable<ClusterEvent>
+  /**
+   * Yields who changed what, and from where, oldest first. The cluster's admin gets all namespaces, unless the call names one.
+   * @example
+   * for await (const { at, text } of cluster.audit({ follow: true, signal })) console.log(at.toISOString(), text)
+   * @throws ERR_SKEIN_FORBIDDEN for a caller that is no admin
+   */
+  audit(o?: EventOptions): AsyncIterable<AuditEntry>
+  /**
+   * Lists what is wrong now, with one entry for each cause and the worst first. It answers without a quorum too. If no manager
+   * answers, that is the one entry. The cluster's admin gets all namespaces, unless the call names one.
+   * @example
+   * const { items } = await cluster.problems()
+   * for (const { severity, title, remedy } of items) console.log(`${severity}: ${title}; ${remedy}`)
+   */
+  problems(o?: Call): Promise<ProblemList>
+  /** The URL that learns when a problem begins and ends. */
+  readonly webhook: Webhooks
+  /** The cluster's status as seen by the contacted peer. */
+  clusterStatus(o?: Call): Promise<Status>
+  /** The join string for the next host. */
+  invite(role: NodeRole, o?: Call): Promise<string>
+  /** The feature level, which an upgrade raises. */
+  readonly level: Level
+  /** Replaces the tokens in join strings. */
+  readonly tokens: Tokens
+  /** The cluster's certificate authority. */
+  readonly ca: Authority
+  /**
+   * Streams the cluster's current state as one encrypted file. `writeBackup` saves the file, and `restoreBackup` founds a
+   * cluster from it. See docs/guides/backup.md for the contents. The passphrase never leaves this process. Iterate only once.
+   * @throws ERR_SKEIN_NO_QUORUM, ERR_SKEIN_FORBIDDEN (a worker's key), ERR_SKEIN_PRECONDITION (the manager is of an older
+   * release), ERR_SKEIN_ABORTED
+   * @example
+   * import { pipeline } from 'node:stream/promises'
+   *
+   * await pipeline(cluster.backup({ passphrase: 'a long passphrase' }), process.stdout)
+   */
+  backup(o: BackupOptions): AsyncIterable<Uint8Array>
+}
+
+/** What `connect` gives: a `Cluster` to work with, over a link of its own. */
+export interface Client extends Cluster, Replication, AsyncDisposable {
+  /** Closes the link, so that the process can exit. Idempotent. */
+  stop(): Promise<void>
+}
+
+/** The verbs behind `Cluster`, and those that only peers call. @internal */
+export const verbs = {
+  ...accessVerbs,
+  ...auditVerbs,
+  ...authorityVerbs,
+  ...backupVerbs,
+  ...blobVerbs,
+  ...eventVerbs,
+  ...imageVerbs,
+  ...kvVerbs,
+  ...leaseVerbs,
+  ...logVerbs,
+  ...machineVerbs,
+  ...namespaceVerbs,
+  ...networkVerbs,
+  ...nodeVerbs,
+  ...payloadVerbs,
+  ...problemVerbs,
+  ...queueVerbs,
+  ...releaseVerbs,
+  ...rolloutVerbs,
+  ...routeVerbs,
+  ...certificateVerbs,
+  ...serviceVerbs,
+  ...statusVerbs,
+  ...storedImageVerbs,
+  ...taskVerbs,
+  ...topicVerbs,
+  ...transferVerbs,
+  ...usageVerbs,
+  ...volumeVerbs,
+  ...watchVerbs,
+}

@@ -1,0 +1,128 @@
+/** The form of a verb's declaration. The gate, the links and the client read it, and none of them tests a verb's name. */
+import type * as v from 'valibot'
+import type { ServiceSpec } from '../../model/service.js'
+import type { CallLane } from './call.js'
+import type { NeededRole } from './principal.js'
+
+export type Auditing = 'changes' | 'always' | 'refusals'
+
+interface Common<Schema, Params, Result> {
+  readonly params: Schema
+  /** The answer, or one item of a stream. Write `returns<T>()`. */
+  readonly result: Returns<Result>
+  /** The roles that may call the verb: see `accesses`. Some choices need a parameter, and do not compile without it. */
+  readonly access:
+    | 'everybody'
+    | 'operators'
+    | 'managers'
+    | (Params extends { readonly ref: string } ? 'ownNode' | 'agents' : never)
+    | ('restrictedTo' extends keyof Params ? 'restricted' : never)
+  /** The least role that an access key needs: see `keyRights`. */
+  readonly keyRole: NeededRole
+  /**
+   * What the audit trail records. Default: `changes` for a write, except those of apps and agents, and otherwise `refusals`.
+   * - `changes`: each command that the call writes carries an entry.
+   * - `always`: an entry is stored before the leader acts. For verbs that act outside the store, or hand out access or data.
+   * - `refusals`: only calls that the caller may not make.
+   */
+  readonly audit?: Auditing | { choose(params: Params): Auditing }
+  /** The parameter that names the namespace in whose trail the entry lies. Default: the namespace of the call. */
+  readonly auditedIn?: keyof Params & string
+  /** The level of the first release that answers it. The operations that it writes have levels of their own. */
+  readonly level: number
+  /** Default `other`. A call in the lane `upkeep` also overtakes the link's queue, which large writes may fill for seconds. */
+  readonly lane?: CallLane
+  /** An app may make any number of these calls at once, so the excess waits in the caller's `CallQueue`. */
+  readonly isQueued?: true
+  /** A parameter whose value no error may repeat. */
+  readonly hidden?: keyof Params & string
+}
+
+/** A read is linearizable and safe to retry. */
+interface Read<Params, Result> {
+  readonly effect: 'read'
+  /**
+   * What a manager without a quorum does.
+   * - `marked`: it answers from its own tables, and marks the answer as stale.
+   * - `refused`: for answers on which programs base decisions.
+   * - `ifAsked`: refused, but the parameter `stale` asks for this manager's own answer at any time.
+   * - `always`: the answer is about this manager, and never needs the leader.
+   */
+  readonly stale:
+    | 'refused'
+    | 'always'
+    | ([Result] extends [readonly unknown[]] ? never : [Result] extends [object] ? 'marked' : never)
+    | (Params extends { readonly stale: boolean } ? 'ifAsked' : never)
+  /** The answer may be long, so the leader serves one such read in each turn of the event loop. */
+  readonly isList?: true
+}
+
+/** A write needs a quorum. If its answer is lost, its outcome is unknown. */
+interface Write {
+  readonly effect: 'write'
+  readonly stale?: never
+  /** The leader proposes it at once. Cancelling cannot undo a proposal, so the call saves the cost of a signal. */
+  readonly isBrief?: true
+  /** Its parameters are those of a put, and the caller's `PutGatherer` may send several in one call. */
+  readonly isPut?: true
+  /** The answer is a join token, which grants access to the cluster. With `replaced`, the call has changed the token. */
+  readonly token?: 'shown' | 'replaced'
+}
+
+interface Stream<Params, Item> {
+  readonly effect: 'stream'
+  readonly stale?: never
+  /** Any manager serves it from its own tables, or only the leader does. */
+  readonly servedBy: 'manager' | 'leader'
+  /** Lets the stream continue on another manager. Without a cursor, a broken stream fails. */
+  cursor?(params: Params): Cursor<Params, Item> | undefined
+}
+
+/** A reader's position in a stream. */
+export interface Cursor<Params, Item> {
+  /** The parameters that start or resume the stream. */
+  request(): Params
+  /** Moves past an item. False if the reader has already received it. */
+  isNew(item: Item): boolean
+}
+
+interface Returns<Result> {
+  readonly type?: Result
+}
+
+/** The traits of any verb, whatever its types. */
+export type Traits = Common<v.GenericSchema, AnyParams, unknown> & (Read<AnyParams, object> | Write | Stream<unknown, unknown>)
+
+interface AnyParams {
+  readonly [name: string]: unknown
+  readonly ref: string
+  readonly stale: boolean
+}
+
+/** A declaration as the compiler remembers it. `traitsOf` gives its fields. */
+export interface Declaration<Params, Result, Effect> {
+  readonly effect: Effect
+  /** For the compiler only. */
+  readonly types?: readonly [Params, Result]
+}
+
+/** Makes a schema's output read-only. An optional field is absent or has a value, as on the wire. */
+export type Checked<T> = T extends Uint8Array | ServiceSpec
+  ? T
+  : T extends object
+    ? { readonly [K in keyof T]: Checked<Exclude<T[K], undefined>> }
+    : T
+
+type Of<Schema extends v.GenericSchema> = Checked<v.InferOutput<Schema>>
+
+export function verb<Schema extends v.GenericSchema, Result, Effect extends Traits['effect']>(
+  declaration: { readonly effect: Effect } & Common<Schema, NoInfer<Of<Schema>>, Result> &
+    NoInfer<Read<Of<Schema>, Result> | Write | Stream<Of<Schema>, Result>>,
+): Declaration<Of<Schema>, Result, Effect> {
+  return declaration
+}
+
+/** Names the type of a verb's answer. Answers come from managers, which are trusted, so they have no schema. */
+export function returns<Result>(): Returns<Result> {
+  return {}
+}

@@ -1,0 +1,128 @@
+/** What surrounds a verb's parameters on a link. */
+
+import * as v from 'valibot'
+import { parseHostPort } from '../../base/host-port.js'
+import { type KeyHolder, keyRoles, labelOfKey } from '../../model/access-key.js'
+import { allNamespaces, defaultNamespace, namespaceForm } from '../../model/namespace.js'
+import { stackWriteKinds } from '../../model/release.js'
+import { certifiedRoles, type Identity } from '../security/index.js'
+import { type CallHead, deadlineMsMax, requestIdCharsMax, type StreamHead } from './call.js'
+import { traitsOf, type Verb } from './control.js'
+import type { Principal } from './principal.js'
+import { count, shortText } from './schemas.js'
+
+/** A manager that passes a call on vouches for its caller in these fields. From any other sender they are ignored. */
+const vouched = {
+  role: v.optional(v.picklist([...certifiedRoles, 'key'])),
+  by: v.optional(v.pipe(v.string(), v.maxLength(64))),
+  who: v.optional(v.pipe(v.string(), v.maxLength(128))),
+  from: v.optional(v.pipe(v.string(), v.maxLength(256))),
+  key: v.optional(v.object({ id: v.string(), name: v.string(), role: v.picklist(keyRoles), namespace: v.optional(v.string()) })),
+}
+
+const namespace = v.optional(v.union([v.literal(allNamespaces), v.pipe(v.string(), v.regex(namespaceForm))]))
+
+export const callEnvelopeSchema = v.object({
+  params: v.unknown(),
+  requestId: v.pipe(v.string(), v.nonEmpty(), v.maxLength(requestIdCharsMax)),
+  deadlineMs: v.pipe(v.number(), v.minValue(1), v.maxValue(deadlineMsMax)),
+  /** If true, the receiver must execute or refuse the call. A call is forwarded at most once. */
+  forwarded: v.boolean(),
+  namespace,
+  deploy: v.optional(
+    v.union([
+      v.object({
+        stack: shortText,
+        place: count,
+        release: v.optional(shortText),
+        handover: v.optional(v.pipe(v.array(shortText), v.maxLength(1_000))),
+      }),
+      v.object({ stack: v.string(), kind: v.picklist(stackWriteKinds) }),
+    ]),
+  ),
+  ...vouched,
+})
+
+export const streamEnvelopeSchema = v.object({ params: v.unknown(), forwarded: v.optional(v.boolean()), namespace, ...vouched })
+
+export type ControlEnvelope = v.InferOutput<typeof callEnvelopeSchema>
+
+type Hop = 'direct' | 'forwarded'
+
+/** Earlier releases ignore the fields that end in `?`. See `base/wire/known-fields`. */
+export function callEnvelope(
+  params: unknown,
+  { requestId, deadlineMs, by, principal, namespace, deploy }: CallHead,
+  hop: Hop,
+): object {
+  const node = principal?.node ?? by
+  return {
+    params,
+    requestId,
+    deadlineMs,
+    forwarded: hop === 'forwarded',
+    ...(node !== undefined && { by: node }),
+    ...(deploy && ('place' in deploy ? { deploy } : { 'deploy?': deploy })),
+    ...marked(principal),
+    ...where(namespace),
+  }
+}
+
+export function streamEnvelope(params: unknown, { principal, namespace }: StreamHead, hop: Hop): object {
+  const node = principal?.node
+  return {
+    params,
+    forwarded: hop === 'forwarded',
+    ...(node !== undefined && { 'by?': node }),
+    ...marked(principal),
+    ...where(namespace),
+  }
+}
+
+/** An earlier release has only `default`. That release may ignore the field for `default`, and must refuse any other namespace. */
+function where(namespace: string | undefined): object | undefined {
+  if (namespace === undefined) return undefined
+  return isFoundInEveryRelease(namespace) ? { 'namespace?': namespace } : { namespace }
+}
+
+export function isFoundInEveryRelease(namespace: string): boolean {
+  return namespace === defaultNamespace || namespace === allNamespaces
+}
+
+/** `key` has no mark, so a release that cannot limit the caller refuses the call. */
+function marked(principal: Principal | undefined): object | undefined {
+  if (principal === undefined) return undefined
+  const { role, name, from, key } = principal
+  return {
+    'role?': role,
+    ...(name !== undefined && { 'who?': name }),
+    ...(from !== undefined && { 'from?': from }),
+    ...(key && { key }),
+  }
+}
+
+/**
+ * The caller of a verb that arrived on a link. Clients share a token and have no name, so their host stands in for one. A manager
+ * before release 0.5.0 does not pass the role on; it has authorised the call itself.
+ */
+export function principalOf(
+  { role, node }: Pick<Identity, 'role' | 'node'>,
+  remote: string,
+  said: Pick<ControlEnvelope, keyof typeof vouched>,
+  /** The access key of a link with the role `key`. */
+  held?: KeyHolder,
+): Principal {
+  const from = parseHostPort(remote)?.host ?? remote
+  if (held !== undefined) return { role, name: labelOfKey(held), from, key: held }
+  if (role === 'manager') {
+    const { by, who = node, key } = said
+    return { role: said.role ?? role, node: by, name: who, from: said.from ?? from, ...(key && { key }) }
+  }
+  // A manager that was demoted while it forwarded a key's call must not lend that key a worker's rights.
+  if (said.key !== undefined) return { role: 'demoted', name: node, from }
+  return role === 'worker' ? { role, node, name: node, from } : { role, name: `${role} at ${from}`, from }
+}
+
+export function channelOf(verb: Verb): 'session' | 'rpc' {
+  return traitsOf(verb).lane === 'upkeep' ? 'session' : 'rpc'
+}

@@ -1,0 +1,240 @@
+/** Namespaces: one for each team. */
+
+import * as v from 'valibot'
+import type { BuildSettings } from '../../model/image-build.js'
+import type { NamespaceSettings, SettingsChange } from '../../model/namespace-settings.js'
+import type { Quota, QuotaUse } from '../../model/quota.js'
+import type { ServiceSpec } from '../../model/service.js'
+import type { Call } from './call.js'
+import { returns, verb } from './define.js'
+import type { NetworkSpec } from './networks.js'
+import type { Filter, List, Meta } from './objects.js'
+import { byFilter, count, labelChange, labels, shortText, spec } from './schemas.js'
+
+/** The objects of one team. Every cluster has `default`, for calls that name none. */
+export interface Namespace extends Meta, NamespaceSettings {
+  /** Unique in the cluster. */
+  readonly name: string
+  /** Your own notes, by which lists can be filtered. */
+  readonly labels: Readonly<Record<string, string>>
+  /** A purge has begun. The namespace takes nothing new, and goes once it is empty. */
+  readonly isPurging?: true
+}
+
+/** A namespace, and how much of each quota it uses. */
+export interface NamespaceDetail extends Namespace {
+  /** Each quota that holds, beside its use. */
+  readonly usage: { readonly [Name in keyof Quota]-?: QuotaUse }
+  /** From `create` only: what earlier namespaces of this name have left on the nodes. The new namespace gets none of it. */
+  readonly earlier?: readonly EarlierData[]
+}
+
+/** The data of a namespace that was removed, or that is newer than the backup from which the cluster was restored. */
+export interface EarlierData {
+  /** That namespace's id, for `adopt`. */
+  readonly id: string
+  /** The volumes of which the nodes have the data or a copy. */
+  readonly volumes: readonly string[]
+  /** The names of those nodes. */
+  readonly nodeNames: readonly string[]
+}
+
+/** The name and the first settings that `namespaces.create` takes. */
+export interface NamespaceSpec extends SettingsChange {
+  /** 1 to 40 small letters, digits and `-`. */
+  readonly name: string
+  /** The id of an earlier namespace of this name, whose volumes and copies the new one gets. Needs level 6. */
+  readonly adopt?: string | undefined
+  /** Your own notes, by which lists can be filtered. */
+  readonly labels?: Readonly<Record<string, string>> | undefined
+}
+
+/** A list replaces the namespace's list. */
+export interface NamespaceChange extends SettingsChange {
+  /** Refuses the change unless the namespace still has this version. */
+  readonly version?: number | undefined
+  /** Added to the labels. Null removes a label. */
+  readonly labels?: Readonly<Record<string, string | null>> | undefined
+}
+
+/** What a caller means to write. */
+export interface CheckedChange {
+  /** The services to create or replace. */
+  readonly services?: readonly ServiceSpec[] | undefined
+  /** The names of the services to remove. Quotas judge the state after the whole change. */
+  readonly removed?: readonly string[] | undefined
+  /** The networks to create. */
+  readonly networks?: readonly NetworkSpec[] | undefined
+  /** The images to build. */
+  readonly builds?: readonly BuildSettings[] | undefined
+  /** The secrets to create. */
+  readonly secrets?: readonly SizedPayload[] | undefined
+  /** The configs to create. */
+  readonly configs?: readonly SizedPayload[] | undefined
+}
+
+/** A secret or config without its data, for checking a change against quotas. */
+export interface SizedPayload {
+  /** The name of the secret or config. */
+  readonly name: string
+  /** The size of its data and labels. */
+  readonly sizeBytes: number
+}
+
+/** A setting, host or port that the namespace may not use. */
+export interface ClosedSetting {
+  /** The sort of object that has the setting. */
+  readonly kind: 'service' | 'network' | 'build'
+  /** The object's name, or the build's image. */
+  readonly name: string
+  /** The setting's key path, such as `task.container.privileged`. */
+  readonly path: string
+  /** What is wrong, and who can change it. */
+  readonly why: string
+}
+
+/** The objects of one sort that a namespace holds. */
+export interface NamespaceContent {
+  /** In words, such as `services` or `copies of volumes`. */
+  readonly sort: string
+  /** How many there are. */
+  readonly count: number
+  /** The first 100 names. */
+  readonly names: readonly string[]
+}
+
+/** Makes `namespaces.remove` also remove all that the namespace holds. */
+export interface PurgeOptions extends Call {
+  /** Also removes all that the namespace holds, including the data in its volumes and their copies. */
+  readonly purge: boolean
+  /** Returns when the namespace is gone. Without `deadlineMs`, the wait ends after five minutes. Default true. */
+  readonly wait?: boolean | undefined
+}
+
+/** `cluster.namespaces`: divides a cluster among teams, and sets what each may use. */
+export interface Namespaces {
+  /**
+   * Creates a namespace, with a network `default` of its own.
+   * @throws ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_FORBIDDEN, ERR_SKEIN_PORT_IN_USE (a host or port is taken)
+   */
+  create(spec: NamespaceSpec, o?: Call): Promise<NamespaceDetail>
+  /** Looks up by name. @throws ERR_SKEIN_NOT_FOUND */
+  get(name: string, o?: Call): Promise<NamespaceDetail>
+  /** Lists the namespaces that the caller may use, including `default`. */
+  list(filter?: Filter, o?: Call): Promise<List<Namespace>>
+  /**
+   * Changes what `change` names, and keeps the rest.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN, ERR_SKEIN_OVER_QUOTA (a quota below present use), ERR_SKEIN_PORT_IN_USE,
+   * ERR_SKEIN_PRECONDITION (a service uses what the change takes away), ERR_SKEIN_VERSION_CONFLICT
+   */
+  update(name: string, change: NamespaceChange, o?: Call): Promise<NamespaceDetail>
+  /**
+   * Lists all that the wall of the call's namespace would refuse in a change. In `default`, those are other namespaces' hosts and ports. Changes nothing.
+   * @throws ERR_SKEIN_OVER_QUOTA if the wall refuses nothing, but the change would exceed a quota; ERR_SKEIN_INVALID_SPEC
+   */
+  check(change: CheckedChange, o?: Call): Promise<readonly ClosedSetting[]>
+  /** Lists what a purge would remove. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN, ERR_SKEIN_PRECONDITION for `default` */
+  contents(name: string, o?: Call): Promise<readonly NamespaceContent[]>
+  /**
+   * Purges a namespace, and resolves with what goes. The leader finishes a purge whatever becomes of the caller.
+   * @throws ERR_SKEIN_FORBIDDEN, ERR_SKEIN_PRECONDITION for `default`, ERR_SKEIN_TIMEOUT with what is left at the deadline
+   */
+  remove(name: string, o: PurgeOptions): Promise<readonly NamespaceContent[]>
+  /** Removes an empty namespace. @throws ERR_SKEIN_PRECONDITION with what the namespace still holds, and for `default` */
+  remove(name: string, o?: Call): Promise<void>
+}
+
+const sized = v.optional(v.array(v.strictObject({ name: shortText, sizeBytes: count })))
+const byName = v.strictObject({ name: shortText })
+
+/** @internal */
+export const namespaceVerbs = {
+  'namespaces.create': verb({
+    params: v.strictObject({ name: v.string(), labels, settings: v.optional(v.unknown()), adopt: v.optional(shortText) }),
+    result: returns<NamespaceDetail>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'clusterAdmin',
+    auditedIn: 'name',
+    level: 5,
+  }),
+  'namespaces.get': verb({
+    params: byName,
+    result: returns<NamespaceDetail>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'everybody',
+    keyRole: 'any',
+    level: 5,
+  }),
+  'namespaces.list': verb({
+    params: byFilter,
+    result: returns<List<Namespace>>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'everybody',
+    keyRole: 'any',
+    level: 5,
+    isList: true,
+  }),
+  'namespaces.update': verb({
+    params: v.strictObject({
+      name: shortText,
+      labels: labelChange.entries.labels,
+      settings: v.optional(v.unknown()),
+      version: v.optional(count),
+    }),
+    result: returns<NamespaceDetail>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'clusterAdmin',
+    auditedIn: 'name',
+    level: 5,
+  }),
+  'namespaces.check': verb({
+    params: v.strictObject({
+      services: v.optional(v.array(spec)),
+      removed: v.optional(v.array(shortText)),
+      networks: v.optional(v.array(v.looseObject({ name: shortText }))),
+      builds: v.optional(
+        v.array(v.looseObject({ image: shortText, labels: v.optional(labels), network: v.optional(shortText) })),
+      ),
+      secrets: sized,
+      configs: sized,
+    }),
+    result: returns<{ readonly items: readonly ClosedSetting[] }>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 5,
+  }),
+  'namespaces.contents': verb({
+    params: byName,
+    result: returns<readonly NamespaceContent[]>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'operators',
+    keyRole: 'clusterAdmin',
+    level: 6,
+  }),
+  /** Answers with what goes. A retry with the same request id lists nothing. */
+  'namespaces.purge': verb({
+    params: byName,
+    result: returns<readonly NamespaceContent[]>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'clusterAdmin',
+    auditedIn: 'name',
+    level: 6,
+  }),
+  'namespaces.remove': verb({
+    params: byName,
+    result: returns<null>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'clusterAdmin',
+    auditedIn: 'name',
+    level: 5,
+  }),
+}

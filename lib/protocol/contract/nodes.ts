@@ -1,0 +1,240 @@
+/** Nodes: their states, availability, labels and roles. */
+
+import * as v from 'valibot'
+import type { ClosedPort } from '../../model/closed-port.js'
+import type { DialReport } from '../../model/dials.js'
+import type { HostProblem } from '../../model/host-problem.js'
+import type { Availability, NodeDescription, NodeRole, NodeState } from '../../model/node.js'
+import type { DrainedService } from '../../model/service-plan.js'
+import type { Call, WaitingCall } from './call.js'
+import { returns, verb } from './define.js'
+import type { List, Meta } from './objects.js'
+import { byRef, count, labelChange, nodeRole, nothing, ref, shortText } from './schemas.js'
+import type { VolumeTransfer } from './transfers.js'
+
+/** The cluster's record of one peer: its role, state, labels and resources. */
+export interface Node extends Meta {
+  /** Unique in the cluster. */
+  readonly name: string
+  /** A manager holds the cluster's state. Both roles run tasks. */
+  readonly role: NodeRole
+  /** The target role of a promotion or demotion in progress. */
+  readonly becoming: NodeRole | undefined
+  /** Whether the node takes new tasks, and keeps those that it has. */
+  readonly availability: Availability
+  /** Set on a drained node. `stopped` names the first 100 tasks that were stopped for lack of room or time, such as `web.1` or `shop/web.1`. */
+  readonly drain?: { readonly until: Date; readonly stopped: readonly string[] }
+  /** Whether the leader is in contact with the node. */
+  readonly state: NodeState
+  /** The reason for the state, or what keeps the node from running some tasks. */
+  readonly why: string
+  /** True for the leader. */
+  readonly leader: boolean
+  /** The node's role in Raft. Undefined for workers. */
+  readonly raft: 'leader' | 'voter' | 'learner' | undefined
+  /** Where other peers reach the node. */
+  readonly address: string
+  /** Placement constraints read these as `node.labels.NAME`. */
+  readonly labels: Readonly<Record<string, string>>
+  /** What the peer reported about its host when it registered. */
+  readonly description: NodeDescription | undefined
+  /** The sum of the reservations of the node's tasks. */
+  readonly reserved: { readonly cpus: number; readonly memoryBytes: number; readonly generic?: Readonly<Record<string, number>> }
+  /** Tasks that run or are about to. */
+  readonly tasks: number
+  /** The load that the node reports by gossip. Undefined if the node is down or has not reported for three minutes. */
+  readonly load: NodeLoad | undefined
+}
+
+/**
+ * A node's report on its host and process. It is sent once a minute, and after a change of 10% (at most every 10 s). The
+ * scheduler does not use it.
+ */
+export interface NodeLoad {
+  /** Used part of the host's CPU, 0..1, a moving average over some seconds. */
+  readonly cpu: number
+  /** The memory that is free on the node. */
+  readonly memoryFreeBytes: number
+  /** How late the process's timers are, a moving average in milliseconds. */
+  readonly lagMs: number
+  /**
+   * Free bytes on the data directory's disk. Absent for a node without a directory. Release 0.1.0 omits this field and the
+   * following fields. Lists of over 5,000 nodes include them only for managers.
+   */
+  readonly diskFreeBytes?: number
+  /** Managers only: the time to write and sync the Raft log, as a moving average in whole milliseconds. */
+  readonly syncMs?: number
+  /** Whether the node can exchange datagrams with other nodes. Absent with `datagrams: false`. */
+  readonly datagrams?: boolean
+  /** When the node's certificate expires, unless it is renewed. */
+  readonly certificateEnds?: Date
+  /** How far the node's clock is ahead of the leader's, negative if behind. Accurate to about a second. Absent until measured. */
+  readonly clockAheadMs?: number
+}
+
+/** A node's load as the managers have it. @internal */
+export interface ReportedLoad extends NodeLoad {
+  readonly closedPorts?: readonly ClosedPort[]
+}
+
+/** `cluster.nodes`: lists the peers, and changes their availability, labels and roles. */
+export interface Nodes {
+  /** Looks up by name, id or unique id prefix of at least six characters. */
+  get(ref: string, o?: Call): Promise<Node>
+  /** Lists all nodes, including those that are down. */
+  list(o?: Call): Promise<List<Node>>
+  /**
+   * Tests rights, firewall and name resolution on each ready node with an engine, or on `node` only. Each starts two containers
+   * for a few seconds. The default deadline is one minute.
+   */
+  checkHosts(o?: Call & { readonly node?: string | undefined }): Promise<readonly HostReport[]>
+  /**
+   * Moves the node's tasks elsewhere and assigns it no new tasks. With `wait`, returns once its processes have ended.
+   * @example
+   * await cluster.nodes.drain('h2', { wait: true })
+   * // Once the host's maintenance is done:
+   * await cluster.nodes.activate('h2')
+   */
+  drain(ref: string, o?: DrainCall): Promise<Node>
+  /**
+   * Works out where `drain` would move the node's tasks, and which tasks no other node can take. Changes nothing.
+   * @throws ERR_SKEIN_PRECONDITION if the drain would be refused
+   */
+  planDrain(ref: string, o?: Call): Promise<readonly DrainedService[]>
+  /** Assigns the node no new tasks. Running tasks stay. */
+  pause(ref: string, o?: Call): Promise<Node>
+  /**
+   * Lets the node receive tasks again.
+   * @throws ERR_SKEIN_FORBIDDEN (a worker's key, unless that same key had paused or drained its node)
+   */
+  activate(ref: string, o?: Call): Promise<Node>
+  /**
+   * Sets labels; null removes a label.
+   * @throws ERR_SKEIN_TOO_LARGE (over 64 KiB, or over 8 MiB of data for all nodes together)
+   */
+  label(ref: string, labels: Readonly<Record<string, string | null>>, o?: Call): Promise<Node>
+  /**
+   * Promotes a worker to manager. The node keeps its process, tasks and name, and votes once it has caught up. `becoming` is set
+   * until the role has changed. On a manager, the call only cancels a pending demotion.
+   * @throws ERR_SKEIN_PRECONDITION if the node is down or cannot be dialled
+   */
+  promote(ref: string, o?: Call): Promise<Node>
+  /**
+   * Demotes a manager to worker. The node transfers leadership, leaves Raft and deletes the cluster's records and keys. Its
+   * tasks keep running.
+   * @throws ERR_SKEIN_PRECONDITION for the last manager, and while too few others answer to keep the quorum
+   */
+  demote(ref: string, o?: Call): Promise<Node>
+  /**
+   * Removes a node permanently. A manager leaves Raft first, which needs a majority of the managers.
+   * @throws ERR_SKEIN_PRECONDITION if the node is up and `force` is not set, if quorum would be lost, or if a manager did not
+   * leave Raft in time. In the last case the demotion continues, and the removal must be repeated.
+   */
+  remove(ref: string, o?: Call & { readonly force?: boolean | undefined }): Promise<void>
+}
+
+/** How long `nodes.drain` allows for moving tasks, and whether bound data moves too. */
+export interface DrainCall extends WaitingCall {
+  /** First moves the node's bound data to other nodes, and waits for that without a deadline. If a move fails, nothing is drained. */
+  readonly moveVolumes?: boolean | undefined
+  /** Called whenever one of those moves has changed. */
+  readonly onProgress?: ((transfer: VolumeTransfer) => void) | undefined
+  /**
+   * Milliseconds after which the tasks that are left are stopped, and named in `Node.drain.stopped`. Default 60,000.
+   * With neither `wait` nor `timeoutMs`, a task that no other node can take is stopped at once.
+   */
+  readonly timeoutMs?: number | undefined
+}
+
+/** What keeps containers from working on one node. */
+export interface HostReport {
+  /** The node's id. */
+  readonly node: string
+  /** The node's name. */
+  readonly nodeName: string
+  /** Empty if all is well. */
+  readonly problems: readonly HostProblem[]
+}
+
+/** @internal */
+export const nodeVerbs = {
+  'nodes.list': verb({
+    params: nothing,
+    result: returns<List<Node>>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'everybody',
+    keyRole: 'viewer',
+    level: 1,
+    isList: true,
+  }),
+  'nodes.get': verb({
+    params: byRef,
+    result: returns<Node>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'everybody',
+    keyRole: 'viewer',
+    level: 1,
+  }),
+  /** `holdMs`: how long a drain lets tasks run that no other node can take. Releases before 0.3.0 refuse it. */
+  'nodes.availability': verb({
+    params: v.strictObject({ ref, availability: v.picklist(['active', 'pause', 'drain']), holdMs: v.optional(count) }),
+    result: returns<Node>(),
+    effect: 'write',
+    access: 'ownNode',
+    keyRole: 'clusterAdmin',
+    level: 1,
+  }),
+  'nodes.label': verb({
+    params: labelChange,
+    result: returns<Node>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'clusterAdmin',
+    level: 1,
+  }),
+  'nodes.role': verb({
+    params: v.strictObject({ ref, role: nodeRole }),
+    result: returns<Node>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'clusterAdmin',
+    level: 1,
+  }),
+  /** Like `nodes.remove` with `force`, for a node that removes itself. */
+  'nodes.leave': verb({
+    params: byRef,
+    result: returns<null>(),
+    effect: 'write',
+    access: 'ownNode',
+    keyRole: 'clusterAdmin',
+    level: 5,
+  }),
+  'nodes.remove': verb({
+    params: v.strictObject({ ref, force: v.boolean() }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'clusterAdmin',
+    level: 1,
+  }),
+  'nodes.dials': verb({
+    params: nothing,
+    result: returns<DialReport>(),
+    effect: 'read',
+    stale: 'always',
+    access: 'everybody',
+    keyRole: 'clusterAdmin',
+    level: 6,
+  }),
+  'hosts.check': verb({
+    params: v.strictObject({ ref: v.exactOptional(shortText) }),
+    result: returns<readonly HostReport[]>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'everybody',
+    keyRole: 'clusterAdmin',
+    level: 5,
+  }),
+}

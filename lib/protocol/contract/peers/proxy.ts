@@ -1,0 +1,33 @@
+/** The leader's requests to the proxies. */
+import type { CanaryReport } from '../../../model/canary.js'
+import type { TaskPort } from '../../../model/port.js'
+
+export type ProxyRequest =
+  | { readonly type: 'hold'; readonly service: string; readonly forMs: number }
+  | { readonly type: 'challenge'; readonly host: string; readonly token: string; readonly answer: string }
+  /** Asks whether the node listens on a port, for routes of that scheme or as a published port of `service`. */
+  | { readonly type: 'listener'; readonly port: number; readonly scheme: 'http' | 'https'; readonly service?: string }
+  /** Asks for the requests that the node has counted for canaries. */
+  | { readonly type: 'canaries' }
+  /**
+   * Asks for how long these services, by id, have had no request and no open connection. Their present tasks then get no new
+   * client for `holdMs`; 0 ends that. Proxies before 0.6.0 ignore `holdMs`.
+   */
+  | { readonly type: 'idle'; readonly services: readonly string[]; readonly holdMs?: number }
+  /** Asks for addresses on the node that lead to these tasks or services, by id. */
+  | { readonly type: 'addresses'; readonly tasks: readonly string[] }
+  /** Asks whether a connection passes to a task on another node. Earlier releases give no answer. */
+  | { readonly type: 'tunnel'; readonly task: string; readonly port: TaskPort }
+  /** Asks whether a local task accepts connections. */
+  | { readonly type: 'probe'; readonly task: string; readonly port: TaskPort }
+
+export interface ProxyAnswer {
+  readonly canaries?: readonly CanaryReport[] | undefined
+  /** In the order of the request's services. */
+  readonly idleMs?: readonly number[] | undefined
+  readonly problem?: string | undefined
+  /** The node's addresses at which the listener is reached. For tasks, in the order of the request, with '' for none. */
+  readonly addresses?: readonly string[] | undefined
+}
+
+export type AskProxy = (node: string, request: ProxyRequest, signal: AbortSignal) => Promise<unknown>

@@ -1,0 +1,111 @@
+/** The gossip rows that a worker publishes about itself. They are hints and may be stale. Decisions are recorded in Raft. */
+
+import {
+  array,
+  boolean,
+  integer,
+  natural,
+  number,
+  object,
+  oneOf,
+  optional,
+  type Reader,
+  refine,
+  string,
+} from '../../../base/wire/decode.js'
+import { type ClosedPort, closedPortsMax } from '../../../model/closed-port.js'
+import type { TaskState } from '../../../model/task.js'
+import { reportedStates, type TaskReport } from './session.js'
+
+/** The gossip scope that every manager replicates and to which workers send their rows. */
+export const managersScope = 'managers'
+export const taskTable = 'tasks'
+export const loadTable = 'load'
+
+/** An observed task; its key is the task's id, which names one attempt: `service.slot.generation`. */
+export interface TaskRow {
+  readonly state: TaskState
+  readonly message: string
+  readonly exitCode?: number
+}
+
+/** Nodes report their load at least this often, so that readers can detect a stale report. */
+export const loadPeriodMs = 60_000
+
+/** Health data that an operator checks before stopping a peer. Release 0.1.0 neither sends nor reads it. */
+export interface OwnHealth {
+  /** Free bytes on the data directory's disk. Absent without a directory, or if the system does not report it. */
+  readonly diskFreeBytes?: number
+  /** Managers only: the time to write and sync the Raft log, as a moving average rounded up to whole milliseconds. */
+  readonly syncMs?: number
+  /** Whether this node can exchange datagrams with other nodes. Absent if datagrams are disabled. */
+  readonly datagrams?: boolean
+  /** When the node's certificate expires, in milliseconds since 1970. */
+  readonly certificateEndsMs?: number
+  /** Absent if they are not known, as before release 0.6.0. */
+  readonly closedPorts?: readonly ClosedPort[]
+}
+
+/** A node's load and health. Each node has one row, with the key ''. */
+export interface LoadRow extends OwnHealth {
+  /** Incremented with each report, so that a report with unchanged values still counts as fresh. */
+  readonly count: number
+  /** Used part of the host's CPU, 0..1, a moving average. */
+  readonly cpu: number
+  readonly memoryFreeBytes: number
+  /** Capacity that no task has reserved. */
+  readonly unreservedCpuNanos: number
+  readonly unreservedMemoryBytes: number
+  /** Tasks that have not ended. */
+  readonly tasks: number
+  /** How late the process's timers are, a moving average in milliseconds. */
+  readonly lagMs: number
+  /** The node's own clock when it wrote this row, in milliseconds since 1970. Absent: release 0.1.0. */
+  readonly wallMs?: number
+}
+
+/** Longest message of a task in a row. */
+const messageLengthMax = 300
+
+const reported = oneOf(...reportedStates)
+/** The reader truncates too, so that an overlong message from a worker is never stored. */
+const shortened = refine(string, (message) => message.slice(0, messageLengthMax))
+
+export const readTaskRow = object({ state: reported, message: shortened, exitCode: optional(integer) }) as Reader<TaskRow>
+
+/** The largest valid `Date` value (ECMAScript, section "Time Values"). */
+const latestMs = 8.64e15
+const moment = refine(natural, (ms) => Math.min(ms, latestMs))
+
+const closedPort = object({ name: shortened, why: shortened, isIntended: boolean })
+
+export const readLoadRow = object({
+  count: natural,
+  cpu: number,
+  memoryFreeBytes: number,
+  unreservedCpuNanos: number,
+  unreservedMemoryBytes: number,
+  tasks: natural,
+  lagMs: number,
+  diskFreeBytes: optional(natural),
+  syncMs: optional(natural),
+  datagrams: optional(boolean),
+  certificateEndsMs: optional(moment),
+  closedPorts: optional(refine(array(closedPort), (ports) => ports.slice(0, closedPortsMax))),
+  wallMs: optional(moment),
+}) as Reader<LoadRow>
+
+export function taskRowOf({ state, message, exitCode }: TaskReport): TaskRow {
+  return { state, message: message.slice(0, messageLengthMax), ...(exitCode !== undefined && { exitCode }) }
+}
+
+/** A manager's view of one gossip table, with the rows of all nodes. */
+export interface Rows<T> {
+  rows(): Iterable<{ readonly owner: string; readonly key: string; readonly value: T }>
+  /** Yields the current value of rows that changed since the previous read. Ends when the signal aborts. */
+  watch(
+    signal: AbortSignal,
+  ): AsyncIterable<readonly { readonly owner: string; readonly key: string; readonly next: T | undefined }[]>
+  /** Milliseconds on the local clock since the owner's last update. Undefined if there was no update. */
+  ageMs(owner: string): number | undefined
+}

@@ -1,0 +1,73 @@
+/** The caller of a verb, and the roles that a verb may admit. */
+import type { KeyHolder, KeyRole } from '../../model/access-key.js'
+import { defaultNamespace } from '../../model/namespace.js'
+import type { LinkRole } from '../security/index.js'
+
+/** The authenticated caller. The gate determines it, and it travels with a call that a manager passes on. */
+export interface Principal {
+  readonly role: LinkRole
+  /** The node that the caller acts as. Always set for a worker. A node may undo its own changes, but not an operator's. */
+  readonly node?: string | undefined
+  /** Names the caller in events: a node's id, an access key's name, or another client's role and host. */
+  readonly name?: string | undefined
+  /** The host from which the caller's link comes. Absent for a call of a peer's own process. */
+  readonly from?: string | undefined
+  /** Set if, and only if, the role is `key`. */
+  readonly key?: KeyHolder | undefined
+}
+
+/** How far a role may use a method: on `any` target, or only on its `own` node. A role without a scope is denied. */
+export type Scope = 'any' | 'own'
+export type Scopes = Partial<Readonly<Record<LinkRole, Scope>>>
+
+const everybody = { manager: 'any', operator: 'any', worker: 'any', app: 'any' } as const
+
+/**
+ * The choices for a verb's `access`. A worker's key shares a host with untrusted tasks. So it may read, coordinate and report on
+ * its own node, but never operate the cluster.
+ */
+export const accesses = {
+  everybody,
+  /** Everybody, but the verb does less for a worker's key. The gate puts such a caller's role in the parameter `restrictedTo`. */
+  restricted: everybody,
+  operators: { manager: 'any', operator: 'any' },
+  managers: { manager: 'any' },
+  /** Operators, and a worker for its own node. */
+  ownNode: { manager: 'any', operator: 'any', worker: 'own' },
+  /** A node's agent, for its own node. No client may call it. */
+  agents: { manager: 'any', worker: 'own' },
+} as const satisfies Record<string, Scopes>
+
+/** The choices for a verb's `keyRole`, and the roles of the access keys that each admits. */
+export const keyRights = {
+  any: ['viewer', 'coordinator', 'deployer', 'admin'],
+  viewer: ['viewer', 'deployer', 'admin'],
+  coordinator: ['coordinator', 'deployer', 'admin'],
+  deployer: ['deployer', 'admin'],
+  admin: ['admin'],
+  /** A verb about the cluster itself. The key must also have no namespace. */
+  clusterAdmin: ['admin'],
+  /** A verb of agents. */
+  none: [],
+} as const satisfies Record<string, readonly KeyRole[]>
+
+export type NeededRole = keyof typeof keyRights
+
+/** False for an access key whose role is too small. Other callers are judged by a verb's `access`. */
+export function hasRole({ role, key }: Principal, needed: NeededRole): boolean {
+  if (key === undefined) return role !== 'key'
+  const roles: readonly KeyRole[] = keyRights[needed]
+  return roles.includes(key.role) && (needed !== 'clusterAdmin' || key.namespace === undefined)
+}
+
+/** The only namespace that the caller reaches. Undefined if it reaches all. */
+export function homeOf(principal: Principal): string | undefined {
+  if (principal.key !== undefined) return principal.key.namespace
+  return isOperator(principal) ? undefined : defaultNamespace
+}
+
+/** True for a caller that may change what runs in the namespaces that it reaches. */
+export function isOperator(principal: Principal): boolean {
+  const { role, key } = principal
+  return key === undefined ? role === 'manager' || role === 'operator' : hasRole(principal, 'deployer')
+}

@@ -1,0 +1,47 @@
+/** Validates a verb's parameters against its declaration. */
+import * as v from 'valibot'
+import { SkeinError } from '../../base/errors.js'
+import { withoutMarks } from '../../base/wire/known-fields.js'
+import { type AnyVerb, type Params, traitsOf } from './control.js'
+
+/**
+ * Limit on the entries of all maps and lists in one request. At this size, decoding, validating and comparing each block a
+ * manager for up to 100 ms. More environment variables of typical length would not fit in a command anyway.
+ */
+export const entriesMax = 20_000
+
+/**
+ * @param call the public name of the call, if that differs from the verb
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION naming call, path and what was expected; ERR_SKEIN_TOO_LARGE
+ */
+export function readParams<V extends AnyVerb>(verb: V, params: unknown, call: string = verb): Params<V> {
+  const { params: schema, hidden } = traitsOf(verb)
+  refuseTooMany(call, params)
+  const known = 'entries' in schema ? (schema.entries as object) : {}
+  const result = v.safeParse(schema, withoutMarks(params ?? {}, known))
+  if (result.success) return result.output as Params<V>
+  const [issue] = result.issues
+  const option = v.getDotPath(issue) ?? 'parameters'
+  const detail = option === hidden ? { option } : { option, got: issue.received }
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${call}: ${option}: ${issue.message}`, detail)
+}
+
+/** Runs before validation, so that rejecting a huge request is cheap. */
+function refuseTooMany(call: string, params: unknown): void {
+  const size = countEntries(params, 0)
+  if (size <= entriesMax) return
+  const words = `${call}: more than ${entriesMax} entries in one request; keep long lists in a config or a file`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'entries', size, limit: entriesMax })
+}
+
+/** Stops counting soon after the limit. Later validation rejects values that are nested too deeply. */
+function countEntries(value: unknown, depth: number): number {
+  if (typeof value !== 'object' || value === null || value instanceof Uint8Array || depth > 32) return 0
+  const items: readonly unknown[] = Array.isArray(value) ? value : Object.values(value)
+  let count = items.length
+  for (const item of items) {
+    if (count > entriesMax) break
+    if (typeof item === 'object') count += countEntries(item, depth + 1)
+  }
+  return count
+}

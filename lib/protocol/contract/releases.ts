@@ -1,0 +1,154 @@
+/** The releases of stacks. See docs/guides/stack-releases.md. */
+
+import * as v from 'valibot'
+import { type DefinitionKind, type ReleaseOutcome, releaseStages } from '../../model/release.js'
+import type { ServiceSpec } from '../../model/service.js'
+import { returns, verb } from './define.js'
+import type { List } from './objects.js'
+import { count, shortText, spec } from './schemas.js'
+
+/** One change of one object, by its name in the cluster. */
+export interface StackChange {
+  /** The sort of object that changes. */
+  readonly kind: 'service' | 'network' | 'secret' | 'config'
+  /** What happens to the object. */
+  readonly action: 'create' | 'update' | 'remove'
+  /** The object's name in the cluster. */
+  readonly name: string
+}
+
+/** A whole stack as one deploy or rollback left it. It shows no values of variables. */
+export interface StackRelease {
+  /** The stack's name. */
+  readonly stack: string
+  /** Absent in `default`. */
+  readonly namespace?: string
+  /** Counts the stack's releases from 1. Pass it to `stacks.rollback` as `to`. */
+  readonly number: number
+  /** When the deploy began to write. */
+  readonly at: Date
+  /** The caller that deployed, named as in events. */
+  readonly by?: string
+  /**
+   * `interrupted`: the deploy ended before it had written everything. `superseded`: another change came before the outcome was
+   * known. The newest release of a deploy that did not wait is judged by its services.
+   */
+  readonly outcome: ReleaseOutcome
+  /** Why the release did not succeed. */
+  readonly reason?: string
+  /** For a rollback, the release that it restores. */
+  readonly rollbackTo?: number
+  /** The stack ran before it had a history. This release is what the first recorded deploy found, and has that deploy's time. */
+  readonly isFound?: boolean
+  /** The services that changed, and the networks, secrets and configs that were created for them. */
+  readonly changes: readonly StackChange[]
+  /** All services of the stack, each with its pinned image if it runs containers. */
+  readonly services: readonly { readonly name: string; readonly image?: string }[]
+  /** The names of the secrets that the services use. */
+  readonly secrets: readonly string[]
+  /** The names of the configs that the services use. */
+  readonly configs: readonly string[]
+  /** The names of the networks that the services are on. */
+  readonly networks: readonly string[]
+}
+
+/** @internal What a rollback restores. */
+export interface RollbackTarget {
+  readonly number: number
+  readonly isNewest: boolean
+  readonly specs: readonly ServiceSpec[]
+  /** The services whose scale this or a later release has stated. */
+  readonly scaled: readonly string[]
+  /** What was removed since, and created again under its name. */
+  readonly namesakes: readonly { readonly kind: DefinitionKind; readonly name: string }[]
+}
+
+const stack = shortText
+/** No deploy comes near this. It bounds what a caller can store with a release. */
+const scaledMax = 10_000
+
+/** @internal */
+export const releaseVerbs = {
+  'stacks.history': verb({
+    params: v.strictObject({ stack }),
+    result: returns<List<StackRelease>>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'everybody',
+    keyRole: 'viewer',
+    level: 5,
+    isList: true,
+  }),
+  'releases.target': verb({
+    params: v.strictObject({ stack, to: v.optional(count) }),
+    result: returns<RollbackTarget>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 5,
+  }),
+  /** Gives a deploy its place in line. */
+  'releases.enter': verb({
+    params: v.strictObject({}),
+    audit: 'refusals',
+    result: returns<number>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 6,
+  }),
+  /** Ends a deploy. Refused if another has written after `since`. With `isUnchanged`, overtakes the deploys that began earlier. */
+  'releases.leave': verb({
+    params: v.strictObject({ stack, place: count, since: count, isUnchanged: v.boolean() }),
+    audit: 'refusals',
+    result: returns<null>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 6,
+  }),
+  /** Waits while another deploy of the stack writes. Refused if one has written after `since`. Null below level 5. */
+  'releases.begin': verb({
+    params: v.strictObject({
+      stack,
+      since: count,
+      place: v.optional(count),
+      scaled: v.pipe(v.array(v.pipe(v.string(), v.maxLength(63))), v.maxLength(scaledMax)),
+      rollbackTo: v.optional(count),
+      /** For the quotas of a namespace: the specs that the deploy will write, and the services that it will prune. */
+      services: v.optional(v.array(spec)),
+      removed: v.optional(v.array(shortText)),
+    }),
+    result: returns<{ readonly id: string; readonly number: number } | null>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 5,
+  }),
+  'releases.report': verb({
+    params: v.strictObject({
+      stack,
+      id: shortText,
+      place: v.optional(count),
+      stage: v.picklist(releaseStages),
+      outcome: v.optional(v.picklist(['succeeded', 'failed', 'interrupted', 'superseded'])),
+      reason: v.optional(v.pipe(v.string(), v.maxLength(512))),
+    }),
+    audit: 'refusals',
+    /** With `place`, the release's number. It changes when the release resumes after another that wrote nothing. */
+    result: returns<number | null>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 5,
+  }),
+  'releases.forget': verb({
+    params: v.strictObject({ stack }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 5,
+  }),
+}

@@ -1,0 +1,165 @@
+/** Rollouts, rollbacks and plans. */
+
+import * as v from 'valibot'
+import type { RebalancePlan } from '../../model/rebalance.js'
+import type { ServiceSpec } from '../../model/service.js'
+import type { DrainedService, FieldChange, ServicePlan } from '../../model/service-plan.js'
+import type { Call, WaitingCall } from './call.js'
+import { returns, verb } from './define.js'
+import { byRef, count, ref, shortText, spec } from './schemas.js'
+import type { Service } from './service-state.js'
+
+/** The current version of a service, or an earlier version that a rollback can restore. */
+export interface ServiceVersion {
+  /** Pass it to `services.rollback` as `to`. */
+  readonly specVersion: number
+  /** True for the version that the service has now. */
+  readonly isCurrent: boolean
+  /** Absent for the current version. `unproven`: the version was replaced before it had passed its trial in all slots. */
+  readonly verdict?: 'good' | 'failed' | 'unproven'
+  /** When another version took its place. */
+  readonly replacedAt?: Date
+  /** The version's image, if it runs containers. */
+  readonly image?: string
+  /** The version's command. */
+  readonly command: readonly string[]
+  /** Names of the secrets that the version needs. */
+  readonly secrets: readonly string[]
+  /** Names of the configs that the version needs. */
+  readonly configs: readonly string[]
+  /** With the option `changes`: how the version differs from the kept version before it. Absent for the oldest. */
+  readonly changes?: readonly FieldChange[]
+  /** With the option `changes`: what a rollback to the version would change now. Absent for the current version. */
+  readonly changesOnRollback?: readonly FieldChange[]
+  /** With the option `changes`: a line for each guard of a route that this rollback would take off or alter. Absent if none. */
+  readonly warningsOnRollback?: readonly string[]
+  /** Set if a manager without a quorum answered. */
+  readonly stale?: boolean
+}
+
+export interface ServiceRollouts {
+  /**
+   * Restores a kept version, with its secrets and configs. `to` is a `specVersion` from `versions`. Default: the last
+   * good version that differs from the current spec. Settings that were changed apart from a version stay.
+   * The result has the replaced spec in `previous`, and guards that came off in `rollout.warnings`.
+   * @throws ERR_SKEIN_PRECONDITION without an earlier version, or without `to` straight after an automatic rollback;
+   * ERR_SKEIN_INVALID_OPTION if `to` is not kept
+   */
+  rollback(ref: string, o?: WaitingCall & { readonly to?: number | undefined }): Promise<Service>
+  /** The current version and the kept versions, newest first. `changes` adds their differences, without secret values. */
+  versions(ref: string, o?: Call & { readonly changes?: boolean | undefined }): Promise<readonly ServiceVersion[]>
+  /** Replaces no further slot. @throws ERR_SKEIN_PRECONDITION if the rollout has ended */
+  pauseRollout(ref: string, o?: Call): Promise<Service>
+  /** Continues a paused rollout, and tries its failed slots again. @throws ERR_SKEIN_PRECONDITION if the rollout has ended */
+  resumeRollout(ref: string, o?: WaitingCall): Promise<Service>
+  /**
+   * Lets a canary's version replace the other tasks. Promoting twice changes nothing.
+   * @throws ERR_SKEIN_PRECONDITION if the last rollout had no canary, or was rolled back
+   */
+  promoteRollout(ref: string, o?: WaitingCall): Promise<Service>
+  /**
+   * Fails an unfinished update, with or without a canary, and restores the last good version.
+   * @throws ERR_SKEIN_PRECONDITION if no update is unfinished, or if no version was good
+   */
+  abortRollout(ref: string, o?: WaitingCall): Promise<Service>
+  /** Works out what creating or updating the service named `spec.name` would do. Changes nothing. */
+  plan(spec: ServiceSpec, o?: Call): Promise<ServicePlan>
+  /**
+   * Plans several changes, each on the result of the earlier ones. Missing secrets, configs and networks are assumed.
+   * A namespace's quotas judge the end state, without the services that `removed` names.
+   */
+  planAll(
+    specs: readonly ServiceSpec[],
+    o?: Call & { readonly removed?: readonly string[] | undefined },
+  ): Promise<readonly ServicePlan[]>
+  /**
+   * Moves the fewest running tasks that spread the service evenly again, replacements first. Resolves with the planned moves,
+   * with `wait: true` once the rebalance has ended. Tasks with data or ports on their nodes stay. It needs cluster level 5.
+   * @throws ERR_SKEIN_PRECONDITION during a rollout, while tasks start or stop, or if the budget allows no move
+   * @throws ERR_SKEIN_NOT_CONVERGED with `wait`, if a move fails or the deadline passes
+   * @example
+   * const { count } = await cluster.services.rebalance('web', { wait: true })
+   */
+  rebalance(ref: string, o?: WaitingCall): Promise<RebalancePlan>
+  /** Works out what `rebalance` would do. Changes nothing. */
+  planRebalance(ref: string, o?: Call): Promise<RebalancePlan>
+  /** Carries out a plan. @throws ERR_SKEIN_VERSION_CONFLICT, ERR_SKEIN_ALREADY_EXISTS if the service was written since */
+  apply(plan: Pick<ServicePlan, 'spec' | 'version'>, o?: WaitingCall): Promise<Service>
+}
+
+/** @internal */
+export const rolloutVerbs = {
+  'rollouts.rollback': verb({
+    params: v.strictObject({ ref, to: v.optional(count) }),
+    result: returns<Service>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 3,
+  }),
+  'rollouts.steer': verb({
+    params: v.strictObject({ ref, action: v.picklist(['pause', 'resume']) }),
+    result: returns<Service>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 3,
+  }),
+  'rollouts.decide': verb({
+    params: v.strictObject({ ref, action: v.picklist(['promote', 'abort']) }),
+    result: returns<Service>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 5,
+  }),
+  'services.rebalance': verb({
+    params: byRef,
+    result: returns<RebalancePlan>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 5,
+  }),
+  'services.planRebalance': verb({
+    params: byRef,
+    result: returns<RebalancePlan>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'operators',
+    keyRole: 'viewer',
+    level: 5,
+  }),
+  /** Releases before 0.5.0 refuse `changes`. */
+  'rollouts.versions': verb({
+    params: v.strictObject({ ref, changes: v.optional(v.boolean()) }),
+    result: returns<{ readonly items: readonly ServiceVersion[]; readonly stale?: boolean }>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'everybody',
+    keyRole: 'viewer',
+    level: 3,
+  }),
+  'nodes.planDrain': verb({
+    params: byRef,
+    result: returns<{ readonly items: readonly DrainedService[] }>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'operators',
+    keyRole: 'clusterAdmin',
+    level: 5,
+  }),
+  'rollouts.plan': verb({
+    params: v.strictObject({
+      specs: v.array(spec),
+      missing: v.picklist(['refuse', 'assume']),
+      removed: v.optional(v.array(shortText)),
+    }),
+    result: returns<{ readonly items: readonly ServicePlan[] }>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 3,
+  }),
+}

@@ -1,0 +1,252 @@
+/** Services: creating, changing and removing them. */
+
+import * as v from 'valibot'
+import type { ServiceSpec } from '../../model/service.js'
+import type { Call, WaitingCall } from './call.js'
+import { returns, verb } from './define.js'
+import type { JobRun } from './jobs.js'
+import type { LogLine, LogSearchOptions } from './logs.js'
+import type { Endpoint } from './networks.js'
+import type { Filter, List, Version } from './objects.js'
+import type { ServiceRollouts } from './rollouts.js'
+import type { Hold } from './routes.js'
+import { byFilter, byRef, count, ref, restrictedTo, spec } from './schemas.js'
+import type { Service } from './service-state.js'
+import type { ServiceOutcome, ServiceWaitOptions } from './waiting.js'
+import type { FollowOptions, Progress } from './watch.js'
+
+/** Whether `services.replace` waits, and which of its refusals the caller overrides. */
+export interface ReplaceOptions extends WaitingCall {
+  /**
+   * These services lose the routes and published ports that the new spec has. That is one write, so no request finds the route
+   * missing; open TCP connections stay where they are. The write must not replace tasks, and the service's last rollout must have
+   * ended (ERR_SKEIN_PRECONDITION). It needs cluster level 5.
+   */
+  readonly takeFrom?: readonly string[] | undefined
+  /** Writes the spec even if neither a registry nor a node has its new image. Its tasks then fail. Default false. */
+  readonly acceptMissingImage?: boolean | undefined
+}
+
+/** Chooses lines from the output of a service's tasks, or from its access log. */
+export interface ServiceLogOptions extends LogSearchOptions {
+  /** Yields one line of JSON for each request by route, instead of the tasks' output. It needs cluster level 5. Default false. */
+  readonly access?: boolean | undefined
+}
+
+/** The options of a call, and more variables for the command of `services.run`. */
+export interface ServiceRunOptions extends Call {
+  /** Variables that win over the service's own. */
+  readonly env?: Readonly<Record<string, string>> | undefined
+}
+
+/** How far the upload of one file or folder has come. */
+export interface SendProgress {
+  /** The path that is being sent. */
+  readonly what: string
+  /** The bytes that have arrived. */
+  readonly doneBytes: number
+  /** The size of its archive. */
+  readonly sizeBytes: number
+}
+
+/** Lets the caller follow or abort `services.sendFiles`. */
+export interface SendOptions {
+  /** Ends the upload. A later call goes on where it stopped. */
+  readonly signal?: AbortSignal | undefined
+  /** Receives the progress of each upload. */
+  readonly onProgress?: ((event: SendProgress) => void) | undefined
+}
+
+/** `cluster.services`: creates, changes and follows what should run. */
+export interface Services extends ServiceRollouts {
+  /**
+   * Creates a service. Resolves once it is recorded, or with `wait: true` once its tasks run.
+   * @example
+   * await cluster.services.create(
+   *   { name: 'web', mode: { replicas: 3 }, task: { image: 'nginx:1.28' }, ports: ['8080:80'] },
+   *   { wait: true },
+   * )
+   */
+  create(spec: ServiceSpec, o?: WaitingCall): Promise<Service>
+  /**
+   * Creates the service, or updates it to a spec that it has never had. Keeps a replica count that was set by other means. Every
+   * process of an app may call this at its start. Resolves with the service as it is, which may have a newer spec.
+   * @throws ERR_SKEIN_FORBIDDEN with a worker's key, if something would have to change
+   * @example
+   * await cluster.services.ensure({ name: 'cache', task: { image: 'redis:7' } }, { wait: true })
+   */
+  ensure(spec: ServiceSpec, o?: WaitingCall): Promise<Service>
+  /**
+   * Uploads what `task.files` and the mounts of type `files` name on this machine, and returns the spec with their digests. Every
+   * call that writes a spec does so by itself, outside its deadline. Call this first to show the progress.
+   * @throws ERR_SKEIN_TOO_LARGE, ERR_SKEIN_INVALID_SPEC (a missing folder, a link that leads outside it), ERR_SKEIN_STORAGE
+   * @example
+   * const spec = { name: 'api', task: { files: './api', command: ['node', 'server.mjs'] } }
+   * await cluster.services.create(await cluster.services.sendFiles(spec, { onProgress: (event) => console.log(event.doneBytes) }))
+   */
+  sendFiles(spec: ServiceSpec, o?: SendOptions): Promise<ServiceSpec>
+  /** Looks up by name, id or unique id prefix of at least six characters. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
+  get(ref: string, o?: Call): Promise<Service>
+  /** Lists the services by name. */
+  list(filter?: Filter, o?: Call): Promise<List<Service>>
+  /** Removes the service and stops its tasks. With `wait: true`, resolves once they have ended. Named volumes stay. */
+  remove(ref: string, o?: WaitingCall): Promise<void>
+  /**
+   * Reads the spec, calls `change` and writes the result. Retries if the spec was changed concurrently.
+   * @example
+   * await cluster.services.update('web', (spec) => ({ ...spec, task: { ...spec.task, image: 'nginx:1.29' } }), { wait: true })
+   */
+  update(ref: string, change: (spec: ServiceSpec) => ServiceSpec, o?: WaitingCall): Promise<Service>
+  /** Writes the spec only if the service still has this version. @throws ERR_SKEIN_VERSION_CONFLICT with `detail.current` */
+  replace(ref: string, spec: ServiceSpec, version: Version, o?: ReplaceOptions): Promise<Service>
+  /**
+   * Sets the replica count. Like `update` and `replace`, it resets exhausted restart attempts even if nothing changes.
+   * @throws ERR_SKEIN_PRECONDITION if the service has `autoscale`
+   * @example
+   * await cluster.services.scale('web', 5, { wait: true })
+   */
+  scale(ref: string, replicas: number, o?: WaitingCall): Promise<Service>
+  /** Replaces every task as in a rolling update. Also restarts slots that had finished or used up their attempts. */
+  restart(ref: string, o?: WaitingCall): Promise<Service>
+  /** Keeps new requests and connections waiting at every node's proxy for `forMs`: at most 30,000, the default. */
+  hold(ref: string, o?: Call & { readonly forMs?: number | undefined }): Promise<Hold>
+  /** Ends a hold early. */
+  release(ref: string, o?: Call): Promise<Hold>
+  /**
+   * Yields progress until every slot has run the current spec for `monitorMs` and all obsolete tasks have ended.
+   * `Cluster.follow` does the same for several services at once.
+   * @throws ERR_SKEIN_TASKS_EXHAUSTED with the failing task, ERR_SKEIN_NOT_CONVERGED after `timeoutMs`
+   * @throws ERR_SKEIN_ROLLED_BACK, ERR_SKEIN_UPDATE_PAUSED with the reason, the failed task and its last lines
+   * @example
+   * for await (const { phase, running, desired } of cluster.services.converge('web')) console.log(phase, `${running}/${desired}`)
+   */
+  converge(ref: string, o?: FollowOptions): AsyncIterable<Progress>
+  /**
+   * Waits for several changed services at once, so that one failure does not hide another. A service that loses tasks while the
+   * others are waited for is checked again.
+   * @param changed The services as their writes have returned them.
+   * @example
+   * await cluster.services.wait([await cluster.services.restart('web'), await cluster.services.restart('api')])
+   * @throws the gravest failure, once all services have ended: ERR_SKEIN_UPDATE_PAUSED or ERR_SKEIN_TASKS_EXHAUSTED, then
+   * ERR_SKEIN_ROLLED_BACK, and ERR_SKEIN_NOT_CONVERGED last
+   */
+  wait(changed: readonly Service[], o?: ServiceWaitOptions): Promise<readonly ServiceOutcome[]>
+  /**
+   * Runs a command once, as `jobs.run` does, in a fresh task with the service's image, variables, secrets and networks. The task
+   * receives none of the service's traffic.
+   * @example
+   * const { exitCode } = await (await cluster.services.run('web', ['node', 'migrate.mjs'])).wait()
+   */
+  run(service: string | Service, command: readonly string[], o?: ServiceRunOptions): Promise<JobRun>
+  /** One URL for each published port, on a node that runs a task of the service. Empty while no task runs. */
+  addresses(service: string | Service, o?: Call): Promise<readonly string[]>
+  /**
+   * Yields the output of the service's tasks from all nodes, also of tasks that are gone. The nodes do the searching.
+   * @example
+   * for await (const line of cluster.services.logs('web', { tail: 20, follow: true, signal })) console.log(line.task, line.text)
+   */
+  logs(ref: string, o?: ServiceLogOptions): AsyncIterable<LogLine>
+  /**
+   * The addresses of the service's running tasks, as known to the leader.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_FORBIDDEN (a worker's key)
+   */
+  endpoints(ref: string, o?: Call): Promise<List<Endpoint>>
+}
+
+/** @internal */
+export const serviceVerbs = {
+  'services.create': verb({
+    params: v.strictObject({ spec }),
+    result: returns<Service>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 1,
+  }),
+  /** A worker's key can only confirm a service. */
+  'services.ensure': verb({
+    params: v.strictObject({ spec, restrictedTo }),
+    result: returns<Service>(),
+    effect: 'write',
+    access: 'restricted',
+    keyRole: 'deployer',
+    level: 3,
+  }),
+  'services.get': verb({
+    params: byRef,
+    result: returns<Service>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'everybody',
+    keyRole: 'viewer',
+    level: 1,
+  }),
+  'services.list': verb({
+    params: byFilter,
+    result: returns<List<Service>>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'everybody',
+    keyRole: 'viewer',
+    level: 1,
+    isList: true,
+  }),
+  'services.replace': verb({
+    params: v.strictObject({
+      ref,
+      spec,
+      version: count,
+      takeFrom: v.optional(v.array(ref)),
+      acceptMissingImage: v.optional(v.boolean()),
+    }),
+    result: returns<Service>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 1,
+  }),
+  'services.scale': verb({
+    params: v.strictObject({ ref, replicas: v.number() }),
+    result: returns<Service>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 1,
+  }),
+  'services.restart': verb({
+    params: byRef,
+    result: returns<Service>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 2,
+  }),
+  'services.remove': verb({
+    params: byRef,
+    result: returns<null>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 1,
+  }),
+  /** Called by the node `ref`, at whose proxy a client waits for the service with this id. */
+  'services.wake': verb({
+    params: v.strictObject({ ref, service: ref }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'agents',
+    keyRole: 'none',
+    audit: 'refusals',
+    level: 5,
+  }),
+  /** A worker only learns the endpoints of networks that its own tasks are on. */
+  'services.endpoints': verb({
+    params: byRef,
+    result: returns<List<Endpoint>>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'operators',
+    keyRole: 'viewer',
+    level: 1,
+  }),
+}

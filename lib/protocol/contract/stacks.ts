@@ -1,0 +1,309 @@
+/** Stacks: the services, networks, secrets and configs of a Compose file, deployed as one. See docs/guides/deploy-from-code.md. */
+
+import type { ServiceSpec } from '../../model/service.js'
+import type { ServicePlan } from '../../model/service-plan.js'
+import type { Stack as LoadedStack } from '../../model/stacks/loaded-stack.js'
+import type { Note } from '../../model/stacks/note.js'
+import type { Call } from './call.js'
+import type { Network } from './networks.js'
+import type { List } from './objects.js'
+import type { Config, Secret } from './payloads.js'
+import type { StackChange, StackRelease } from './releases.js'
+import type { Service } from './service-state.js'
+import type { GoalOutcome, LongCall, ServiceOutcome, WaitEvent } from './waiting.js'
+
+/** `cluster.stacks`: deploys, rolls back and removes the services of Compose files. */
+export interface Stacks {
+  /**
+   * Creates and updates what the stack defines, and waits until its services run. A deploy writes only what differs, so after a
+   * failure or a crash the same call goes on from where the last one stopped.
+   * @example
+   * const { created, services } = await cluster.stacks.deploy({ name: 'shop', file: 'compose.yaml', env: process.env })
+   * @example
+   * await cluster.stacks.deploy(
+   *   { name: 'blog', text: 'services: { web: { image: "nginx:${TAG}" } }', env: { TAG: '1.27' } },
+   *   { prune: true, onProgress: (event) => console.log(event.type) },
+   * )
+   * @throws Before anything is changed: ERR_SKEIN_INVALID_STACK with `detail.problems`, ERR_SKEIN_INVALID_OPTION,
+   * ERR_SKEIN_ALREADY_EXISTS (a name belongs to something outside the stack), ERR_SKEIN_NOT_FOUND (something `external` is
+   * missing), ERR_SKEIN_PRECONDITION (a build failed, or the cluster's level is too low), ERR_SKEIN_VERSION_CONFLICT (`ifVersion`),
+   * ERR_SKEIN_TIMEOUT
+   * @throws Later: ERR_SKEIN_ROLLED_BACK, ERR_SKEIN_UPDATE_PAUSED, ERR_SKEIN_TASKS_EXHAUSTED, ERR_SKEIN_NOT_CONVERGED,
+   * ERR_SKEIN_ABORTED. The event `failed` then says what became of each service.
+   */
+  deploy(source: StackSource, o?: DeployOptions): Promise<DeployResult>
+  /**
+   * Works out what `deploy` would do, and changes nothing. It refuses what a deploy would refuse before its first write.
+   * @example
+   * const source = { name: 'shop', file: 'compose.yaml' }
+   * const plan = await cluster.stacks.plan(source)
+   * if (plan.hasChanges) await cluster.stacks.deploy(source, { ifVersion: plan.version })
+   */
+  plan(source: StackSource, o?: PlanOptions): Promise<StackPlan>
+  /**
+   * The stack's kept releases, newest first. Each deploy or rollback that changes something is one.
+   * @example
+   * for (const { number, at, by, outcome } of (await cluster.stacks.history('shop')).items) console.log(number, at, by, outcome)
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (the cluster's level is below 5)
+   */
+  history(name: string, o?: Call): Promise<List<StackRelease>>
+  /**
+   * Brings back an earlier release with its images, secrets and configs, and removes the services that were added since. It
+   * waits and reports as `deploy` does, and is itself a new release.
+   * @example
+   * const { release, rollbackTo } = await cluster.stacks.rollback('shop')
+   * @throws ERR_SKEIN_PRECONDITION (no earlier release has succeeded), ERR_SKEIN_INVALID_OPTION (`to` is not kept),
+   * ERR_SKEIN_NOT_FOUND (the stack, or something that the release needs and that was removed by hand), and as `deploy`
+   */
+  rollback(name: string, o?: StackRollbackOptions): Promise<DeployResult>
+  /** Works out what `rollback` would do, and changes nothing. */
+  planRollback(name: string, o?: RollbackPlanOptions): Promise<StackPlan>
+  /**
+   * The stacks that have services, by name.
+   * @example
+   * for (const { name, running, desired } of (await cluster.stacks.list()).items) console.log(name, running, desired)
+   */
+  list(o?: Call): Promise<List<StackSummary>>
+  /**
+   * Everything that belongs to a stack. An interrupted deploy may have left a stack without services.
+   * @example
+   * const { services, secrets } = await cluster.stacks.get('shop')
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_NO_QUORUM (a manager without a quorum does not know the stack), ERR_SKEIN_FORBIDDEN (a
+   * worker's key, which may only `list`)
+   */
+  get(name: string, o?: Call): Promise<StackDetails>
+  /**
+   * Removes the services, secrets, configs, networks and history of one stack or several, and waits until their processes have
+   * ended. Volumes stay, and so does a network that another stack uses.
+   * @example
+   * await cluster.stacks.remove('shop')
+   * @throws ERR_SKEIN_NOT_FOUND before anything is removed, ERR_SKEIN_PRECONDITION (another stack uses a secret or config),
+   * ERR_SKEIN_NOT_CONVERGED
+   */
+  remove(name: string | readonly string[], o?: RemoveStackOptions): Promise<RemovedStack>
+}
+
+/** Where a stack comes from: files on this host, a text, or the result of `loadStack` or `loadStackText` of `skein/compose`. */
+export type StackSource = StackFromFiles | StackFromText | { readonly loaded: LoadedStack }
+
+/** Files that you trust. They may name any other file that this process can read. */
+export interface StackFromFiles {
+  /** A stack file, or several: a later file adds to the earlier ones, and wins. Relative paths in them start at the first one. */
+  readonly file: string | readonly string[]
+  /** Services are called `NAME_service`. Default: COMPOSE_PROJECT_NAME, the file's `name`, or the name of its directory. */
+  readonly name?: string | undefined
+  /** Variables for `${NAME}`, which win over the `.env` beside the first file. Default: none; pass `process.env` for the shell's. */
+  readonly env?: Readonly<Record<string, string | undefined>> | undefined
+  /** Also deploys the services of these profiles. */
+  readonly profiles?: readonly string[] | undefined
+  /** Where a relative `file` starts. Default: the working directory. */
+  readonly cwd?: string | undefined
+}
+
+/** A text, perhaps a stranger's. It can read no file and no variable, except those in `files` and `env`. */
+export interface StackFromText {
+  /** Services are called `NAME_service`. Letters, digits, `-` and `_`, at most 63. The text cannot choose another name. */
+  readonly name: string
+  /** The YAML of a stack file, or of several to be merged. Messages call them `compose.yaml`, `compose-2.yaml` and so on. */
+  readonly text: string | readonly string[]
+  /** Variables for `${NAME}`, which win over a `.env` in `files`. A variable that has neither a value nor a default is refused. */
+  readonly env?: Readonly<Record<string, string | undefined>> | undefined
+  /** The files that the text refers to, by their paths: `.env`, env files, secrets, includes, mounts, and the sources of builds. */
+  readonly files?: Readonly<Record<string, string | Uint8Array>> | undefined
+  /** Also deploys the services of these profiles. */
+  readonly profiles?: readonly string[] | undefined
+  /**
+   * An absolute directory on the nodes, at which relative bind mounts and the `working_dir` of a process start. Without it they
+   * are refused, unless the mounted path is among `files`. Nothing is read from it.
+   */
+  readonly dir?: string | undefined
+}
+
+/** Whether a stack's plan includes builds, and the removal of services that its files no longer name. */
+export interface PlanOptions extends LongCall<StackEvent> {
+  /** Removes the stack's services that the source no longer names, once the others work. Default false. */
+  readonly prune?: boolean | undefined
+  /** With false, uses the images that exist instead of building. Default true. */
+  readonly build?: boolean | undefined
+}
+
+/** The options of a plan, the conditions under which `stacks.deploy` writes, and whether it waits. */
+export interface DeployOptions extends PlanOptions {
+  /** With false, resolves once everything is written. A deploy that prunes still waits for the new services. Default true. */
+  readonly wait?: boolean | undefined
+  /** The `version` of a plan. The deploy is refused if a service of the stack has been written since. */
+  readonly ifVersion?: number | undefined
+  /** Called before the first build or write. Unless it returns true, the deploy rejects with ERR_SKEIN_ABORTED. */
+  readonly confirm?: ((diff: StackDiff) => boolean | Promise<boolean>) | undefined
+}
+
+/** Chooses the release to which a stack would return. */
+export interface RollbackPlanOptions extends LongCall<StackEvent> {
+  /** The `number` of a release. Default: the last release that succeeded before the newest. */
+  readonly to?: number | undefined
+}
+
+/** The release to which `stacks.rollback` returns, with the conditions and the wait of a deploy. */
+export interface StackRollbackOptions extends RollbackPlanOptions, Pick<DeployOptions, 'wait' | 'ifVersion' | 'confirm'> {}
+
+/** Whether `stacks.remove` waits for the tasks to end, and how it reports progress. */
+export interface RemoveStackOptions extends LongCall<StackEvent> {
+  /** With false, does not wait for the end of the last processes. Default true. */
+  readonly wait?: boolean | undefined
+}
+
+/** What the reader of the stack's files has to say, each note with its line. */
+export interface StackNotes {
+  /** Keys of the Compose specification that have no effect. */
+  readonly notHonoured: readonly Note[]
+  /** Valid but possibly surprising input. */
+  readonly warnings: readonly Note[]
+}
+
+/** How a stack differs from what the cluster has. The specs hold the values of variables, but no data of secrets. */
+export interface StackDiff extends StackNotes {
+  /** The stack's name. */
+  readonly stack: string
+  /** Stands for the present state of the stack's services. See `ifVersion`. */
+  readonly version: number
+  /** For a rollback, the release that it restores. */
+  readonly rollbackTo?: number
+  /** False if a deploy would change nothing. */
+  readonly hasChanges: boolean
+  /** The specs of the services that do not exist yet. */
+  readonly create: readonly ServiceSpec[]
+  /** Each service that differs from the stack, with its new spec. */
+  readonly update: readonly { readonly current: Service; readonly spec: ServiceSpec }[]
+  /** The services that have their spec already. */
+  readonly unchanged: readonly Service[]
+  /** Empty without `prune`. */
+  readonly remove: readonly Service[]
+  /** The images to build. Whether such a service changes is known only after its build. */
+  readonly builds: readonly { readonly service: string; readonly context: string }[]
+  /** The files and folders that travel with the deploy, and those that exist beside the stack file but stay. */
+  readonly files: readonly PlannedFiles[]
+  /** The networks, secrets and configs to create, and those whose labels change. */
+  readonly definitions: readonly StackChange[]
+}
+
+/** What a deploy does with one file or folder. */
+export interface PlannedFiles {
+  /** The path relative to the stack file, such as `./nginx.conf`. */
+  readonly path: string
+  /** The services that use it. */
+  readonly services: readonly string[]
+  /** `none`: the services have this version already. `stay`: each node mounts its own path. */
+  readonly action: 'send' | 'none' | 'stay'
+  /** The size of all its files. Absent if the path stays. */
+  readonly sizeBytes?: number
+  /** The number of its files and links. Absent if the path stays. */
+  readonly count?: number
+  /** Why the path stays. */
+  readonly why?: string
+}
+
+/** What a deploy or a rollback would change, with the steps for each service. */
+export interface StackPlan extends StackDiff {
+  /** The steps of each service that changes or cannot be placed. A service whose image is still to be built has none. */
+  readonly services: readonly ServicePlan[]
+}
+
+/** What a deploy has done. Each list holds names in the cluster; `created`, `updated`, `unchanged` and `removed` are services. */
+export interface DeployResult extends StackNotes {
+  /** The stack's name. */
+  readonly stack: string
+  /** The number of the new release. Absent if nothing has changed, and below level 5. */
+  readonly release?: number
+  /** For a rollback, the release that it restores. */
+  readonly rollbackTo?: number
+  /** The names of the new networks. */
+  readonly networksCreated: readonly string[]
+  /** The names of the new secrets. */
+  readonly secretsCreated: readonly string[]
+  /** The names of the secrets that were changed. */
+  readonly secretsUpdated: readonly string[]
+  /** The names of the new configs. */
+  readonly configsCreated: readonly string[]
+  /** The names of the configs that were changed. */
+  readonly configsUpdated: readonly string[]
+  /** The names of the new services. */
+  readonly created: readonly string[]
+  /** The names of the services whose spec has changed. */
+  readonly updated: readonly string[]
+  /** The names of the services that had their spec already. */
+  readonly unchanged: readonly string[]
+  /** The names of the services that `prune` removed. */
+  readonly removed: readonly string[]
+  /** The names of the secrets that were removed. */
+  readonly secretsRemoved: readonly string[]
+  /** The names of the configs that were removed. */
+  readonly configsRemoved: readonly string[]
+  /** True if every service was waited for, and runs. */
+  readonly converged: boolean
+  /** `addresses` are those of `services.addresses`. */
+  readonly services: readonly (ServiceOutcome & { readonly addresses: readonly string[] })[]
+  /** The removed services whose processes were waited for. */
+  readonly ended: readonly GoalOutcome[]
+}
+
+/** What a removal has done. Each list holds names in the cluster. */
+export interface RemovedStack {
+  /** The services. */
+  readonly removed: readonly string[]
+  /** The names of the removed secrets. */
+  readonly secretsRemoved: readonly string[]
+  /** The names of the removed configs. */
+  readonly configsRemoved: readonly string[]
+  /** The names of the removed networks. */
+  readonly networksRemoved: readonly string[]
+  /** The services whose processes were waited for. */
+  readonly ended: readonly GoalOutcome[]
+}
+
+/** The progress of a call of `stacks`. Later releases may add types, so ignore those that you do not know. */
+export type StackEvent =
+  | WaitEvent
+  /** A line of a build's output. */
+  | { readonly type: 'build'; readonly service: string; readonly line: string }
+  /** Files or an image are on their way into the cluster. The sizes leave out what the cluster has already. */
+  | {
+      readonly type: 'transfer'
+      readonly service: string
+      readonly what: string
+      readonly doneBytes: number
+      readonly sizeBytes: number
+    }
+  /** The cluster has recorded a change. */
+  | ({ readonly type: 'change' } & StackChange)
+  /** A write has failed. `result` has the writes that were confirmed. */
+  | { readonly type: 'halted'; readonly result: DeployResult }
+  /** Between these two, a failed deploy starts the services again that it had stopped. No abort ends that, so do not exit. */
+  | { readonly type: 'restoring' | 'restored' }
+  /** The last event of a deploy that rejects after it has begun to write. */
+  | { readonly type: 'failed'; readonly error: unknown; readonly result: DeployResult }
+
+/** A stack as lists show it: its services, and how many of their tasks run. */
+export interface StackSummary {
+  /** The stack's name. */
+  readonly name: string
+  /** In a list, the stack's namespace. Absent in `default`. */
+  readonly namespace?: string
+  /** Sorted by name. */
+  readonly services: readonly Service[]
+  /** The running tasks of all services. */
+  readonly running: number
+  /** The tasks that should run now. A job's completed tasks do not count, nor do those of a job that waits for its schedule. */
+  readonly desired: number
+}
+
+/** A stack's services, secrets, configs and networks, as `stacks.get` returns them. */
+export interface StackDetails extends StackSummary {
+  /** The stack's secrets, without their values. */
+  readonly secrets: readonly Secret[]
+  /** The stack's configs, without their data. */
+  readonly configs: readonly Config[]
+  /** The networks that the stack has created. */
+  readonly networks: readonly Network[]
+  /** True if a manager without quorum answered. The data may then be out of date. */
+  readonly stale: boolean
+}

@@ -1,0 +1,60 @@
+/** The state of the cluster as one peer sees it. */
+
+import type { NodeRole } from '../../model/node.js'
+import { returns, verb } from './define.js'
+import { nothing } from './schemas.js'
+
+/** One peer's view of itself, the leader and the quorum. */
+export interface Status {
+  /** The cluster's id. */
+  readonly cluster: string
+  /** The id of the peer that answered. */
+  readonly node: string
+  /** The name of that peer. */
+  readonly name: string
+  /** The role of that peer. */
+  readonly role: NodeRole
+  /** True if that peer is the leader. */
+  readonly leading: boolean
+  /** Raft's term, which rises with each election. */
+  readonly term: number
+  /** The leader's node id. Undefined while no leader is known. */
+  readonly leader: string | undefined
+  /** The leader's name. */
+  readonly leaderName: string | undefined
+  /** The last entry of the log that is known to be committed. */
+  readonly commitIndex: number
+  /** The last entry of the log that has been applied. */
+  readonly appliedIndex: number
+  /** How many managers vote, how many of them answer, and how many more may fail before writes stop. */
+  readonly quorum: {
+    readonly voters: number
+    readonly reachable: number
+    readonly mayLose: number
+    /** Names the managers that cannot dial each other, which lowers `mayLose`. */
+    readonly why?: string
+    /** Set while `mayLose` counts on dials between managers that have not been tried. */
+    readonly unknown?: boolean
+  }
+  /** True while the peer knows no leader. The other fields may then be out of date. */
+  readonly stale: boolean
+  /**
+   * The feature level that all managers support. Newer commands are unavailable until every manager is upgraded. Release 0.1.0
+   * has level 1 and omits the field.
+   */
+  readonly level?: number
+}
+
+/** @internal */
+export const statusVerbs = {
+  status: verb({
+    params: nothing,
+    result: returns<Status>(),
+    effect: 'read',
+    stale: 'always',
+    access: 'everybody',
+    keyRole: 'any',
+    level: 1,
+    lane: 'status',
+  }),
+}

@@ -1,0 +1,194 @@
+/** Tasks: their states, the reasons for them, and commands that run inside them. */
+
+import * as v from 'valibot'
+import type { DesiredState, TaskState } from '../../model/task.js'
+import type { ExecOptions, TerminalSize, UnitStats } from '../../model/task-io.js'
+import type { Call } from './call.js'
+import { returns, verb } from './define.js'
+import type { LogLine, LogSearchOptions } from './logs.js'
+import type { List, Meta } from './objects.js'
+import { type TaskAnswer, taskRequestSchema } from './peers/task-access.js'
+import { byRef, ref } from './schemas.js'
+
+/** One attempt to run a replica of a service. A restart makes a new task. */
+export interface Task extends Meta {
+  /** `web.1` */
+  readonly name: string
+  /** The service's id. */
+  readonly service: string
+  /** The service's name. */
+  readonly serviceName: string
+  /** A container's image with its digest, or with its id if no registry has the image. */
+  readonly image?: string
+  /** The place of one replica. A replacement has the same slot. */
+  readonly slot: number
+  /** The attempt in this slot, from 1. */
+  readonly generation: number
+  /** The version of the service from which the task was made. */
+  readonly specVersion: number
+  /** The id of the task's node. Undefined until the task is placed. */
+  readonly node: string | undefined
+  /** The name of the task's node. */
+  readonly nodeName: string | undefined
+  /** The state that the cluster wants the task to reach. */
+  readonly desired: DesiredState
+  /** The state that was last reported. */
+  readonly observed: TaskState
+  /** The reason for the observed state. For a pending task, the reason why it cannot be placed. */
+  readonly why: string
+  /** Undefined unless the task has ended with a code. */
+  readonly exitCode: number | undefined
+  /** The task matches the service's current spec. It stays current after a change that needs no task replaced. */
+  readonly current: boolean
+  /** The task's slot has used up its restart attempts or may not restart. No further attempt follows. */
+  readonly exhausted: boolean
+  /** The task completed, and its restart policy requires no further run. */
+  readonly finished: boolean
+  /**
+   * The task's node is down, or is silent while there is no leader. `observed` is then the last known state. The task continues if
+   * the node returns before a replacement runs.
+   */
+  readonly away: boolean
+  /** The task belongs to a global service, and its node takes no tasks now. Its slot is neither restarted nor updated. */
+  readonly suspended?: true
+  /** Only for a starting or running task with a ready check: whether it passes. If not, `why` has the reason. */
+  readonly ready?: boolean
+  /** The task runs the new version of a canary that awaits its promotion. */
+  readonly canary?: true
+}
+
+/** Explains a task's state in one line. For a pending task, `placement` counts nodes per reason, summing to `evaluated`. */
+export interface Why {
+  /** The task that is explained. */
+  readonly task: Task
+  /** The explanation, for a person to read. */
+  readonly text: string
+  /** For a pending task: how many nodes were examined, and how many were ruled out for each reason. */
+  readonly placement?: {
+    readonly evaluated: number
+    readonly reasons: readonly { readonly nodes: number; readonly reason: string }[]
+  }
+  /** Earlier attempts in the slot, newest first. */
+  readonly history: readonly Task[]
+  /** True if a manager without a quorum answered. */
+  readonly stale?: boolean
+}
+
+export interface TaskExecOptions extends Omit<ExecOptions, 'input' | 'signal'> {
+  /** Ends the command. */
+  readonly signal?: AbortSignal | undefined
+  /** Standard input, and new sizes of the terminal. Default: no input. */
+  readonly input?: AsyncIterable<Uint8Array | string | TerminalSize> | undefined
+  /** Called when the task's node has accepted the command, before any output. */
+  readonly onStart?: (() => void) | undefined
+}
+
+/** The IP addresses that a node reports for its tasks, or why it could not. */
+export interface TaskAddresses {
+  /** IPv4 addresses by id. A task that does not run has none, and neither has a process that declares no port. */
+  readonly addresses: Readonly<Record<string, string>>
+  /** Why running tasks got no address. */
+  readonly obstacle?: string
+  /** True if a manager without a quorum answered. */
+  readonly stale?: boolean
+}
+
+/** `cluster.tasks`: the states and output of replicas, and commands inside them. */
+export interface Tasks {
+  /** Looks up by id, id prefix or `service.slot`, which means the slot's newest task. */
+  get(ref: string, o?: Call): Promise<Task>
+  /** Lists the tasks, including those that have ended and are kept as history. */
+  list(filter?: { readonly service?: string | undefined; readonly node?: string | undefined }, o?: Call): Promise<List<Task>>
+  /** Explains a task's state. For a pending task, it says why no node suits it. */
+  why(ref: string, o?: Call): Promise<Why>
+  /**
+   * Runs a command in a running task and resolves with its exit code. A service's name stands for its first running task.
+   * @throws ERR_SKEIN_PRECONDITION, ERR_SKEIN_BUSY, ERR_SKEIN_FORBIDDEN (a worker's key), ERR_SKEIN_LINK_LOST, ERR_SKEIN_ABORTED
+   * @example
+   * const exitCode = await cluster.tasks.exec('web.1', ['nginx', '-t'], { onOutput: (stream, data) => process[stream].write(data) })
+   */
+  exec(ref: string, command: readonly string[], o?: TaskExecOptions): Promise<number>
+  /** Measures a running container or process, which takes up to two seconds. @throws ERR_SKEIN_PRECONDITION */
+  stats(ref: string, o?: Pick<Call, 'signal'>): Promise<UnitStats>
+  /**
+   * Gives running tasks of any node an address on `node`, which leads to the task until it ends. Programs on that host can dial the
+   * addresses, and so can its containers that share a network with the task. See docs/guides/names.md.
+   * @param tasks At most 10,000 ids. A service's id gets one address for all of its ready tasks.
+   * @throws ERR_SKEIN_NOT_FOUND (the node)
+   */
+  addresses(node: string, tasks: readonly string[], o?: Call): Promise<TaskAddresses>
+  /** Yields the output of one task. */
+  logs(ref: string, o?: LogSearchOptions): AsyncIterable<LogLine>
+}
+
+/** @internal */
+export interface TaskPage extends List<Task> {
+  /** Cursor of the next page. Absent on the last page, and without paging. */
+  readonly next?: string
+  /** The manager's wall clock, for comparison with the timestamps of tasks. Absent without paging. */
+  readonly atMs?: number
+}
+
+/** @internal */
+export const taskVerbs = {
+  /**
+   * Returns all tasks, or one page if `after` is set. Pass '' for the first page, then each answer's `next`. Pages include the
+   * tasks of removed services that are still stopping. Release 0.1.0 has no paging, and refuses `after`.
+   */
+  'tasks.list': verb({
+    params: v.strictObject({ service: v.optional(ref), node: v.optional(ref), after: v.optional(v.string()) }),
+    result: returns<TaskPage>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'everybody',
+    keyRole: 'viewer',
+    level: 1,
+    isList: true,
+  }),
+  'tasks.get': verb({
+    params: byRef,
+    result: returns<Task>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'everybody',
+    keyRole: 'viewer',
+    level: 1,
+  }),
+  'tasks.why': verb({
+    params: byRef,
+    result: returns<Why>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'everybody',
+    keyRole: 'viewer',
+    level: 1,
+  }),
+  'tasks.addresses': verb({
+    params: v.strictObject({ node: ref, tasks: v.pipe(v.array(ref), v.maxLength(10_000, 'expected at most 10,000 tasks')) }),
+    result: returns<TaskAddresses>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'everybody',
+    keyRole: 'viewer',
+    level: 5,
+  }),
+  'tasks.exec': verb({
+    params: v.strictObject({ ref, request: taskRequestSchema }),
+    result: returns<TaskAnswer>(),
+    effect: 'stream',
+    servedBy: 'leader',
+    access: 'operators',
+    keyRole: 'deployer',
+    audit: { choose: ({ request }) => (request.type === 'exec' ? 'always' : 'refusals') },
+    level: 3,
+  }),
+  'tasks.stats': verb({
+    params: byRef,
+    result: returns<TaskAnswer>(),
+    effect: 'stream',
+    servedBy: 'leader',
+    access: 'everybody',
+    keyRole: 'viewer',
+    level: 3,
+  }),
+}

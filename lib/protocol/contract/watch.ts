@@ -1,0 +1,158 @@
+/** `watch` and `follow`: changes as they happen, and progress towards goals. */
+
+import * as v from 'valibot'
+import type { TaskState } from '../../model/task.js'
+import type { Cursor } from './define.js'
+import { returns, verb } from './define.js'
+import type { Meta, Version } from './objects.js'
+import { key } from './schemas.js'
+
+/** The sorts of objects whose changes `watch` can yield. */
+export type Kind = 'service' | 'task' | 'node' | 'network' | 'kv'
+
+/** A key in a watch event. Keys store no dates, so both dates are the time of the change, also in `was`. */
+export interface KeyObject extends Meta {
+  /** Absent if the change comes from a manager of release 0.1.0. */
+  readonly value?: Uint8Array
+}
+
+/**
+ * For the kind `kv`, `object` and `was` are of type `KeyObject`.
+ *
+ * `version` is your position in the stream. A watch with `since: version` resumes at the next change, on any manager. One
+ * command may change many objects. Its last change has the command's version, and its earlier changes have slightly lower,
+ * fractional versions. For conditional writes, use `object.version`.
+ */
+export type Change =
+  | {
+      readonly type: 'set'
+      readonly kind: Kind
+      readonly version: Version
+      readonly object: Meta
+      readonly was: Meta | undefined
+    }
+  | { readonly type: 'removed'; readonly kind: Kind; readonly version: Version; readonly was: Meta }
+  /** Nothing new, still connected; at least every 10 s while the cluster has a leader. */
+  | { readonly type: 'mark'; readonly version: Version }
+  /** The reader was too slow, or `since` is too old. List the objects again, then keep reading. */
+  | { readonly type: 'resync'; readonly version: Version }
+
+/** The kinds of objects that `watch` covers, and the version after which it begins. */
+export interface WatchOptions {
+  /** The kinds of object to watch. Default: all. */
+  readonly kinds?: readonly Kind[] | undefined
+  /**
+   * Starts after this version, taken from a list or from the last handled event of a watch with the same kinds. No change is
+   * skipped or repeated. If that is no longer possible, the watch yields `resync`. Default: start now.
+   */
+  readonly since?: Version | undefined
+  /** Ends the watch. */
+  readonly signal?: AbortSignal | undefined
+}
+
+/** How far a service is from running its spec, in total and for each slot. */
+export interface Progress {
+  /** The number of slots. */
+  readonly desired: number
+  /** The slots that have a running task. */
+  readonly running: number
+  /** `verifying`: the tasks run, and are watched for `monitorMs`. */
+  readonly phase: 'rolling' | 'rolling-back' | 'verifying' | 'converged'
+  /** What the rollout waits for, or why it rolls back. */
+  readonly reason?: string
+  /** The state of each slot, with its node and the reason for the state. */
+  readonly slots: readonly {
+    readonly slot: number
+    readonly state: string
+    readonly node: string | undefined
+    readonly why: string
+  }[]
+  /** Tasks that should stop but whose processes may still run. Absent if there are none. */
+  readonly ending?: readonly TaskRest[]
+  /** Like `ending`, but on nodes that are down. Their state is unknown, and they are not waited for. Absent if there are none. */
+  readonly away?: readonly TaskRest[]
+}
+
+/** A task that should stop but has not ended yet. */
+export interface TaskRest {
+  /** Task id. */
+  readonly task: string
+  /** `web.1` */
+  readonly name: string
+  /** Name of its node. */
+  readonly node: string
+  /** The state that was last reported. */
+  readonly state: TaskState
+}
+
+/** What `follow` waits for. */
+export type Goal =
+  /**
+   * Every slot of the service runs the current spec, and all obsolete tasks have ended. With `specVersion`, the goal fails with
+   * ERR_SKEIN_VERSION_CONFLICT if another deploy supersedes that version.
+   */
+  | {
+      readonly type: 'converged'
+      readonly service: string
+      readonly specVersion?: number | undefined
+      /** While the rollout is paused, tasks of any version count. A scale waits like this. */
+      readonly acceptsPause?: boolean | undefined
+      /** For a scheduled job, waits for the run of `specVersion` and fails with it. A restart waits like this. */
+      readonly awaitsRun?: boolean | undefined
+      /** A short timeout shortens no trial, and new tasks run for all of `update.monitorMs` also outside a rollout. */
+      readonly awaitsProof?: boolean | undefined
+    }
+  /** Every process of a removed service has ended. Pass the id, because a new service may reuse the name. */
+  | { readonly type: 'removed'; readonly service: string }
+  /** Every process on a drained node has ended. */
+  | { readonly type: 'drained'; readonly node: string }
+
+/** How long to follow a goal, and how long tasks must run before it counts as reached. */
+export interface FollowOptions {
+  /** Ends the wait with ERR_SKEIN_ABORTED. The change goes on. */
+  readonly signal?: AbortSignal | undefined
+  /** The timeout for each goal. Default: none during a rollout; otherwise a minute without progress. */
+  readonly timeoutMs?: number | undefined
+  /**
+   * How long tasks must have run before a service counts as converged, in milliseconds. Default: the service's
+   * `update.monitorMs`; without one, 5,000 or a third of `timeoutMs`, whichever is less. The shorter time
+   * applies to a rollout only if the rollout has not ended just before the timeout.
+   */
+  readonly monitorMs?: number | undefined
+}
+
+/** An update on one goal. Each goal ends with exactly one `reached` or `failed`. */
+export type Followed =
+  | { readonly goal: Goal; readonly state: 'under way' | 'reached'; readonly progress: Progress }
+  /** `progress` is the last that was seen, if any. */
+  | { readonly goal: Goal; readonly state: 'failed'; readonly error: Error; readonly progress: Progress | undefined }
+
+function versionCursor<Params extends { readonly since?: Version }>(params: Params): Cursor<Params, Change> {
+  let { since } = params
+  return {
+    request: () => (since === undefined ? params : { ...params, since }),
+    isNew({ version }) {
+      since = version
+      return true
+    },
+  }
+}
+
+/** @internal */
+export const watchVerbs = {
+  watch: verb({
+    params: v.strictObject({
+      kinds: v.optional(v.array(v.picklist(['service', 'task', 'node', 'network', 'kv']))),
+      prefix: v.optional(key),
+      // The version is fractional for a change that is not the last of its command.
+      since: v.optional(v.pipe(v.number(), v.finite(), v.minValue(0))),
+    }),
+    result: returns<Change>(),
+    effect: 'stream',
+    servedBy: 'manager',
+    access: 'everybody',
+    keyRole: 'any',
+    level: 1,
+    cursor: versionCursor,
+  }),
+}

@@ -1,0 +1,207 @@
+/** Verifies certificate chains and identifies the other end of a link. Pure, apart from signature checks. */
+
+import { SkeinError } from '../../base/errors.js'
+import { parseNodeId } from '../../base/ids.js'
+import { digestOf, isIssuedBy, type ReadCertificate, readCertificate, roleOf, type Validity } from './certificate.js'
+import { type Identity, isClient, type LinkSide } from './identity.js'
+
+/** The trust anchors of a process. */
+export type Trust =
+  /** A member knows the cluster's trusted and retired roots. */
+  | {
+      readonly type: 'roots'
+      readonly cluster: string
+      /** DER, the newest first. */
+      readonly roots: readonly Uint8Array[]
+      readonly retired: readonly Uint8Array[]
+      /** Cross-certificates (DER): newer roots signed by older ones, for peers that only know an older root. */
+      readonly crosses: readonly Uint8Array[]
+    }
+  /** The holder of a join token trusts the root with this digest (SHA-256, hex). */
+  | { readonly type: 'pin'; readonly digest: string }
+
+/** The certificates that the other end presented. */
+export interface Shown {
+  /** The TLS peer certificate (DER), if any. TLS has proved possession of its key. */
+  readonly certificate: Uint8Array | undefined
+  /** The accompanying roots and cross-certificates, in any order. */
+  readonly chain: readonly Uint8Array[]
+}
+
+/** Whether the node's record lists this key. Always false in a process without the records. */
+export type KeyRecords = (node: string, key: string) => boolean
+export const noRecords: KeyRecords = () => false
+
+/** What a manager knows about access keys. Other peers take no links from them. */
+export interface KeyDesk {
+  /** The certificates that lead from the roots to the anchor with this TLS server name. Undefined for any other name. */
+  chainFor(serverName: string): readonly Uint8Array[] | undefined
+  namespaceOf(fingerprint: string): string | undefined
+}
+
+/** Maximum number of certificates in a presented chain. */
+export const chainMax = 16
+/** Maximum chain depth, which bounds how many rotations a peer can miss. */
+const depthMax = 8
+
+/**
+ * Verifies the presented certificates against `trust` at `nowMs` and returns the holder's identity.
+ * @throws {SkeinError} ERR_SKEIN_BAD_CERTIFICATE (`detail.reason`), ERR_SKEIN_OTHER_CLUSTER
+ */
+export function identify(
+  trust: Trust,
+  { certificate, chain }: Shown,
+  theirSide: LinkSide,
+  nowMs: number,
+  isOnRecord: KeyRecords = noRecords,
+  desk?: KeyDesk,
+): Identity {
+  if (certificate === undefined) {
+    if (theirSide === 'acceptor' || trust.type === 'pin') throw bad('missing', 'it showed none')
+    return { node: '', role: 'newcomer', cluster: trust.cluster, key: '' }
+  }
+  const leaf = readCertificate(certificate)
+  const { cluster, name } = leaf.subject
+  // No root has issued this certificate, and none of its fields counts. The manager admits the link by the key's record.
+  if (leaf.subject.unit === 'key' && desk !== undefined && theirSide === 'dialler' && trust.type === 'roots') {
+    const namespace = desk.namespaceOf(leaf.fingerprint)
+    return { node: '', role: 'key', cluster: trust.cluster, key: leaf.fingerprint, ...(namespace !== undefined && { namespace }) }
+  }
+  const anchor = findAnchor(trust, leaf, chain)
+  if (anchor === undefined) {
+    // The certificate is unverified, so use its fields only for the error.
+    if (trust.type === 'roots' && cluster !== trust.cluster) throw otherCluster(trust.cluster, cluster)
+    throw bad('unknown-root', `no root that this peer trusts has issued it; ${remedyOfUnknown(trust, leaf)}`)
+  }
+  if (trust.type === 'roots' && cluster !== trust.cluster) throw otherCluster(trust.cluster, cluster)
+  // Check the leaf before the chain, because a wrong clock shows there first.
+  checkTime(leaf, nowMs)
+  checkTime(anchor, nowMs)
+  const role = roleOf(leaf)
+  if (role === undefined)
+    throw bad('wrong-role', `its role ${leaf.subject.unit || 'none'} is not one of a cluster’s peers and clients`)
+  const takesNoLinks = isClient({ role })
+  if (takesNoLinks && theirSide === 'acceptor') throw bad('wrong-role', `a ${role} takes no links`)
+  const node = takesNoLinks ? '' : parseNodeId(name, 'certificate.CN')
+  const key = leaf.fingerprint
+  // An operator certificate lapses as soon as a new root is known. A stolen one can read the tokens, and nothing else revokes it.
+  // A manager whose key is on record keeps its role under a retired root, because renewal needs a quorum that may depend on it.
+  const counts =
+    role === 'operator' ? anchor.state === 'newest' : anchor.state !== 'retired' || (role === 'manager' && isOnRecord(node, key))
+  return { node, role: counts ? role : 'returning', cluster, key }
+}
+
+/**
+ * How far a clock may lag the issuer's, on top of the hour of backdating. A clock set to local time instead of UTC is off by up
+ * to 14 hours. The tolerance is safe, because a key cannot be stolen before it exists.
+ */
+const behindMs = 23 * 3_600_000
+
+const again = 'a worker joins again with an empty directory, and a manager is started again'
+
+/** @throws {SkeinError} ERR_SKEIN_BAD_CERTIFICATE: expired, not-yet-valid (by more than `behindMs`) */
+export function checkTime({ notBeforeMs, notAfterMs }: Validity, nowMs: number): void {
+  const clock = `this machine’s clock says ${iso(nowMs)}`
+  if (nowMs + behindMs < notBeforeMs)
+    throw bad('not-yet-valid', `it begins at ${iso(notBeforeMs)}, and ${clock}; set the clocks right; if they are, ${again}`)
+  if (nowMs > notAfterMs) throw bad('expired', `it ended at ${iso(notAfterMs)}, and ${clock}; if the clocks are right, ${again}`)
+}
+
+/** The remedy for the error about an unknown root. */
+function remedyOfUnknown(trust: Trust, leaf: ReadCertificate): string {
+  const role = roleOf(leaf)
+  // A join string does not help an existing node, because its directory keeps its old identity.
+  if (trust.type === 'roots' && (role === 'manager' || role === 'worker'))
+    return 'a node that was away while the root was rotated more than four times joins again as a new one, with an empty directory'
+  return 'if the cluster’s root was rotated, take the join string again from a manager; the next one works within seconds'
+}
+
+/** True if `checkTime` would accept the certificate. */
+export function isInTime({ notBeforeMs, notAfterMs }: Validity, nowMs: number): boolean {
+  return nowMs + behindMs >= notBeforeMs && nowMs <= notAfterMs
+}
+
+/** The root that a chain ends at, and the period in which the whole chain is valid. */
+interface Anchor extends Validity {
+  /** `newest`: no root is known that was made after it. */
+  readonly state: 'newest' | 'trusted' | 'retired'
+}
+
+function findAnchor(trust: Trust, leaf: ReadCertificate, chain: readonly Uint8Array[]): Anchor | undefined {
+  // Bound the signature checks that an unauthenticated peer can cause.
+  const sent = chain.slice(0, chainMax)
+  if (trust.type === 'pin') {
+    const pinned = sent.find((each) => digestOf(each) === trust.digest)
+    return pinned && walk(leaf, sent, [pinned], 'trusted')
+  }
+  // Cross-certificates lead from a newer root to an older one, so they are not followed to retired roots.
+  return walk(leaf, sent, trust.roots, 'trusted') ?? walk(leaf, [], trust.retired, 'retired')
+}
+
+function walk(
+  from: ReadCertificate,
+  between: readonly Uint8Array[],
+  /** The newest first. */
+  anchors: readonly Uint8Array[],
+  state: 'trusted' | 'retired',
+): Anchor | undefined {
+  const ends = anchors.map(readRoot)
+  // A trusted root issues most certificates directly, so parse the intermediates lazily.
+  let left: readonly ReadCertificate[] | undefined
+  let reached: readonly { readonly at: ReadCertificate; readonly valid: Validity }[] = [{ at: from, valid: from }]
+  for (let depth = 0; depth < depthMax && reached.length > 0; depth++) {
+    for (const { at, valid } of reached) {
+      const end = ends.find((each) => isIssuedBy(at, each))
+      if (end !== undefined) return { state: state === 'trusted' && end === ends[0] ? 'newest' : state, ...both(valid, end) }
+    }
+    left ??= between.map(readCertificate)
+    const next = left.flatMap((at) => {
+      const child = reached.find((each) => isIssuedBy(each.at, at))
+      return child === undefined ? [] : [{ at, valid: both(child.valid, at) }]
+    })
+    left = left.filter((each) => !next.some(({ at }) => at === each))
+    reached = next
+  }
+  return undefined
+}
+
+/** Cache of parsed roots. Every handshake uses the same few, and parsing is slower than checking a signature. */
+const readRoots = new WeakMap<Uint8Array, ReadCertificate>()
+
+function readRoot(der: Uint8Array): ReadCertificate {
+  const known = readRoots.get(der) ?? readCertificate(der)
+  readRoots.set(der, known)
+  return known
+}
+
+function both(one: Validity, other: Validity): Validity {
+  return {
+    notBeforeMs: Math.max(one.notBeforeMs, other.notBeforeMs),
+    notAfterMs: Math.min(one.notAfterMs, other.notAfterMs),
+  }
+}
+
+/** The error for a client whose certificate comes from a superseded root. */
+export function outdatedClient(): SkeinError<'ERR_SKEIN_BAD_CERTIFICATE'> {
+  const here = 'a command on the machine of a peer finds another one in its directory within seconds'
+  const elsewhere = 'anybody else takes the join string again: skein invite'
+  return bad('retired-root', `the cluster has a new root, and this certificate is from an earlier root; ${here}; ${elsewhere}`)
+}
+
+function iso(atMs: number): string {
+  return new Date(atMs).toISOString()
+}
+
+function bad(
+  reason: SkeinError<'ERR_SKEIN_BAD_CERTIFICATE'>['detail']['reason'],
+  words: string,
+): SkeinError<'ERR_SKEIN_BAD_CERTIFICATE'> {
+  return new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', `certificate (${reason}): ${words}`, { reason })
+}
+
+function otherCluster(ours: string, theirs: string): SkeinError<'ERR_SKEIN_OTHER_CLUSTER'> {
+  return new SkeinError('ERR_SKEIN_OTHER_CLUSTER', `its certificate is of cluster ${theirs || 'unknown'}, not of ${ours}`, {
+    ours,
+    theirs,
+  })
+}

@@ -1,0 +1,59 @@
+/**
+ * (tables, command) → outcome and changes. Pure and deterministic: replicas that apply the same commands stay equal byte for byte.
+ * Source: Docker Swarm's task model.
+ */
+
+import { SkeinError } from '../../base/errors.js'
+import type { Outcome } from '../../model/command.js'
+import { levelOf } from '../../model/level.js'
+import type { Change } from './changes.js'
+import { type Op, operationOf, type StoreCommand } from './command.js'
+import { Draft } from './draft.js'
+import { addToAudit } from './nouns/audit/ops.js'
+import { requestsKept } from './nouns/request/rows.js'
+import { recordEvents } from './record-events.js'
+import type { Tables } from './tables.js'
+
+export interface Applied {
+  readonly outcome: Outcome
+  /** One change per public object, for watchers. Empty if the command was refused or is a duplicate. */
+  readonly changes: readonly Change[]
+}
+
+/**
+ * Applies one committed command atomically at raft index `index`. If an operation is refused, the outcome gives the reason.
+ * A `requestId` among the last `requestsKept` returns its first outcome and changes nothing.
+ * @throws {SkeinBug} only when our own invariants are broken
+ */
+export function applyCommand(tables: Tables, command: StoreCommand, index: number, term = 0): Applied {
+  tables.version = index
+  const known = tables.outcomeOf(command.requestId)
+  if (known !== undefined) return { outcome: known, changes: [] }
+  const draft = new Draft(tables, index, command, term)
+  const outcome = attempt(draft, command.ops)
+  const changes = draft.changes()
+  if (outcome.ok) recordEvents(draft, command)
+  if (outcome.ok && command.audit !== undefined) addToAudit(draft, command.audit)
+  remember(tables, command.requestId, outcome)
+  return { outcome, changes }
+}
+
+function attempt(draft: Draft, ops: readonly Op[]): Outcome {
+  try {
+    for (const op of ops) operationOf(op).apply(draft, op)
+    const { version, result } = draft
+    return result === undefined ? { ok: true, version } : { ok: true, version, result }
+  } catch (error) {
+    draft.undo()
+    if (!(error instanceof SkeinError)) throw error
+    return { ok: false, code: error.code, message: error.message, detail: error.detail }
+  }
+}
+
+function remember(tables: Tables, id: string, outcome: Outcome): void {
+  const { counters, cluster } = tables
+  // Do not store the message. Releases may word it differently, and their tables would diverge.
+  const kept = outcome.ok || levelOf(cluster) < 2 ? outcome : { ...outcome, message: '' }
+  tables.write({ kind: 'request', key: counters.requests % requestsKept, record: { id, outcome: kept } })
+  tables.write({ kind: 'counters', key: '', record: { ...counters, requests: counters.requests + 1 } })
+}

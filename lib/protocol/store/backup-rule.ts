@@ -1,0 +1,52 @@
+/** What a backup does with the rows of a kind, and the parts from which nouns build their rules. */
+import { SkeinError } from '../../base/errors.js'
+
+/** Both functions return undefined to leave the row out. */
+export interface BackupRule<Key, Item> {
+  /** The record as the backup holds it. Rows arrive in the order of their codes. */
+  readonly save: (record: Item, saving: Saving, key: Key) => Item | undefined
+  /** The record as the new cluster holds it. */
+  readonly restore: (record: Item, restoring: Restoring) => Item | undefined
+}
+
+/** A record whose value is encrypted with the cluster's data key, and bound to the record's id. */
+export interface Sealed {
+  readonly id: string
+  readonly sealed: Uint8Array
+}
+
+export interface Saving {
+  /** Returns the plaintext, because a backup is sealed with a key of its own. */
+  readonly unseal: (record: Sealed) => Uint8Array
+  /** A saved row adds the keys of later rows that depend on it. */
+  readonly needed: Set<string>
+}
+
+export interface Restoring {
+  /** Seals a value with the new cluster's data key. */
+  readonly seal: (id: string, data: Uint8Array) => Uint8Array
+  /** Added to every version, so that the new cluster's versions exceed the old cluster's and keep their order. */
+  readonly jump: number
+}
+
+export function unchanged<Item>(record: Item): Item {
+  return record
+}
+
+export function withRaisedVersion<Item extends { readonly version: number }>(record: Item, { jump }: Restoring): Item {
+  return { ...record, version: record.version + jump }
+}
+
+/** @throws {SkeinError} ERR_SKEIN_CORRUPT that names `what` and the `remedy` */
+export function unsealed<Item extends Sealed>(record: Item, { unseal }: Saving, what: string, remedy: string): Item {
+  try {
+    return { ...record, sealed: unseal(record) }
+  } catch (cause) {
+    const words = `${what}: it does not open with this cluster's key, and a backup without it would not be whole; ${remedy}`
+    throw new SkeinError('ERR_SKEIN_CORRUPT', words, { file: what }, { cause })
+  }
+}
+
+export function resealed<Item extends Sealed>(record: Item, { seal }: Restoring): Item {
+  return { ...record, sealed: seal(record.id, record.sealed) }
+}

@@ -1,0 +1,35 @@
+/** The operations of all nouns, and the commands that carry them through the log. */
+
+import { assert } from '../../base/assert.js'
+import { SkeinError } from '../../base/errors.js'
+import type { Reader } from '../../base/wire/decode.js'
+import type { CommandHead } from '../../model/command.js'
+import * as tables from './nouns/all-ops.js'
+import { type Operation, type OpsOf, readerOf } from './operation.js'
+
+type Tables = typeof tables
+
+export type Op = { [Name in keyof Tables]: OpsOf<Tables[Name]> }[keyof Tables]
+
+/**
+ * The content of a raft log entry: a list of operations that is applied atomically.
+ * Operations refer to tasks by handle and to slots by range, which keeps entries small.
+ */
+export interface StoreCommand extends CommandHead {
+  readonly ops: readonly Op[]
+}
+
+// Each name is paired with its own operation, but a look-up by a union of names loses that.
+const entries = Object.values(tables).flatMap((table) => Object.entries(table)) as [string, Operation<Op>][]
+const operations = new Map(entries)
+assert(operations.size === entries.length, 'no two nouns declare the same operation')
+
+export const opReader: Reader<Op> = readerOf(Object.fromEntries(entries)) as Reader<Op>
+
+/** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE for an operation of a newer release */
+export function operationOf({ op }: Op): Operation<Op> {
+  const known = operations.get(op)
+  if (known !== undefined) return known
+  const words = `operation ${op}: unknown to this version; bring every manager to the same version`
+  throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', words, { path: 'ops' })
+}

@@ -1,0 +1,115 @@
+/** The writes of one command. Keeps each row's previous value, to roll back on refusal and report one change per object. Pure. */
+
+import type { CommandHead } from '../../model/command.js'
+import type { Change } from './changes.js'
+import { kinds, type Row } from './rows.js'
+import type { Tables } from './tables.js'
+
+export class Draft {
+  readonly tables: Tables
+  /** Raft index of the command. */
+  readonly version: number
+  /** Raft term of the command. */
+  readonly term: number
+  /** See `CommandHead.atMs`. */
+  readonly atMs: number
+  /** See `CommandHead.wallMs`. */
+  readonly wallMs: number
+  /** See `CommandHead.by`. */
+  readonly by: string
+  /** A number for the caller. It is kept with the outcome, so a retry gets it too. */
+  result: number | undefined
+  /** Previous values of the rows, in the order of their first write. */
+  readonly #was: Row[] = []
+  /** Each with the number of rows that were written before it. */
+  #undoers: [rows: number, undo: () => void][] | undefined
+  readonly #touched = new Map<Row['kind'], Set<Row['key']>>()
+
+  constructor(
+    tables: Tables,
+    version: number,
+    { atMs, wallMs = atMs, by }: Pick<CommandHead, 'atMs' | 'wallMs' | 'by'>,
+    term = 0,
+  ) {
+    this.tables = tables
+    this.version = version
+    this.term = term
+    this.atMs = atMs
+    this.wallMs = wallMs
+    this.by = by
+  }
+
+  /** The written rows as they were before the command. */
+  get previous(): readonly Row[] {
+    return this.#was
+  }
+
+  write(row: Row): void {
+    if (this.#isFirstTouch(row)) this.#was.push(this.tables.read(row))
+    this.tables.write(row)
+  }
+
+  /** Runs `act` on a draft of its own. If it throws, only its writes are rolled back. It must not use `onUndo`. */
+  part(act: (draft: Draft) => void): void {
+    const part = new Draft(this.tables, this.version, this, this.term)
+    try {
+      act(part)
+    } catch (error) {
+      part.undo()
+      throw error
+    }
+    for (const was of part.#was) if (this.#isFirstTouch(was)) this.#was.push(was)
+  }
+
+  /** For a change of very many rows that bypasses `write`. Such a change reaches no watcher and makes no event. */
+  onUndo(undo: () => void): void {
+    this.#undoers ??= []
+    this.#undoers.push([this.#was.length, undo])
+  }
+
+  /** Rolls back in reverse order, so that a name which moved between records returns to its first owner. */
+  undo(): void {
+    for (const [rows, undo] of this.#undoers?.splice(0).reverse() ?? []) {
+      this.#undoFrom(rows)
+      undo()
+    }
+    this.#undoFrom(0)
+    this.#touched.clear()
+  }
+
+  #undoFrom(rows: number): void {
+    for (const was of this.#was.splice(rows).reverse()) this.tables.write(was)
+  }
+
+  #isFirstTouch({ kind, key }: Row): boolean {
+    const keys = this.#touched.get(kind) ?? new Set()
+    if (keys.has(key)) return false
+    this.#touched.set(kind, keys.add(key))
+    return true
+  }
+
+  /** The changes for watchers, in the order of first write. A row that ends up unchanged is left out. */
+  changes(): readonly Change[] {
+    const changes: Change[] = []
+    for (const was of this.#was) {
+      const { watchedAs } = kinds[was.kind]
+      if (watchedAs === undefined) continue
+      const change = changeOf(watchedAs, was, this.tables.read(was), this.version, this.atMs)
+      if (change !== undefined) changes.push(change)
+    }
+    return changes
+  }
+}
+
+function changeOf(
+  kind: string,
+  { record: was }: Row,
+  { record: object }: Row,
+  version: number,
+  atMs: number,
+): Change | undefined {
+  if (was === object) return undefined
+  // Both records have this kind, but TypeScript cannot infer that from the union.
+  if (object !== undefined) return { type: 'set', kind, version, atMs, object, was } as Change
+  return { type: 'removed', kind, version, atMs, was } as Change
+}

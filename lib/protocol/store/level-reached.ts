@@ -1,0 +1,66 @@
+import type { Clock } from '../../base/clock.js'
+import { SkeinError } from '../../base/errors.js'
+import { pause } from '../../base/pause.js'
+import { releaseLevel } from '../../base/version.js'
+import type { Cluster } from '../../model/cluster.js'
+import { findLevel, levelOf } from '../../model/level.js'
+import type { Node } from '../../model/node.js'
+import { type Op, operationOf } from './command.js'
+import type { Need } from './operation.js'
+import type { View } from './view.js'
+
+/** How long to wait for managers to report their levels. They do so when they register with a new leader. */
+const registeringMs = 5_000
+
+export function isLevelReached(view: View, ops: readonly Op[]): boolean {
+  return levelOf(view.cluster) === releaseLevel || refuseAbove(view.cluster, view.nodes(), ops) === undefined
+}
+
+/**
+ * Resolves when the cluster's level allows the operations. Waits only for managers that have not reported their level yet.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION naming the managers that hold the level back
+ */
+export async function levelReached(
+  store: { view(): View; onChange(listener: () => void): () => void },
+  ops: readonly Op[],
+  clock: Clock,
+  { deadlineMs = registeringMs, signal }: { readonly deadlineMs?: number; readonly signal?: AbortSignal | undefined },
+): Promise<void> {
+  const refusal = () => refuseAbove(store.view().cluster, store.view().nodes(), ops)
+  if (refusal()?.isPassing === true) {
+    const settled = new AbortController()
+    const unwatch = store.onChange(() => {
+      if (refusal()?.isPassing !== true) settled.abort()
+    })
+    const ended = signal === undefined ? settled.signal : AbortSignal.any([settled.signal, signal])
+    await pause(clock, Math.min(deadlineMs, registeringMs), ended)
+    unwatch()
+  }
+  const last = refusal()
+  if (last !== undefined) throw last.error
+}
+
+/**
+ * Returns an error if the operations need a higher level. An older manager would skip them, and its tables would diverge.
+ * `isPassing` is true if the only obstacles are managers that have not reported their level yet, as in a new cluster.
+ */
+export function refuseAbove(
+  cluster: Cluster | undefined,
+  nodes: Iterable<Node>,
+  ops: readonly Op[],
+): { readonly error: SkeinError<'ERR_SKEIN_PRECONDITION'>; readonly isPassing: boolean } | undefined {
+  const { what, level: needed } = ops.map(needOf).reduce((a, b) => (b.level > a.level ? b : a), { what: '', level: 1 })
+  if (needed <= levelOf(cluster)) return undefined
+  const finding = findLevel(cluster, nodes)
+  const because = finding.type === 'stay' ? finding.because : []
+  const names = because.map(({ name, why, version }) => `${name} (${why === 'held' ? 'held by an operator' : (version ?? why)})`)
+  const words = `${what}: this needs every manager to understand level ${needed}, and the cluster is at level ${levelOf(cluster)}; upgrade or release ${names.join(', ') || 'the managers'}, then try again`
+  const error = new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level' })
+  return { error, isPassing: because.every(({ why }) => why === 'unknown') }
+}
+
+function needOf(op: Op): Need {
+  const { level, needs } = operationOf(op)
+  const need = needs?.(op)
+  return need !== undefined && need.level >= level ? need : { what: op.op, level }
+}

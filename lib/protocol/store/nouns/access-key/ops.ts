@@ -1,0 +1,75 @@
+/** The operations on access keys. Pure. */
+
+import { SkeinError } from '../../../../base/errors.js'
+import { array, boolean, bytes, natural, oneOf, optional, string } from '../../../../base/wire/decode.js'
+import { type AccessKey, accessKeysMax, holderOf, idOfKey, keyRoles, revokedKeysKept } from '../../../../model/access-key.js'
+import { inNamespace, namespaceOf } from '../../../../model/namespace.js'
+import type { Draft } from '../../draft.js'
+import { operation } from '../../operation.js'
+import { checkNamespace } from '../namespace/queries.js'
+import { refuseOverQuota } from '../namespace/quotas.js'
+
+const newKey = {
+  name: string,
+  keyRole: oneOf(...keyRoles),
+  fingerprint: string,
+  anchor: string,
+  namespace: optional(string),
+  reachesAll: boolean,
+  expiresAtMs: optional(natural),
+  createdBy: string,
+}
+
+export const accessKeyOps = {
+  'access.create': operation({ level: 5, fields: newKey }, (draft, op) => {
+    const { tables, atMs, version } = draft
+    const { name, keyRole: role, fingerprint, anchor, reachesAll, expiresAtMs, createdBy } = op
+    const [id, namespace] = [idOfKey(fingerprint), namespaceOf(op)]
+    checkNamespace(tables, namespace)
+    if ((tables.accessKeyByName(name, namespace) ?? tables.accessKey(id) ?? tables.revokedKey(id)) !== undefined) {
+      const words = `access key ${name} exists already in namespace ${namespace}; revoke it first, or choose another name`
+      throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'access key', name })
+    }
+    refuseOverQuota(tables, namespace, 'accessKeys', { subject: `access key ${name}`, more: 1 })
+    if (tables.accessKeyCount() >= accessKeysMax) {
+      const words = `access key ${name}: the cluster has ${accessKeysMax} already, as many as it may; its admin can revoke unused ones`
+      throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'access keys', size: accessKeysMax + 1, limit: accessKeysMax })
+    }
+    const limits = {
+      ...inNamespace(namespace),
+      ...(reachesAll && { reachesAll }),
+      ...(expiresAtMs !== undefined && { expiresAtMs }),
+    }
+    const record = { id, name, role, fingerprint, anchor, createdBy, createdAtMs: atMs, version, ...limits }
+    draft.write({ kind: 'accessKey', key: id, record })
+  }),
+  /** Comes with the first key that pins the anchor. The leader sealed the private key. */
+  'access.anchor': operation(
+    { level: 5, fields: { id: string, certificate: bytes, sealed: bytes, root: string } },
+    (draft, { id, certificate, sealed, root }) =>
+      draft.write({ kind: 'keyAnchor', key: id, record: { id, certificate, sealed, root } }),
+  ),
+  'access.revoke': operation({ level: 5, fields: { id: string } }, (draft, { id }) => {
+    const key = draft.tables.accessKey(id)
+    if (key === undefined)
+      throw new SkeinError('ERR_SKEIN_NOT_FOUND', `access key ${id} is revoked already`, { kind: 'access key', ref: id })
+    revokeKey(draft, key)
+  }),
+  'access.used': operation({ level: 5, isAnonymous: true, fields: { ids: array(string), hourMs: natural } }, (draft, op) => {
+    for (const id of op.ids) {
+      const key = draft.tables.accessKey(id)
+      if (key !== undefined && (key.usedAtMs ?? -1) < op.hourMs)
+        draft.write({ kind: 'accessKey', key: id, record: { ...key, usedAtMs: op.hourMs } })
+    }
+  }),
+}
+
+export function revokeKey(draft: Draft, key: AccessKey): void {
+  const { tables, version, atMs } = draft
+  draft.write({ kind: 'accessKey', key: key.id, record: undefined })
+  const place = `${String(version).padStart(16, '0')} ${key.id}`
+  draft.write({ kind: 'revokedKey', key: place, record: { ...holderOf(key), revokedAtMs: atMs } })
+  if (tables.revokedKeyCount() <= revokedKeysKept) return
+  const [oldest = ''] = tables.revokedKeyPlaces()
+  draft.write({ kind: 'revokedKey', key: oldest, record: undefined })
+}

@@ -1,0 +1,28 @@
+/** Says whether an access key still counts. Pure. */
+import { SkeinError } from '../../../../base/errors.js'
+import { holderOf, type KeyHolder, labelOfKey } from '../../../../model/access-key.js'
+import type { View } from '../../view.js'
+
+type KeyView = Pick<View, 'accessKey' | 'revokedKey'>
+
+/** The reason why the key with this id is refused, if there is one. */
+export function refusalOfKey(view: KeyView, id: string, wallMs: number): SkeinError<'ERR_SKEIN_BAD_ACCESS_KEY'> | undefined {
+  const key = view.accessKey(id)
+  if (key !== undefined)
+    return wallMs >= (key.expiresAtMs ?? Infinity) ? ended('expired', holderOf(key), key.expiresAtMs) : undefined
+  const revoked = view.revokedKey(id)
+  return revoked === undefined ? unknownKey() : ended('revoked', revoked, revoked.revokedAtMs)
+}
+
+export function unknownKey(): SkeinError<'ERR_SKEIN_BAD_ACCESS_KEY'> {
+  const why = 'it was revoked long ago, or made after the backup that the cluster was restored from'
+  const words = `this access key is unknown: ${why}; an admin can make another with skein access create`
+  return new SkeinError('ERR_SKEIN_BAD_ACCESS_KEY', words, { reason: 'unknown' })
+}
+
+function ended(reason: 'expired' | 'revoked', key: KeyHolder, atMs = 0): SkeinError<'ERR_SKEIN_BAD_ACCESS_KEY'> {
+  const admin = key.namespace === undefined ? "the cluster's admin" : `an admin of namespace ${key.namespace}`
+  const fact = `${reason === 'revoked' ? 'was revoked' : 'expired'} at ${new Date(atMs).toISOString()}`
+  const words = `access ${labelOfKey(key)} ${fact}; ${admin} can make another with skein access create`
+  return new SkeinError('ERR_SKEIN_BAD_ACCESS_KEY', words, { reason })
+}

@@ -1,0 +1,35 @@
+/** Adds entries to the audit trail. Pure. */
+
+import { array, natural, object, optional, type Reader, string } from '../../../../base/wire/decode.js'
+import { type AuditFacts, auditLevel } from '../../../../model/audit.js'
+import type { Draft } from '../../draft.js'
+import { operation } from '../../operation.js'
+import { auditKey } from './table.js'
+
+export const auditFacts: Reader<AuditFacts> = object({
+  by: string,
+  from: string,
+  action: string,
+  name: string,
+  detail: string,
+  namespace: optional(string),
+  error: optional(string),
+  count: optional(natural),
+})
+
+export const auditOps = {
+  /** For calls that change no table. A change carries its entry in `CommandHead.audit`. */
+  'audit.add': operation(
+    { level: auditLevel, isAnonymous: true, fields: { entries: array(auditFacts) } },
+    (draft, { entries }) => {
+      for (const facts of entries) addToAudit(draft, facts)
+    },
+  ),
+}
+
+/** Writes past the draft, so the command must not be refused afterwards. */
+export function addToAudit({ tables, atMs }: Draft, facts: AuditFacts): void {
+  const [id, displaced] = [tables.audit.newest + 1, tables.audit.displaced()]
+  if (displaced !== undefined) tables.write({ kind: 'audit', key: displaced, record: undefined })
+  tables.write({ kind: 'audit', key: auditKey(id), record: { ...facts, by: tables.node(facts.by)?.name ?? facts.by, id, atMs } })
+}

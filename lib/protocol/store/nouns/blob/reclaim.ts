@@ -1,0 +1,92 @@
+/** Makes room for new images and files by dropping those of old releases. Pure. */
+
+import { blobReservedMs, type StoredBlob } from '../../../../model/blob.js'
+import { namespaceOf } from '../../../../model/namespace.js'
+import type { Draft } from '../../draft.js'
+import { dropHistoryOf, lastUsesIn, reclaims, stillUsed } from '../namespace/history.js'
+import { withLayers } from './queries.js'
+import { blobKey } from './rows.js'
+
+/**
+ * An upload that no deploy has used for this long gives way after all history, because its client has probably died. A shorter
+ * time fails more deploys with several slow builds; a longer time refuses the next deploy for longer.
+ */
+const abandonedMs = 10 * 60_000
+/** A search of all namespaces stalls apply, so each one frees this much more than the shared limit asks for. */
+const sharedHeadroom = 100
+
+/** A limit of names takes only the names. Releases hold their images by digest. */
+type Sort = 'blobs' | 'names'
+type Groups = readonly (readonly StoredBlob[])[]
+
+const droppers = { blobs: dropBlobs, names: dropNames }
+
+/** Drops the namespace's history, the oldest first, until there is room. A refusal of the command brings all of it back. */
+export function reclaimOwn(draft: Draft, sort: Sort, namespace: string | undefined, hasRoom: () => boolean): void {
+  if (namespace === undefined || !reclaims(draft.tables)) return
+  for (const reservedMs of [blobReservedMs, abandonedMs])
+    if (!hasRoom()) droppers[sort](draft, namespace, dispensableIn(draft, namespace, reservedMs), hasRoom)
+}
+
+/** Makes room for one more at a limit of the whole cluster. The namespace with the most history gives way first. */
+export function reclaimShared(draft: Draft, sort: Sort, limit: number): void {
+  const { tables } = draft
+  const count = (): number => (sort === 'blobs' ? tables.blobCount() : tables.imageTagCount())
+  if (!reclaims(tables) || count() < limit) return
+  const histories = Array.from(new Set(Array.from(tables.blobs(), namespaceOf)), (namespace) => {
+    const groups = dispensableIn(draft, namespace, blobReservedMs)
+    return { namespace, groups, size: (sort === 'blobs' ? groups.flat() : namesOf(draft, namespace, groups)).length }
+  })
+  for (const { namespace, groups } of histories.sort((a, b) => b.size - a.size))
+    if (count() >= limit) droppers[sort](draft, namespace, groups, () => count() < limit - sharedHeadroom)
+}
+
+/** Blobs with the same last use go together, so no image outlives one of its layers. Oldest first. */
+function dispensableIn({ tables, atMs }: Draft, namespace: string, reservedMs: number): Groups {
+  const [uses, blobs] = [lastUsesIn(tables, namespace), [...tables.blobsIn(namespace)]]
+  // A reservation from before the last use belongs to a deploy that has ended.
+  const reserved = blobs.filter(({ digest, reservedUntilMs }) => {
+    const reservedAtMs = reservedUntilMs - blobReservedMs
+    return reservedAtMs + reservedMs > atMs && reservedAtMs >= (uses.get(digest) ?? -Infinity)
+  })
+  const pushed = [...tables.imageTagsIn(namespace)].filter(({ isBuilt }) => !isBuilt)
+  const kept = new Set(
+    withLayers(
+      tables,
+      [...reserved, ...pushed].map(({ digest }) => digest),
+      namespace,
+    ),
+  )
+  const groups = new Map<number, StoredBlob[]>()
+  for (const blob of blobs) {
+    const usedAtMs = uses.get(blob.digest) ?? 0
+    if (usedAtMs === stillUsed || kept.has(blob)) continue
+    if (!groups.has(usedAtMs)) groups.set(usedAtMs, [])
+    groups.get(usedAtMs)?.push(blob)
+  }
+  return [...groups].sort(([a], [b]) => a - b).map(([, group]) => group)
+}
+
+function dropBlobs(draft: Draft, namespace: string, groups: Groups, hasRoom: () => boolean): void {
+  for (const group of groups) {
+    if (hasRoom()) return
+    const digests = new Set(group.map(({ digest }) => digest))
+    dropHistoryOf(draft, namespace, digests)
+    for (const digest of digests) draft.write({ kind: 'blob', key: blobKey(namespace, digest), record: undefined })
+    dropNames(draft, namespace, [group], () => false)
+  }
+}
+
+function dropNames(draft: Draft, namespace: string, groups: Groups, hasRoom: () => boolean): void {
+  for (const name of namesOf(draft, namespace, groups)) {
+    if (hasRoom()) return
+    draft.write({ kind: 'imageTag', key: blobKey(namespace, name), record: undefined })
+  }
+}
+
+/** In the order of the groups. */
+function namesOf({ tables }: Draft, namespace: string, groups: Groups): readonly string[] {
+  const names = new Map(groups.flat().map(({ digest }) => [digest, [] as string[]]))
+  for (const { name, digest } of tables.imageTagsIn(namespace)) names.get(digest)?.push(name)
+  return [...names.values()].flat()
+}

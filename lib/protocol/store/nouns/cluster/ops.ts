@@ -1,0 +1,121 @@
+/** The operations on the cluster record. Pure. */
+
+import { SkeinError } from '../../../../base/errors.js'
+import { array, bytes, natural, number, object, oneOf, optional, type Reader, string } from '../../../../base/wire/decode.js'
+import type { Access } from '../../../../model/access.js'
+import { checkClusterSettings } from '../../../../model/cluster.js'
+import type { ClusterKey, Keyring } from '../../../../model/keyring.js'
+import { levelOf } from '../../../../model/level.js'
+import { marksLevel } from '../../../../model/volume.js'
+import { raisedFenceBase } from '../../fences.js'
+import { operation } from '../../operation.js'
+import { recoverLeases } from '../lease/ops.js'
+import { keepOneManager } from '../node/ops.js'
+import { assumeImageVolumes, bindPathsInUse } from '../volume/ops.js'
+
+const settings = object({ heartbeatMs: number, graceFactor: number, pauseToleranceMs: number, taskHistory: number })
+
+/** A missing property is decoded as an explicit `undefined`, so that the stored record has every property. */
+const maybeBytes: Reader<Uint8Array | undefined> = (value, path) =>
+  value === undefined || value === null ? undefined : bytes(value, path)
+
+const clusterKey = object({ id: natural, secret: bytes, removals: natural })
+
+const maybeKey: Reader<ClusterKey | undefined> = (value, path) =>
+  value === undefined || value === null ? undefined : clusterKey(value, path)
+
+const keyring = object({ previous: maybeKey, primary: clusterKey, next: clusterKey, rotatedAtMs: natural })
+
+const maybeKeyring: Reader<Keyring | undefined> = (value, path) =>
+  value === undefined || value === null ? undefined : keyring(value, path)
+
+const access: Reader<Access> = object({
+  roots: array(object({ certificate: bytes, cross: maybeBytes, key: maybeBytes, state: oneOf('trusted', 'retired') })),
+  tokens: object({ manager: bytes, worker: bytes }),
+  revoked: array(string),
+  keyring: maybeKeyring,
+})
+
+export const clusterOps = {
+  'cluster.found': operation({ level: 1, fields: { id: string, access, settings } }, (draft, { id, access, settings }) => {
+    const { cluster } = draft.tables
+    if (cluster !== undefined) {
+      const words = `the cluster is founded already, as ${cluster.id}; join it instead`
+      throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'cluster', name: cluster.id })
+    }
+    const record = {
+      id,
+      createdAtMs: draft.atMs,
+      access,
+      settings: checkClusterSettings(settings),
+      removedNodes: [],
+      removedRaftIds: [],
+      version: draft.version,
+      demotedNodes: [],
+      formerNodes: [],
+      level: undefined,
+    }
+    draft.write({ kind: 'cluster', key: '', record })
+  }),
+  'cluster.settings': operation({ level: 1, fields: { settings } }, (draft, { settings }) => {
+    const { cluster } = draft.tables
+    if (cluster === undefined)
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', 'there is no cluster yet; found one first', { what: 'cluster' })
+    draft.write({
+      kind: 'cluster',
+      key: '',
+      record: { ...cluster, settings: checkClusterSettings(settings), version: draft.version },
+    })
+  }),
+  /** Refused if the cluster record changed since `ifVersion`, because new roots and tokens are derived from the previous ones. */
+  'cluster.access': operation({ level: 1, fields: { access, ifVersion: natural } }, (draft, { access, ifVersion }) => {
+    const { cluster } = draft.tables
+    if (cluster === undefined)
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', 'there is no cluster yet; found one first', { what: 'cluster' })
+    if (cluster.version !== ifVersion) {
+      const words = `the cluster’s record changed since version ${ifVersion}, now at ${cluster.version}; read it again`
+      throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, {
+        expected: ifVersion,
+        current: { id: cluster.id, version: cluster.version },
+      })
+    }
+    draft.write({ kind: 'cluster', key: '', record: { ...cluster, access, version: draft.version } })
+  }),
+  /**
+   * Records that all managers support this level. A level below the cluster's changes nothing.
+   * Keeps the record's version, so that raising the level never causes a version conflict.
+   */
+  'cluster.level': operation(
+    {
+      level: 1,
+      fields: {
+        level: natural,
+        /** From level 5 on. See `Cluster.expect`. */
+        expect: optional(natural),
+        /** From level 5 on. Fences begin above those of any cluster that ended before this wall time. */
+        fencesFromMs: optional(number),
+      },
+    },
+    (draft, { level, expect, fencesFromMs }) => {
+      const { cluster, counters } = draft.tables
+      if (cluster === undefined || level <= levelOf(cluster)) return
+      draft.write({ kind: 'cluster', key: '', record: { ...cluster, level, ...(expect !== undefined && { expect }) } })
+      if (levelOf(cluster) < marksLevel && level >= marksLevel) {
+        bindPathsInUse(draft)
+        assumeImageVolumes(draft)
+      }
+      // From level 3 on there may be leases, which a new base would end.
+      if (fencesFromMs === undefined || levelOf(cluster) >= 3) return
+      draft.write({
+        kind: 'counters',
+        key: '',
+        record: { ...counters, fenceBase: raisedFenceBase(counters.fenceBase, fencesFromMs) },
+      })
+    },
+  ),
+  /** Recovers from a permanent loss of quorum: removes every manager except `keep`, as `node.remove` does. */
+  'cluster.recover': operation({ level: 1, fields: { keep: string } }, (draft, { keep }) => {
+    keepOneManager(draft, keep)
+    recoverLeases(draft)
+  }),
+}

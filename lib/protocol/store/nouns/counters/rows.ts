@@ -1,0 +1,47 @@
+/** The one record that counts what the store hands out. */
+
+import { string } from '../../../../base/wire/decode.js'
+import { unchanged } from '../../backup-rule.js'
+import { count, openFields } from '../../forms.js'
+import { kindOfRow, noun } from '../../noun.js'
+
+export interface Counters {
+  /** Handle of the next task; never reused. */
+  readonly nextHandle: number
+  /** The number of outcomes recorded so far. The next outcome goes to ring position `requests mod requestsKept`. */
+  readonly requests: number
+  /** Added to the log index to make a fence. Absent until a recovery or a restore. See `protocol/store/fences`. */
+  readonly fenceBase?: number
+}
+
+const first: Counters = Object.freeze({ nextHandle: 1, requests: 0 })
+
+export const counters = noun({
+  kinds: {
+    counters: kindOfRow({
+      code: 0,
+      key: string,
+      form: openFields<Counters>({ nextHandle: count, requests: count }),
+      backup: { save: (record) => (record.fenceBase === undefined ? undefined : { ...record, ...first }), restore: unchanged },
+    }),
+  },
+  open() {
+    let record = first
+    return {
+      tables: {
+        counters: {
+          get: () => record,
+          put(_key, now = first) {
+            record = now
+          },
+          rows: (kind) => [{ kind, key: '', record }],
+        },
+      },
+      view: {
+        get counters() {
+          return record
+        },
+      },
+    }
+  },
+})

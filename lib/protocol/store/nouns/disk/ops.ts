@@ -1,0 +1,54 @@
+/** Records what the leader has found on the nodes' disks. Pure. */
+
+import { array, natural, number, object, optional, string } from '../../../../base/wire/decode.js'
+import { inNamespace } from '../../../../model/namespace.js'
+import { operation } from '../../operation.js'
+import { writeSpare } from '../transfer/ends.js'
+import { namespaceOfData } from '../volume/queries.js'
+import { writeHolds } from './rows.js'
+
+const dataSizes = array(object({ name: string, sizeBytes: natural }))
+const copyFields = {
+  names: array(string),
+  sources: array(string),
+  sizeBytes: natural,
+  atMs: number,
+  keep: optional(natural),
+  undoUntilMs: optional(number),
+}
+
+export const diskOps = {
+  /** Sizes that are neither `changed` nor `gone` stay. The holds are replaced. */
+  'disk.measured': operation(
+    { level: 6, isAnonymous: true, fields: { node: string, changed: dataSizes, gone: array(string), holds: writeHolds } },
+    (draft, { node, changed, gone, holds }) => {
+      const outdated = new Set([...gone, ...changed.map(({ name }) => name)])
+      const kept = draft.tables.disk(node)?.sizes.filter(({ name }) => !outdated.has(name)) ?? []
+      const sizes = [...kept, ...changed.map(({ name, sizeBytes }) => ({ name, sizeBytes, atMs: draft.atMs }))]
+      draft.write({ kind: 'disk', key: node, record: sizes.length + holds.length === 0 ? undefined : { node, sizes, holds } })
+    },
+  ),
+  /** Lists a complete copy that a node has. A copy that is listed already only gets its present node and namespace. */
+  'spare.found': operation({ level: 6, fields: { id: string, node: string, ...copyFields } }, (draft, op) => {
+    const { tables } = draft
+    const { id, node, names, sources, sizeBytes, keep, undoUntilMs } = op
+    const nodeName = tables.node(node)?.name
+    if (nodeName === undefined) return
+    const atMs = Math.min(op.atMs, draft.atMs)
+    const found = {
+      id,
+      kind: 'copy',
+      names,
+      sources,
+      node,
+      nodeName,
+      sizeBytes,
+      atMs,
+      isFound: true,
+      ...(keep && { keep }),
+      ...(undoUntilMs && { isUndo: true, expiresAtMs: undoUntilMs }),
+    } as const
+    const spare = tables.spare(id) ?? found
+    writeSpare(draft, { ...spare, node, nodeName, ...inNamespace(namespaceOfData(tables, spare.names[0] ?? '')) })
+  }),
+}

@@ -1,0 +1,49 @@
+/** Adds up the measured sizes. Pure. */
+
+import { type DataSize, disksLevel } from '../../../../model/disk.js'
+import { levelOf } from '../../../../model/level.js'
+import { isWithin } from '../../../../model/transfer.js'
+import { isPath, sourceOf } from '../../../../model/volume.js'
+import type { View } from '../../view.js'
+import { homeOf, namespaceOfData } from '../volume/queries.js'
+
+export interface NodeSizes {
+  readonly node: string
+  readonly sizes: readonly DataSize[]
+}
+
+export function knowsDisks(view: View): boolean {
+  return levelOf(view.cluster) >= disksLevel
+}
+
+/** The ids of this cluster, and of those from whose backups it stems. */
+export function lineageOf({ cluster }: View): readonly string[] {
+  return cluster === undefined ? [] : [cluster.id, ...(cluster.restoredFrom ?? [])]
+}
+
+/** The size of each binding, and of each unbound volume on all nodes together. */
+export function sizesByName(view: View): ReadonlyMap<string, number> {
+  const all = new Map<string, number>()
+  for (const { node, sizes } of view.disks())
+    for (const { name, sizeBytes } of sizes) if (counts(view, node, name)) all.set(name, (all.get(name) ?? 0) + sizeBytes)
+  return all
+}
+
+/** Data that several bindings share counts once. */
+export function volumeBytesIn(view: View, namespace: string, disks: Iterable<NodeSizes> = view.disks()): number {
+  let total = 0
+  for (const { node, sizes } of disks) {
+    const own = sizes.filter(({ name }) => namespaceOfData(view, name) === namespace && counts(view, node, name))
+    const bySource = new Map(own.map(({ name, sizeBytes }) => [sourceOf(name), sizeBytes]))
+    const paths = [...bySource.keys()].filter(isPath)
+    for (const [source, sizeBytes] of bySource)
+      if (!paths.some((path) => path !== source && isWithin(source, path))) total += sizeBytes
+  }
+  return total
+}
+
+/** Leaves out what a move has left behind, and unbound data on a lost node, which nobody can delete. */
+function counts(view: View, node: string, name: string): boolean {
+  const home = homeOf(view, name)
+  return home === undefined ? (view.node(node)?.state ?? 'down') !== 'down' : home.node === node
+}

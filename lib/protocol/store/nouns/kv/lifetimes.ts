@@ -1,0 +1,50 @@
+/** Indexes the keys that have a time to live or a lease. Other keys cost nothing here. Pure. */
+
+import type { KeyValue } from '../../../../model/kv.js'
+import { SortedTable } from '../../sorted-table.js'
+
+export class KeyLifetimes {
+  readonly #byTime = new SortedTable<KeyValue>()
+  readonly #byLease = new SortedTable<KeyValue>()
+  readonly #counts = new Map<string, number>()
+
+  replace(was: KeyValue | undefined, now: KeyValue | undefined): void {
+    if (was?.expiresAtMs !== undefined) this.#byTime.delete(timeKey(was))
+    if (was?.lease !== undefined) this.#byLease.delete(leasePrefix(was.lease) + was.key)
+    if (now?.expiresAtMs !== undefined) this.#byTime.set(timeKey(now), now)
+    if (now?.lease !== undefined) this.#byLease.set(leasePrefix(now.lease) + now.key, now)
+    this.#count(was?.lease, -1)
+    this.#count(now?.lease, 1)
+  }
+
+  countOf(lease: string): number {
+    return this.#counts.get(lease) ?? 0
+  }
+
+  #count(lease: string | undefined, by: 1 | -1): void {
+    if (lease === undefined) return
+    const count = this.countOf(lease) + by
+    if (count === 0) this.#counts.delete(lease)
+    else this.#counts.set(lease, count)
+  }
+
+  /** Earliest first. Keys may be deleted during the iteration. */
+  expiring(): Iterable<KeyValue> {
+    return this.#byTime.values()
+  }
+
+  /** Keys may be deleted during the iteration. */
+  ofLease(lease: string): Iterable<KeyValue> {
+    return this.#byLease.valuesWithPrefix(leasePrefix(lease))
+  }
+}
+
+/** Sixteen digits hold any safe integer, so text order is time order. */
+function timeKey({ expiresAtMs, namespace = '', key }: KeyValue): string {
+  return `${String(expiresAtMs).padStart(16, '0')}${namespace}/${key}`
+}
+
+/** Quoted, so that no lease id is a prefix of another. */
+function leasePrefix(lease: string): string {
+  return JSON.stringify(lease)
+}

@@ -1,0 +1,148 @@
+/** The operations on the key-value table. Pure. */
+
+import { SkeinError } from '../../../../base/errors.js'
+import { bytes, integer, natural, optional, type Reader, string } from '../../../../base/wire/decode.js'
+import type { KeyValue } from '../../../../model/kv.js'
+import type { InNamespace } from '../../../../model/namespace.js'
+import type { Draft } from '../../draft.js'
+import { type FieldsOf, operation } from '../../operation.js'
+import { leaseOf } from '../lease/ops.js'
+import { operationInNamespace } from '../namespace/operation.js'
+import { checkRoom } from '../namespace/room.js'
+import { keyRow } from './rows.js'
+
+/** Longest key, in bytes of UTF-8. */
+export const keyBytesMax = 512
+/** Largest value of a key. */
+export const valueBytesMax = 1024 * 1024
+/** The limit on all keys and values of `default` together. Every manager holds them in memory. */
+export const allKeysBytesMax = 512 * 1024 * 1024
+/** One command deletes all keys of a lease. More keys would stall every manager for a large part of an election timeout. */
+export const ephemeralKeysMax = 20_000
+
+const absentOrVersion: Reader<number | 'absent'> = (value, path) => (value === 'absent' ? value : natural(value, path))
+const put = { key: string, value: bytes, ifVersion: optional(absentOrVersion) }
+const lifetime = { key: string, ttlMs: optional(natural), lease: optional(string) }
+
+export const kvOps = {
+  /** Refuses the command unless the key has this version and this value. */
+  'kv.check': operationInNamespace(
+    { level: 3, isAnonymous: true, fields: { key: string, version: optional(absentOrVersion), value: optional(bytes) } },
+    ({ tables }, { key, version, value, namespace }) => {
+      refuseOver('key', Buffer.byteLength(key), keyBytesMax)
+      const found = tables.key(key, namespace)
+      if (version !== undefined) checkVersion(key, found?.version, version)
+      if (value === undefined || (found !== undefined && Buffer.compare(found.value, value) === 0)) return
+      throw conflict(
+        key,
+        found?.version,
+        0,
+        `expected a certain value, but it ${found === undefined ? 'is absent' : 'has another'}`,
+      )
+    },
+  ),
+  /** Follows the `kv.put` of the same key. The key ends after `ttlMs` or with the lease, whichever comes first. */
+  'kv.lifetime': operationInNamespace({ level: 3, isAnonymous: true, fields: lifetime }, limitKey),
+  /** The sum is the command's result. `ttlMs` applies only if the key is created. */
+  'kv.increment': operationInNamespace(
+    { level: 3, isAnonymous: true, fields: { key: string, by: integer, ttlMs: optional(natural) } },
+    (draft, { by, ttlMs, ...place }) => {
+      const { key, namespace } = place
+      const found = draft.tables.key(key, namespace)
+      // A count added to an expired key would be deleted with it a moment later.
+      const was = found !== undefined && isExpired(found, draft) ? undefined : found
+      const sum = (was === undefined ? 0 : counterOf(was)) + by
+      if (!Number.isSafeInteger(sum)) {
+        const words = `key ${key}: its value and the sum must be whole decimal numbers within ±${Number.MAX_SAFE_INTEGER}; put such a number, or delete the key`
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'counter' })
+      }
+      const value = new TextEncoder().encode(String(sum))
+      putKey(draft, { ...place, value })
+      if (was !== undefined) draft.write(keyRow(was, { ...was, value, version: draft.version }))
+      else if (ttlMs !== undefined) limitKey(draft, { ...place, ttlMs })
+      draft.result = sum
+    },
+  ),
+  /** Replaces the time to live. The result is 1, or 0 if the key is absent or its time has come. */
+  'kv.touch': operationInNamespace({ level: 5, isAnonymous: true, fields: { key: string, ttlMs: natural } }, (draft, op) => {
+    const found = draft.tables.key(op.key, op.namespace)
+    const isLive = found !== undefined && !isExpired(found, draft)
+    if (isLive) limitKey(draft, op)
+    draft.result = Number(isLive)
+  }),
+  /** Deletes at most `count` keys whose time has come, earliest first. */
+  'kv.expire': operation({ level: 3, isAnonymous: true, fields: { count: natural } }, (draft, { count }) => {
+    let left = count
+    for (const record of draft.tables.keyLifetimes.expiring()) {
+      if (left-- === 0 || !isExpired(record, draft)) return
+      draft.write(keyRow(record, undefined))
+    }
+  }),
+  'kv.put': operationInNamespace({ level: 1, isAnonymous: true, fields: put }, putKey),
+  /** Deleting a missing key succeeds. */
+  'kv.delete': operationInNamespace({ level: 1, isAnonymous: true, fields: { key: string } }, (draft, op) => {
+    if (draft.tables.key(op.key, op.namespace) !== undefined) draft.write(keyRow(op, undefined))
+  }),
+}
+
+function putKey(draft: Draft, op: FieldsOf<typeof put> & InNamespace): void {
+  const [{ key, value, ifVersion, namespace }, { tables, version }] = [op, draft]
+  refuseOver('key', Buffer.byteLength(key), keyBytesMax)
+  refuseOver('value', value.byteLength, valueBytesMax)
+  if (key === '')
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'key: expected at least one character, got ""', { option: 'key', got: key })
+  const was = tables.key(key, namespace)
+  if (ifVersion !== undefined) checkVersion(key, was?.version, ifVersion)
+  const grownBytes = value.byteLength - (was?.value.byteLength ?? -Buffer.byteLength(key))
+  if (namespace !== undefined) {
+    const subject = `key ${key}`
+    if (was === undefined) checkRoom(tables, namespace, 'keys', tables.keyUse.keys, { subject, more: 1 })
+    checkRoom(tables, namespace, 'keyBytes', tables.keyUse.keyBytes, { subject, more: grownBytes })
+  } else if (grownBytes > 0) refuseOver('all keys together', tables.keysBytes + grownBytes, allKeysBytesMax)
+  draft.write(keyRow(op, namespace === undefined ? { key, value, version } : { namespace, key, value, version }))
+}
+
+function limitKey(draft: Draft, { key, ttlMs, lease, namespace }: FieldsOf<typeof lifetime> & InNamespace): void {
+  const was = draft.tables.key(key, namespace)
+  if (was === undefined) return
+  if (lease !== undefined) checkLease(draft, was, lease)
+  const expiry = ttlMs !== undefined && { expiresAtMs: Math.ceil(draft.atMs) + ttlMs }
+  draft.write(keyRow(was, { ...was, ...expiry, ...(lease !== undefined && { lease }) }))
+}
+
+function checkLease(draft: Draft, { key, namespace }: KeyValue, lease: string): void {
+  leaseOf(draft, lease, namespace)
+  const [size, limit] = [draft.tables.keyLifetimes.countOf(lease) + 1, ephemeralKeysMax]
+  if (size <= limit) return
+  const words = `key ${key}: at most ${limit} ephemeral keys for one peer or client; delete some, or use ttlMs`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'ephemeral keys', size, limit })
+}
+
+function isExpired({ expiresAtMs }: KeyValue, { atMs }: Draft): boolean {
+  return expiresAtMs !== undefined && expiresAtMs <= atMs
+}
+
+/** NaN if the value is not a safe integer in decimal. */
+function counterOf({ value }: KeyValue): number {
+  const text = String.fromCharCode(...value.subarray(0, 20))
+  return /^-?\d{1,16}$/.test(text) && Number.isSafeInteger(Number(text)) ? Number(text) : Number.NaN
+}
+
+function checkVersion(key: string, version: number | undefined, expected: number | 'absent'): void {
+  if (expected === (version ?? 'absent')) return
+  const words = `expected ${describeVersion(expected)}, but it is ${describeVersion(version ?? 'absent')}`
+  throw conflict(key, version, expected === 'absent' ? 0 : expected, words)
+}
+
+function conflict(key: string, version: number | undefined, expected: number, words: string): SkeinError {
+  const current = version === undefined ? undefined : { id: key, version }
+  return new SkeinError('ERR_SKEIN_VERSION_CONFLICT', `key ${key}: ${words}; read it again`, { expected, current })
+}
+
+function describeVersion(version: number | 'absent'): string {
+  return version === 'absent' ? 'absent' : `version ${version}`
+}
+
+function refuseOver(what: string, size: number, limit: number): void {
+  if (size > limit) throw new SkeinError('ERR_SKEIN_TOO_LARGE', `${what}: ${size} bytes, at most ${limit}`, { what, size, limit })
+}

@@ -1,0 +1,175 @@
+/** The operations on leases and claims. The command that frees a name also grants it to the next claim. Pure. */
+
+import { SkeinError } from '../../../../base/errors.js'
+import { boolean, natural, number, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
+import { type Claim, claimKinds, keyIn, type Lease, leaseId, nameKey, ticketKey } from '../../../../model/lease.js'
+import { levelOf } from '../../../../model/level.js'
+import { inNamespace } from '../../../../model/namespace.js'
+import type { Draft } from '../../draft.js'
+import { fenceOf, raisedFenceBase } from '../../fences.js'
+import type { OpsOf } from '../../operation.js'
+import { keyRow } from '../kv/rows.js'
+import { operationInNamespace } from '../namespace/operation.js'
+import { checkRoom } from '../namespace/room.js'
+import { freeJobsOf } from '../queue/moves.js'
+import { closeSchedules, recordGrant, recordRelease, reserveDuty, type runOps } from './run-ops.js'
+
+/** Limits for `default`. The leader keeps a timer for each lease, and one answer lists all claims. */
+export const rowsMax = { lease: 20_000, claim: 20_000 }
+
+const kind = oneOf(...claimKinds)
+const timetable = object({ expression: string, timezone: string, missed: oneOf('skip', 'run-once') })
+
+/** `wallMs` is the leader's wall clock. A command's own time can run ahead of it (see `protocol/store/leader-time`). */
+export const leaseOps = {
+  /** Also ends the leases of the node's earlier processes. The new lease's id is `leaseId(nonce, version)`. */
+  'lease.open': operationInNamespace(
+    { level: 3, fields: { wallMs: number, nonce: string, node: string, epoch: natural, address: string, ttlMs: natural } },
+    (draft, { nonce, node, epoch, address, ttlMs, wallMs, namespace }) => {
+      // The directory's lock allows one process per node, so the earlier process is gone.
+      for (const old of draft.tables.leases.ofNodeBefore(node, epoch)) endLease(draft, old, wallMs)
+      refuseWhenFull(draft, namespace, 'lease', `node ${node}`, 'use fewer different values of leaseMs')
+      const [id, { fenceBase = 0 }] = [leaseId(nonce, draft.version), draft.tables.counters]
+      draft.write({ kind: 'lease', key: id, record: { id, node, epoch, address, ttlMs, fenceBase, ...inNamespace(namespace) } })
+    },
+  ),
+  'lease.end': operationInNamespace({ level: 3, fields: { wallMs: number, lease: string } }, (draft, op) => {
+    const lease = draft.tables.leases.lease(op.lease)
+    if (lease !== undefined && lease.namespace === op.namespace) endLease(draft, lease, op.wallMs)
+  }),
+  /** Skips a task of another cluster or namespace. */
+  'lease.task': operationInNamespace({ level: 6, fields: { lease: string, task: string } }, (draft, op) => {
+    const lease = leaseOf(draft, op.lease, op.namespace)
+    const service = draft.tables.service(op.task.split('.')[0] ?? '')
+    if (service !== undefined && service.namespace === lease.namespace)
+      draft.write({ kind: 'lease', key: lease.id, record: { ...lease, task: op.task } })
+  }),
+  /** With `ifFree`, a claim that would have to wait is refused. */
+  'claim.ask': operationInNamespace(
+    {
+      level: 3,
+      fields: {
+        wallMs: number,
+        ticket: string,
+        lease: string,
+        name: string,
+        kind,
+        ifFree: boolean,
+        timetable: optional(timetable),
+      },
+    },
+    (draft, { ticket, lease, name, kind, timetable, ifFree, wallMs, namespace }) => {
+      const { leases } = draft.tables
+      const { node } = leaseOf(draft, lease, namespace)
+      if (leases.claim(keyIn(namespace, ticket)) !== undefined) return
+      const [holder] = leases.queue(keyIn(namespace, name))
+      if (holder !== undefined && holder.kind !== kind) {
+        const words = `${kind} ${name}: a ${holder.kind} has this name; give one of them another name`
+        throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: holder.kind, name })
+      }
+      if (holder !== undefined && ifFree) {
+        const words = `${kind} ${name}: held by ${draft.tables.node(holder.node)?.name ?? holder.node}; raise waitMs to wait for it`
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'held' })
+      }
+      refuseWhenFull(draft, namespace, 'claim', `${kind} ${name}`, 'release locks that are no longer needed')
+      const claim = {
+        ticket,
+        lease,
+        name,
+        kind,
+        node,
+        version: draft.version,
+        sinceMs: wallMs,
+        ...inNamespace(namespace),
+        ...(timetable && { timetable }),
+      }
+      if (kind !== 'lock') reserveDuty(draft, claim)
+      draft.write({ kind: 'claim', key: ticketKey(claim), record: claim })
+      grantNext(draft, nameKey(claim), wallMs)
+    },
+  ),
+  /** Dropping a missing claim succeeds. */
+  'claim.drop': operationInNamespace({ level: 3, fields: { wallMs: number, ticket: string } }, (draft, { wallMs, ...op }) => {
+    const claim = draft.tables.leases.claim(ticketKey(op))
+    if (claim === undefined) return
+    draft.write({ kind: 'claim', key: ticketKey(claim), record: undefined })
+    recordRelease(draft, claim, claim.kind === 'schedule' ? 'lost' : 'stopped', wallMs)
+    grantNext(draft, nameKey(claim), wallMs)
+  }),
+}
+
+/** The lease of another namespace counts as ended. @throws {SkeinError} ERR_SKEIN_SESSION_INVALID */
+export function leaseOf(draft: Draft, id: string, namespace: string | undefined): Lease {
+  const lease = draft.tables.leases.lease(id)
+  if (lease === undefined || lease.namespace !== namespace) throw leaseEnded()
+  return lease
+}
+
+export function leaseEnded(): SkeinError {
+  return new SkeinError('ERR_SKEIN_SESSION_INVALID', 'the lease of this process has ended; try again', { node: '' })
+}
+
+function endLease(draft: Draft, { id: lease }: Lease, wallMs: number): void {
+  const claims = [...draft.tables.leases.claimsOfLease(lease)]
+  draft.write({ kind: 'lease', key: lease, record: undefined })
+  for (const key of draft.tables.keyLifetimes.ofLease(lease)) draft.write(keyRow(key, undefined))
+  freeJobsOf(draft, lease)
+  for (const claim of claims) {
+    draft.write({ kind: 'claim', key: ticketKey(claim), record: undefined })
+    recordRelease(draft, claim, 'lost', wallMs)
+  }
+  for (const claim of claims) grantNext(draft, nameKey(claim), wallMs)
+}
+
+/** The lost managers may have granted fences and started runs that are missing from the surviving log. */
+export function recoverLeases(draft: Draft): void {
+  const { counters, cluster } = draft.tables
+  if (levelOf(cluster) < 3) return
+  draft.write({
+    kind: 'counters',
+    key: '',
+    record: { ...counters, fenceBase: raisedFenceBase(counters.fenceBase, draft.wallMs) },
+  })
+  closeSchedules(draft)
+}
+
+function grantNext(draft: Draft, queue: string, wallMs: number): void {
+  for (const claim of nextHolders(draft, queue)) {
+    const granted = { ...claim, fence: fenceOf(draft), sinceMs: wallMs }
+    draft.write({ kind: 'claim', key: ticketKey(claim), record: granted })
+    if (claim.kind !== 'lock') recordGrant(draft, granted)
+  }
+}
+
+function nextHolders({ tables: { leases } }: Draft, queue: string): readonly Claim[] {
+  const [first] = leases.queue(queue)
+  if (first === undefined) return []
+  // One process may call `onLeader` several times, and all of that work runs together.
+  if (first.kind === 'leader')
+    return [...leases.queue(queue)].filter(({ node, fence }) => node === first.node && fence === undefined)
+  if (first.fence !== undefined) return []
+  if (first.kind === 'lock') return [first]
+  return [[...leases.queue(queue)].reduce((best, claim) => (leases.load(claim) < leases.load(best) ? claim : best))]
+}
+
+function refuseWhenFull(
+  { tables }: Draft,
+  namespace: string | undefined,
+  kind: keyof typeof rowsMax,
+  asker: string,
+  remedy: string,
+): void {
+  if (namespace !== undefined) {
+    checkRoom(tables, namespace, kind === 'lease' ? 'leases' : 'locks', tables.leases.counts(kind), { subject: asker, more: 1 })
+    return
+  }
+  const limit = rowsMax[kind]
+  if (tables.leases.count(kind) < limit) return
+  const words = `${asker}: the cluster has reached its limit of ${limit} ${kind}s; ${remedy}`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: `${kind}s`, size: limit + 1, limit })
+}
+
+type Untimed<Op> = Op extends { readonly wallMs: number } ? Omit<Op, 'wallMs'> : never
+
+/** An operation on leases, claims or runs, before the leader has added its time. */
+export type LeaseChange = Untimed<OpsOf<typeof leaseOps & typeof runOps>>

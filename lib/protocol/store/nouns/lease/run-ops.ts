@@ -1,0 +1,165 @@
+/** Keeps the history of duties, and lets each time of a schedule start once. Pure. */
+
+import { assert } from '../../../../base/assert.js'
+import { SkeinError } from '../../../../base/errors.js'
+import { natural, number, oneOf, optional, string } from '../../../../base/wire/decode.js'
+import { type Claim, type DutyRecord, keyIn, nameKey, type Run, ticketKey } from '../../../../model/lease.js'
+import { defaultNamespace, inNamespace } from '../../../../model/namespace.js'
+import { mayStart, withSpan } from '../../../../model/schedule-history.js'
+import type { Draft } from '../../draft.js'
+import { fenceOf } from '../../fences.js'
+import { operationInNamespace } from '../namespace/operation.js'
+import { quotaOf, refuseOverQuota } from '../namespace/quotas.js'
+import { checkRoom, tenantsMax } from '../namespace/room.js'
+
+/** In `default`. One answer lists all its duties with their runs, and must fit in a message. */
+export const dutiesMax = 1_000
+export const runsKept = 20
+
+export const runOps = {
+  'run.start': operationInNamespace(
+    { level: 3, fields: { wallMs: number, ticket: string, forMs: natural } },
+    (draft, { ticket, forMs, wallMs, namespace }) => {
+      const claim = draft.tables.leases.claim(keyIn(namespace, ticket))
+      if (claim?.kind !== 'schedule' || claim.fence === undefined) return
+      const duty = dutyOf(draft, claim)
+      if (!mayStart(duty, forMs)) return
+      const started = withSpan(duty.started, { fromMs: forMs, toMs: forMs })
+      write(draft, withRun({ ...duty, started }, { ...newRun(draft, claim, wallMs), forMs }))
+    },
+  ),
+  'run.request': operationInNamespace({ level: 5, fields: { wallMs: number, name: string } }, (draft, op) => {
+    const [holder] = draft.tables.leases.queue(nameKey(op))
+    if (holder?.kind !== 'schedule') {
+      const words = `schedule ${op.name}: no process offers a schedule with this name; see skein duty ls`
+      throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'schedule', ref: op.name })
+    }
+    write(draft, { requestedMs: Math.floor(op.wallMs), ...dutyOf(draft, holder) })
+  }),
+  /** Starts the requested run. `started` stays, so that a scheduled time in the same millisecond still runs. */
+  'run.take': operationInNamespace({ level: 5, fields: { wallMs: number, ticket: string } }, (draft, { wallMs, ...op }) => {
+    const claim = draft.tables.leases.claim(ticketKey(op))
+    if (claim?.kind !== 'schedule' || claim.fence === undefined) return
+    const { requestedMs, ...duty } = dutyOf(draft, claim)
+    if (requestedMs !== undefined) write(draft, withRun(duty, { ...newRun(draft, claim, wallMs), forMs: requestedMs }))
+  }),
+  'run.end': operationInNamespace(
+    { level: 3, fields: { wallMs: number, ticket: string, fence: natural, error: optional(string) } },
+    (draft, { ticket, fence, error, wallMs, namespace }) => {
+      const claim = draft.tables.leases.claim(keyIn(namespace, ticket))
+      if (claim === undefined || claim.kind === 'lock') return
+      const result: Partial<Run> = error === undefined ? { outcome: 'ok' } : { outcome: 'failed', error }
+      finish(draft, claim, (run) => run.fence === fence, { ...result, endedMs: wallMs })
+    },
+  ),
+  /** Extends the newest record if no run has started since. */
+  'run.skip': operationInNamespace(
+    { level: 5, fields: { wallMs: number, ticket: string, fromMs: natural, toMs: natural, why: oneOf('busy', 'absent') } },
+    (draft, { ticket, fromMs, toMs, why, wallMs, namespace }) => {
+      const claim = draft.tables.leases.claim(keyIn(namespace, ticket))
+      if (claim?.kind !== 'schedule' || claim.fence === undefined) return
+      const duty = dutyOf(draft, claim)
+      const [last, ...older] = duty.skips ?? []
+      const continues = last?.why === why && last.fence > (duty.runs[0]?.fence ?? 0) && last.fromMs <= fromMs
+      const skips = continues
+        ? [{ ...last, toMs: Math.max(last.toMs, toMs) }, ...older]
+        : [{ fromMs, toMs, why, node: claim.node, fence: fenceOf(draft), atMs: wallMs }, ...(duty.skips ?? [])]
+      write(draft, { ...duty, skips: skips.slice(0, runsKept) })
+    },
+  ),
+  /** The run returned after its claim had ended. */
+  'run.succeed': operationInNamespace(
+    { level: 5, fields: { wallMs: number, name: string, ticket: string, fence: natural } },
+    (draft, { name, ticket, fence, wallMs, namespace }) => {
+      const duty = draft.tables.leases.duty(keyIn(namespace, name))
+      if (duty?.kind !== 'schedule') return
+      const isMeant = (run: Run): boolean =>
+        run.ticket === ticket && run.fence === fence && ['running', 'lost'].includes(run.outcome)
+      write(draft, { ...duty, runs: duty.runs.map((run) => (isMeant(run) ? { ...run, outcome: 'ok', endedMs: wallMs } : run)) })
+    },
+  ),
+}
+
+/** Creates the duty's record if it is missing. At the limit, the unclaimed duty that ran longest ago makes room. */
+export function reserveDuty(draft: Draft, claim: Claim): void {
+  const [{ leases }, { name, kind, sinceMs, namespace }] = [draft.tables, claim]
+  const known = leases.duty(nameKey(claim))
+  if (namespace !== undefined && leases.isIdle(nameKey(claim))) makeRoomIn(draft, namespace, claim)
+  if (known?.kind === kind) return
+  if (namespace === undefined && known === undefined && leases.count('duty') >= dutiesMax) makeRoom(draft, `${kind} ${name}`)
+  write(draft, { name, kind, sinceMs, runs: [], started: known?.started ?? [], ...inNamespace(namespace) })
+}
+
+/** The grant starts a run, except for a schedule, whose holder starts each run separately. */
+export function recordGrant(draft: Draft, claim: Claim): void {
+  const [duty, { timetable, sinceMs }] = [dutyOf(draft, claim), claim]
+  if (timetable === undefined) {
+    write(draft, withRun(duty, newRun(draft, claim, sinceMs)))
+    return
+  }
+  const isSame = timetable.expression === duty.timetable?.expression && timetable.timezone === duty.timetable.timezone
+  write(draft, { ...duty, timetable, sinceMs: isSame ? Math.min(duty.sinceMs, sinceMs) : sinceMs })
+}
+
+export function recordRelease(draft: Draft, claim: Claim, outcome: 'lost' | 'stopped', endedMs: number): void {
+  if (claim.kind !== 'lock' && claim.fence !== undefined) finish(draft, claim, () => true, { outcome, endedMs })
+}
+
+/** Counts every time up to now as started. */
+export function closeSchedules(draft: Draft): void {
+  for (const duty of draft.tables.leases.duties()) {
+    if (duty.kind === 'schedule') write(draft, { ...duty, started: withSpan(duty.started, { fromMs: 0, toMs: draft.wallMs }) })
+  }
+}
+
+function makeRoom(draft: Draft, asker: string): void {
+  if (forgetIdleDuty(draft, draft.tables.leases.dutiesIn(defaultNamespace))) return
+  const words = `${asker}: the cluster has reached its limit of ${dutiesMax} singletons and schedules; combine some of them`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'duties', size: dutiesMax + 1, limit: dutiesMax })
+}
+
+/** The quota limits the claimed duties. History fills the rest of it, and makes room. */
+function makeRoomIn(draft: Draft, namespace: string, claim: Claim): void {
+  const { tables } = draft
+  const [isNew, growth] = [tables.leases.duty(nameKey(claim)) === undefined, { subject: `${claim.kind} ${claim.name}`, more: 1 }]
+  const records = tables.leases.counts('duty')
+  if (records.of(namespace) >= (quotaOf(tables, namespace, 'duties') ?? dutiesMax)) {
+    refuseOverQuota(tables, namespace, 'duties', growth)
+    if (isNew) forgetIdleDuty(draft, tables.leases.dutiesIn(namespace))
+  } else if (isNew && records.ofTenants >= tenantsMax.duties) {
+    const ofTenants = [...tables.leases.duties()].filter((duty) => duty.namespace !== undefined)
+    if (!forgetIdleDuty(draft, ofTenants)) checkRoom(tables, namespace, 'duties', records, growth)
+  }
+}
+
+/** Deletes the unclaimed duty that ran longest ago. False if all are claimed. */
+function forgetIdleDuty(draft: Draft, duties: Iterable<DutyRecord>): boolean {
+  const lastMs = ({ runs, sinceMs }: DutyRecord): number => runs[0]?.startedMs ?? sinceMs
+  const oldest = [...duties].sort((a, b) => lastMs(a) - lastMs(b)).find((duty) => draft.tables.leases.isIdle(nameKey(duty)))
+  if (oldest !== undefined) draft.write({ kind: 'duty', key: nameKey(oldest), record: undefined })
+  return oldest !== undefined
+}
+
+function finish(draft: Draft, claim: Claim, matches: (run: Run) => boolean, end: Partial<Run>): void {
+  const duty = dutyOf(draft, claim)
+  const isEnding = (run: Run): boolean => run.ticket === claim.ticket && run.outcome === 'running' && matches(run)
+  write(draft, { ...duty, runs: duty.runs.map((run) => (isEnding(run) ? { ...run, ...end } : run)) })
+}
+
+function newRun(draft: Draft, { ticket, node }: Claim, startedMs: number): Run {
+  return { ticket, node, fence: fenceOf(draft), startedMs, outcome: 'running' }
+}
+
+function withRun(duty: DutyRecord, run: Run): DutyRecord {
+  return { ...duty, runs: [run, ...duty.runs].slice(0, runsKept) }
+}
+
+function dutyOf(draft: Draft, claim: Claim): DutyRecord {
+  const duty = draft.tables.leases.duty(nameKey(claim))
+  assert(duty !== undefined, 'a claimed duty has a record')
+  return duty
+}
+
+function write(draft: Draft, record: DutyRecord): void {
+  draft.write({ kind: 'duty', key: nameKey(record), record })
+}

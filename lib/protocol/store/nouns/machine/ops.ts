@@ -1,0 +1,216 @@
+/** The operations on the tables of state machines. They only move bytes, and never run an app's code. Pure. */
+
+import { SkeinError } from '../../../../base/errors.js'
+import { bytes, natural, object, optional, string } from '../../../../base/wire/decode.js'
+import {
+  type Checkpoint,
+  checkpointBytesMax,
+  commandExtraBytes,
+  type Machine,
+  machinesMax,
+  plainName,
+  tailBytesMax,
+  tenantOf,
+} from '../../../../model/machine.js'
+import { inNamespace } from '../../../../model/namespace.js'
+import type { Draft } from '../../draft.js'
+import { type Need, type OpsOf, operation } from '../../operation.js'
+import type { View } from '../../view.js'
+import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
+import { checkRoom } from '../namespace/room.js'
+import { type Page, pageKey, pieceKey } from './tables.js'
+
+/** Each append copies the last page's list, so longer pages slow appends. Shorter pages slow the switch to a checkpoint. */
+const pageCommandsMax = 32
+/** A page is one row of a snapshot. Only a page with a single command may be larger. */
+const pageBytesMax = 256 * 1024
+
+const version = optional(natural)
+
+/** `name` is a `machineKey`. */
+export const machineOps = {
+  /** Creates the record unless it exists. */
+  'machine.open': operation(
+    { level: 4, fields: { name: string, version } },
+    (draft, { name, version: own }) => {
+      const { tables, version } = draft
+      if (tables.machines.get(name) !== undefined) return
+      const [namespace, { counts }] = [tenantOf(name), tables.machines]
+      const size = counts.of(namespace) + 1
+      checkNamespace(tables, namespace)
+      if (namespace !== undefined)
+        checkRoom(tables, namespace, 'machines', counts, { subject: `machine ${plainName(name)}`, more: 1 })
+      else if (size > machinesMax) {
+        const words = `machine ${plainName(name)}: a cluster holds at most ${machinesMax} machines; free one with machines.remove`
+        throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'machines', size, limit: machinesMax })
+      }
+      const tail = { firstPage: 0, endPage: 0, tailCommands: 0, tailBytes: 0 }
+      write(draft, {
+        name,
+        id: version,
+        lastIndex: version,
+        checkpoint: undefined,
+        pending: undefined,
+        ...tail,
+        ...inNamespace(namespace),
+        ...versioned(own),
+      })
+    },
+    needOfVersion,
+  ),
+  /** Appends a command to the tail. The outcome's `result` is the machine's id. */
+  'machine.append': operation(
+    { level: 4, fields: { name: string, data: bytes, version } },
+    (draft, { name, data, version }) => {
+      const machine = machineOf(draft, name)
+      if (machine.lastIndex === draft.version) throw outOfStep(name, 'a log entry holds only one of its commands')
+      if ((version ?? 0) > (machine.version ?? 0))
+        throw outOfStep(name, 'it has just returned to an older version; send a new request')
+      const refusal = refuseFullTail(machine, data)
+      if (refusal !== undefined) throw refusal
+      checkRoomForCommand(draft.tables, name, data)
+      const command = { index: draft.version, term: draft.term, data, ...versioned(version) }
+      const last = draft.tables.machines.page(name, machine.endPage - 1)
+      const fits = last.length > 0 && last.length < pageCommandsMax && bytesOf(last) + data.length <= pageBytesMax
+      const endPage = fits ? machine.endPage : machine.endPage + 1
+      draft.write({ kind: 'page', key: pageKey(name, endPage - 1), record: fits ? [...last, command] : [command] })
+      const [tailCommands, tailBytes] = [machine.tailCommands + 1, machine.tailBytes + bytesOf([command])]
+      write(draft, { ...machine, lastIndex: draft.version, endPage, tailCommands, tailBytes })
+      draft.result = machine.id
+    },
+    needOfVersion,
+  ),
+  /** Adds a piece to the pending checkpoint. Piece 0 discards any other pending checkpoint. */
+  'machine.piece': operation(
+    { level: 4, fields: { name: string, checkpoint: string, index: natural, number: natural, data: bytes } },
+    (draft, { name, checkpoint: id, index, number, data }) => {
+      const machine = machineOf(draft, name)
+      const { checkpoint, pending, lastIndex } = machine
+      if (id === checkpoint?.id || index < (checkpoint?.index ?? machine.id) || index > lastIndex)
+        throw outOfStep(name, 'the checkpoint is outdated')
+      const before = number === 0 ? { id, index, pieces: 0, sizeBytes: 0 } : pending
+      if (before?.id !== id || before.pieces !== number)
+        throw outOfStep(name, 'the piece does not continue the pending checkpoint')
+      const sizeBytes = before.sizeBytes + data.length
+      if (sizeBytes > checkpointBytesMax) throw outOfStep(name, `the checkpoint exceeds ${checkpointBytesMax} bytes`)
+      if (number === 0) dropPieces(draft, name, pending)
+      draft.write({ kind: 'piece', key: pieceKey(name, id, number), record: data })
+      write(draft, { ...machine, pending: { ...before, pieces: number + 1, sizeBytes } })
+    },
+  ),
+  /** Switches to the pending checkpoint, and drops the commands that it includes. */
+  'machine.switch': operation(
+    { level: 4, fields: { name: string, checkpoint: string, pieces: natural, version } },
+    (draft, { name, checkpoint: id, pieces, version }) => {
+      const machine = machineOf(draft, name)
+      const { pending } = machine
+      if (pending?.id !== id || pending.pieces !== pieces) throw outOfStep(name, 'the checkpoint is incomplete')
+      // The copies that apply the tail could not restore it.
+      if (machine.version !== undefined && (version ?? 0) > machine.version) throw outOfStep(name, 'the checkpoint is too new')
+      dropPieces(draft, name, machine.checkpoint)
+      const checkpoint = { ...pending, ...versioned(version) }
+      write(draft, { ...dropCommands(draft, machine, pending.index), checkpoint, pending: undefined })
+    },
+    needOfVersion,
+  ),
+  /** Lets another version apply the next commands; 0 is code without one. Refused unless the tail is empty. */
+  'machine.version': operation(
+    { level: 5, fields: { name: string, version: natural } },
+    (draft, { name, version }) => {
+      const { version: was = 0, ...machine } = machineOf(draft, name)
+      if (version === was) return
+      if (machine.tailCommands > 0) throw outOfStep(name, 'its version changes only directly after a checkpoint')
+      if (version < (machine.checkpoint?.version ?? 0)) throw outOfStep(name, 'a newer version has written its state')
+      write(draft, { ...machine, ...versioned(version) })
+    },
+    needOfVersion,
+  ),
+  /** Skips a digest that a later one has overtaken, or that belongs to a removed machine of this name. */
+  'machine.digest': operation(
+    { level: 5, fields: { name: string, digest: object({ from: natural, to: natural, value: natural, by: string }) } },
+    (draft, { name, digest }) => {
+      const machine = machineOf(draft, name)
+      if (digest.from >= machine.id && digest.to <= machine.lastIndex && digest.to >= (machine.digest?.to ?? 0))
+        write(draft, { ...machine, digest })
+    },
+  ),
+  'machine.remove': operation({ level: 4, fields: { name: string } }, (draft, { name }) => {
+    const machine = machineOf(draft, name)
+    dropPieces(draft, name, machine.checkpoint)
+    dropPieces(draft, name, machine.pending)
+    dropCommands(draft, machine, machine.lastIndex)
+    draft.write({ kind: 'machine', key: name, record: undefined })
+  }),
+}
+
+/** @param why The error of the app's last snapshot, which only the leader knows. Without one, a checkpoint is on its way. */
+export function refuseFullTail({ name, tailBytes }: Machine, data: Uint8Array, why?: string): SkeinError | undefined {
+  const size = tailBytes + data.length + commandExtraBytes
+  if (size <= tailBytesMax) return undefined
+  const full = `the commands since the last checkpoint fill ${tailBytesMax} bytes`
+  if (why === undefined)
+    return new SkeinError('ERR_SKEIN_BUSY', `machine ${plainName(name)}: ${full}; try again after the next one`, {
+      limit: 'machine tail',
+    })
+  const words = `${full}, and no new one can be taken: ${why}`
+  return new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'commands since the checkpoint', size, limit: tailBytesMax })
+}
+
+/** Checkpoints are never refused, because only they can shrink a tail or change a version. */
+export function checkRoomForCommand(view: View, name: string, data: Uint8Array): void {
+  const namespace = tenantOf(name)
+  if (namespace === undefined) return
+  const growth = { subject: `machine ${plainName(name)}`, more: data.length + commandExtraBytes }
+  checkRoom(view, namespace, 'machineBytes', view.machines.sizes, growth)
+}
+
+function versioned(version: number | undefined): { readonly version?: number } {
+  return version === undefined || version === 0 ? {} : { version }
+}
+
+function machineOf({ tables }: Draft, name: string): Machine {
+  const machine = tables.machines.get(name)
+  if (machine !== undefined) return machine
+  const words = `machine ${plainName(name)}: the cluster holds no state under this name; see machines.list`
+  throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'machine', ref: plainName(name) })
+}
+
+function write(draft: Draft, record: Machine): void {
+  draft.write({ kind: 'machine', key: record.name, record })
+}
+
+function dropPieces(draft: Draft, name: string, checkpoint: Checkpoint | undefined): void {
+  if (checkpoint === undefined) return
+  for (let number = 0; number < checkpoint.pieces; number++)
+    draft.write({ kind: 'piece', key: pieceKey(name, checkpoint.id, number), record: undefined })
+}
+
+/** Deletes the commands up to a log index, and returns the record with the rest of the tail. */
+function dropCommands(draft: Draft, machine: Machine, upToIndex: number): Machine {
+  let { firstPage, tailCommands, tailBytes } = machine
+  for (; firstPage < machine.endPage; firstPage++) {
+    const page = draft.tables.machines.page(machine.name, firstPage)
+    const kept = page.filter(({ index }) => index > upToIndex)
+    tailCommands -= page.length - kept.length
+    tailBytes -= bytesOf(page) - bytesOf(kept)
+    draft.write({ kind: 'page', key: pageKey(machine.name, firstPage), record: kept.length > 0 ? kept : undefined })
+    if (kept.length > 0) break
+  }
+  return { ...machine, firstPage, tailCommands, tailBytes }
+}
+
+function bytesOf(page: Page): number {
+  return page.reduce((sum, { data }) => sum + data.length + commandExtraBytes, 0)
+}
+
+function outOfStep(name: string, words: string): SkeinError<'ERR_SKEIN_PRECONDITION'> {
+  return new SkeinError('ERR_SKEIN_PRECONDITION', `machine ${plainName(name)}: ${words}`, { what: 'machine' })
+}
+
+function needOfVersion({ name, version }: { readonly name: string; readonly version?: number }): Need | undefined {
+  return version === undefined
+    ? needOfNamespace({ ...inNamespace(tenantOf(name)) })
+    : { what: `codec.version of machine ${plainName(name)}`, level: 5 }
+}
+
+export type MachineOp = OpsOf<typeof machineOps>

@@ -1,0 +1,128 @@
+/** Lets a service into its namespace: the wall, the grants and the quotas. In `default` only others' grants bind. Pure. */
+
+import { SkeinError } from '../../../../base/errors.js'
+import type { Namespace } from '../../../../model/namespace.js'
+import { isClaimed, type Overlap } from '../../../../model/release.js'
+import type { ResolvedServiceSpec, ServiceSpec } from '../../../../model/service.js'
+import { stackLabel } from '../../../../model/stack-label.js'
+import { resourcesIn } from '../../../../model/task-defaults.js'
+import { closed, groupsOfSpec, objectionsToSpec, refuseObjections, ungranted } from '../../../../model/wall.js'
+import type { View } from '../../view.js'
+import { type Demand, demandIn, demandNames, demandOf, demandOfService, nothing } from './demand.js'
+import { refuseOthersGrants } from './grants.js'
+import { reclaims } from './history.js'
+import { findNamespace } from './queries.js'
+import { amountText, inUnit, quotaOf, refuseOverQuota, surgeFactor } from './quotas.js'
+import { unboundVolumesIn, unboundVolumesOf } from './volume-count.js'
+
+/**
+ * The leader's part: judges the settings, notes the groups that they need, and adds the namespace's defaults.
+ * @throws {SkeinError} ERR_SKEIN_NOT_ALLOWED
+ */
+export function behindWall(tenant: Namespace, spec: ServiceSpec, resolved: ResolvedServiceSpec): ResolvedServiceSpec {
+  refuseObjections(tenant.name, `service ${spec.name}`, objectionsToSpec(tenant, spec, resolved))
+  const groups = groupsOfSpec(spec)
+  return { ...resolved, task: { ...resolved.task, ...resourcesIn(tenant, resolved.task) }, ...(groups.length > 0 && { groups }) }
+}
+
+export interface ServiceWrite {
+  readonly id: string
+  readonly spec: ServiceSpec
+  readonly resolved: ResolvedServiceSpec
+  /** The leader restores a version after a failed rollout. */
+  readonly isRescue: boolean
+  /** The time of the command. Without it, no deploy counts as under way. */
+  readonly atMs?: number
+}
+
+/**
+ * The part of apply, because the namespace or its use may have changed since the leader decided.
+ * @throws {SkeinError} ERR_SKEIN_NOT_ALLOWED, ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_PORT_IN_USE
+ */
+export function admitService(view: View, write: ServiceWrite): void {
+  const { id, spec, resolved, isRescue } = write
+  const { namespace } = resolved.task
+  if (namespace === undefined) {
+    refuseOthersGrants(view, resolved)
+    return
+  }
+  const tenant = findNamespace(view, namespace)
+  const subject = `service ${spec.name}`
+  const guarded = (resolved.groups ?? []).map((group) => ({ path: 'task', group }))
+  refuseObjections(namespace, subject, [...closed(tenant, guarded), ...ungranted(tenant, resolved)])
+  if (!isRescue && reclaims(view)) refuseTooManyVolumes(view, namespace, [write])
+  const more = growthOf(view, tenant, id, spec, resolved)
+  if (demandNames.every((name) => more[name] <= 0)) return
+  if (!isRescue) refuseGrowth(view, tenant, write, more)
+  refuseSurge(view, namespace, subject, demandIn(view, namespace, isRescue ? 'desired' : 'unfinished'), more)
+}
+
+/** A volume that the writes give up makes no room, because its data stays. @throws {SkeinError} ERR_SKEIN_OVER_QUOTA */
+export function refuseTooManyVolumes(
+  view: View,
+  namespace: string,
+  writes: readonly (Pick<ServiceWrite, 'id' | 'resolved'> & { readonly spec?: ServiceSpec })[],
+): void {
+  let counted: ReadonlySet<string> | undefined
+  const added = new Set<string>()
+  for (const { id, spec, resolved } of writes) {
+    for (const name of unboundVolumesOf(view, id || resolved.name, resolved, spec?.autoscale?.max)) {
+      counted ??= unboundVolumesIn(view, namespace)
+      if (!counted.has(name)) added.add(name)
+    }
+    refuseOverQuota(view, namespace, 'volumes', { subject: `service ${resolved.name}`, more: added.size })
+  }
+}
+
+/** What a spec adds to its namespace's use. @param id The service that it replaces, if there is one. */
+export function growthOf(
+  view: View,
+  tenant: Namespace,
+  id: string | undefined,
+  spec: ServiceSpec,
+  resolved: ResolvedServiceSpec,
+): Demand {
+  const was = id === undefined ? undefined : view.service(id)
+  const before = was && demandOfService(view, tenant, was)
+  const more = { ...demandOf(view, tenant, spec, resolved) }
+  for (const name of demandNames) more[name] -= before?.[name] ?? 0
+  return more
+}
+
+/** A write of a deploy is judged by the deploy's end state. Any other write is judged by the true use. */
+function refuseGrowth(view: View, tenant: Namespace, write: ServiceWrite, more: Demand): void {
+  const used = demandIn(view, tenant.name)
+  const overlap = overlapFor(view, tenant, write)
+  const freed = { ...nothing }
+  for (const { id, keeps } of overlap?.leaving ?? []) {
+    const service = view.service(id)
+    const held = service && demandOfService(view, tenant, service)
+    for (const name of demandNames)
+      freed[name] += Math.max(0, (held?.[name] ?? 0) + (id === write.id ? more[name] : 0) - (keeps[name] ?? 0))
+  }
+  for (const name of demandNames) {
+    const end = used[name] + more[name] - freed[name]
+    if (end <= (overlap?.before[name] ?? 0) || inUnit(name, end) <= (quotaOf(view, tenant.name, name) ?? 0)) continue
+    const growth = { subject: `service ${write.spec.name}`, used: inUnit(name, used[name]), more: inUnit(name, more[name]) }
+    refuseOverQuota(view, tenant.name, name, growth)
+  }
+}
+
+/** The overlap ends with the deploy's claim, so an abandoned deploy lets nothing more in. */
+function overlapFor(view: View, tenant: Namespace, { spec, atMs }: ServiceWrite): Overlap | undefined {
+  const stack = spec.labels?.[stackLabel]
+  if (stack === undefined || atMs === undefined) return undefined
+  const newest = view.releasesOf({ stack, namespace: tenant.name }).at(-1)
+  return newest && isClaimed(newest, atMs) ? newest.overlap : undefined
+}
+
+/** Without this bound, a tenant could keep any amount by pausing rollouts from large versions to small versions, or by abandoning deploys. */
+export function refuseSurge(view: View, namespace: string, subject: string, held: Demand, growth: Demand): void {
+  for (const quota of demandNames) {
+    const [limit, used, more] = [quotaOf(view, namespace, quota), inUnit(quota, held[quota]), inUnit(quota, growth[quota])]
+    if (limit === undefined || more <= 0 || inUnit(quota, held[quota] + growth[quota]) <= surgeFactor * limit) continue
+    const [has, adds, most] = [used, more, limit].map((amount) => amountText(quota, amount))
+    const words = `${subject}: with its unfinished rollouts, namespace ${namespace} uses ${has} and would need ${adds} more, over twice its quota ${quota} of ${most}; finish them, remove the services that a deploy has left behind, or ask the cluster's admin`
+    throw new SkeinError('ERR_SKEIN_OVER_QUOTA', words, { namespace, quota, limit, used, more, subject })
+  }
+}

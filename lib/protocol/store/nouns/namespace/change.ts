@@ -1,0 +1,58 @@
+/** Writes new settings of a namespace, unless they contradict what it or another namespace has. Pure. */
+
+import { SkeinError } from '../../../../base/errors.js'
+import { coversHost, coversPort, portRanges } from '../../../../model/grants.js'
+import type { Namespace } from '../../../../model/namespace.js'
+import { isAllowed } from '../../../../model/tenant.js'
+import { groupsOfNetwork } from '../../../../model/wall.js'
+import type { Draft } from '../../draft.js'
+import type { View } from '../../view.js'
+import { versionsInUse } from './demand.js'
+import { portsOf, refuseTakenGrants } from './grants.js'
+import { amountText, quotaNames, usageOf } from './quotas.js'
+
+export function changeSettings(draft: Draft, next: Namespace): void {
+  const { tables } = draft
+  const namespace = next.name
+  refuseTakenGrants(tables, next)
+  refuseTakingBack(tables, next)
+  const before = usageOf(tables, namespace)
+  draft.write({ kind: 'namespace', key: namespace, record: next })
+  // Counted after the write, because new defaults change what tasks without reservations use.
+  const after = usageOf(tables, namespace)
+  for (const quota of quotaNames) {
+    const { used = 0, limit = Number.POSITIVE_INFINITY } = after[quota]
+    const { used: usedBefore = 0, limit: limitBefore = Number.POSITIVE_INFINITY } = before[quota]
+    if (used <= limit || (limit >= limitBefore && used <= usedBefore)) continue
+    const [has, most] = [used, limit].map((amount) => amountText(quota, amount))
+    const words = `namespace ${namespace}: the quota ${quota} of ${most} would be below its use of ${has}; choose at least that, or let its deployers use less first`
+    throw new SkeinError('ERR_SKEIN_OVER_QUOTA', words, {
+      namespace,
+      quota,
+      limit,
+      used,
+      more: 0,
+      subject: `namespace ${namespace}`,
+    })
+  }
+}
+
+/** No service is stopped by a change of its namespace. So a group, host or port is taken back only when nothing uses it. */
+function refuseTakingBack(view: View, next: Namespace): void {
+  const refuse = (user: string, what: string): never => {
+    const words = `namespace ${next.name}: ${user} still uses ${what}; change or remove that first, and let its rollout end`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'namespace uses it', holder: user })
+  }
+  const refuseClosed = (user: string, groups: readonly string[] = []): void => {
+    for (const group of groups) if (!isAllowed(group, next.allow)) refuse(user, `the group ${group}`)
+  }
+  const ranges = portRanges(next.ports)
+  for (const { name, engine } of view.networksIn(next.name)) refuseClosed(`network ${name}`, groupsOfNetwork(engine))
+  for (const service of view.servicesIn(next.name))
+    for (const spec of versionsInUse(view, service)) {
+      const user = `service ${spec.name}`
+      refuseClosed(user, spec.groups)
+      for (const { host } of spec.routes ?? []) if (!coversHost(next.hosts ?? [], host)) refuse(user, `the host ${host}`)
+      for (const port of portsOf(spec)) if (!coversPort(ranges, port)) refuse(user, `the port ${port}`)
+    }
+}

@@ -1,0 +1,109 @@
+/** What the services of a namespace ask for. A rollout's surge and the tasks that are stopping do not count. Pure. */
+
+import { canaryCountOf } from '../../../../model/canary.js'
+import { meetsConstraints } from '../../../../model/constraints.js'
+import type { NamespaceSettings } from '../../../../model/namespace-settings.js'
+import { preDeployLabels } from '../../../../model/one-off.js'
+import { noResources } from '../../../../model/resources.js'
+import { hasEnded, lastGood } from '../../../../model/rollout.js'
+import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../../model/service.js'
+import { resourcesIn } from '../../../../model/task-defaults.js'
+import { updateOrderOf } from '../../../../model/update-order.js'
+import type { View } from '../../view.js'
+import { sharesOf } from '../task/census.js'
+
+export const nothing = {
+  services: 0,
+  tasks: 0,
+  cpus: 0,
+  memoryBytes: 0,
+  limitCpus: 0,
+  limitMemoryBytes: 0,
+  specBytes: 0,
+  routes: 0,
+  ports: 0,
+}
+
+/** By quota. Processors are in billionths, so that sums are exact. */
+export type Demand = Readonly<typeof nothing>
+
+export const demandNames = Object.keys(nothing) as readonly (keyof Demand)[]
+
+/** @param counted `unfinished`: a service counts with the largest of its `versionsInUse`. */
+export function demandIn(view: View, namespace: string, counted: 'desired' | 'unfinished' = 'desired'): Demand {
+  const settings = view.namespace(namespace) ?? {}
+  const sum = { ...nothing }
+  for (const service of view.servicesIn(namespace)) {
+    const versions = counted === 'desired' ? [currentOf(view, service)] : versionsInUse(view, service)
+    const demands = versions.map((resolved) => demandOf(view, settings, resolved.source ?? service.spec, resolved))
+    for (const name of demandNames) sum[name] += Math.max(...demands.map((demand) => demand[name]))
+  }
+  return sum
+}
+
+/** The current version. Until its rollout ends, also the versions that still run, and the version that a failure would restore. */
+export function versionsInUse(view: View, service: Service): readonly ResolvedServiceSpec[] {
+  const { id, specVersion, rollout, kept } = service
+  if (rollout === undefined || hasEnded(rollout)) return [currentOf(view, service)]
+  const versions = new Set([specVersion, lastGood(kept)?.specVersion ?? specVersion])
+  for (const share of sharesOf(view.census(id))) if (share.holding > 0) versions.add(share.specVersion)
+  return [...versions].sort((a, b) => b - a).flatMap((version) => view.spec(id, version) ?? [])
+}
+
+export function demandOfService(view: View, settings: NamespaceSettings, service: Service): Demand {
+  return demandOf(view, settings, service.spec, currentOf(view, service))
+}
+
+function currentOf(view: View, { id, specVersion }: Service): ResolvedServiceSpec {
+  return view.spec(id, specVersion) as ResolvedServiceSpec
+}
+
+export function demandOf(view: View, settings: NamespaceSettings, spec: ServiceSpec, resolved: ResolvedServiceSpec): Demand {
+  // The job of a pre-deploy command counts with its service, so that the leader can always create it.
+  if (preDeployLabels.service in resolved.labels) return nothing
+  // A sleeping service keeps the room for one replica, so that no quota refuses its waking.
+  const replicas = Math.max(tasksAtOnce(view, resolved), spec.autoscale === undefined ? 0 : 1)
+  const { canary } = spec.update ?? {}
+  // Unlike a rollout's surge, canaries may run beside the old tasks for any time.
+  const canaries = canary && updateOrderOf(spec, resolved) === 'start-first' ? canaryCountOf(canary, replicas) : 0
+  const [slots, extra] = [replicas + canaries, spec.preDeploy === undefined ? 0 : 1]
+  const own = resourcesIn(settings, resolved.task)
+  const job = resourcesIn(settings, { reserve: noResources, limit: resolved.task.limit })
+  const total = (side: 'reserve' | 'limit', resource: 'cpuNanos' | 'memoryBytes'): number =>
+    slots * (own[side][resource] ?? 0) + extra * (job[side][resource] ?? 0)
+  return {
+    services: 1,
+    tasks: slots + extra,
+    cpus: total('reserve', 'cpuNanos'),
+    memoryBytes: total('reserve', 'memoryBytes'),
+    limitCpus: total('limit', 'cpuNanos'),
+    limitMemoryBytes: total('limit', 'memoryBytes'),
+    specBytes: bytesOf(spec) * Math.max(1, slots + extra),
+    routes: resolved.routes?.length ?? 0,
+    ports: resolved.ports?.length ?? 0,
+  }
+}
+
+/** A job counts until it is removed, because its schedule or a restart may run it again. */
+function tasksAtOnce(view: View, { mode, placement }: ResolvedServiceSpec): number {
+  if (!mode.isGlobal) return Math.min(mode.replicas, mode.job?.parallel ?? mode.replicas)
+  let count = 0
+  for (const node of view.nodes()) if (meetsConstraints(node, placement.constraints)) count++
+  return Math.max(1, count)
+}
+
+const sizes = new WeakMap<ServiceSpec, number>()
+
+/** Each template that names the service's labels may grow to the size of all labels. */
+function bytesOf(spec: ServiceSpec): number {
+  const known = sizes.get(spec)
+  if (known !== undefined) return known
+  const text = JSON.stringify(spec, (_key, value: unknown) => (value instanceof Uint8Array ? '.'.repeat(value.length) : value))
+  const size = Buffer.byteLength(text) + (text.split('.Service.Labels').length - 1) * labelBytes(spec.labels)
+  sizes.set(spec, size)
+  return size
+}
+
+export function labelBytes(labels: Readonly<Record<string, string>> = {}): number {
+  return Buffer.byteLength(Object.entries(labels).flat().join(''))
+}

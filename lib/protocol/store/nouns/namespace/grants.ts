@@ -1,0 +1,88 @@
+/** Keeps each host name and port with one namespace. `default` has all that no namespace was given. Pure. */
+
+import { SkeinError } from '../../../../base/errors.js'
+import { coversHost, coversPort, hostOverlap, type PortRange, portRanges } from '../../../../model/grants.js'
+import { defaultNamespace, type Namespace } from '../../../../model/namespace.js'
+import { claimsOfTask } from '../../../../model/port.js'
+import { ingressClaims } from '../../../../model/resolve-ports.js'
+import type { ResolvedServiceSpec, ServiceSpec } from '../../../../model/service.js'
+import { type Objection, portIndexes } from '../../../../model/wall.js'
+import type { View } from '../../view.js'
+import { versionsInUse } from './demand.js'
+
+/** The ports that were given to any namespace. */
+export function grantedPorts(view: Pick<View, 'namespaces'>): readonly PortRange[] {
+  return [...view.namespaces()].flatMap(({ ports }) => portRanges(ports))
+}
+
+/** For a service of `default`. Its viewers read these words, so they name no namespace. @throws {SkeinError} ERR_SKEIN_PORT_IN_USE */
+export function refuseOthersGrants(view: View, spec: ResolvedServiceSpec): void {
+  if (spec.ports === undefined) return
+  for (const namespace of view.namespaces()) {
+    const [address] = grantsUsedBy(namespace, spec)
+    if (address === undefined) continue
+    const words = `service ${spec.name}: ${address} is given to a namespace (skein namespace ls); choose another, or the cluster's admin takes it back`
+    throw new SkeinError('ERR_SKEIN_PORT_IN_USE', words, { address })
+  }
+}
+
+/** What `refuseOthersGrants` would refuse, with its place in the spec. Only a caller that sees all namespaces learns the holder. */
+export function objectionsOfOthers(
+  view: View,
+  { spec, resolved }: { readonly spec: ServiceSpec; readonly resolved: ResolvedServiceSpec },
+  { seesAll }: { readonly seesAll: boolean },
+): readonly Objection[] {
+  const indexes = portIndexes(spec)
+  const pathOf = (address: string): string => {
+    const route = resolved.routes?.findIndex(({ host }) => host === address) ?? -1
+    const at = indexes[resolved.ports?.findIndex(({ published }) => String(published) === address) ?? -1]
+    return route >= 0 ? `routes[${route}]` : at === undefined ? 'ports' : `ports[${at}]`
+  }
+  return [...view.namespaces()].flatMap((namespace) => {
+    const holder = seesAll ? `namespace ${namespace.name}` : 'a namespace'
+    return grantsUsedBy(namespace, resolved).map((address) => ({
+      path: pathOf(address),
+      why: `${address} is given to ${holder}; choose another, or the cluster's admin takes it back`,
+    }))
+  })
+}
+
+/** @throws {SkeinError} ERR_SKEIN_PORT_IN_USE if another namespace has one of the hosts or ports, or `default` uses one */
+export function refuseTakenGrants(view: View, wanted: Namespace): void {
+  const { name, hosts = [], ports = [] } = wanted
+  if (hosts.length + ports.length === 0) return
+  const taken = (address: string, holder: string) =>
+    new SkeinError('ERR_SKEIN_PORT_IN_USE', `namespace ${name}: ${address} ${holder}; choose another, or take it from there`, {
+      address,
+    })
+  const [overlapOf, ranges] = [hostOverlap(hosts), portRanges(ports)]
+  for (const other of view.namespaces()) {
+    if (other.name === name) continue
+    for (const host of other.hosts ?? []) {
+      const own = overlapOf(host)
+      if (own !== undefined) throw taken(own, `overlaps the host ${host} of namespace ${other.name}`)
+    }
+    for (const [index, [from, to]] of portRanges(other.ports).entries()) {
+      const own = ports[ranges.findIndex((range) => range[0] <= to && from <= range[1])]
+      if (own !== undefined) throw taken(own, `overlaps the ports ${other.ports?.[index]} of namespace ${other.name}`)
+    }
+  }
+  for (const service of view.servicesIn(defaultNamespace))
+    for (const spec of versionsInUse(view, service)) {
+      const [address] = grantsUsedBy(wanted, spec)
+      if (address !== undefined) throw taken(address, `is used by service ${spec.name} of default`)
+    }
+}
+
+/** A wider route, such as one for any host, is no conflict: it goes on to serve the names that the namespace has no route for. */
+function grantsUsedBy({ hosts, ports }: Namespace, spec: ResolvedServiceSpec): readonly string[] {
+  const names = hosts && spec.routes?.flatMap(({ host }) => (host !== undefined && coversHost(hosts, host) ? host : []))
+  const ranges = portRanges(ports)
+  const numbers = ports && portsOf(spec).filter((port) => coversPort(ranges, port))
+  return [...new Set([...(names ?? []), ...(numbers ?? []).map(String)])]
+}
+
+/** The fixed ports of the nodes that a service takes. */
+export function portsOf(spec: ResolvedServiceSpec): readonly number[] {
+  return [...ingressClaims(spec), ...claimsOfTask(spec.task)].map(({ port }) => port)
+}

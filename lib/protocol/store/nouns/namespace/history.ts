@@ -1,0 +1,86 @@
+/** Tells a namespace's history from its live work, and drops the history that has lost what it needs. Pure. */
+
+import { blobsOfTask } from '../../../../model/blob.js'
+import { secretsOfRoutes } from '../../../../model/http-route.js'
+import { levelOf } from '../../../../model/level.js'
+import { defaultNamespace } from '../../../../model/namespace.js'
+import { reclaimLevel } from '../../../../model/quota.js'
+import { lastSuccess, type Release } from '../../../../model/release.js'
+import { hasEnded, isProven, lastGood } from '../../../../model/rollout.js'
+import type { Service } from '../../../../model/service.js'
+import { isTerminal } from '../../../../model/task.js'
+import type { Draft } from '../../draft.js'
+import type { View } from '../../view.js'
+import { withLayers } from '../blob/queries.js'
+import { writeReleases } from '../release/capture.js'
+import { forgetSpecIfUnused } from '../service/forget-spec.js'
+
+/** In place of a time of last use: the object never gives way. */
+export const stillUsed = Number.POSITIVE_INFINITY
+
+export function reclaims(view: Pick<View, 'cluster'>): boolean {
+  return levelOf(view.cluster) >= reclaimLevel
+}
+
+/** When the last release or version that needs a blob, secret or config was replaced. The keys are digests and ids. */
+export function lastUsesIn(view: View, namespace: string): ReadonlyMap<string, number> {
+  const uses = new Map<string, number>()
+  const note = (keys: readonly string[], atMs: number): void => {
+    for (const key of keys) uses.set(key, Math.max(uses.get(key) ?? 0, atMs))
+  }
+  for (const release of view.releasesIn(namespace)) note(needsOfRelease(view, release), endOf(release, view.releasesOf(release)))
+  for (const service of view.servicesIn(namespace)) {
+    note(needsOfVersion(view, service.id, service.specVersion), stillUsed)
+    const fallback = hasEnded(service.rollout) && isProven(service) ? undefined : lastGood(service.kept)
+    for (const kept of service.kept ?? [])
+      note(needsOfVersion(view, service.id, kept.specVersion), kept === fallback ? stillUsed : kept.replacedAtMs)
+  }
+  for (const id of namespace === defaultNamespace ? view.servicesOfTasks() : view.servicesOfTasksIn(namespace)) {
+    const versions = new Set([...view.tasksOfService(id)].flatMap((task) => (isTerminal(task.observed) ? [] : task.specVersion)))
+    for (const specVersion of versions) note(needsOfVersion(view, id, specVersion), stillUsed)
+  }
+  return uses
+}
+
+/** Drops the releases and versions that could not be restored without these objects. Call it before they are deleted. */
+export function dropHistoryOf(draft: Draft, namespace: string, keys: ReadonlySet<string>): void {
+  const { tables } = draft
+  const isLost = (needs: readonly string[]): boolean => needs.some((key) => keys.has(key))
+  for (const release of [...tables.releasesIn(namespace)].filter((each) => isLost(needsOfRelease(tables, each)))) {
+    const all = tables.releasesOf(release)
+    writeReleases(
+      draft,
+      all,
+      all.filter((each) => each !== release),
+    )
+  }
+  for (const service of [...tables.servicesIn(namespace)]) {
+    const { id, kept = [] } = service
+    const lost = kept.filter(({ specVersion }) => isLost(needsOfVersion(tables, id, specVersion)))
+    if (lost.length === 0) continue
+    const record: Service = { ...service, kept: kept.filter((each) => !lost.includes(each)) }
+    draft.write({ kind: 'service', key: id, record })
+    for (const { specVersion } of lost) forgetSpecIfUnused(draft, id, specVersion)
+  }
+}
+
+/** The newest release, what it restores, and the last good release are still in use. */
+function endOf(release: Release, all: readonly Release[]): number {
+  if (release === lastSuccess(all) || release.number === all.at(-1)?.rollbackTo) return stillUsed
+  return all[all.indexOf(release) + 1]?.startedAtMs ?? stillUsed
+}
+
+function needsOfRelease(view: View, release: Release): readonly string[] {
+  const digests = release.services.flatMap(({ digest }) => blobsOfTask(view.releasedSpec(release, digest)?.task ?? {}))
+  return [...withLayers(view, digests, release.namespace).map(({ digest }) => digest), ...release.uses.map(({ id }) => id)]
+}
+
+function needsOfVersion(view: View, service: string, specVersion: number): readonly string[] {
+  const { task, routes } = view.spec(service, specVersion) ?? {}
+  if (task === undefined) return []
+  const ofRoutes = secretsOfRoutes(routes).flatMap((name) => view.secretByName(name, task.namespace) ?? [])
+  return [
+    ...withLayers(view, blobsOfTask(task), task.namespace).map(({ digest }) => digest),
+    ...[...task.secrets, ...task.configs, ...ofRoutes].map(({ id }) => id),
+  ]
+}

@@ -1,0 +1,110 @@
+/** The operations on namespaces. Pure. */
+
+import { SkeinError } from '../../../../base/errors.js'
+import { anything, natural, optional, type Reader, record, string } from '../../../../base/wire/decode.js'
+import { disksLevel } from '../../../../model/disk.js'
+import { nameKey } from '../../../../model/lease.js'
+import { defaultNamespace, namespacesMax } from '../../../../model/namespace.js'
+import { type SettingsChange, withSettings } from '../../../../model/namespace-settings.js'
+import { defaultNetwork } from '../../../../model/network.js'
+import { labelChange, mergeLabels } from '../../labels.js'
+import { type Need, operation } from '../../operation.js'
+import type { View } from '../../view.js'
+import { revokeKey } from '../access-key/ops.js'
+import { forgetBlobsIn } from '../blob/ops.js'
+import { forgetReleasesIn } from '../release/ops.js'
+import { dropUndoCopiesIn } from '../transfer/ends.js'
+import { changeSettings } from './change.js'
+import { contentsOf, findNamespace, stillStopping } from './queries.js'
+
+/** The most objects of one sort that an error lists. */
+const namedMax = 5
+
+/** The leader has validated the change. */
+const settings = optional(record(anything) as Reader<SettingsChange>)
+
+export const namespaceOps = {
+  /** Also creates the namespace's network `default`, with the same id. */
+  'namespace.create': operation(
+    { level: 5, fields: { id: string, name: string, labels: record(string), settings } },
+    (draft, op) => {
+      const { id, name } = op
+      const { tables, atMs, version } = draft
+      if (name === defaultNamespace || tables.namespace(name) !== undefined || tables.network(id) !== undefined) {
+        const state = tables.namespace(name)?.isPurging ? 'is still being removed; wait for that' : 'exists already; use it'
+        const words = `namespace ${name} ${state}, or choose another name`
+        throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'namespace', name })
+      }
+      if (tables.namespaceCount() >= namespacesMax) {
+        const words = `namespace ${name}: the cluster has ${namespacesMax} already, as many as it may; remove unused ones`
+        throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'namespaces', size: namespacesMax + 1, limit: namespacesMax })
+      }
+      const head = { id, createdAtMs: atMs, updatedAtMs: atMs, version }
+      draft.write({ kind: 'namespace', key: name, record: { ...head, name, labels: mergeLabels({}, op.labels) } })
+      draft.write({ kind: 'network', key: id, record: { ...head, name: defaultNetwork.name, labels: {}, namespace: name } })
+      changeSettings(draft, withSettings(findNamespace(tables, name), op.settings ?? {}))
+    },
+    needOfSettings,
+  ),
+  /** A null value removes a label. */
+  'namespace.update': operation(
+    { level: 5, fields: { name: string, labels: record(labelChange), settings, ifVersion: optional(natural) } },
+    (draft, op) => {
+      const was = findNamespace(draft.tables, op.name)
+      if (op.ifVersion !== undefined && op.ifVersion !== was.version) {
+        const words = `namespace ${op.name}: changed since version ${op.ifVersion}, now at ${was.version}; read it again`
+        throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, { expected: op.ifVersion, current: { version: was.version } })
+      }
+      const record = { ...was, labels: mergeLabels(was.labels, op.labels), updatedAtMs: draft.atMs, version: draft.version }
+      changeSettings(draft, withSettings(record, op.settings ?? {}))
+    },
+    needOfSettings,
+  ),
+  /** Revokes the namespace's keys, and closes it to new objects. `features/namespaces/purge-keeper` does the rest. */
+  'namespace.purge': operation({ level: 6, fields: { name: string } }, (draft, { name }) => {
+    const was = findNamespace(draft.tables, name)
+    if (was.isPurging) return
+    for (const key of [...draft.tables.accessKeysIn(name)]) revokeKey(draft, key)
+    draft.write({
+      kind: 'namespace',
+      key: name,
+      record: { ...was, isPurging: true, updatedAtMs: draft.atMs, version: draft.version },
+    })
+  }),
+  /** Refused while the namespace holds anything. A later namespace of the same name must inherit nothing. */
+  'namespace.remove': operation({ level: 5, fields: { name: string } }, (draft, { name }) => {
+    const { id } = findNamespace(draft.tables, name)
+    refuseContents(draft.tables, name)
+    forgetBlobsIn(draft, name)
+    dropUndoCopiesIn(draft, name)
+    // Without claims and keys, a lease holds nothing, and a duty's record is only history.
+    const { leases } = draft.tables
+    for (const lease of leases.ofTenant(name)) draft.write({ kind: 'lease', key: lease.id, record: undefined })
+    for (const duty of leases.dutiesIn(name)) draft.write({ kind: 'duty', key: nameKey(duty), record: undefined })
+    // A queue without jobs has only settings.
+    for (const queue of draft.tables.queues.allIn(name)) draft.write({ kind: 'queue', key: nameKey(queue), record: undefined })
+    for (const key of [...draft.tables.accessKeysIn(name)]) revokeKey(draft, key)
+    forgetReleasesIn(draft, name)
+    draft.write({ kind: 'network', key: id, record: undefined })
+    draft.write({ kind: 'namespace', key: name, record: undefined })
+  }),
+}
+
+function needOfSettings({ settings }: { readonly settings?: SettingsChange | undefined }): Need | undefined {
+  return settings?.quota?.volumeBytes === undefined ? undefined : { what: 'the quota volumeBytes', level: disksLevel }
+}
+
+function refuseContents(view: View, name: string): void {
+  const held = Object.entries(contentsOf(view, name)).filter(([, names]) => names.length > 0)
+  if (held.length === 0) return
+  const lists = held.map(([sort, names]) => {
+    const more = names.length > namedMax ? ` and ${names.length - namedMax} more` : ''
+    return `${sort}: ${names.slice(0, namedMax).join(', ')}${more}`
+  })
+  const remove = "its deployers or the cluster's admin can remove"
+  const wait = 'wait until the tasks have stopped; if their node is down, bring it back or give it up with skein node rm --force'
+  const isStopping = held.some(([sort]) => sort === stillStopping)
+  const remedy = !isStopping ? `${remove} those` : held.length === 1 ? wait : `${wait}; ${remove} the rest`
+  const words = `namespace ${name} is not empty (${lists.join('; ')}); ${remedy}`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'namespace is not empty' })
+}

@@ -1,0 +1,32 @@
+/** Refuses a namespace more of the shared state than its quota allows, or than is left for all tenants together. Pure. */
+import { SkeinError } from '../../../../base/errors.js'
+import { tenantsMachinesMax } from '../../../../model/machine.js'
+import { jobsBytesMax, jobsMax } from '../../../../model/queue.js'
+import type { TallyView } from '../../tally.js'
+import type { View } from '../../view.js'
+import { amountText, type Growth, refuseOverQuota } from './quotas.js'
+
+/** Every manager holds all of this in memory. `default` has limits of its own, so tenants can take nothing from it. */
+export const tenantsMax = {
+  keys: 2_000_000,
+  keyBytes: 512 * 1024 * 1024,
+  leases: 20_000,
+  locks: 20_000,
+  duties: 10_000,
+  queues: 10_000,
+  // Half of the cluster's limits, so that the other half stays with `default`.
+  queueJobs: jobsMax / 2,
+  queueBytes: jobsBytesMax / 2,
+  machines: tenantsMachinesMax,
+  machineBytes: 1024 * 1024 * 1024,
+} as const
+
+/** @throws {SkeinError} ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_TOO_LARGE */
+export function checkRoom(view: View, namespace: string, name: keyof typeof tenantsMax, tally: TallyView, growth: Growth): void {
+  refuseOverQuota(view, namespace, name, growth)
+  const limit = tenantsMax[name]
+  if (growth.more <= 0 || tally.ofTenants + growth.more <= limit) return
+  const words = `${growth.subject}: all namespaces together have reached the limit of ${amountText(name, limit)} on ${name}; use less, or ask the cluster's admin to make room`
+  // The real size would tell of other namespaces.
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: `${name} of all namespaces`, size: limit + 1, limit })
+}

@@ -1,0 +1,31 @@
+/** The records of namespaces, by name. `default` always exists, and has no record. */
+
+import { string } from '../../../../base/wire/decode.js'
+import type { Namespace } from '../../../../model/namespace.js'
+import { unchanged, withRaisedVersion } from '../../backup-rule.js'
+import { count, labels, openFields, text } from '../../forms.js'
+import { eventsOfNamed, kindOfRow, noun } from '../../noun.js'
+import { SortedTable } from '../../sorted-table.js'
+
+export const namespaces = noun({
+  kinds: {
+    namespace: kindOfRow({
+      code: 21,
+      key: string,
+      form: openFields<Namespace>({ id: text, name: text, labels, createdAtMs: count, updatedAtMs: count, version: count }),
+      backup: { save: unchanged, restore: withRaisedVersion },
+      events: eventsOfNamed('namespace'),
+    }),
+  },
+  open() {
+    const namespace = new SortedTable<Namespace>()
+    return {
+      tables: { namespace },
+      view: {
+        namespace: (name: string) => namespace.get(name),
+        namespaces: (): Iterable<Namespace> => namespace.values(),
+        namespaceCount: () => namespace.size,
+      },
+    }
+  },
+})

@@ -1,0 +1,41 @@
+/** Counts a namespace's volumes. The scheduler binds volumes and cannot refuse them, so a volume counts once a spec names it. Pure. */
+
+import { preDeployLabels } from '../../../../model/one-off.js'
+import type { ResolvedServiceSpec } from '../../../../model/service.js'
+import { dataOf, ownerOfData, volumesOf } from '../../../../model/volume.js'
+import type { View } from '../../view.js'
+import { reclaims } from './history.js'
+
+/** The bindings, and the volumes that have none: not yet, or because they are shared or belong to a global service. */
+export function volumeCountIn(view: View, namespace: string): number {
+  return view.volumeCountOf(view.namespace(namespace)?.id ?? '') + unboundVolumesIn(view, namespace).size
+}
+
+export function unboundVolumesIn(view: View, namespace: string): Set<string> {
+  const services = reclaims(view) ? [...view.servicesIn(namespace)] : []
+  return new Set(
+    services.flatMap(({ id, specVersion, spec }) => unboundVolumesOf(view, id, view.spec(id, specVersion), spec.autoscale?.max)),
+  )
+}
+
+/** Far above the default quota of tasks. The bound keeps an absurd scale from stalling apply. */
+const slotsCountedMax = 20_000
+
+/** @param slotsMax The autoscaler's maximum, because no quota of volumes stops the autoscaler. */
+export function unboundVolumesOf(
+  view: View,
+  service: string,
+  spec: ResolvedServiceSpec | undefined,
+  slotsMax = 0,
+): readonly string[] {
+  if (spec?.task.mounts === undefined || preDeployLabels.service in spec.labels) return []
+  const isRecounted = reclaims(view)
+  const slots = !isRecounted ? spec.mode.replicas : spec.mode.isGlobal ? 1 : Math.max(1, spec.mode.replicas, slotsMax)
+  const names = new Set<string>()
+  for (let slot = 1, before = -1; slot <= Math.min(slots, slotsCountedMax) && names.size > before; slot++) {
+    before = names.size
+    for (const { name, binds } of dataOf(spec, service, slot)) if (binds) names.add(name)
+    if (isRecounted) for (const name of volumesOf(spec, service, slot)) names.add(name)
+  }
+  return [...names].filter((name) => view.volume(name) === undefined && ownerOfData(name).namespace === spec.task.namespace)
+}

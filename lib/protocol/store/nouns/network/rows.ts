@@ -1,0 +1,57 @@
+/** The records of networks. The default network is always in the table, and never stored. */
+
+import { string } from '../../../../base/wire/decode.js'
+import { defaultNetwork, type Network } from '../../../../model/network.js'
+import { unchanged, withRaisedVersion } from '../../backup-rule.js'
+import { count, labels, openFields, text } from '../../forms.js'
+import { NamedTable } from '../../named-table.js'
+import { eventsOfNamed, kindOfRow, noun } from '../../noun.js'
+
+const networkForm = openFields<Network>({
+  id: text,
+  name: text,
+  labels,
+  createdAtMs: count,
+  updatedAtMs: count,
+  version: count,
+})
+
+export const networks = noun({
+  kinds: {
+    network: kindOfRow({
+      code: 11,
+      key: string,
+      form: networkForm,
+      backup: { save: unchanged, restore: withRaisedVersion },
+      isWatched: true,
+      events: eventsOfNamed('network'),
+    }),
+  },
+  open() {
+    const table = new NamedTable<Network>(({ name }) => name)
+    table.put(defaultNetwork.id, defaultNetwork)
+    const ofNamespaces = new Set<string>()
+    return {
+      tables: {
+        network: {
+          get: (id) => table.get(id),
+          put(id, record) {
+            if (record?.namespace !== undefined && record.name === defaultNetwork.name) ofNamespaces.add(id)
+            else ofNamespaces.delete(id)
+            table.put(id, record)
+          },
+          rows: (kind) => [...table.rows(kind)].filter(({ record }) => record !== defaultNetwork),
+        },
+      },
+      view: {
+        network: (id: string) => table.get(id),
+        networkByName: (name: string, namespace?: string) => table.byName(name, namespace),
+        /** Includes the default network. */
+        networks: () => table.values(),
+        networksIn: (namespace: string) => table.valuesIn(namespace),
+        /** Leaves out the networks that come with namespaces. */
+        networkCount: () => table.size - ofNamespaces.size,
+      },
+    }
+  },
+})

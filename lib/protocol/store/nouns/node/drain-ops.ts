@@ -1,0 +1,33 @@
+/** The operations that pace the drain of a node. Pure. */
+
+import { array, boolean, natural, number, string } from '../../../../base/wire/decode.js'
+import { stoppedNamesMax } from '../../../../model/rollout.js'
+import { operation } from '../../operation.js'
+
+/** Skips a drain that was ended or given more time after the operation was planned. */
+
+export const drainOps = {
+  /** Follows the `node.update` that drains the node. */
+  'node.drain': operation(
+    { level: 3, fields: { id: string, timeoutMs: natural, isHolding: boolean } },
+    (draft, { id, timeoutMs, isHolding }) => {
+      const node = draft.tables.node(id)
+      if (node?.availability !== 'drain') return
+      const drain = { untilMs: draft.atMs + timeoutMs, isHolding, isExpired: false, stopped: node.drain?.stopped ?? [] }
+      draft.write({ kind: 'node', key: id, record: { ...node, drain } })
+    },
+  ),
+  /**
+   * Names tasks that the drain ending at `untilMs` stops without a replacement.
+   * Skips a drain that was ended or given more time after the operation was planned.
+   */
+  'node.drained': operation(
+    { level: 3, fields: { id: string, untilMs: number, stopped: array(string), isExpired: boolean } },
+    (draft, { id, untilMs, stopped: more, isExpired }) => {
+      const node = draft.tables.node(id)
+      if (node?.drain?.untilMs !== untilMs) return
+      const stopped = [...new Set([...node.drain.stopped, ...more])].slice(0, stoppedNamesMax)
+      draft.write({ kind: 'node', key: id, record: { ...node, drain: { ...node.drain, isExpired, stopped } } })
+    },
+  ),
+}

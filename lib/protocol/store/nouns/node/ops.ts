@@ -1,0 +1,354 @@
+/** The operations on nodes. Pure. */
+
+import { SkeinError } from '../../../../base/errors.js'
+import {
+  anything,
+  array,
+  boolean,
+  natural,
+  oneOf,
+  optional,
+  type Reader,
+  record,
+  refine,
+  string,
+} from '../../../../base/wire/decode.js'
+import type { NodeCertificate } from '../../../../model/access.js'
+import { checkNodeDescription, checkNodeName } from '../../../../model/check-node.js'
+import { isRefused } from '../../../../model/cluster.js'
+import {
+  type Availability,
+  heldName,
+  isEphemeralWorker,
+  type Node,
+  nodeStates,
+  nodesBytesMax,
+  nodesMax,
+} from '../../../../model/node.js'
+import { isTerminal } from '../../../../model/task.js'
+import type { Draft } from '../../draft.js'
+import { labelChange, mergeLabels } from '../../labels.js'
+import { type Operation, operation } from '../../operation.js'
+import { idBeginningMin } from '../../queries.js'
+import type { Tables } from '../../tables.js'
+
+const availability = oneOf('active', 'pause', 'drain')
+const description = refine(anything, checkNodeDescription)
+
+/** A missing property is decoded as an explicit `undefined`. */
+const raftId: Reader<number | undefined> = (value, path) =>
+  value === undefined || value === null ? undefined : natural(value, path)
+
+export const nodeOps = {
+  'node.create': operation(
+    {
+      level: 1,
+      readsWallClock: true,
+      fields: {
+        id: string,
+        name: string,
+        role: oneOf('manager', 'worker'),
+        availability,
+        labels: record(string),
+        address: string,
+        raftId,
+        isEphemeral: optional(boolean),
+        /** The node itself asked to join paused or drained. */
+        isOwnAvailability: optional(boolean),
+      },
+    },
+    (draft, op) => {
+      const { id, name, role, availability, labels, address, raftId, isEphemeral, isOwnAvailability } = op
+      const { cluster } = draft.tables
+      const isGone =
+        cluster !== undefined && (isRefused(cluster, id) || (raftId !== undefined && cluster.removedRaftIds.includes(raftId)))
+      if (isGone) {
+        throw new SkeinError(
+          'ERR_SKEIN_REMOVED',
+          `node ${id} was removed and may not come back; start it with an empty directory`,
+          {
+            node: id,
+          },
+        )
+      }
+      refuseAmbiguous(draft, id, name)
+      if (draft.tables.node(id) !== undefined) {
+        throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', `node ${id} exists already`, { kind: 'node', name: id })
+      }
+      const record: Node = {
+        id,
+        name: inheritName(draft, checkNodeName(name)),
+        role,
+        availability,
+        labels: mergeLabels({}, labels),
+        address,
+        raftId,
+        certificate: undefined,
+        state: 'unknown',
+        message: 'has not reported yet',
+        description: undefined,
+        createdAtMs: draft.atMs,
+        stateAtMs: draft.atMs,
+        version: draft.version,
+        becoming: undefined,
+        isEphemeral,
+        isOwnAvailability,
+      }
+      makeRoom(draft)
+      const size = draft.tables.nodeCount()
+      if (size >= nodesMax) {
+        const words = `node ${name}: the cluster has ${size} nodes already, as many as it may; remove those that are gone or that you do not know`
+        throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'nodes', size: size + 1, limit: nodesMax })
+      }
+      writeWithinBound(draft, record)
+    },
+  ),
+  /** Changes made by an operator or by the node itself. Absent fields keep their values. */
+  'node.update': operation(
+    {
+      level: 1,
+      fields: {
+        id: string,
+        availability: optional(availability),
+        labels: optional(record(labelChange)),
+        name: optional(string),
+        address: optional(string),
+        raftId: optional(natural),
+        ifVersion: optional(natural),
+      },
+    },
+    (draft, op) => {
+      const was = nodeOf(draft, op.id)
+      if (op.ifVersion !== undefined && op.ifVersion !== was.version) {
+        const words = `node ${was.name}: changed since version ${op.ifVersion}, now at ${was.version}; read it again`
+        throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, {
+          expected: op.ifVersion,
+          current: { id: was.id, version: was.version },
+        })
+      }
+      if (op.name !== undefined && op.name !== was.name) refuseAmbiguous(draft, was.id, op.name)
+      const desired = {
+        name: op.name === undefined || op.name === was.name ? was.name : freeName(draft, checkNodeName(op.name)),
+        ...(op.availability !== undefined && availabilityBy(draft.by, was, op.availability)),
+        labels: op.labels === undefined ? was.labels : mergeLabels(was.labels, op.labels),
+      }
+      // Only fields that operators set raise the version, so that a changed address never causes a version conflict.
+      const version =
+        op.name === undefined && op.availability === undefined && op.labels === undefined ? was.version : draft.version
+      const { drain, ...rest } = {
+        ...was,
+        ...desired,
+        address: op.address ?? was.address,
+        raftId: op.raftId ?? was.raftId,
+        version,
+      }
+      writeWithinBound(draft, { ...rest, ...(drain !== undefined && rest.availability === 'drain' && { drain }) })
+    },
+  ),
+  /**
+   * The leader issued a certificate to this node.
+   * Keeps the node's version, so that a renewal never conflicts with an operator's update.
+   */
+  'node.certify': operation(
+    { level: 1, fields: { id: string, key: string, root: string, notAfterMs: natural, before: optional(string) } },
+    (draft, { id, key, root, notAfterMs, before }) => {
+      const was = nodeOf(draft, id)
+      draft.write({ kind: 'node', key: id, record: { ...was, certificate: { key, root, notAfterMs, before } } })
+    },
+  ) as Operation<{ readonly id: string } & NodeCertificate>,
+  /** The node authenticated with this key. If this is its latest key, the previous key becomes invalid. */
+  'node.seen': operation({ level: 1, fields: { id: string, key: string } }, (draft, { id, key }) => {
+    const was = draft.tables.node(id)
+    if (was?.certificate?.key !== key) return // the node has renewed again or was removed
+    draft.write({ kind: 'node', key: id, record: { ...was, certificate: { ...was.certificate, before: undefined } } })
+  }),
+  /** Observed by the leader. Skips a node that was removed after the report was made. */
+  'node.status': operation(
+    {
+      level: 1,
+      fields: {
+        id: string,
+        state: oneOf(...nodeStates),
+        message: string,
+        description: optional(description),
+        address: optional(string),
+      },
+    },
+    (draft, { id, state, message, description, address }) => {
+      const was = draft.tables.node(id)
+      if (was === undefined) return
+      const record: Node = { ...was, state, message, stateAtMs: state === was.state ? was.stateAtMs : draft.atMs }
+      const wasBytes = draft.tables.nodesBytes
+      const about = { address: address ?? was.address, description: description ?? was.description }
+      draft.write({ kind: 'node', key: id, record: { ...record, ...about } })
+      // A worker may send a description that exceeds the size limit. Drop it, but keep the state and the command's other reports.
+      if (was.role === 'worker' && isOvergrown(draft.tables, wasBytes))
+        draft.write({ kind: 'node', key: id, record: { ...record, message: noRoom } })
+    },
+  ),
+  /** The node's unfinished tasks become orphaned, and its id is refused permanently. */
+  'node.remove': operation({ level: 1, fields: { id: string } }, removeNode),
+  /** Deletes the listed nodes that are ephemeral workers and down. Their ids are refused until their certificates expire. */
+  'nodes.forget': operation({ level: 1, readsWallClock: true, fields: { nodes: array(string) } }, (draft, { nodes }) => {
+    const known = Array.from(new Set(nodes), (id) => draft.tables.node(id))
+    const gone = known.filter((node) => node !== undefined).filter(isGone)
+    for (const node of gone) dropNode(draft, node, `node ${node.name} is gone`)
+    keepOut(draft, gone)
+  }),
+}
+
+/** Ephemeral workers normally stay listed for a day after going down. Near the limits, those down longest are deleted early. */
+function makeRoom(draft: Draft): void {
+  const { tables } = draft
+  const hasRoom = (): boolean => tables.nodeCount() < nodesMax && tables.nodesBytes < nodesBytesMax - roomBytes
+  if (hasRoom()) return
+  const gone = [...tables.nodes()].filter(isGone)
+  gone.sort((a, b) => a.stateAtMs - b.stateAtMs || (a.id < b.id ? -1 : 1))
+  const dropped: Node[] = []
+  for (const node of gone) {
+    if (hasRoom()) break
+    dropNode(draft, node, `node ${node.name} is gone`)
+    dropped.push(node)
+  }
+  keepOut(draft, dropped)
+}
+
+function isGone(node: Node): boolean {
+  return node.state === 'down' && isEphemeralWorker(node)
+}
+
+/** More than the record of a joining node can need. */
+const roomBytes = 16 * 1024
+
+/** @throws {SkeinError} ERR_SKEIN_TOO_LARGE; the draft is then undone, as after any refusal */
+function writeWithinBound(draft: Draft, record: Node): void {
+  const { tables } = draft
+  const wasBytes = tables.nodesBytes
+  draft.write({ kind: 'node', key: record.id, record })
+  if (!isOvergrown(tables, wasBytes)) return
+  const size = tables.nodesBytes
+  const words = `node ${record.name}: names, addresses, labels and descriptions of all nodes would be ${size} bytes, at most ${nodesBytesMax}; remove nodes that you do not need, or labels`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'all nodes together', size, limit: nodesBytesMax })
+}
+
+/** A change that does not grow the node records is allowed even above the limit. */
+function isOvergrown({ nodesBytes }: Tables, wasBytes: number): boolean {
+  return nodesBytes > nodesBytesMax && nodesBytes > wasBytes
+}
+
+/**
+ * Operators refer to nodes by name, id or id prefix. Refuse a node whose id starts with another node's name, or whose name is
+ * another node's id.
+ */
+function refuseAmbiguous(draft: Draft, id: string, name: string): void {
+  const beginnings = Array.from({ length: id.length - idBeginningMin + 1 }, (_, i) => id.slice(0, idBeginningMin + i))
+  const other =
+    beginnings.map((each) => draft.tables.nodeByName(each)).find((each) => each !== undefined && each.id !== id) ??
+    draft.tables.node(name)
+  if (other === undefined || other.id === id) return
+  const words = `a node ${name} (${id}) could be taken for ${other.name} (${other.id}): give it another name, or start it with an empty directory`
+  throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'node', name })
+}
+
+/** A new node may take the name of an ephemeral worker that is down. The old record is then deleted. */
+function inheritName(draft: Draft, name: string): string {
+  const node = draft.tables.nodeByName(name)
+  if (node === undefined || !isEphemeralWorker(node)) return freeName(draft, name)
+  if (node.state !== 'down') {
+    const words = `a node named ${name} (${node.id}, ${node.state}) is not known to be gone; if it is, try again in half a minute; if not, give this one another name`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, {
+      what: node.state === 'ready' ? heldName.alive : heldName.silent,
+    })
+  }
+  dropNode(draft, node, `node ${name} is gone, and another has its name`)
+  keepOut(draft, [node])
+  return name
+}
+
+/** Names must be unique. A node that is down keeps its name, because it may return. */
+function freeName(draft: Draft, name: string): string {
+  const node = draft.tables.nodeByName(name)
+  if (node === undefined) return name
+  const words = `a node named ${name} exists already (${node.id}, ${node.state}): give this one another name, or remove that one first`
+  throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'node', name })
+}
+
+/** Ordered from least to most restrictive. */
+const availabilities: readonly Availability[] = ['active', 'pause', 'drain']
+
+/**
+ * A worker's key may be stolen. A worker may therefore pause or drain itself, but may not undo an operator's pause or drain.
+ * @throws {SkeinError} ERR_SKEIN_FORBIDDEN
+ */
+function availabilityBy(by: string, was: Node, availability: Availability): Pick<Node, 'availability' | 'isOwnAvailability'> {
+  if (by !== was.id) return { availability, isOwnAvailability: undefined }
+  const isOwn = was.availability === 'active' || was.isOwnAvailability === true
+  if (isOwn) return { availability, isOwnAvailability: availability === 'active' ? undefined : true }
+  if (availabilities.indexOf(availability) >= availabilities.indexOf(was.availability))
+    return { availability, isOwnAvailability: undefined }
+  const words = `node ${was.name}: its availability is ${was.availability} by an operator’s word, which a worker’s key does not take back; call this on a manager’s peer, or connect() with the manager’s join string`
+  throw new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role: 'worker', verb: 'control.nodes.availability' })
+}
+
+const noRoom = 'no room for what it says of itself: remove nodes, or labels of nodes'
+
+function removeNode(draft: Draft, { id }: { readonly id: string }): void {
+  const node = nodeOf(draft, id)
+  const { cluster } = draft.tables
+  if (cluster === undefined)
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', 'there is no cluster yet; found one first', { what: 'cluster' })
+  dropNode(draft, node, `node ${node.name} was removed`)
+  const record = {
+    ...cluster,
+    removedNodes: [...cluster.removedNodes, id],
+    removedRaftIds: [...cluster.removedRaftIds, ...(node.raftId === undefined ? [] : [node.raftId])],
+    version: draft.version,
+    demotedNodes: cluster.demotedNodes.filter((each) => each !== id),
+  }
+  draft.write({ kind: 'cluster', key: '', record })
+}
+
+const formerNodesMax = 50_000
+
+/**
+ * Refuses the nodes' ids until their certificates expire, because a key may be stolen or its node only partitioned. Takes all
+ * nodes at once, because the list is expensive to copy.
+ */
+function keepOut(draft: Draft, gone: readonly Node[]): void {
+  const { cluster } = draft.tables
+  const former = gone.flatMap(({ id, certificate }) =>
+    certificate === undefined ? [] : [{ id, untilMs: certificate.notAfterMs }],
+  )
+  if (cluster === undefined || former.length === 0) return
+  // Drop the oldest entries at the limit. An attacker who can create that many nodes has a join token and needs no old key.
+  const formerNodes = [...cluster.formerNodes.filter((each) => each.untilMs >= draft.wallMs), ...former].slice(-formerNodesMax)
+  // Keep the version. This happens at every restart of an ephemeral worker, and members need no immediate update.
+  draft.write({ kind: 'cluster', key: '', record: { ...cluster, formerNodes } })
+}
+
+/** Deletes the node's record and marks its unfinished tasks as orphaned. */
+function dropNode(draft: Draft, { id }: Node, message: string): void {
+  for (const task of [...draft.tables.tasksOfNode(id)]) {
+    if (isTerminal(task.observed)) continue
+    const record = { ...task, observed: 'orphaned' as const, message, observedAtMs: draft.atMs, version: draft.version }
+    draft.write({ kind: 'task', key: task.handle, record })
+  }
+  draft.write({ kind: 'node', key: id, record: undefined })
+}
+
+/** Removes the records of the lost managers. Otherwise the leader would add them to raft again. */
+export function keepOneManager(draft: Draft, keep: string): void {
+  const kept = nodeOf(draft, keep)
+  if (kept.role !== 'manager')
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', `node ${kept.name} is no manager and cannot lead alone`, { what: 'recover' })
+  for (const { id, role } of [...draft.tables.nodes()]) if (role === 'manager' && id !== keep) removeNode(draft, { id })
+  // Cancel a pending demotion, because this node is now the only manager.
+  if (kept.becoming !== undefined) draft.write({ kind: 'node', key: keep, record: { ...kept, becoming: undefined } })
+}
+
+/** @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
+export function nodeOf(draft: Draft, id: string): Node {
+  const node = draft.tables.node(id)
+  if (node !== undefined) return node
+  throw new SkeinError('ERR_SKEIN_NOT_FOUND', `node ${id}: there is none; see the list of nodes`, { kind: 'node', ref: id })
+}

@@ -1,0 +1,64 @@
+/** Applies role changes. Each change also updates the cluster record, which members watch, so they learn of it at once. Pure. */
+
+import { SkeinError } from '../../../../base/errors.js'
+import { natural, oneOf, string } from '../../../../base/wire/decode.js'
+import type { Cluster } from '../../../../model/cluster.js'
+import type { Node } from '../../../../model/node.js'
+import type { Draft } from '../../draft.js'
+import { operation } from '../../operation.js'
+import { nodeOf } from './ops.js'
+
+export const roleOps = {
+  /**
+   * Sets the node's desired role. The request may be repeated, or withdrawn before it takes effect.
+   * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION when demoting the last manager
+   */
+  'node.desire': operation({ level: 1, fields: { id: string, role: oneOf('manager', 'worker') } }, (draft, { id, role }) => {
+    const was = nodeOf(draft, id)
+    const becoming = role === was.role ? undefined : role
+    if (becoming === was.becoming) return
+    if (becoming === 'worker' && ![...draft.tables.nodes()].some((other) => other.id !== id && staysManager(other))) {
+      const words = `node ${was.name} is the last manager: promote another node first, and wait until it votes`
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'last manager' })
+    }
+    draft.write({ kind: 'node', key: id, record: { ...was, becoming, version: draft.version } })
+    changeCluster(draft, {})
+  }),
+  /**
+   * Completes a role change: the node joins raft under this id, or has left it. Refused if the desired role has changed.
+   * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION if the change was withdrawn or is already complete
+   */
+  'node.become': operation(
+    { level: 1, fields: { id: string, role: oneOf('manager', 'worker'), raftId: natural } },
+    (draft, { id, role, raftId }) => {
+      const was = nodeOf(draft, id)
+      const { removedRaftIds, demotedNodes } = clusterOf(draft)
+      const isStranger = role === 'manager' ? removedRaftIds.includes(raftId) : was.raftId !== raftId
+      if (was.becoming !== role || was.role === role || isStranger) {
+        const words = `node ${was.name} is not to become a ${role} under raft id ${raftId} any more; look at it again`
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'role' })
+      }
+      if (role === 'manager') {
+        draft.write({ kind: 'node', key: id, record: { ...was, role, raftId, becoming: undefined } })
+        changeCluster(draft, { demotedNodes: demotedNodes.filter((each) => each !== id) })
+      } else {
+        draft.write({ kind: 'node', key: id, record: { ...was, role, raftId: undefined, becoming: undefined } })
+        changeCluster(draft, { removedRaftIds: [...removedRaftIds, raftId], demotedNodes: [...demotedNodes, id] })
+      }
+    },
+  ),
+}
+
+function staysManager({ role, becoming }: Node): boolean {
+  return role === 'manager' && becoming === undefined
+}
+
+function changeCluster(draft: Draft, change: Partial<Cluster>): void {
+  draft.write({ kind: 'cluster', key: '', record: { ...clusterOf(draft), ...change, version: draft.version } })
+}
+
+function clusterOf(draft: Draft): Cluster {
+  const { cluster } = draft.tables
+  if (cluster !== undefined) return cluster
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', 'there is no cluster yet; found one first', { what: 'cluster' })
+}

@@ -1,0 +1,101 @@
+/** The operations on secrets and configs. Secret values stay sealed. Pure. */
+
+import { SkeinError } from '../../../../base/errors.js'
+import { bytes, optional, record, string } from '../../../../base/wire/decode.js'
+import { inNamespace } from '../../../../model/namespace.js'
+import { needOfNote } from '../../../../model/object-note.js'
+import { checkPayload, checkPayloadName, type PayloadHead, type PayloadKind } from '../../../../model/payload.js'
+import { checkSealed } from '../../../../model/secret.js'
+import type { Draft } from '../../draft.js'
+import { labelChange, mergeLabels } from '../../labels.js'
+import { operation } from '../../operation.js'
+import { missing, refuseUsed } from '../../users.js'
+import { labelBytes } from '../namespace/demand.js'
+import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
+import { refuseOverQuota } from '../namespace/quotas.js'
+import { reclaimPayloads } from './reclaim.js'
+
+const named = { id: string, name: string, labels: record(string) }
+const optionals = { namespace: optional(string), note: optional(string) }
+
+export const payloadOps = {
+  /** The leader sealed the value for this id, so the log never holds the plaintext. */
+  'secret.create': operation(
+    { level: 1, fields: { ...named, sealed: bytes, ...optionals } },
+    (draft, op) => {
+      const { id, name, labels, ...rest } = newHead(draft, 'secret', op, op.sealed)
+      draft.write({ kind: 'secret', key: id, record: { id, name, labels, sealed: checkSealed(op.sealed), ...rest } })
+    },
+    (op) => needOfNamespace(op) ?? needOfNote(op),
+  ),
+  /** Only labels may change. A null value removes a label. */
+  'secret.update': operation({ level: 1, fields: { id: string, labels: record(labelChange) } }, (draft, { id, labels }) => {
+    const was = draft.tables.secret(id) ?? missing('secret', id)
+    draft.write({ kind: 'secret', key: id, record: relabelled(draft, 'secret', was, labels) })
+  }),
+  /** Refused while a service's spec uses the secret. */
+  'secret.remove': operation({ level: 1, fields: { id: string } }, (draft, { id }) => {
+    refuseUsed(draft.tables, 'secret', draft.tables.secret(id) ?? missing('secret', id))
+    draft.write({ kind: 'secret', key: id, record: undefined })
+  }),
+  'config.create': operation(
+    { level: 1, fields: { ...named, data: bytes, ...optionals } },
+    (draft, op) => {
+      const { id, name, labels, ...rest } = newHead(draft, 'config', op, op.data)
+      draft.write({ kind: 'config', key: id, record: { id, name, labels, data: checkPayload('config', op.data), ...rest } })
+    },
+    (op) => needOfNamespace(op) ?? needOfNote(op),
+  ),
+  /** Only labels may change. A null value removes a label. */
+  'config.update': operation({ level: 1, fields: { id: string, labels: record(labelChange) } }, (draft, { id, labels }) => {
+    const was = draft.tables.config(id) ?? missing('config', id)
+    draft.write({ kind: 'config', key: id, record: relabelled(draft, 'config', was, labels) })
+  }),
+  /** Refused while a service's spec uses the config. */
+  'config.remove': operation({ level: 1, fields: { id: string } }, (draft, { id }) => {
+    refuseUsed(draft.tables, 'config', draft.tables.config(id) ?? missing('config', id))
+    draft.write({ kind: 'config', key: id, record: undefined })
+  }),
+}
+
+function newHead(
+  draft: Draft,
+  kind: PayloadKind,
+  { id, name, labels, namespace, note }: Pick<PayloadHead, 'id' | 'name' | 'labels' | 'namespace' | 'note'>,
+  value: Uint8Array,
+): PayloadHead {
+  const { tables, atMs, version } = draft
+  checkNamespace(tables, namespace)
+  if (tables.payload(kind, id) !== undefined)
+    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', `${kind} id ${id} exists already`, { kind, name: id })
+  if (tables.payloadByName(kind, checkPayloadName(name), namespace) !== undefined) {
+    const words = `${kind} ${name} exists already, and its value never changes; give the new value another name`
+    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind, name })
+  }
+  const [subject, more] = [`${kind} ${name}`, value.length + labelBytes(labels)]
+  reclaimPayloads(draft, namespace, kind, more)
+  refuseOverQuota(tables, namespace, `${kind}s`, { subject, more: 1 })
+  refuseOverQuota(tables, namespace, `${kind}Bytes`, { subject, more })
+  return {
+    id,
+    name,
+    labels: mergeLabels({}, labels),
+    createdAtMs: atMs,
+    updatedAtMs: atMs,
+    version,
+    ...inNamespace(namespace),
+    ...(note !== undefined && { note }),
+  }
+}
+
+function relabelled<Payload extends PayloadHead>(
+  { tables, atMs, version }: Draft,
+  kind: PayloadKind,
+  was: Payload,
+  labels: Readonly<Record<string, string | null>>,
+): Payload {
+  const merged = mergeLabels(was.labels, labels)
+  const more = labelBytes(merged) - labelBytes(was.labels)
+  refuseOverQuota(tables, was.namespace, `${kind}Bytes`, { subject: `${kind} ${was.name}`, more })
+  return { ...was, labels: merged, updatedAtMs: atMs, version }
+}

@@ -1,0 +1,42 @@
+/** Makes room for a new secret or config by dropping the earlier values that only old releases need. Pure. */
+
+import type { PayloadHead, PayloadKind } from '../../../../model/payload.js'
+import { generationLabel, generationOf, stackLabel } from '../../../../model/stack-label.js'
+import type { Draft } from '../../draft.js'
+import type { View } from '../../view.js'
+import { labelBytes } from '../namespace/demand.js'
+import { dropHistoryOf, lastUsesIn, reclaims, stillUsed } from '../namespace/history.js'
+import { fitsQuota } from '../namespace/quotas.js'
+
+/** A stack's values that a later generation has replaced, and that no live work needs. Oldest first. */
+export function dispensablePayloads(
+  view: View,
+  namespace: string,
+  kind: PayloadKind,
+): readonly { readonly id: string; readonly name: string; readonly sizeBytes: number }[] {
+  if (!reclaims(view)) return []
+  const all = [...view[`${kind}sIn`](namespace)].filter(({ labels }) => labels[stackLabel] !== undefined)
+  const lineOf = ({ name, labels }: PayloadHead): string => `${labels[stackLabel]} ${labels[generationLabel] ?? name}`
+  const newest = new Map(all.sort((a, b) => generationOf(a) - generationOf(b)).map((each) => [lineOf(each), each]))
+  const uses = lastUsesIn(view, namespace)
+  return all
+    .filter((each) => newest.get(lineOf(each)) !== each && uses.get(each.id) !== stillUsed)
+    .sort((a, b) => (uses.get(a.id) ?? 0) - (uses.get(b.id) ?? 0))
+    .map((each) => ({
+      id: each.id,
+      name: each.name,
+      sizeBytes: ('sealed' in each ? each.sealed : each.data).length + labelBytes(each.labels),
+    }))
+}
+
+export function reclaimPayloads(draft: Draft, namespace: string | undefined, kind: PayloadKind, sizeBytes: number): void {
+  const { tables } = draft
+  const hasRoom = (): boolean =>
+    fitsQuota(tables, namespace, `${kind}s`, 1) && fitsQuota(tables, namespace, `${kind}Bytes`, sizeBytes)
+  if (namespace === undefined || hasRoom()) return
+  for (const { id } of dispensablePayloads(tables, namespace, kind)) {
+    dropHistoryOf(draft, namespace, new Set([id]))
+    draft.write({ kind, key: id, record: undefined })
+    if (hasRoom()) return
+  }
+}

@@ -1,0 +1,52 @@
+/** Applies changes of the webhook, of what it has received, and of host checks. Pure. */
+
+import { SkeinError } from '../../../../base/errors.js'
+import { array, bytes, number, object, optional, string } from '../../../../base/wire/decode.js'
+import { inNamespace } from '../../../../model/namespace.js'
+import { webhookId } from '../../../../model/problem.js'
+import type { Draft } from '../../draft.js'
+import { operation } from '../../operation.js'
+import { hostFindings } from './rows.js'
+
+const notice = object({ id: string, kind: string, severity: string, title: string, sinceMs: number, namespace: optional(string) })
+
+export const problemOps = {
+  'webhook.set': operation({ level: 5, fields: { receiver: string, sealed: bytes } }, (draft, { receiver, sealed }) => {
+    if (draft.tables.webhook()?.receiver !== receiver) forgetNotices(draft)
+    draft.write({ kind: 'webhook', key: webhookId, record: { id: webhookId, receiver, sealed, updatedAtMs: draft.atMs } })
+  }),
+  'webhook.remove': operation({ level: 5, fields: {} }, (draft) => {
+    if (draft.tables.webhook() === undefined) throw noWebhook()
+    forgetNotices(draft)
+    draft.write({ kind: 'webhook', key: webhookId, record: undefined })
+  }),
+  /** Records a delivery. It is skipped if the receiver has been replaced since. */
+  'webhook.delivered': operation(
+    { level: 5, isAnonymous: true, fields: { receiver: string, began: array(notice), ended: array(string) } },
+    (draft, { receiver, began, ended }) => {
+      if (draft.tables.webhook()?.receiver !== receiver) return
+      for (const { namespace, ...facts } of began)
+        draft.write({ kind: 'notice', key: facts.id, record: { ...facts, ...inNamespace(namespace) } })
+      for (const id of ended) draft.write({ kind: 'notice', key: id, record: undefined })
+    },
+  ),
+  'host.checked': operation({ level: 5, isAnonymous: true, fields: { node: string, findings: hostFindings } }, (draft, op) => {
+    const { tables, atMs } = draft
+    const record = {
+      node: op.node,
+      findings: op.findings,
+      sinceMs: tables.hostCheck(op.node)?.sinceMs ?? atMs,
+      checkedAtMs: atMs,
+    }
+    draft.write({ kind: 'hostCheck', key: op.node, record: op.findings.length === 0 ? undefined : record })
+  }),
+}
+
+export function noWebhook(): SkeinError {
+  const words = "no webhook is set; the cluster's admin can set one with skein webhook set URL"
+  return new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'webhook', ref: webhookId })
+}
+
+function forgetNotices(draft: Draft): void {
+  for (const { id } of draft.tables.notices()) draft.write({ kind: 'notice', key: id, record: undefined })
+}

@@ -1,0 +1,133 @@
+/** The jobs of one queue, in the orders that its operations need. No operation visits more jobs than it changes. Pure. */
+import { isFinished, isRevoked, type JobRecord, jobStates, listedState, type QueueJobState } from '../../../../model/queue.js'
+import { OrderedList } from '../../ordered-list.js'
+
+export type TimePlace = Pick<JobRecord, 'atMs' | 'seq'>
+type GroupPlace = Pick<JobRecord, 'group' | 'seq'>
+export type JobIndexView = Omit<JobIndex, 'put'>
+
+/**
+ * A job that has lost this many workers may be what kills them. A process runs one such job of a queue at a time, so the jobs
+ * that only ran beside it do not die with it. With 1, an ordinary crash would slow down all the jobs that it interrupted.
+ */
+const suspectLosses = 2
+
+const byTime = (a: TimePlace, b: TimePlace): number => a.atMs - b.atMs || a.seq - b.seq
+const byPriority = (a: JobRecord, b: JobRecord): number => b.priority - a.priority || byTime(a, b)
+const byGroup = (a: GroupPlace, b: GroupPlace): number => (a.group === b.group ? a.seq - b.seq : a.group < b.group ? -1 : 1)
+
+export class JobIndex {
+  /** `keyIn(namespace, name)`. */
+  readonly key: string
+  readonly #jobs = new Map<string, JobRecord>()
+  readonly #states = Object.fromEntries(jobStates.map((state) => [state, new OrderedList(byTime)])) as Record<
+    QueueJobState,
+    OrderedList<JobRecord, TimePlace>
+  >
+  /** Each waiting job is in one of these two. */
+  readonly #ready = new OrderedList<JobRecord>(byPriority)
+  readonly #suspects = new OrderedList<JobRecord>(byPriority)
+  readonly #leasesWithSuspect = new Map<string, number>()
+  /** The unfinished jobs that have a group. */
+  readonly #grouped = new OrderedList<JobRecord, GroupPlace>(byGroup)
+  readonly #revoked = new Set<JobRecord>()
+  readonly #revokedByGroup = new Map<string, JobRecord>()
+  readonly #lostByGroup = new Map<string, JobRecord>()
+  #sizeBytes = 0
+  #spentBytes = 0
+
+  constructor(key: string) {
+    this.key = key
+  }
+
+  get size(): number {
+    return this.#jobs.size
+  }
+  get sizeBytes(): number {
+    return this.#sizeBytes
+  }
+  /** The number of completed and cancelled jobs. These are history, and give way to new jobs. */
+  get spent(): number {
+    return this.#states.completed.size + this.#states.cancelled.size
+  }
+  get firstSpent(): JobRecord | undefined {
+    const [completed, cancelled] = [this.#states.completed.first, this.#states.cancelled.first]
+    return cancelled !== undefined && (completed === undefined || byTime(cancelled, completed) < 0) ? cancelled : completed
+  }
+  /** In no fixed order. */
+  get revoked(): ReadonlySet<JobRecord> {
+    return this.#revoked
+  }
+  get spentBytes(): number {
+    return this.#spentBytes
+  }
+  get(id: string): JobRecord | undefined {
+    return this.#jobs.get(id)
+  }
+  count(state: QueueJobState): number {
+    return this.#states[state].size
+  }
+  /** The job with the earliest `atMs`. */
+  first(state: QueueJobState): JobRecord | undefined {
+    return this.#states[state].first
+  }
+  /** Ordered by `atMs`. */
+  slice(state: QueueJobState, count: number, from?: TimePlace): readonly JobRecord[] {
+    return this.#states[state].slice(count, from)
+  }
+  /** The job for which the rest of the group waits. */
+  headOf(group: string): JobRecord | undefined {
+    const [job] = this.#grouped.slice(1, { group, seq: 0 })
+    return this.#revokedByGroup.get(group) ?? (job?.group === group ? job : undefined)
+  }
+  /** The only job of the group that has a `lostTurn`. */
+  lostIn(group: string): JobRecord | undefined {
+    return this.#lostByGroup.get(group)
+  }
+  /** The waiting job that this lease gets next. */
+  nextFor(lease: string): JobRecord | undefined {
+    const ready = this.#ready.first
+    const suspect = this.#leasesWithSuspect.has(lease) ? undefined : this.#suspects.first
+    return suspect !== undefined && (ready === undefined || byPriority(suspect, ready) < 0) ? suspect : ready
+  }
+
+  put(id: string, was: JobRecord | undefined, job: JobRecord | undefined): void {
+    if (was !== undefined) this.#list(was, 'delete')
+    if (job === undefined) this.#jobs.delete(id)
+    else {
+      this.#jobs.set(job.id, job)
+      this.#list(job, 'add')
+    }
+  }
+
+  #list(job: JobRecord, act: 'add' | 'delete'): void {
+    const by = act === 'add' ? 1 : -1
+    const isSuspect = job.tries.losses >= suspectLosses
+    const state = listedState(job)
+    this.#states[state][act](job)
+    if (isRevoked(job)) this.#revoked[act](job)
+    if (job.hold?.group) listUnder(this.#revokedByGroup, job.hold.group, job, act)
+    if (job.group !== '' && job.tries.lostTurn !== undefined) listUnder(this.#lostByGroup, job.group, job, act)
+    if (job.state === 'waiting') (isSuspect ? this.#suspects : this.#ready)[act](job)
+    if (job.group !== '' && !isFinished(job)) this.#grouped[act](job)
+    const bytes = by * bytesOf(job)
+    this.#sizeBytes += bytes
+    if (state === 'completed' || state === 'cancelled') this.#spentBytes += bytes
+    if (!isSuspect || job.hold === undefined) return
+    const count = (this.#leasesWithSuspect.get(job.hold.lease) ?? 0) + by
+    if (count === 0) this.#leasesWithSuspect.delete(job.hold.lease)
+    else this.#leasesWithSuspect.set(job.hold.lease, count)
+  }
+}
+
+function listUnder(jobs: Map<string, JobRecord>, group: string, job: JobRecord, act: 'add' | 'delete'): void {
+  if (act === 'add') jobs.set(group, job)
+  else if (jobs.get(group) === job) jobs.delete(group)
+}
+
+/** What counts against the limit on bytes. */
+export function bytesOf({ id, group, data, result, tries }: JobRecord): number {
+  let bytes = id.length + group.length + data.length + result.length
+  for (const { message, stack = '' } of tries.errors) bytes += message.length + stack.length
+  return bytes
+}

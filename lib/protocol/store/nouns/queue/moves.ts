@@ -1,0 +1,162 @@
+/** How a job changes its state. The command that frees a group also unblocks its next job. Pure. */
+import { inNamespace } from '../../../../model/namespace.js'
+import {
+  isRevoked,
+  type JobError,
+  type JobRecord,
+  jobKey,
+  type QueueRecord,
+  type QueueTotals,
+  type Tries,
+} from '../../../../model/queue.js'
+import type { Draft } from '../../draft.js'
+import { moved, withoutLostTurn } from './job.js'
+import { hasJobControl, nextToDrop } from './queries.js'
+
+const errorsKept = 10
+/** A job may lose as many workers as it has attempts, within these bounds. With fewer, ordinary crashes would kill jobs. */
+const [lossesMin, lossesMax] = [3, 10]
+
+export type Counts = { -readonly [Name in keyof QueueTotals]?: number }
+
+export function writeJob(draft: Draft, job: JobRecord): void {
+  draft.write({ kind: 'queueJob', key: jobKey(job.queue, job.id), record: job })
+}
+
+export function dropJob(draft: Draft, job: JobRecord): void {
+  draft.write({ kind: 'queueJob', key: jobKey(job.queue, job.id), record: undefined })
+  unblockNext(draft, job)
+}
+
+export function emptyQueue(name: string, namespace: string | undefined): QueueRecord {
+  return {
+    name,
+    nextSeq: 1,
+    isPaused: false,
+    settings: {},
+    added: 0,
+    completed: 0,
+    failed: 0,
+    lost: 0,
+    dead: 0,
+    ...inNamespace(namespace),
+  }
+}
+
+/** Every operation on a queue ends with this. It removes a record that has neither jobs nor settings. */
+export function writeQueue(draft: Draft, key: string, record: QueueRecord): void {
+  const isUnused = draft.tables.queues.index(key).size === 0 && !record.isPaused && Object.keys(record.settings).length === 0
+  draft.write({ kind: 'queue', key, record: isUnused ? undefined : record })
+}
+
+/** Drops at most `count` finished jobs that are no longer kept, and adds to the queue's totals. */
+export function settle(draft: Draft, key: string, count: number, counts: Counts = {}): void {
+  const { queues } = draft.tables
+  const was = queues.record(key)
+  if (was === undefined) return
+  for (let left = count; left > 0; left--) {
+    const next = nextToDrop(queues, key)
+    if (next === undefined || next.atMs > draft.atMs) break
+    dropJob(draft, next.job)
+  }
+  const record = { ...was }
+  for (const name of ['completed', 'failed', 'lost', 'dead'] as const) record[name] += counts[name] ?? 0
+  writeQueue(draft, key, record)
+}
+
+/** The state of a job that enters the queue at its end. */
+export function entryState(draft: Draft, queue: string, group: string, dueMs: number): JobRecord['state'] {
+  if (group !== '' && draft.tables.queues.index(queue).headOf(group) !== undefined) return 'blocked'
+  return dueMs > draft.atMs ? 'delayed' : 'waiting'
+}
+
+export function complete(draft: Draft, job: JobRecord, tries: Tries, result = ''): void {
+  writeJob(draft, moved(job, 'completed', draft.atMs, withoutLostTurn(tries), undefined, result))
+  unblockNext(draft, job)
+}
+
+/** A running attempt keeps its hold, and so its group and its place under `concurrencyMax`. */
+export function cancel(draft: Draft, job: JobRecord): void {
+  const hold = job.hold && { group: job.group, revokedAtMs: draft.atMs, ...job.hold }
+  writeJob(draft, moved(job, 'cancelled', draft.atMs, withoutLostTurn(job.tries), hold))
+  unblockNext(draft, job)
+}
+
+/** The attempt of a cancelled or replaced job has ended. Its outcome is dropped. */
+export function endRevoked(draft: Draft, job: JobRecord): void {
+  const free = moved(job, job.state, job.atMs)
+  writeJob(draft, free)
+  if (job.group === '') unblock(draft, free)
+  // A replacement may belong to another group.
+  for (const group of [job.group, job.hold?.group ?? '']) unblockNext(draft, { queue: job.queue, group })
+}
+
+function unblockNext(draft: Draft, { queue, group }: Pick<JobRecord, 'queue' | 'group'>): void {
+  if (group !== '') unblock(draft, draft.tables.queues.index(queue).headOf(group))
+}
+
+function unblock(draft: Draft, job: JobRecord | undefined): void {
+  if (job?.state === 'blocked' && job.hold === undefined)
+    writeJob(draft, moved(job, job.atMs > draft.atMs ? 'delayed' : 'waiting', job.atMs))
+}
+
+export function withError(
+  draft: Draft,
+  { tries, hold }: JobRecord,
+  reason: JobError['reason'],
+  message: string,
+  stack = '',
+): Tries {
+  const [earlier, last] = [tries.errors.slice(1 - errorsKept), tries.errors.at(-1)]
+  const node = (hold ?? last)?.node ?? ''
+  const error = { attempt: tries.attempt, atMs: draft.atMs, node, reason, message, ...(stack && { stack }) }
+  // Most retries fail in the same place.
+  return { ...tries, errors: [...(last?.stack === stack ? earlier.with(-1, { ...last, stack: '' }) : earlier), error] }
+}
+
+/** Ends an attempt that failed. `tries` already has its error. */
+export function fail(draft: Draft, job: JobRecord, tries: Tries, next: 'retry' | 'final', counts: Counts): void {
+  const failed = { ...tries, failures: tries.failures + 1 }
+  counts.failed = (counts.failed ?? 0) + 1
+  const waitMs = backoffOf(job, failed.failures)
+  if (next === 'final' || failed.failures >= job.policy[0]) bury(draft, job, failed, counts)
+  else writeJob(draft, moved(job, waitMs > 0 ? 'delayed' : 'waiting', draft.atMs + waitMs, failed))
+}
+
+function bury(draft: Draft, job: JobRecord, tries: Tries, counts: Counts): void {
+  counts.dead = (counts.dead ?? 0) + 1
+  writeJob(draft, moved(job, 'dead', draft.atMs, tries))
+  unblockNext(draft, job)
+}
+
+/** Doubles with each failure. Up to a quarter is added, so that jobs that failed together do not return together. */
+function backoffOf({ seq, policy: [, firstMs, maxMs] }: JobRecord, failures: number): number {
+  const baseMs = firstMs * 2 ** Math.min(failures - 1, 40)
+  const share = (Math.imul(seq + failures * 40_503, 0x9e3779b1) >>> 24) / 1024
+  return Math.min(Math.floor(baseMs * (1 + share)), maxMs)
+}
+
+/** Puts an active job back. It goes before the jobs that wait, as it did when it was taken. */
+export function putBack(draft: Draft, job: JobRecord, tries: Tries): void {
+  const oldest = draft.tables.queues.index(job.queue).first('waiting') ?? job
+  writeJob(draft, moved(job, 'waiting', Math.min(job.atMs, oldest.atMs), tries))
+}
+
+/** The holder of a lease aborts its jobs before the lease can end. A loss is no failure: the handler may never have started. */
+export function freeJobsOf(draft: Draft, lease: string): void {
+  const byQueue = new Map<string, Counts>()
+  for (const job of draft.tables.queues.heldBy(lease).sort((a, b) => a.seq - b.seq)) {
+    if (isRevoked(job)) {
+      endRevoked(draft, job)
+      continue
+    }
+    const counts = byQueue.get(job.queue) ?? {}
+    byQueue.set(job.queue, counts)
+    counts.lost = (counts.lost ?? 0) + 1
+    const lost = withError(draft, job, 'lost', 'its worker died, was blocked, or lost contact with the leader')
+    const tries = { ...lost, losses: lost.losses + 1, ...(hasJobControl(draft.tables) && { lostTurn: job.hold?.turn }) }
+    if (tries.losses < Math.min(Math.max(job.policy[0], lossesMin), lossesMax)) putBack(draft, job, tries)
+    else bury(draft, job, tries, counts)
+  }
+  for (const [key, counts] of byQueue) settle(draft, key, counts.dead ?? 0, counts)
+}

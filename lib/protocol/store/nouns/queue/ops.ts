@@ -1,0 +1,194 @@
+/** The operations that add jobs and look after a queue. Pure. */
+
+import {
+  array,
+  badMessage,
+  boolean,
+  natural,
+  oneOf,
+  optional,
+  type Reader,
+  record,
+  string,
+} from '../../../../base/wire/decode.js'
+import { keyIn } from '../../../../model/lease.js'
+import {
+  asText,
+  isFinished,
+  isNewJob,
+  isRevoked,
+  type JobRecord,
+  jobControlLevel,
+  jobStates,
+  type NewJob,
+  settingNames,
+} from '../../../../model/queue.js'
+import type { Draft } from '../../draft.js'
+import { operationInNamespace } from '../namespace/operation.js'
+import { moved, noLease, shared, untried } from './job.js'
+import { changeKeys, keyChanges } from './key-changes.js'
+import { cancel, dropJob, emptyQueue, endRevoked, entryState, freeJobsOf, settle, writeJob, writeQueue } from './moves.js'
+import { admitQueue, makeRoom } from './room.js'
+
+const newJob: Reader<NewJob> = (value, path) => {
+  if (isNewJob(value)) return value
+  throw badMessage(path, 'a job', value)
+}
+const naturalOrNull: Reader<number | null> = (value, path) => (value === null ? null : natural(value, path))
+/** The jobs with these ids, or else the first `count` in the state. */
+const choice = { queue: string, ids: optional(array(string)), count: natural }
+
+export const queueOps = {
+  /**
+   * Skips a job whose id is kept, unless `replace` lists its position. If it skips all jobs, it also skips the keys. The result is
+   * the first new `seq`.
+   */
+  'queue.add': operationInNamespace(
+    {
+      level: 5,
+      isAnonymous: true,
+      fields: { queue: string, jobs: array(newJob), keys: optional(keyChanges), replace: optional(array(natural)) },
+    },
+    (draft, { queue: name, jobs, keys, replace, namespace }) => {
+      const [{ queues }, key] = [draft.tables, keyIn(namespace, name)]
+      const fresh = withoutKnown(draft, key, jobs, new Set(replace))
+      if (fresh.length > 0) {
+        if (keys !== undefined) changeKeys(draft, keys, namespace)
+        const bytes = fresh.reduce((sum, [id, data, , , group]) => sum + id.length + data.length + group.length, 0)
+        const running = replace === undefined ? 0 : clearPlaces(draft, key, fresh)
+        makeRoom(draft, namespace, name, { jobs: fresh.length - running, bytes })
+      }
+      const was = recordOf(draft, name, namespace)
+      let seq = was.nextSeq
+      // The index has the copy of the key that its jobs share.
+      for (const job of fresh) writeJob(draft, newRecord(draft, queues.index(key).key || key, seq++, job))
+      writeQueue(draft, key, { ...was, nextSeq: seq, added: was.added + fresh.length })
+      draft.result = was.nextSeq
+    },
+    ({ replace }) => replace && { what: 'replace', level: jobControlLevel },
+  ),
+  /** Skips finished jobs. `force` ends the holds too, also of jobs cancelled earlier. The result is the number of changed jobs. */
+  'queue.cancel': operationInNamespace(
+    { level: jobControlLevel, fields: { queue: string, ids: array(string), force: optional(boolean) } },
+    (draft, { queue, ids, force, namespace }) => {
+      const key = keyIn(namespace, queue)
+      const jobs = chosen(draft, key, jobStates, { ids, count: 0 }).filter((job) => !isFinished(job) || (force && isRevoked(job)))
+      for (const job of jobs) cancel(draft, job)
+      if (force) for (const job of chosen(draft, key, ['cancelled'], { ids, count: 0 }).filter(isRevoked)) endRevoked(draft, job)
+      settle(draft, key, jobs.length)
+      draft.result = jobs.length
+    },
+  ),
+  /** Null restores a setting's default. */
+  'queue.configure': operationInNamespace(
+    { level: 5, fields: { queue: string, isPaused: optional(boolean), settings: record(naturalOrNull) } },
+    (draft, { queue, isPaused, settings: change, namespace }) => {
+      const { starts, ...was } = recordOf(draft, queue, namespace)
+      const merged = settingNames.map((name) => [name, change[name] === undefined ? was.settings[name] : change[name]] as const)
+      const settings = Object.fromEntries(merged.filter(([, value]) => typeof value === 'number'))
+      writeQueue(draft, keyIn(namespace, queue), {
+        ...was,
+        isPaused: isPaused ?? was.isPaused,
+        settings,
+        ...(starts && 'rateMax' in settings && { starts }),
+      })
+    },
+    ({ settings }) =>
+      'rateMax' in settings || 'rateWindowMs' in settings ? { what: 'rateMax', level: jobControlLevel } : undefined,
+  ),
+  /** Dead jobs start afresh, at the end of their groups. They keep their errors. The result is their number. */
+  'queue.retry': operationInNamespace({ level: 5, fields: choice }, (draft, { queue, namespace, ...which }) => {
+    const key = keyIn(namespace, queue)
+    const [was, jobs] = [draft.tables.queues.record(key), chosen(draft, key, ['dead'], which)]
+    draft.result = jobs.length
+    if (was === undefined) return
+    let seq = was.nextSeq
+    for (const job of jobs) {
+      const tries = { ...job.tries, failures: 0, losses: 0 }
+      writeJob(draft, moved({ ...job, seq: seq++ }, entryState(draft, key, job.group, draft.atMs), draft.atMs, tries))
+    }
+    writeQueue(draft, key, { ...was, nextSeq: seq })
+  }),
+  /** Never removes a job that a worker holds. The result is the number of removed jobs. */
+  'queue.purge': operationInNamespace(
+    { level: 5, fields: { ...choice, states: array(oneOf(...jobStates)) } },
+    (draft, { queue, namespace, states, ...which }) => {
+      const key = keyIn(namespace, queue)
+      const jobs = chosen(draft, key, states, which).filter(({ hold }) => hold === undefined)
+      for (const job of jobs) dropJob(draft, job)
+      settle(draft, key, 0)
+      draft.result = jobs.length
+    },
+  ),
+  /** Lets at most `count` delayed jobs wait, and drops at most `count` finished jobs, whose time has come. */
+  'queue.tidy': operationInNamespace(
+    { level: 5, isAnonymous: true, fields: { queue: string, count: natural } },
+    (draft, { queue, count, namespace }) => {
+      const key = keyIn(namespace, queue)
+      freeJobsOf(draft, noLease)
+      for (let left = count; left > 0; left--) {
+        const job = draft.tables.queues.index(key).first('delayed')
+        if (job === undefined || job.atMs > draft.atMs) break
+        writeJob(draft, moved(job, 'waiting', job.atMs))
+      }
+      settle(draft, key, count)
+    },
+  ),
+}
+
+function recordOf(draft: Draft, name: string, namespace: string | undefined) {
+  const found = draft.tables.queues.record(keyIn(namespace, name))
+  if (found === undefined) admitQueue(draft, namespace, name)
+  return found ?? emptyQueue(name, namespace)
+}
+
+function withoutKnown({ tables }: Draft, key: string, jobs: readonly NewJob[], replace: ReadonlySet<number>): readonly NewJob[] {
+  const [index, fresh] = [tables.queues.index(key), new Map<string, NewJob>()]
+  for (const [at, job] of jobs.entries()) {
+    if (replace.has(at)) fresh.delete(job[0])
+    else if (fresh.has(job[0]) || index.get(job[0]) !== undefined) continue
+    fresh.set(job[0], job)
+  }
+  return [...fresh.values()]
+}
+
+/** Ends the jobs that these jobs replace. Returns the number of running ones, whose records stay to pass on their holds. */
+function clearPlaces(draft: Draft, key: string, jobs: readonly NewJob[]): number {
+  const earlier = chosen(draft, key, jobStates, { ids: jobs.map(([id]) => id), count: 0 })
+  for (const job of earlier) {
+    if (job.hold === undefined) dropJob(draft, job)
+    else cancel(draft, { ...job, data: '', tries: untried })
+  }
+  return earlier.filter(({ hold }) => hold !== undefined).length
+}
+
+function newRecord(draft: Draft, queue: string, seq: number, [id, data, delayMs, priority, group, policy]: NewJob): JobRecord {
+  const [addedAtMs, atMs] = [draft.atMs, draft.atMs + delayMs]
+  const hold = draft.tables.queues.index(queue).get(id)?.hold
+  return {
+    queue,
+    id,
+    seq,
+    data: asText(data),
+    priority,
+    group,
+    policy: shared(policy),
+    addedAtMs,
+    state: hold === undefined ? entryState(draft, queue, group, atMs) : 'blocked',
+    atMs,
+    tries: untried,
+    hold,
+    result: '',
+  }
+}
+
+function chosen(
+  { tables }: Draft,
+  key: string,
+  states: readonly JobRecord['state'][],
+  { ids, count }: { readonly ids?: readonly string[]; readonly count: number },
+): readonly JobRecord[] {
+  const index = tables.queues.index(key)
+  if (ids === undefined) return [...new Set(states)].flatMap((state) => index.slice(state, count)).slice(0, count)
+  return [...new Set(ids)].flatMap((id) => index.get(id) ?? []).filter(({ state }) => states.includes(state))
+}

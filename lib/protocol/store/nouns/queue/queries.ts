@@ -1,0 +1,45 @@
+/** What apply and the leader both ask about a queue. Pure. */
+
+import { levelOf } from '../../../../model/level.js'
+import { defaultKeep, type JobRecord, jobControlLevel } from '../../../../model/queue.js'
+import type { View } from '../../view.js'
+import { startsLeft } from './rate.js'
+import type { QueueView } from './tables.js'
+
+/** Of one queue. Without this bound, large completed jobs would fill every snapshot. */
+const spentBytesMax = 32 * 1024 * 1024
+/** One command frees all jobs of a lease. More would stall every manager for a large part of an election timeout. */
+const heldMax = 10_000
+
+export function hasJobControl(view: Pick<View, 'cluster'>): boolean {
+  return levelOf(view.cluster) >= jobControlLevel
+}
+
+/** How many jobs may start now, on all workers together. */
+export function startable(queues: QueueView, key: string, nowMs: number): number {
+  const [record, index] = [queues.record(key), queues.index(key)]
+  if (record === undefined || record.isPaused) return 0
+  const room = (record.settings.concurrencyMax ?? Number.POSITIVE_INFINITY) - index.count('active')
+  return Math.max(0, Math.min(index.count('waiting'), room, startsLeft(record, nowMs)))
+}
+
+/** The job that this lease gets next, unless the queue is paused or at its limit. */
+export function nextFor(queues: QueueView, key: string, lease: string): JobRecord | undefined {
+  return queues.countHeldBy(lease) < heldMax ? queues.index(key).nextFor(lease) : undefined
+}
+
+/** The finished job that is dropped next, and when. */
+export function nextToDrop(queues: QueueView, key: string): { readonly job: JobRecord; readonly atMs: number } | undefined {
+  const [settings, index] = [queues.record(key)?.settings, queues.index(key)]
+  const [dead, job] = [index.first('dead'), index.firstSpent]
+  if (dead !== undefined && index.count('dead') > (settings?.keepDead ?? defaultKeep.keepDead)) return { job: dead, atMs: 0 }
+  if (job === undefined) return undefined
+  const isOver = index.spent > (settings?.keepCompleted ?? defaultKeep.keepCompleted) || index.spentBytes > spentBytesMax
+  return { job, atMs: isOver ? 0 : job.atMs + (settings?.keepMs ?? defaultKeep.keepMs) }
+}
+
+/** The jobs that need a worker now. Delayed and blocked jobs count once they wait. */
+export function backlogOf(queues: QueueView, key: string): number {
+  const index = queues.index(key)
+  return index.count('active') + (queues.record(key)?.isPaused ? 0 : index.count('waiting'))
+}

@@ -1,0 +1,116 @@
+/** Keeps the jobs within their limits. Completed and cancelled jobs give way to new ones. Pure. */
+import { SkeinError } from '../../../../base/errors.js'
+import { nameKey } from '../../../../model/lease.js'
+import { jobsBytesMax, jobsMax, type QueueRecord, queuesMax } from '../../../../model/queue.js'
+import type { Draft } from '../../draft.js'
+import type { TallyView } from '../../tally.js'
+import type { View } from '../../view.js'
+import { reclaims } from '../namespace/history.js'
+import { fitsQuota, quotaOf } from '../namespace/quotas.js'
+import { checkRoom, tenantsMax } from '../namespace/room.js'
+import { dropJob, writeQueue } from './moves.js'
+
+export interface Amount {
+  readonly jobs: number
+  readonly bytes: number
+}
+
+const quotaOfUnit = { jobs: 'queueJobs', bytes: 'queueBytes' } as const
+
+const inAll = (tally: TallyView): number => tally.of(undefined) + tally.ofTenants
+
+/** What a namespace may still add. Negative if it holds too much. */
+function roomOf(view: View, namespace: string | undefined, quota: 'queueJobs' | 'queueBytes'): number {
+  const [tally, clusterMax] = quota === 'queueJobs' ? [view.queues.use.jobs, jobsMax] : [view.queues.use.bytes, jobsBytesMax]
+  const inCluster = clusterMax - inAll(tally)
+  if (namespace === undefined) return inCluster
+  const inQuota = (quotaOf(view, namespace, quota) ?? clusterMax) - tally.of(namespace)
+  return Math.min(inCluster, inQuota, tenantsMax[quota] - tally.ofTenants)
+}
+
+export function hasRoom(view: View, namespace: string | undefined, more: Amount): boolean {
+  return more.jobs <= roomOf(view, namespace, 'queueJobs') && more.bytes <= roomOf(view, namespace, 'queueBytes')
+}
+
+/** Drops completed jobs until `more` fits, or none is left. Another namespace's go only at a limit that both share. */
+export function evict(draft: Draft, namespace: string | undefined, more: Amount): void {
+  const { tables } = draft
+  const fits = (): boolean => hasRoom(tables, namespace, more)
+  if (fits()) return
+  const fitsOwn = (): boolean =>
+    (['jobs', 'bytes'] as const).every(
+      (unit) => tables.queues.use[unit].of(namespace) + more[unit] <= (quotaOf(tables, namespace, quotaOfUnit[unit]) ?? Infinity),
+    )
+  dropSpent(draft, namespace, reclaims(tables) ? fitsOwn : fits)
+  if (!reclaims(tables) || !fitsOwn()) return
+  for (const unit of ['jobs', 'bytes'] as const) evictShared(draft, namespace, unit, more[unit])
+}
+
+/** The namespace with the most completed jobs, or bytes of them, gives way first. */
+function evictShared(draft: Draft, namespace: string | undefined, unit: keyof Amount, more: number): void {
+  const [{ tables }, quota] = [draft, quotaOfUnit[unit]]
+  const [used, spent] = [tables.queues.use[unit], tables.queues.spent[unit]]
+  const fits = (): boolean => more <= roomOf(tables, namespace, quota)
+  while (!fits()) {
+    const tenant = spent.largestTenant()
+    const isOfTenants = namespace !== undefined && used.ofTenants + more > tenantsMax[quota]
+    const giver = isOfTenants || spent.of(tenant) > spent.of(undefined) ? tenant : undefined
+    const before = spent.of(giver)
+    if (giver !== undefined || !isOfTenants) dropSpent(draft, giver, fits)
+    if (spent.of(giver) === before) return
+  }
+}
+
+function dropSpent(draft: Draft, namespace: string | undefined, isEnough: () => boolean): void {
+  const { tables } = draft
+  for (const record of tables.queues.allIn(namespace)) {
+    const key = nameKey(record)
+    const oldest = () => (isEnough() ? undefined : tables.queues.index(key).firstSpent)
+    if (oldest() === undefined) continue
+    for (let job = oldest(); job !== undefined; job = oldest()) dropJob(draft, job)
+    writeQueue(draft, key, record)
+  }
+}
+
+/** @throws {SkeinError} ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_TOO_LARGE */
+export function makeRoom(draft: Draft, namespace: string | undefined, queue: string, more: Amount): void {
+  evict(draft, namespace, more)
+  if (hasRoom(draft.tables, namespace, more)) return
+  if (namespace !== undefined) {
+    const [{ tables }, subject] = [draft, `queue ${queue}`]
+    checkRoom(tables, namespace, 'queueJobs', tables.queues.use.jobs, { subject, more: more.jobs })
+    checkRoom(tables, namespace, 'queueBytes', tables.queues.use.bytes, { subject, more: more.bytes })
+  }
+  const isCount = inAll(draft.tables.queues.use.jobs) + more.jobs > jobsMax
+  const [what, limit, most] = isCount ? ['jobs', jobsMax, `${jobsMax} jobs`] : ['bytes of jobs', jobsBytesMax, '256 MiB of jobs']
+  const words = `queue ${queue}: the cluster holds at most ${most}; add workers, or remove jobs with skein queue purge`
+  // The real size would tell of other namespaces.
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what, size: limit + 1, limit })
+}
+
+/** Call this before a queue's first record is written. @throws {SkeinError} ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_TOO_LARGE */
+export function admitQueue(draft: Draft, namespace: string | undefined, queue: string): void {
+  const view = draft.tables
+  if (reclaims(view)) evictQueue(draft, namespace)
+  if (namespace !== undefined)
+    checkRoom(view, namespace, 'queues', view.queues.use.queues, { subject: `queue ${queue}`, more: 1 })
+  if (view.queues.use.queues.of(namespace) < queuesMax) return
+  const words = `queue ${queue}: a namespace has at most ${queuesMax} queues; purge unused ones, or use groups within one queue`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'queues', size: queuesMax + 1, limit: queuesMax })
+}
+
+/** A queue that has only completed jobs and no settings gives its place to a new queue. */
+function evictQueue(draft: Draft, namespace: string | undefined): void {
+  const { queues } = draft.tables
+  const isOwnLimit = !fitsQuota(draft.tables, namespace, 'queues', 1) || queues.use.queues.of(namespace) >= queuesMax
+  if (!isOwnLimit && (namespace === undefined || queues.use.queues.ofTenants < tenantsMax.queues)) return
+  const indexOf = (record: QueueRecord) => queues.index(nameKey(record))
+  const ageOf = (record: QueueRecord): number => indexOf(record).firstSpent?.atMs ?? 0
+  const [spent] = (isOwnLimit ? [...queues.allIn(namespace)] : [...queues.all()].filter((each) => each.namespace !== undefined))
+    .filter((each) => !each.isPaused && Object.keys(each.settings).length === 0 && indexOf(each).spent === indexOf(each).size)
+    .sort((a, b) => queues.use.queues.of(b.namespace) - queues.use.queues.of(a.namespace) || ageOf(a) - ageOf(b))
+  if (spent === undefined) return
+  for (const state of ['completed', 'cancelled'] as const)
+    for (const job of indexOf(spent).slice(state, Infinity)) dropJob(draft, job)
+  writeQueue(draft, nameKey(spent), spent)
+}

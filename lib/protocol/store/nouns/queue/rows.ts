@@ -1,0 +1,88 @@
+/** The records of queues and jobs. No watcher receives their changes. */
+
+import { badMessage, boolean, bytes, integer, natural, number, oneOf, record, string } from '../../../../base/wire/decode.js'
+import {
+  asBytes,
+  asText,
+  errorReasons,
+  type Hold,
+  isPolicy,
+  type JobError,
+  type JobRecord,
+  jobStates,
+  type QueueRecord,
+  type Tries,
+} from '../../../../model/queue.js'
+import { unchanged } from '../../backup-rule.js'
+import { count, type Form, list, maybe, openFields, plain, text } from '../../forms.js'
+import { kindOfRow, noun } from '../../noun.js'
+import { moved, noLease, shared, untried } from './job.js'
+import { QueueTables, type QueueView } from './tables.js'
+
+const queueForm = openFields<QueueRecord>({
+  name: text,
+  nextSeq: count,
+  isPaused: plain(boolean),
+  settings: plain(record(natural)),
+  added: count,
+  completed: count,
+  failed: count,
+  lost: count,
+  dead: count,
+})
+
+const errorForm = openFields<JobError>({
+  attempt: count,
+  atMs: plain(number),
+  node: text,
+  reason: plain(oneOf(...errorReasons)),
+  message: text,
+})
+const triesForm = openFields<Tries>({ attempt: count, failures: count, losses: count, errors: list(errorForm) })
+const holdForm = maybe(openFields<Hold>({ lease: text, node: text, turn: text }))
+
+/** Written out, because a snapshot may hold a million jobs. A job that was never started has only ten fields. */
+const jobForm: Form<JobRecord> = {
+  pack({ queue, id, seq, data, priority, group, policy, addedAtMs, state, atMs, tries, hold, result }) {
+    const parts = [queue, id, seq, asBytes(data), priority, group, policy, addedAtMs, jobStates.indexOf(state), atMs]
+    if (tries.attempt === 0 && tries.errors.length === 0 && hold === undefined) return parts
+    return [...parts, triesForm.pack(tries), holdForm.pack(hold), asBytes(result)]
+  },
+  unpack(parts, path) {
+    if (!Array.isArray(parts)) throw badMessage(path, 'an array of fields', parts)
+    const [state, isTried] = [jobStates[natural(parts[8], path)], parts.length > 10]
+    if (state === undefined || !isPolicy(parts[6])) throw badMessage(path, 'the state and the policy of a job', parts)
+    return {
+      queue: string(parts[0], path),
+      id: string(parts[1], path),
+      seq: natural(parts[2], path),
+      data: asText(bytes(parts[3], path)),
+      priority: integer(parts[4], path),
+      group: string(parts[5], path),
+      policy: shared(parts[6]),
+      addedAtMs: number(parts[7], path),
+      state,
+      atMs: number(parts[9], path),
+      tries: isTried ? triesForm.unpack(parts[10], path) : untried,
+      hold: holdForm.unpack(parts[11], path),
+      result: isTried ? asText(bytes(parts[12], path)) : '',
+    }
+  },
+}
+
+/** A backup holds no leases, so an active job waits again. `queue.tidy` ends a revoked hold, which also frees its group. */
+function unheld(job: JobRecord): JobRecord {
+  if (job.state === 'active') return moved(job, 'waiting', job.atMs)
+  return job.hold === undefined ? job : { ...job, hold: { ...job.hold, lease: noLease } }
+}
+
+export const queues = noun({
+  kinds: {
+    queue: kindOfRow({ code: 36, key: string, form: queueForm, backup: { save: unchanged, restore: unchanged } }),
+    queueJob: kindOfRow({ code: 37, key: string, form: jobForm, backup: { save: unheld, restore: unchanged }, isFlat: true }),
+  },
+  open() {
+    const all = new QueueTables()
+    return { tables: all.tables, view: { queues: all as QueueView } }
+  },
+})

@@ -1,0 +1,131 @@
+/** The tables of queues and their jobs. Pure. */
+import { keyIn } from '../../../../model/lease.js'
+import { defaultNamespace } from '../../../../model/namespace.js'
+import { type JobRecord, jobKey, jobStates, type QueueRecord } from '../../../../model/queue.js'
+import type { RowOf } from '../../noun.js'
+import { SortedTable } from '../../sorted-table.js'
+import { Tally, type TallyView } from '../../tally.js'
+import { JobIndex, type JobIndexView } from './job-index.js'
+
+export type QueueView = Omit<QueueTables, 'tables'>
+/** Without `id`, the queue's own record was written. */
+export type QueueObserver = (queue: string, id?: string, job?: JobRecord) => void
+
+const noJobs: JobIndexView = new JobIndex('')
+
+export class QueueTables {
+  readonly #records = new SortedTable<QueueRecord>()
+  readonly #indexes = new Map<string, JobIndex>()
+  /** The active jobs of each lease, by turn. */
+  readonly #held = new Map<string, { count: number; readonly turns: Map<string, Set<JobRecord>> }>()
+  readonly #use = { queues: new Tally(), jobs: new Tally(), bytes: new Tally() }
+  readonly #spent = { jobs: new Tally(), bytes: new Tally() }
+  readonly #observers = new Set<QueueObserver>()
+
+  readonly tables = {
+    queue: {
+      get: (key: string) => this.#records.get(key),
+      put: (key: string, record: QueueRecord | undefined) => this.#putQueue(key, record),
+      rows: (kind: 'queue') => this.#records.rows(kind),
+    },
+    queueJob: {
+      get: (key: string, like?: JobRecord) => {
+        if (like !== undefined) return this.#indexes.get(like.queue)?.get(like.id)
+        const cut = key.indexOf('\0')
+        return this.#indexes.get(key.slice(0, cut))?.get(key.slice(cut + 1))
+      },
+      put: (key: string, job: JobRecord | undefined) => {
+        const cut = job === undefined ? key.indexOf('\0') : 0
+        this.#putJob(job?.queue ?? key.slice(0, cut), job?.id ?? key.slice(cut + 1), job)
+      },
+      rows: () => {
+        const keys = [...this.#indexes.keys()].sort()
+        return jobRows(keys.flatMap((key) => jobStates.map((state) => this.index(key).slice(state, Number.POSITIVE_INFINITY))))
+      },
+    },
+  }
+
+  /** Running sums for each namespace. */
+  get use(): Readonly<Record<'queues' | 'jobs' | 'bytes', TallyView>> {
+    return this.#use
+  }
+  /** The part of `use` that can give way. */
+  get spent(): Readonly<Record<'jobs' | 'bytes', TallyView>> {
+    return this.#spent
+  }
+  /** @param key `keyIn(namespace, name)` */
+  record(key: string): QueueRecord | undefined {
+    return this.#records.get(key)
+  }
+  /** Empty for an unknown queue. Ask again after a write. */
+  index(key: string): JobIndexView {
+    return this.#indexes.get(key) ?? noJobs
+  }
+  all(): Iterable<QueueRecord> {
+    return this.#records.values()
+  }
+  allIn(namespace: string | undefined = defaultNamespace): Iterable<QueueRecord> {
+    // The keys of all tenants sort before those of `default`.
+    return namespace === defaultNamespace
+      ? this.#records.valuesWithPrefix('', '\x02')
+      : this.#records.valuesWithPrefix(keyIn(namespace, ''))
+  }
+  countHeldBy(lease: string): number {
+    return this.#held.get(lease)?.count ?? 0
+  }
+  /** In no fixed order. */
+  heldBy(lease: string): JobRecord[] {
+    return [...(this.#held.get(lease)?.turns.values() ?? [])].flatMap((jobs) => [...jobs])
+  }
+  /** In the order of taking, unless the tables were restored since. */
+  takenIn(lease: string, turn: string): readonly JobRecord[] {
+    return [...(this.#held.get(lease)?.turns.get(turn) ?? [])]
+  }
+
+  /** Reports each write while its command is still being applied. If the write is undone, that is reported too. */
+  observe(observer: QueueObserver): () => void {
+    this.#observers.add(observer)
+    return () => this.#observers.delete(observer)
+  }
+
+  #putQueue(key: string, record: QueueRecord | undefined): void {
+    const was = this.#records.get(key)
+    this.#use.queues.add((record ?? was)?.namespace, Number(record !== undefined) - Number(was !== undefined))
+    this.#records.put(key, record)
+    for (const observer of this.#observers) observer(key)
+  }
+
+  #putJob(queue: string, id: string, job: JobRecord | undefined): void {
+    const index = this.#indexes.get(queue) ?? new JobIndex(queue)
+    const [was, { size, sizeBytes, spent, spentBytes }] = [index.get(id), index]
+    index.put(id, was, job)
+    if (index.size === 0) this.#indexes.delete(queue)
+    else if (size === 0) this.#indexes.set(queue, index)
+    const namespace = queue.startsWith('\x01') ? queue.slice(1, queue.indexOf('\x01', 1)) : undefined
+    this.#use.jobs.add(namespace, index.size - size)
+    this.#use.bytes.add(namespace, index.sizeBytes - sizeBytes)
+    if (index.spent !== spent || index.spentBytes !== spentBytes) {
+      this.#spent.jobs.add(namespace, index.spent - spent)
+      this.#spent.bytes.add(namespace, index.spentBytes - spentBytes)
+    }
+    if (was !== undefined) this.#hold(was, -1)
+    if (job !== undefined) this.#hold(job, 1)
+    for (const observer of this.#observers) observer(queue, id, job)
+  }
+
+  #hold(job: JobRecord, by: 1 | -1): void {
+    if (job.hold === undefined) return
+    const { lease, turn } = job.hold
+    const held = this.#held.get(lease) ?? { count: 0, turns: new Map<string, Set<JobRecord>>() }
+    const jobs = held.turns.get(turn) ?? new Set()
+    held.count += by
+    if (by === 1) this.#held.set(lease, held)
+    if (by === 1) held.turns.set(turn, jobs.add(job))
+    else if (jobs.delete(job) && jobs.size === 0) held.turns.delete(turn)
+    if (held.count === 0) this.#held.delete(lease)
+  }
+}
+
+function* jobRows(lists: readonly (readonly JobRecord[])[]): Generator<RowOf<'queueJob', string, JobRecord>> {
+  for (const jobs of lists) for (const record of jobs) yield { kind: 'queueJob', key: jobKey(record.queue, record.id), record }
+}

@@ -1,0 +1,150 @@
+/** The operations of a worker, which ends attempts and takes the next jobs. Pure. */
+
+import { array, bytes, natural, object, oneOf, optional, type Read, string } from '../../../../base/wire/decode.js'
+import { keyIn } from '../../../../model/lease.js'
+import {
+  asText,
+  dataBytesMax,
+  endOutcomes,
+  type Hold,
+  isFailure,
+  isRevoked,
+  type JobError,
+  type JobRecord,
+  jobControlLevel,
+  type Tries,
+} from '../../../../model/queue.js'
+import type { Draft } from '../../draft.js'
+import { leaseOf } from '../lease/ops.js'
+import { operationInNamespace } from '../namespace/operation.js'
+import { moved, started, withoutLostTurn } from './job.js'
+import { keyChanges, tryToChangeKeys } from './key-changes.js'
+import { type Counts, complete, endRevoked, fail, putBack, settle, withError, writeJob, writeQueue } from './moves.js'
+import { nextFor, startable } from './queries.js'
+import { withStarts } from './rate.js'
+import { evict, hasRoom } from './room.js'
+
+const end = object({
+  id: string,
+  turn: string,
+  outcome: oneOf(...endOutcomes),
+  result: optional(bytes),
+  error: optional(string),
+  stack: optional(string),
+  keys: optional(keyChanges),
+})
+type End = Read<typeof end>
+
+const nothing = { jobs: 0, bytes: 0 }
+
+export const workOps = {
+  /** Ignores the end of an attempt that no longer holds its job. `QueueView.takenIn` has the jobs that were taken. */
+  'queue.exchange': operationInNamespace(
+    { level: 5, isAnonymous: true, fields: { queue: string, lease: string, turn: string, ends: array(end), take: natural } },
+    (draft, { queue, lease, turn, ends, take, namespace }) => {
+      const [{ queues }, key, { node }] = [draft.tables, keyIn(namespace, queue), leaseOf(draft, lease, namespace)]
+      const counts: Counts = {}
+      for (const each of ends) {
+        const job = queues.index(key).get(each.id)
+        if (job?.hold?.lease === lease && job.hold.turn === each.turn) endAttempt(draft, job, each, namespace, counts)
+      }
+      tidyAfter(draft, key, ends.length, namespace, counts)
+      // A repetition may come after the store has forgotten the request's id.
+      if (queues.takenIn(lease, turn).length === 0) takeJobs(draft, key, take, { lease, node, turn })
+    },
+    ({ ends }) => (ends.some(({ stack }) => stack !== undefined) ? { what: 'stack', level: jobControlLevel } : undefined),
+  ),
+  /** Ends attempts whose worker has lost its lease. The lease may not have ended here yet. After a refused commit, the job runs again. */
+  'queue.endLate': operationInNamespace(
+    { level: jobControlLevel, isAnonymous: true, fields: { queue: string, ends: array(end) } },
+    (draft, { queue, ends, namespace }) => {
+      const [key, counts] = [keyIn(namespace, queue), {}]
+      for (const each of ends) {
+        const job = draft.tables.queues.index(key).get(each.id)
+        if (job === undefined) continue
+        if (job.hold?.turn === each.turn && each.outcome === 'completed') endAttempt(draft, job, each, namespace, counts)
+        else if (job.tries.lostTurn === each.turn) endLostAttempt(draft, job, each, namespace, counts)
+      }
+      tidyAfter(draft, key, ends.length, namespace, counts)
+    },
+  ),
+}
+
+function tidyAfter(draft: Draft, key: string, ends: number, namespace: string | undefined, counts: Counts): void {
+  if (ends === 0) return
+  settle(draft, key, 2 * ends, counts)
+  evict(draft, namespace, nothing)
+}
+
+function takeJobs(draft: Draft, key: string, take: number, hold: Hold): void {
+  const { queues } = draft.tables
+  const most = Math.min(take, startable(queues, key, draft.atMs))
+  let taken = 0
+  // The answer carries the data, so its size is bounded too.
+  for (let bytes = 0; taken < most && bytes < dataBytesMax; taken++) {
+    const job = nextFor(queues, key, hold.lease)
+    if (job === undefined) break
+    bytes += job.data.length
+    writeJob(draft, moved(job, 'active', draft.atMs, started(job.tries), hold))
+    // The group moves on, so a late success would commit out of order.
+    const lost = job.group === '' ? undefined : queues.index(key).lostIn(job.group)
+    if (lost !== undefined) writeJob(draft, moved(lost, lost.state, lost.atMs, withoutLostTurn(lost.tries)))
+  }
+  const record = queues.record(key)
+  if (taken > 0 && record?.settings.rateMax !== undefined) writeQueue(draft, key, withStarts(record, draft.atMs, taken))
+}
+
+function endAttempt(draft: Draft, job: JobRecord, end: End, namespace: string | undefined, counts: Counts): void {
+  const { outcome } = end
+  if (isRevoked(job)) endRevoked(draft, job)
+  else if (outcome === 'released') putBack(draft, job, job.tries)
+  else if (outcome === 'unstarted') putBack(draft, job, { ...job.tries, attempt: job.tries.attempt - 1 })
+  else if (outcome === 'final') fail(draft, job, noted(draft, job, namespace, 'failed', end), 'final', counts)
+  else if (outcome !== 'completed') fail(draft, job, noted(draft, job, namespace, outcome, end), 'retry', counts)
+  else {
+    const error = tryToComplete(draft, job, end, namespace, counts)
+    if (error !== undefined) fail(draft, job, noted(draft, job, namespace, 'commit', { error }), 'retry', counts)
+  }
+}
+
+/** The outage may have caused a failure, so its error is kept, but only a final one ends the job. */
+function endLostAttempt(draft: Draft, job: JobRecord, end: End, namespace: string | undefined, counts: Counts): void {
+  const { outcome } = end
+  if (outcome === 'completed') tryToComplete(draft, job, end, namespace, counts)
+  if (!isFailure(end)) return
+  const tries = withoutLostTurn(noted(draft, job, namespace, outcome === 'timeout' ? outcome : 'failed', end))
+  if (outcome === 'final' && job.state !== 'dead') fail(draft, job, tries, 'final', counts)
+  else writeJob(draft, moved(job, job.state, job.atMs, tries))
+}
+
+/** Returns why the commit was refused. */
+function tryToComplete(
+  draft: Draft,
+  job: JobRecord,
+  end: End,
+  namespace: string | undefined,
+  counts: Counts,
+): string | undefined {
+  const { result, error, keys } = end
+  const refusal = keys && tryToChangeKeys(draft, keys, namespace)
+  if (refusal !== undefined) return refusal
+  counts.completed = (counts.completed ?? 0) + 1
+  complete(draft, job, error === undefined ? job.tries : noted(draft, job, namespace, 'result', end), result && asText(result))
+  return undefined
+}
+
+function noted(
+  draft: Draft,
+  job: JobRecord,
+  namespace: string | undefined,
+  reason: JobError['reason'],
+  { error = '', stack }: Pick<End, 'error' | 'stack'>,
+): Tries {
+  const { tables } = draft
+  // An attempt must be able to end in a full store, so errors give way there.
+  if (!hasRoom(tables, namespace, nothing))
+    return { ...job.tries, errors: withError(draft, job, reason, error.slice(0, 60).toWellFormed()).errors.slice(-1) }
+  // Dead jobs never give way, so stacks are added only while half of the room is free, or can be freed.
+  const [used, spent] = [tables.queues.use.bytes.of(namespace), tables.queues.spent.bytes.of(namespace)]
+  return withError(draft, job, reason, error, hasRoom(tables, namespace, { jobs: 0, bytes: used - 2 * spent }) ? stack : '')
+}

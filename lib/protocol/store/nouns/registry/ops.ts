@@ -1,0 +1,27 @@
+/** Applies logins to registries. Passwords stay sealed. Pure. */
+
+import { SkeinError } from '../../../../base/errors.js'
+import { bytes, string } from '../../../../base/wire/decode.js'
+import { loginPlaceOf } from '../../../../model/image.js'
+import { operation } from '../../operation.js'
+import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
+
+export const registryOps = {
+  /** Replaces an earlier login to the registry. The leader sealed the password. */
+  'registry.login': operation(
+    { level: 3, fields: { id: string, username: string, sealed: bytes } },
+    (draft, { id, username, sealed }) => {
+      checkNamespace(draft.tables, loginPlaceOf({ id }).namespace)
+      draft.write({ kind: 'registry', key: id, record: { id, username, sealed, updatedAtMs: draft.atMs } })
+    },
+    (op) => needOfNamespace(loginPlaceOf(op)),
+  ),
+  'registry.logout': operation({ level: 3, fields: { id: string } }, (draft, { id }) => {
+    const { registry, namespace } = loginPlaceOf({ id })
+    if (draft.tables.registry(registry, namespace) === undefined) {
+      const words = `registry ${registry}: ${namespace === undefined ? 'the cluster' : `namespace ${namespace}`} is not logged in there`
+      throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'registry', ref: registry })
+    }
+    draft.write({ kind: 'registry', key: id, record: undefined })
+  }),
+}

@@ -1,0 +1,136 @@
+/** Refuses the writes of a deploy that a later deploy has overtaken. Pure. */
+
+import { SkeinError } from '../../../../base/errors.js'
+import { array, natural, optional, string } from '../../../../base/wire/decode.js'
+import { levelOf } from '../../../../model/level.js'
+import { inNamespace } from '../../../../model/namespace.js'
+import { fencesLevel, type HandoverRoom, type StackFence } from '../../../../model/release.js'
+import type { Draft } from '../../draft.js'
+import { operation } from '../../operation.js'
+import type { View } from '../../view.js'
+import { checkNamespace } from '../namespace/queries.js'
+import { servicesOfStack } from './capture.js'
+import { roomAfter } from './handover-room.js'
+import { type OfStack, prefixOf } from './rows.js'
+
+type Deploy = OfStack & { readonly place: number }
+
+const ofWrite = { stack: string, namespace: optional(string), by: string }
+const ofDeploy = { ...ofWrite, place: natural }
+/** A namespace keeps this many fences of stacks without a history. Each stops a deploy that was building when its stack was removed. */
+const bareFencesKept = 200
+
+export const fenceOps = {
+  /** The command's version is the deploy's place. Nothing is stored, so a deploy that dies holds nobody up. */
+  'deploy.enter': operation({ level: 6, fields: {} }, () => undefined),
+  /** Precedes the operations of each write of a deploy. */
+  'deploy.write': operation(
+    { level: 6, fields: { ...ofDeploy, release: optional(string), handover: optional(array(string)) } },
+    (draft, op) => {
+      refuseOvertaken(draft.tables, op)
+      if (op.release === undefined) return
+      if (draft.tables.releasesOf(op).at(-1)?.id !== op.release) throw displaced(draft.tables, op)
+      writeFence(draft, { ...op, writer: op.place, version: draft.version }, roomAfter(draft, op))
+    },
+  ),
+  /** A deploy has found nothing to change at the version `since`, and has succeeded. */
+  'deploy.unchanged': operation({ level: 6, fields: { ...ofDeploy, since: natural } }, (draft, op) => {
+    checkNamespace(draft.tables, op.namespace)
+    refuseUnknownPlace(draft.tables, op)
+    refuseOutdated(draft.tables, op, op.since)
+    const { place = 0, writer = 0, version = 0, room } = draft.tables.stackFence(op) ?? {}
+    if (place < op.place) writeFence(draft, { ...op, writer, version }, room)
+  }),
+  /** Precedes each write of `docker stack deploy`. */
+  'stack.socket': operation({ level: 6, fields: ofWrite }, (draft, op) => overtakeAll(draft, { ...op, kind: 'socket' })),
+  /** Precedes each write of `stack rm`. The new version makes a later deploy compare its files again. */
+  'stack.removal': operation({ level: 6, fields: ofWrite }, (draft, op) => {
+    const [fence, release] = [draft.tables.stackFence(op), draft.tables.releasesOf(op).at(-1)]
+    if (fence === undefined) return
+    if (fence.kind !== 'removal') throw overtaken('removal', 0, fence)
+    if (release !== undefined) throw overtaken('removal', 0, { ...release, place: 0, writer: 0, release: release.number })
+    writeFence(draft, { ...fence, version: draft.version })
+  }),
+  /** Follows the removal of one service. `docker stack rm` shows only in that the stack's last service goes. */
+  'stack.shrunk': operation({ level: 6, fields: ofWrite }, (draft, op) => {
+    if (servicesOfStack(draft.tables, op).length === 0) overtakeAll(draft, { ...op, kind: 'removal' })
+  }),
+}
+
+/** A removal, and a deploy by Docker's client or one of 0.5.0, have no place. They overtake every deploy that has begun. */
+export function overtakeAll(draft: Draft, write: OfStack & Pick<StackFence, 'by' | 'kind'>): void {
+  const { tables, version } = draft
+  if (levelOf(tables.cluster) < fencesLevel) return
+  // The new deploy may start the service that an overtaken rename has stopped.
+  const room = write.kind === 'removal' ? undefined : tables.stackFence(write)?.room
+  writeFence(draft, { ...write, place: version, writer: version, version }, room)
+}
+
+/** @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT with `overtakenBy` */
+export function refuseOvertaken(view: View, deploy: Deploy): void {
+  refuseUnknownPlace(view, deploy)
+  const fence = view.stackFence(deploy)
+  if (fence !== undefined && fence.place > deploy.place) throw overtaken('deploy', deploy.place, fence)
+}
+
+function overtaken(loser: 'deploy' | 'removal', expected: number, fence: StackFence): SkeinError {
+  const [{ stack, place, writer, version, release, kind = 'skein' }, by] = [fence, fence.by || 'another caller']
+  const what = {
+    removal: 'was removed',
+    socket: "was deployed again, through Docker's socket",
+    skein: `was deployed again, ${writer === place ? `as release ${release}` : 'without changes'}; see skein stack history ${stack}`,
+  }[kind]
+  const words = `this ${loser} was overtaken by ${by}, and writes no more: stack ${stack} ${what}`
+  return new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, { expected, current: { id: stack, version }, overtakenBy: by })
+}
+
+/** @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if another deploy, earlier or later, has written after the version `since` */
+export function refuseOutdated(view: View, deploy: Deploy, since: number): void {
+  const fence = view.stackFence(deploy)
+  if (fence === undefined || fence.version <= since || fence.writer === deploy.place) return
+  if (fence.writer > deploy.place) refuseOvertaken(view, deploy)
+  throw displaced(view, deploy)
+}
+
+/** The refusal for a deploy whose release is no longer the newest. */
+export function displaced(view: View, of: OfStack): SkeinError {
+  const [{ stack }, newest] = [of, view.releasesOf(of).at(-1)]
+  const what =
+    newest === undefined ? 'was removed' : `was deployed again, as release ${newest.number} by ${newest.by || 'another caller'}`
+  const words = `stack ${stack} ${what} meanwhile, so this deploy writes no more; see skein stack history ${stack}`
+  return new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, {
+    expected: 0,
+    current: { id: stack, version: newest?.version ?? 0 },
+  })
+}
+
+export function endHandover(draft: Draft, of: OfStack): void {
+  const fence = draft.tables.stackFence(of)
+  if (fence?.room !== undefined) writeFence(draft, fence)
+}
+
+export function forgetFences(draft: Draft, fences: readonly StackFence[]): void {
+  for (const fence of fences) draft.write({ kind: 'stackFence', key: prefixOf(fence), record: undefined })
+}
+
+/** A place beyond the log's end would overtake deploys that have yet to begin. */
+function refuseUnknownPlace({ version }: View, { stack, place }: Deploy): void {
+  if (place <= version) return
+  const words = `stack ${stack}: this cluster gave no deploy the place ${place}; deploy again`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'place' })
+}
+
+function writeFence(
+  draft: Draft,
+  { stack, namespace, place, by, writer, version, kind }: Omit<StackFence, 'release'>,
+  room?: HandoverRoom,
+): void {
+  const [{ tables }, of] = [draft, { stack, ...inNamespace(namespace) }]
+  const release = tables.releasesOf(of).at(-1)?.number ?? 0
+  const record = { ...of, place, by, writer, version, release, ...(kind && { kind }), ...(room && { room }) }
+  if (tables.stackFence(record) === undefined) {
+    const bare = [...tables.stackFencesIn(namespace)].filter((each) => tables.releasesOf(each).length === 0)
+    forgetFences(draft, bare.sort((a, b) => b.place - a.place).slice(bareFencesKept))
+  }
+  draft.write({ kind: 'stackFence', key: prefixOf(record), record })
+}

@@ -1,0 +1,63 @@
+/** Records the room of a service that a deploy stops for its successor. `scheduler/handover` keeps that room free. Pure. */
+
+import { amountOf, ofKind } from '../../../../model/generic.js'
+import type { Amounts, HandoverRoom } from '../../../../model/release.js'
+import type { ResolvedServiceSpec } from '../../../../model/service.js'
+import type { Draft } from '../../draft.js'
+import type { View } from '../../view.js'
+import { quotaOf } from '../namespace/quotas.js'
+import { sharesOf } from '../task/census.js'
+import type { OfStack } from './rows.js'
+
+/** Counts from the deploy's last write. A longer time wastes the room of a deploy that has died; a shorter one may end before a slow stop. */
+const keptMs = 5 * 60_000
+
+/** The stack's room after a write of a deploy. */
+export function roomAfter(
+  { tables, atMs }: Draft,
+  write: OfStack & { readonly place: number; readonly handover?: readonly string[] },
+): HandoverRoom | undefined {
+  const [{ namespace, handover }, { room, writer } = {}] = [write, tables.stackFence(write)]
+  const untilMs = atMs + keptMs
+  const was = room && (writer === write.place ? { ...room, untilMs } : room.untilMs > atMs ? room : undefined)
+  if (handover === undefined) return was
+  const grown = ({ services = [], nodes = {} }: Partial<HandoverRoom>): HandoverRoom => {
+    const added = [...new Set(handover)].filter((name) => !services.includes(name))
+    const sums = new Map(Object.entries(nodes))
+    for (const service of added.flatMap((name) => tables.serviceByName(name, namespace) ?? []))
+      for (const { node, specVersion, holding } of sharesOf(tables.census(service.id))) {
+        const spec = tables.spec(service.id, specVersion)
+        if (spec !== undefined && holding > 0) sums.set(node, withTasks(tables, sums.get(node) ?? {}, node, spec, holding))
+      }
+    return { services: [...services, ...added], nodes: sorted(sums), untilMs }
+  }
+  const all = grown(was ?? {})
+  return isWithinBounds(tables, namespace, all) ? all : grown({})
+}
+
+/** Adds the reservations of `count` tasks on the node. A negative count subtracts them, down to zero. */
+export function withTasks(view: View, amounts: Amounts, node: string, { task }: ResolvedServiceSpec, count: number): Amounts {
+  const { cpuNanos, memoryBytes, generic = {} } = task.reserve
+  const offered = view.node(node)?.description?.generic
+  const kinds = Object.entries(generic).map(([kind, need]) => [`generic ${kind}`, amountOf(need, ofKind(offered, kind))] as const)
+  const sums = new Map(Object.entries(amounts))
+  for (const [key, each] of [...Object.entries({ cpuNanos, memoryBytes }), ...kinds])
+    sums.set(key, Math.max(0, (sums.get(key) ?? 0) + each * count))
+  return sorted(sums)
+}
+
+/** One failed rename after another must not pile up more room than the quota allows. */
+function isWithinBounds(view: View, namespace: string | undefined, { services, nodes }: HandoverRoom): boolean {
+  const sum = (key: string): number => Object.values(nodes).reduce((total, amounts) => total + (amounts[key] ?? 0), 0)
+  const uses = [
+    ['cpus', sum('cpuNanos') / 1e9],
+    ['memoryBytes', sum('memoryBytes')],
+    ['services', services.length / 2],
+  ] as const
+  return uses.every(([quota, used]) => used <= (quotaOf(view, namespace, quota) ?? used))
+}
+
+/** Shares have no fixed order, and all replicas must store the same bytes. */
+function sorted<Value>(map: ReadonlyMap<string, Value>): Readonly<Record<string, Value>> {
+  return Object.fromEntries([...map].sort(([a], [b]) => (a < b ? -1 : 1)))
+}

@@ -1,0 +1,191 @@
+/** The operations on the releases of stacks. Pure. */
+
+import { SkeinError } from '../../../../base/errors.js'
+import { array, natural, number, object, oneOf, optional, record, string } from '../../../../base/wire/decode.js'
+import { defaultNamespace, inNamespace } from '../../../../model/namespace.js'
+import {
+  fencesLevel,
+  isClaimed,
+  lastSuccess,
+  type Release,
+  releaseOutcomes,
+  releaseStages,
+  releasesKept,
+} from '../../../../model/release.js'
+import type { Draft } from '../../draft.js'
+import { operation } from '../../operation.js'
+import { checkNamespace } from '../namespace/queries.js'
+import { quotaOf, refuseOverQuota, surgeFactor } from '../namespace/quotas.js'
+import { captured, writeReleases } from './capture.js'
+import { displaced, endHandover, forgetFences, overtakeAll, refuseOutdated, refuseOvertaken } from './fence-ops.js'
+import { releaseBytesIn } from './queries.js'
+import type { OfStack } from './rows.js'
+
+const ofStack = { stack: string, namespace: optional(string) }
+const verdict = object({ outcome: oneOf(...releaseOutcomes), reason: string })
+const needOfPlace = ({ place }: { readonly place?: number }) =>
+  place === undefined ? undefined : { what: "a deploy's place in line", level: fencesLevel }
+
+export const releaseOps = {
+  /** Closes the stack's newest release, and opens the next. Services without a history become release 1 first. */
+  'release.begin': operation(
+    {
+      level: 5,
+      fields: {
+        ...ofStack,
+        id: string,
+        by: string,
+        /** The version of the store from which the deploy was worked out. */
+        since: natural,
+        place: optional(natural),
+        scaled: array(string),
+        rollbackTo: optional(natural),
+        /** The leader's verdict on what the new release replaces. */
+        replaced: verdict,
+        overlap: optional(object({ before: record(number), leaving: array(object({ id: string, keeps: record(number) })) })),
+        /** About what the release will add to the history once its services are written. */
+        comingBytes: optional(natural),
+      },
+    },
+    (draft, { since, place, replaced, rollbackTo, namespace, overlap, comingBytes = 0, ...given }) => {
+      const { tables, atMs, version } = draft
+      checkNamespace(tables, namespace)
+      const head = { ...given, ...inNamespace(namespace), startedAtMs: atMs, stageAtMs: atMs, version }
+      const blank = { ...head, number: 1, reason: '', services: [], uses: [], changes: [] }
+      if (place !== undefined) {
+        refuseOvertaken(tables, { ...head, place })
+        refuseOutdated(tables, { ...head, place }, since)
+      }
+      const was = tables.releasesOf(head)
+      const newest = was.at(-1)
+      if (newest !== undefined && newest.version > since) throw changedMeanwhile(newest, since)
+      const found: Release = { ...captured(draft, { ...blank, stage: 'writing', outcome: 'under-way' }), changes: [] }
+      const closed: readonly Release[] = newest
+        ? [...was.slice(0, -1), { ...withoutOverlap(stoppedWriting(draft, newest)), ...replaced }]
+        : found.services.length > 0
+          ? [{ ...found, id: '', by: '', stage: 'written', ...replaced }]
+          : []
+      const next = {
+        ...found,
+        number: (closed.at(-1)?.number ?? 0) + 1,
+        ...(rollbackTo !== undefined && { rollbackTo }),
+        ...(overlap && { overlap }),
+      }
+      const all = [...closed, next]
+      const isKept = (each: Release, at: number): boolean => at >= all.length - releasesKept || isIndispensable(each, all)
+      const { used, more } = writeMakingRoom(draft, head, was, all.filter(isKept), comingBytes)
+      refuseOverQuota(tables, namespace, 'releaseBytes', { subject: `the history of stack ${given.stack}`, used, more })
+      if (place === undefined) overtakeAll(draft, head)
+    },
+    needOfPlace,
+  ),
+  /** The deploy's own report. An overtaken deploy may still say how it ended, but may not write again. No quota refuses it. */
+  'release.report': operation(
+    {
+      level: 5,
+      fields: { ...ofStack, id: string, stage: oneOf(...releaseStages), verdict: optional(verdict), place: optional(natural) },
+    },
+    (draft, { id, stage, verdict, place, ...of }) => {
+      if (stage === 'writing' && place !== undefined) resume(draft, { ...of, place }, id)
+      const was = draft.tables.releasesOf(of)
+      const [own, newest] = [was.find((each) => each.id === id), was.at(-1)]
+      if (stage === 'writing' && (own === undefined || own !== newest)) throw displaced(draft.tables, of)
+      if (own === undefined) return
+      if (own === newest && verdict?.outcome === 'succeeded') endHandover(draft, of)
+      const isMoved = own === newest && (stage === 'writing' || own.stage === 'writing')
+      const moved = isMoved && { stage, stageAtMs: draft.atMs, version: draft.version }
+      const now = { ...(stage === 'writing' ? own : stoppedWriting(draft, own)), ...moved, ...verdict }
+      const { used, more } = writeMakingRoom(draft, of, was, was.with(was.indexOf(own), now), 0)
+      const limit = quotaOf(draft.tables, of.namespace, 'releaseBytes')
+      if (limit === undefined || more <= 0 || used + more <= surgeFactor * limit) return
+      // Far more was written than the deploy announced. The history stays bounded, and this release cannot be restored.
+      const kept = draft.tables.releasesOf(of)
+      writeReleases(
+        draft,
+        kept,
+        kept.map((each) => (each.id === id ? { ...each, services: [], uses: [], changes: [] } : each)),
+      )
+    },
+    needOfPlace,
+  ),
+  'release.forget': operation(
+    { level: 5, fields: { ...ofStack, by: optional(string) } },
+    (draft, { by = '', ...of }) => {
+      writeReleases(draft, draft.tables.releasesOf(of), [])
+      if (of.namespace === undefined || draft.tables.namespace(of.namespace)) overtakeAll(draft, { ...of, by, kind: 'removal' })
+    },
+    ({ by }) => (by === undefined ? undefined : { what: 'release.forget', level: fencesLevel }),
+  ),
+  /** Follows the write of a service that a rollback restores: its pre-deploy command has run for that spec before. */
+  'release.restored': operation({ level: 5, fields: { id: string } }, (draft, { id }) => {
+    const was = draft.tables.service(id)
+    if (was !== undefined) draft.write({ kind: 'service', key: id, record: { ...was, preDeployedVersion: was.specVersion } })
+  }),
+}
+
+/** Histories do not keep a namespace from being removed. They go with it. */
+export function forgetReleasesIn(draft: Draft, namespace: string): void {
+  writeReleases(draft, [...draft.tables.releasesIn(namespace)], [])
+  forgetFences(draft, [...draft.tables.stackFencesIn(namespace)])
+}
+
+/** A deploy that opened a release and wrote nothing has overtaken nobody. The release that it closed becomes the newest again. */
+function resume(draft: Draft, deploy: OfStack & { readonly place: number }, id: string): void {
+  refuseOvertaken(draft.tables, deploy)
+  const was = draft.tables.releasesOf(deploy)
+  const [own, newest] = [was.find((each) => each.id === id), was.at(-1)]
+  if (own === undefined || newest === undefined || own === newest || isClaimed(newest, draft.atMs)) return
+  refuseOutdated(draft.tables, deploy, own.version)
+  const outcome = newest.outcome === 'under-way' ? 'superseded' : newest.outcome
+  writeReleases(draft, was, [
+    ...was.slice(0, -1).filter((each) => each !== own),
+    { ...withoutOverlap(stoppedWriting(draft, newest)), outcome },
+    { ...own, number: newest.number + 1, outcome: 'under-way', reason: '' },
+  ])
+}
+
+/** The newest release, what it restores, and what a rollback would restore. */
+function isIndispensable(release: Release, all: readonly Release[]): boolean {
+  const newest = all.at(-1)
+  return release === newest || release.number === newest?.rollbackTo || release === lastSuccess(all.slice(0, -1))
+}
+
+/** At its quota a namespace loses its oldest releases. Returns the use before, and the growth with `comingBytes`. */
+function writeMakingRoom(
+  draft: Draft,
+  of: Pick<Release, 'namespace' | 'stack'>,
+  was: readonly Release[],
+  now: readonly Release[],
+  comingBytes: number,
+): { readonly used: number; readonly more: number } {
+  const { tables } = draft
+  const { namespace = defaultNamespace } = of
+  const limit = quotaOf(tables, namespace, 'releaseBytes')
+  const used = limit === undefined ? 0 : releaseBytesIn(tables, namespace)
+  writeReleases(draft, was, now)
+  if (limit === undefined) return { used, more: 0 }
+  for (const oldest of [...tables.releasesIn(namespace)].sort((a, b) => a.version - b.version)) {
+    const all = tables.releasesOf(oldest)
+    if (isIndispensable(oldest, all)) continue
+    if (releaseBytesIn(tables, namespace) + comingBytes <= limit) break
+    writeReleases(
+      draft,
+      all,
+      all.filter((each) => each !== oldest),
+    )
+  }
+  return { used, more: releaseBytesIn(tables, namespace) + comingBytes - used }
+}
+
+function withoutOverlap({ overlap: _, ...release }: Release): Release {
+  return release
+}
+
+function stoppedWriting(draft: Draft, release: Release): Release {
+  return release.stage === 'writing' ? { ...captured(draft, release), stage: 'partial' } : release
+}
+
+export function changedMeanwhile({ stack, number, by, version }: Release, expected: number): SkeinError {
+  const words = `stack ${stack} is being changed by ${by || 'another deploy'} (release ${number}); try again; nothing was changed`
+  return new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, { expected, current: { id: stack, version } })
+}

@@ -1,0 +1,49 @@
+/**
+ * The count of a service with `autoscale`. It is stored beside the user's spec, which keeps its version. So a change of the count
+ * starts no rollout, and conflicts with no update. Pure.
+ */
+import { isDeepStrictEqual } from 'node:util'
+import { type Autoscaled, leastAwake } from '../../../../model/autoscale.js'
+import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../../model/service.js'
+import type { View } from '../../view.js'
+
+export function withReplicas(resolved: ResolvedServiceSpec, replicas: number | undefined): ResolvedServiceSpec {
+  return replicas === undefined ? resolved : { ...resolved, mode: { replicas } }
+}
+
+/**
+ * The count after a write of the spec: the present count, within the new bounds. Undefined without `autoscale`.
+ * @param isNewVersion A new version wakes a sleeping service, because only a running task can prove it.
+ */
+export function countAfterWrite(
+  view: View,
+  was: Service | undefined,
+  spec: ServiceSpec,
+  { isNewVersion, atMs }: { readonly isNewVersion: boolean; readonly atMs: number },
+): Autoscaled | undefined {
+  if (spec.autoscale === undefined) return undefined
+  const { min, max } = spec.autoscale
+  const present = was && view.spec(was.id, was.specVersion)?.mode.replicas
+  const least = present === 0 && min === 0 && !isNewVersion ? 0 : leastAwake(spec)
+  const replicas = Math.min(max, Math.max(least, present ?? 0))
+  if (was?.autoscaled?.replicas === replicas) {
+    const { obstacle: _outdated, ...count } = was.autoscaled
+    return isDeepStrictEqual(was.spec.autoscale, spec.autoscale) ? was.autoscaled : count
+  }
+  if (present === undefined || present === replicas) return { replicas, atMs, reason: 'autoscale was switched on' }
+  return {
+    replicas,
+    atMs,
+    reason: min === 0 && present === 0 ? 'woken to prove a new version' : `autoscale allows ${least} to ${max}`,
+  }
+}
+
+export function withCount({ autoscaled: _outdated, ...record }: Service, autoscaled: Autoscaled | undefined): Service {
+  return { ...record, ...(autoscaled && { autoscaled }) }
+}
+
+/** A spec that ends `autoscale` and names no count keeps the present count. The default of one replica could be an outage. */
+export function keepingCount({ autoscaled }: Service, spec: ServiceSpec): ServiceSpec {
+  if (autoscaled === undefined || spec.autoscale !== undefined || spec.mode !== undefined) return spec
+  return { ...spec, mode: { replicas: Math.max(autoscaled.replicas, leastAwake(spec)) } }
+}

@@ -1,0 +1,79 @@
+/** From level 2 on, the leader resolves service specs before it writes them to the log. Pure. */
+
+import { isDeepStrictEqual } from 'node:util'
+import { refuseCycle } from '../../../../model/check-order.js'
+import { levelOf } from '../../../../model/level.js'
+import type { ResolvedServiceSpec, Service } from '../../../../model/service.js'
+import { haveSameVersion } from '../../../../model/spec-change.js'
+import { addsBound } from '../../../../model/task-defaults.js'
+import type { Op } from '../../command.js'
+import type { View } from '../../view.js'
+import { keepingCount } from './autoscale.js'
+import { packSpec } from './forms.js'
+import { changedSince, renamed, resolveIn } from './ops.js'
+
+type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
+
+/**
+ * Releases may validate a spec differently or use different defaults. The leader therefore decides once for all replicas.
+ * @throws {SkeinError} why an operation is refused
+ */
+export function decide(view: View, ops: readonly Op[]): readonly Op[] {
+  if (levelOf(view.cluster) < 2 || !ops.some(({ op }) => op === 'service.create' || op === 'service.update')) return ops
+  return ops.flatMap((op) => {
+    if (op.op !== 'service.create' && op.op !== 'service.update') return op
+    const namespace = op.op === 'service.create' ? op.namespace : view.service(op.id)?.namespace
+    refuseCycle(op.spec, (name) => view.serviceByName(name, namespace)?.spec)
+    return op.op === 'service.create' ? decideCreate(view, op) : decideUpdate(view, op)
+  })
+}
+
+function decideCreate(view: View, { id, spec: given, namespace }: OpOf<'service.create'>): Op {
+  const { spec, resolved } = resolveIn(view, namespace, given)
+  return { op: 'service.write', id, spec, resolved: packSpec(resolved), isNewSpec: true }
+}
+
+function decideUpdate(view: View, op: OpOf<'service.update'>): readonly Op[] {
+  const { id, spec: given, ifVersion, rollback } = op
+  const was = view.service(id)
+  if (was === undefined) return [op] // apply reports the missing service
+  if (ifVersion !== undefined && ifVersion !== was.version) throw changedSince(was, ifVersion)
+  const { spec, resolved } = resolveIn(view, was.namespace, keepingCount(was, given))
+  if (spec.name !== was.spec.name) throw renamed(was, spec.name)
+  if (rollback !== undefined)
+    return [{ op: 'service.write', id, spec, resolved: packSpec(resolved), was: was.version, isNewSpec: true, rollback }]
+  if (isDeepStrictEqual(spec, was.spec)) return []
+  // Compare the variables first. They can be very many, and a difference makes the other comparisons unnecessary.
+  const isNewSpec = !isDeepStrictEqual(spec.task.env ?? {}, was.spec.task.env ?? {}) || !makesSameTasksToday(view, was, resolved)
+  const next = isNewSpec || was.namespace === undefined ? { resolved, isNewSpec } : withDefaultsOf(view, was, resolved)
+  return [{ op: 'service.write', id, spec, resolved: packSpec(next.resolved), was: was.version, isNewSpec: next.isNewSpec }]
+}
+
+/**
+ * A version keeps the reservations and limits that its tasks run with, although the namespace's defaults have changed.
+ * Only tasks that lack a bound altogether are replaced, because more of them would escape the quota.
+ */
+function withDefaultsOf(view: View, { id, specVersion }: Service, resolved: ResolvedServiceSpec) {
+  const { reserve, limit } = (view.spec(id, specVersion) ?? resolved).task
+  if (addsBound({ reserve, limit }, resolved.task)) return { resolved, isNewSpec: true }
+  return { resolved: { ...resolved, task: { ...resolved.task, reserve, limit } }, isNewSpec: false }
+}
+
+/** Ignores the variables, which the caller has already compared. */
+function makesSameTasksToday(view: View, was: Service, resolved: ResolvedServiceSpec): boolean {
+  const old = resolvedToday(view, was)
+  return old !== undefined && haveSameVersion(withoutEnv(old), withoutEnv(resolved))
+}
+
+function withoutEnv(resolved: ResolvedServiceSpec): ResolvedServiceSpec {
+  return { ...resolved, task: { ...resolved.task, env: {} } }
+}
+
+/** Resolves the stored spec, without variables, by this release's rules. A changed default then does not count as an update. */
+function resolvedToday(view: View, { id, spec, specVersion, namespace }: Service): ResolvedServiceSpec | undefined {
+  try {
+    return resolveIn(view, namespace, { ...spec, task: { ...spec.task, env: {} } }).resolved
+  } catch {
+    return view.spec(id, specVersion) // the spec was valid when stored, but this release refuses it
+  }
+}

@@ -1,0 +1,76 @@
+/** The stored forms of services and of their resolved specs. */
+
+import { badMessage, number, oneOf } from '../../../../base/wire/decode.js'
+import { defaultNetwork, type NetworkRef } from '../../../../model/network.js'
+import type { PayloadRef } from '../../../../model/payload.js'
+import type { Ensured, ResolvedServiceSpec, Service, ServiceSpec } from '../../../../model/service.js'
+import { count, fields, free, labels, listOr, maybe, openFields, plain, text, texts } from '../../forms.js'
+
+// The spec was validated before it was stored. It keeps the user's keys in the user's order.
+export const userSpec = plain<ServiceSpec>((value, path) => {
+  if (typeof value === 'object' && value !== null && 'name' in value && 'task' in value) return value as ServiceSpec
+  throw badMessage(path, 'a service spec', value)
+})
+
+export const serviceForm = openFields<Service>(
+  {
+    id: text,
+    spec: userSpec,
+    previous: maybe(userSpec),
+    specVersion: count,
+    createdAtMs: count,
+    updatedAtMs: count,
+    version: count,
+    restartedVersion: maybe(count),
+    ensured: maybe(fields<Ensured>({ digests: texts, replicas: count })),
+    scheduledAtMs: maybe(plain(number)),
+    preDeployedVersion: maybe(count),
+  },
+  7,
+)
+
+const payloadRefForm = openFields<PayloadRef>({ id: text, target: text })
+
+const networkRefForm = openFields<NetworkRef>({ id: text, name: text })
+
+export const specForm = openFields<ResolvedServiceSpec>({
+  name: text,
+  labels,
+  task: openFields<ResolvedServiceSpec['task']>({
+    driver: text,
+    command: texts,
+    env: labels,
+    workingDir: maybe(text),
+    stopSignal: text,
+    stopGraceMs: count,
+    reserve: openFields<ResolvedServiceSpec['task']['reserve']>({ cpuNanos: count, memoryBytes: count }),
+    limit: openFields<ResolvedServiceSpec['task']['limit']>({ cpuNanos: maybe(count), memoryBytes: maybe(count) }),
+    options: free,
+    secrets: listOr(payloadRefForm, []),
+    configs: listOr(payloadRefForm, []),
+    networks: listOr(networkRefForm, [{ id: defaultNetwork.id, name: defaultNetwork.name }]),
+    selfFenceAfterMs: maybe(count),
+  }),
+  mode: openFields<ResolvedServiceSpec['mode']>({ replicas: count }),
+  placement: openFields<ResolvedServiceSpec['placement']>({ constraints: texts, spread: texts, maxPerNode: count }),
+  restart: openFields<ResolvedServiceSpec['restart']>({
+    when: plain(oneOf('any', 'on-failure', 'none')),
+    delayMs: count,
+    attemptsMax: count,
+    windowMs: count,
+  }),
+})
+
+/**
+ * Packs a resolved spec for a command that also carries the user's spec. Fields that later releases add get their defaults when
+ * an older command is applied. Variables, labels and options are omitted, because two copies might not fit in one command.
+ */
+export function packSpec(resolved: ResolvedServiceSpec): unknown {
+  return specForm.pack({ ...resolved, labels: {}, task: { ...resolved.task, env: {}, options: undefined } })
+}
+
+/** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
+export function unpackSpec(packed: unknown, { labels = {}, task }: ServiceSpec): ResolvedServiceSpec {
+  const resolved = specForm.unpack(packed, 'resolved')
+  return { ...resolved, labels, task: { ...resolved.task, env: task.env ?? {}, options: task.options } }
+}

@@ -1,0 +1,78 @@
+/** Applies the leader's records of jobs. They leave a service's `version` alone, because the user's spec does not change. Pure. */
+
+import { integer, natural, number, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
+import { type RunRecord, runStates, runsKept } from '../../../../model/job-run.js'
+import type { Service } from '../../../../model/service.js'
+import { type OpsOf, operation } from '../../operation.js'
+import { forgetSpecIfUnused } from './forget-spec.js'
+import { specKey } from './keys.js'
+
+/** An operation on a run is skipped unless the job is at `specVersion`, so none takes effect twice. */
+export const jobOps = {
+  /** Records that the pre-deploy task of this version succeeded. */
+  'service.preDeployed': operation({ level: 3, fields: { id: string, specVersion: natural } }, (draft, { id, specVersion }) => {
+    const was = draft.tables.service(id)
+    if (was !== undefined) draft.write({ kind: 'service', key: id, record: { ...was, preDeployedVersion: specVersion } })
+  }),
+  /** Begins a scheduled run as the next spec version. `forMs` needs level 5. */
+  'job.start': operation(
+    { level: 3, fields: { id: string, specVersion: natural, wallMs: number, forMs: optional(number) } },
+    (draft, { id, specVersion: planned, wallMs, forMs }) => {
+      const was = draft.tables.service(id)
+      if (was?.specVersion !== planned) return
+      const specVersion = planned + 1
+      const history = forMs !== undefined && { runs: withNewRun(was, { specVersion, scheduledForMs: forMs }, draft.atMs) }
+      const record = { ...was, specVersion, restartedVersion: specVersion, scheduledAtMs: wallMs, ...history }
+      draft.write({ kind: 'service', key: id, record })
+      draft.write({ kind: 'spec', key: specKey(id, specVersion), record: draft.tables.spec(id, planned) })
+      forgetSpecIfUnused(draft, id, planned)
+    },
+  ),
+  /** Adds a run that is `running`, or ends the latest run. */
+  'job.record': operation(
+    {
+      level: 5,
+      fields: {
+        id: string,
+        specVersion: natural,
+        run: object({ specVersion: natural, state: oneOf(...runStates), why: optional(string), exitCode: optional(integer) }),
+      },
+    },
+    (draft, { id, specVersion, run }) => {
+      const was = draft.tables.service(id)
+      if (was?.specVersion !== specVersion) return
+      const { runs = [] } = was
+      const last = runs.at(-1)
+      const isOpen = last?.state === 'running' && last.specVersion === run.specVersion
+      const write = (fields: Partial<Service>): void => draft.write({ kind: 'service', key: id, record: { ...was, ...fields } })
+      if (run.state === 'running') {
+        if (!isOpen) write({ runs: withNewRun(was, run, draft.atMs) })
+      } else if (isOpen) {
+        const ended = { ...last, ...run, endedAtMs: draft.atMs }
+        write({ runs: [...runs.slice(0, -1), ended], ...(run.state === 'succeeded' && { succeededAtMs: draft.atMs }) })
+      }
+    },
+  ),
+  'job.skip': operation(
+    { level: 5, fields: { id: string, specVersion: natural, times: object({ fromMs: number, toMs: number, why: string }) } },
+    (draft, { id, specVersion, times }) => {
+      const was = draft.tables.service(id)
+      if (was?.specVersion !== specVersion) return
+      draft.write({ kind: 'service', key: id, record: { ...was, scheduledAtMs: times.toMs, skipped: times } })
+    },
+  ),
+}
+
+function withNewRun(
+  { runs = [] }: Service,
+  run: Pick<RunRecord, 'specVersion' | 'scheduledForMs'>,
+  atMs: number,
+): readonly RunRecord[] {
+  const earlier = runs.map(
+    (each): RunRecord =>
+      each.state === 'running' ? { ...each, state: 'stopped', why: 'a new run took its place', endedAtMs: atMs } : each,
+  )
+  return [...earlier, { ...run, state: 'running' as const, startedAtMs: atMs }].slice(-runsKept)
+}
+
+export type JobOp = OpsOf<typeof jobOps>

@@ -1,0 +1,54 @@
+/** Records which settings of a service were changed apart from a version. It runs during apply, from level 6. Pure. */
+import { isDeepStrictEqual } from 'node:util'
+import type { LastingChange, RollbackCause } from '../../../../model/rollout.js'
+import type { ResolvedServiceSpec, Service } from '../../../../model/service.js'
+import { changedSettings, haveSameTemplate, itemsOf, type SettingPath } from '../../../../model/spec-settings.js'
+import type { View } from '../../view.js'
+
+/** @param next The new record, with its kept versions. */
+export function withLastingChanges(
+  view: Pick<View, 'spec'>,
+  was: Service,
+  { lasting = [], ...next }: Service,
+  cause: RollbackCause | undefined,
+  resolved: ResolvedServiceSpec | undefined,
+): Service {
+  const { id, spec, specVersion, kept } = next
+  if (kept === undefined) return next
+  const madeVersion = specVersion !== was.specVersion
+  const isApart =
+    !madeVersion ||
+    (!cause && haveSameTemplate(was.spec, spec) && onlyAddsOrRemovesPorts(view.spec(id, was.specVersion), resolved))
+  const changes = new Map(lasting.map((change) => [keyOf(change.path), change]))
+  for (const path of changedSettings(was.spec, spec)) {
+    const key = keyOf(path)
+    if (isApart) changes.set(key, { path, specVersion, ...(madeVersion && { madeVersion }) })
+    // A port that this rollback takes back must not return with the next rollback.
+    else if (cause && changes.get(key)?.madeVersion) changes.delete(key)
+  }
+  const needed = stillNeeded(view, next, [...changes.values()])
+  return needed.length === 0 ? next : { ...next, lasting: needed }
+}
+
+function keyOf(path: SettingPath): string {
+  return JSON.stringify(path)
+}
+
+/** A port that takes the place of another changes where the tasks must listen, and so belongs to the version. */
+function onlyAddsOrRemovesPorts(was: ResolvedServiceSpec | undefined, now: ResolvedServiceSpec | undefined): boolean {
+  if (was === undefined || now === undefined || isDeepStrictEqual(was.task.ports, now.task.ports)) return false
+  const targetsOf = ({ task: { ports = [] } }: ResolvedServiceSpec) => new Set(ports.map(({ target, name }) => target ?? name))
+  const [before, after] = [targetsOf(was), targetsOf(now)]
+  return new Set([...before, ...after]).size === Math.max(before.size, after.size)
+}
+
+/** Bounds the record: a change is forgotten once no kept version precedes it, or no stored spec has its item. */
+function stillNeeded(view: Pick<View, 'spec'>, { id, spec, kept = [] }: Service, changes: readonly LastingChange[]) {
+  const specs = [spec, ...kept.flatMap(({ specVersion }) => view.spec(id, specVersion)?.source ?? [])]
+  const fields = new Set(changes.flatMap(({ path: [field = '', key] }) => (key === undefined ? [] : field)))
+  const items = new Map([...fields].map((field) => [field, specs.map((each) => itemsOf(each, field))]))
+  return changes.filter(
+    ({ path: [field = '', key], specVersion }) =>
+      specVersion > (kept[0]?.specVersion ?? 0) && (key === undefined || items.get(field)?.some((each) => each.has(key))),
+  )
+}

@@ -1,0 +1,313 @@
+/** The operations on services. Pure. */
+
+import { isDeepStrictEqual } from 'node:util'
+import { SkeinError } from '../../../../base/errors.js'
+import {
+  anything,
+  array,
+  boolean,
+  natural,
+  object,
+  oneOf,
+  optional,
+  type Reader,
+  record,
+  string,
+} from '../../../../base/wire/decode.js'
+import type { Autoscaled } from '../../../../model/autoscale.js'
+import { blobsOfTask } from '../../../../model/blob.js'
+import { remembered } from '../../../../model/ensure.js'
+import { secretsOfRoutes } from '../../../../model/http-route.js'
+import { inNamespace } from '../../../../model/namespace.js'
+import type { PayloadKind } from '../../../../model/payload.js'
+import { type IdFinder, resolveServiceSpec } from '../../../../model/resolve-service.js'
+import type { RollbackCause } from '../../../../model/rollout.js'
+import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../../model/service.js'
+import { haveSameVersion } from '../../../../model/spec-change.js'
+import { newestFieldOf } from '../../../../model/spec-level.js'
+import { rank } from '../../../../model/task.js'
+import type { Draft } from '../../draft.js'
+import { type Need, operation } from '../../operation.js'
+import type { View } from '../../view.js'
+import { useBlobs } from '../blob/ops.js'
+import { admitService, behindWall } from '../namespace/admit.js'
+import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
+import { countAfterWrite, withCount, withReplicas } from './autoscale.js'
+import { forgetSpecIfUnused } from './forget-spec.js'
+import { unpackSpec } from './forms.js'
+import { slotKey, specKey } from './keys.js'
+import { claimPorts } from './published-ports.js'
+import { withRollout } from './rollout-ops.js'
+
+// Apply validates the spec, with better error messages than the decoder could give.
+const spec = anything as Reader<ServiceSpec>
+
+/** The leader has validated this spec. Check only that the fields which apply reads are present. */
+const decidedSpec: Reader<ServiceSpec> = (value, path) => {
+  const { name, task } = record(anything)(value, path)
+  string(name, `${path}.name`)
+  record(anything)(task, `${path}.task`)
+  return value as ServiceSpec
+}
+
+const rollback = optional(object({ to: natural, failure: optional(string), failedTask: optional(string) }))
+
+export const serviceOps = {
+  'service.create': operation(
+    { level: 1, fields: { id: string, spec, namespace: optional(string) } },
+    (draft, { id, spec: given, namespace }) => {
+      const { spec, resolved } = resolveIn(draft.tables, namespace, given)
+      addService(draft, id, spec, resolved)
+    },
+    (op) => needOfNamespace(op) ?? needOfSpec(op.spec),
+  ),
+  /** Only a changed task, placement or restart policy is a new spec version; scaling and labels are not. */
+  'service.update': operation(
+    { level: 1, fields: { id: string, spec, ifVersion: optional(natural), rollback } },
+    (draft, { id, spec: given, ifVersion, rollback }) => {
+      const was = serviceOf(draft, id)
+      if (ifVersion !== undefined && ifVersion !== was.version) throw changedSince(was, ifVersion)
+      const { spec, resolved } = resolveIn(draft.tables, was.namespace, given)
+      if (spec.name !== was.spec.name) throw renamed(was, spec.name)
+      if (rollback === undefined && isDeepStrictEqual(spec, was.spec)) return
+      const old = draft.tables.spec(id, was.specVersion)
+      const isSame = rollback === undefined && old !== undefined && haveSameVersion(old, resolved)
+      replaceSpec(draft, was, spec, resolved, isSame ? was.specVersion : was.specVersion + 1, rollback)
+    },
+    ({ spec }) => needOfSpec(spec),
+  ),
+  /**
+   * Starts a new spec version with an unchanged spec. This resets restart attempts, which are counted per spec version.
+   * - `failed`: slots that are exhausted or in a restart delay start again at once. Running tasks stay. Deploy, update and scale
+   *   request this by adding `newTry(view, id)` (lib/control/orchestrator) after `service.update` in the same command.
+   * - `all`: a rolling update replaces every task, including completed tasks. `services.restart` requests this.
+   */
+  'service.restart': operation({ level: 2, fields: { id: string, tasks: oneOf('failed', 'all') } }, (draft, { id, tasks }) => {
+    const was = serviceOf(draft, id)
+    const specVersion = was.specVersion + 1
+    const restartedVersion = tasks === 'all' ? specVersion : was.restartedVersion
+    const record: Service = {
+      ...was,
+      ...inheritedImageVolumes(was, specVersion),
+      specVersion,
+      restartedVersion,
+      updatedAtMs: draft.atMs,
+      version: draft.version,
+    }
+    const resolved = draft.tables.spec(id, was.specVersion)
+    const count = countAfterWrite(draft.tables, was, was.spec, { isNewVersion: tasks === 'all', atMs: draft.atMs })
+    draft.write({
+      kind: 'service',
+      key: id,
+      record: withCount(tasks === 'all' ? withRollout(draft, was, record) : record, count),
+    })
+    draft.write({ kind: 'spec', key: specKey(id, specVersion), record: resolved && withReplicas(resolved, count?.replicas) })
+    forgetSpecsOf(draft, was)
+  }),
+  /**
+   * Replaces `service.create` (no `was`) and `service.update` in the log from level 2 on. The leader has validated the spec.
+   * Apply checks only what depends on the tables, so managers of different releases agree even if their validation differs.
+   */
+  'service.write': operation(
+    {
+      level: 2,
+      fields: {
+        id: string,
+        spec: decidedSpec,
+        /** `packSpec` of the spec with every default filled in. */
+        resolved: anything,
+        /** Version of the record that this replaces. */
+        was: optional(natural),
+        /** Starts a new spec version, because the task template, placement or restart policy changed. */
+        isNewSpec: boolean,
+        rollback,
+      },
+    },
+    (draft, op) => {
+      const { id, spec, resolved: packed, was: version, isNewSpec, rollback } = op
+      const count = countAfterWrite(draft.tables, draft.tables.service(id), spec, { isNewVersion: isNewSpec, atMs: draft.atMs })
+      const wanted = withReplicas(unpackSpec(packed, spec), count?.replicas)
+      admitService(draft.tables, { id, spec, resolved: wanted, isRescue: rollback?.failure !== undefined, atMs: draft.atMs })
+      const resolved = claimPorts(draft.tables, id, wanted)
+      refuseMissing(draft, resolved)
+      useBlobs(draft, blobsOfTask(resolved.task), resolved.task.namespace)
+      if (version === undefined) {
+        addService(draft, id, spec, resolved, count)
+        return
+      }
+      const was = serviceOf(draft, id)
+      if (version !== was.version) throw changedSince(was, version)
+      replaceSpec(draft, was, spec, resolved, isNewSpec ? was.specVersion + 1 : was.specVersion, rollback, count)
+    },
+    ({ spec }) => needOfSpec(spec),
+  ),
+  /**
+   * One of the service's routes has a new ACME certificate.
+   * Secrets cannot be watched. This change of the service makes the leader send its routes again, with the new certificate.
+   */
+  'service.certified': operation({ level: 3, fields: { id: string } }, (draft, { id }) => {
+    const was = draft.tables.service(id)
+    if (was !== undefined) draft.write({ kind: 'service', key: id, record: { ...was, certifiedVersion: draft.version } })
+  }),
+  /** Deletes the record at once and sets the desired state of the service's tasks to `remove`. */
+  'service.remove': operation({ level: 1, fields: { id: string } }, (draft, { id }) => {
+    retireService(draft, { id })
+    for (const task of [...draft.tables.tasksOfService(id)]) {
+      if (rank(task.desired) >= rank('remove')) continue
+      draft.write({ kind: 'task', key: task.handle, record: { ...task, desired: 'remove', version: draft.version } })
+    }
+  }),
+  /** Deletes the record of a service with very many tasks. The leader then removes the tasks in several commands. */
+  'service.retire': operation({ level: 3, fields: { id: string } }, retireService),
+  /** Adds to what `services.ensure` remembers of a service. The service keeps its version, because its spec does not change. */
+  'service.ensured': operation(
+    {
+      level: 3,
+      fields: { name: string, ensured: object({ digests: array(string), replicas: natural }), namespace: optional(string) },
+    },
+    (draft, { name, ensured, namespace }) => {
+      const was = serviceOf(draft, draft.tables.serviceByName(name, namespace)?.id ?? name)
+      draft.write({ kind: 'service', key: was.id, record: { ...was, ensured: remembered(was.ensured, ensured) } })
+    },
+  ),
+}
+
+function addService(draft: Draft, id: string, spec: ServiceSpec, resolved: ResolvedServiceSpec, count?: Autoscaled): void {
+  const { namespace } = resolved.task
+  checkNamespace(draft.tables, namespace)
+  // A removed service's id is taken for as long as its tasks remain.
+  if (draft.tables.service(id) !== undefined || draft.tables.taskCountOfService(id) > 0) {
+    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', `service id ${id} exists already`, { kind: 'service', name: id })
+  }
+  if (draft.tables.serviceByName(spec.name, namespace) !== undefined) {
+    const words = `service ${spec.name} exists already; update it, or choose another name`
+    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'service', name: spec.name })
+  }
+  const record: Service = {
+    id,
+    spec,
+    previous: undefined,
+    specVersion: 1,
+    createdAtMs: draft.atMs,
+    updatedAtMs: draft.atMs,
+    version: draft.version,
+    restartedVersion: undefined,
+    ensured: undefined,
+    scheduledAtMs: undefined,
+    preDeployedVersion: undefined,
+    ...inNamespace(namespace),
+  }
+  draft.write({ kind: 'service', key: id, record: withCount(record, count) })
+  draft.write({ kind: 'spec', key: specKey(id, 1), record: resolved })
+}
+
+/** A secret, config or network may have been removed since the leader resolved the spec. */
+function refuseMissing(
+  { tables }: Draft,
+  { routes, task: { secrets, configs, networks, namespace } }: ResolvedServiceSpec,
+): void {
+  const missing = (kind: PayloadKind | 'network', ref: string): SkeinError =>
+    new SkeinError('ERR_SKEIN_NOT_FOUND', `${kind} ${ref}: there is none any more; create it before the service that uses it`, {
+      kind,
+      ref,
+    })
+  for (const { id, target } of secrets) if (tables.secret(id) === undefined) throw missing('secret', target)
+  for (const name of secretsOfRoutes(routes))
+    if (tables.secretByName(name, namespace) === undefined) throw missing('secret', name)
+  for (const { id, target } of configs) if (tables.config(id) === undefined) throw missing('config', target)
+  for (const { id, name } of networks) if (tables.network(id) === undefined) throw missing('network', name)
+}
+
+function replaceSpec(
+  draft: Draft,
+  was: Service,
+  spec: ServiceSpec,
+  resolved: ResolvedServiceSpec,
+  specVersion: number,
+  rollback: RollbackCause | undefined,
+  count?: Autoscaled,
+): void {
+  const { id } = was
+  const same = spec.task.image === was.spec.task.image && inheritedImageVolumes(was, specVersion)
+  const record: Service = {
+    ...was,
+    ...same,
+    spec,
+    previous: was.spec,
+    specVersion,
+    updatedAtMs: draft.atMs,
+    version: draft.version,
+  }
+  draft.write({ kind: 'service', key: id, record: withCount(withRollout(draft, was, record, rollback, resolved), count) })
+  draft.write({ kind: 'spec', key: specKey(id, specVersion), record: resolved })
+  forgetSpecsOf(draft, was)
+}
+
+/** A version that keeps the tasks of the last gets no report of its own about the image's VOLUME. */
+function inheritedImageVolumes(was: Service, specVersion: number): Pick<Service, 'imageVolumesVersion'> {
+  return was.imageVolumesVersion === was.specVersion ? { imageVolumesVersion: specVersion } : {}
+}
+
+function retireService(draft: Draft, { id }: { readonly id: string }): void {
+  const was = serviceOf(draft, id)
+  draft.write({ kind: 'service', key: id, record: undefined })
+  forgetSpecsOf(draft, was)
+  forgetSlotsIfUnused(draft, id)
+}
+
+/** Deletes the specs that only this outdated record referred to. */
+function forgetSpecsOf(draft: Draft, was: Service): void {
+  for (const { specVersion } of [was, ...(was.kept ?? [])]) forgetSpecIfUnused(draft, was.id, specVersion)
+}
+
+/** The generations of slots are kept until service and tasks are gone. */
+export function forgetSlotsIfUnused(draft: Draft, service: string): void {
+  const { tables } = draft
+  if (tables.service(service) !== undefined || tables.taskCountOfService(service) > 0) return
+  const slots = tables.forgetSlots(service)
+  draft.onUndo(() => {
+    for (const { slot, lastGeneration } of slots)
+      tables.write({ kind: 'slot', key: slotKey(service, slot), record: lastGeneration })
+  })
+}
+
+function serviceOf(draft: Draft, id: string): Service {
+  const service = draft.tables.service(id)
+  if (service !== undefined) return service
+  throw new SkeinError('ERR_SKEIN_NOT_FOUND', `service ${id}: there is none; see the list of services`, {
+    kind: 'service',
+    ref: id,
+  })
+}
+
+/**
+ * Resolves a spec among the secrets, configs and networks of a namespace, and by its settings.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_NOT_ALLOWED; ERR_SKEIN_NOT_FOUND if the spec names a missing secret, config or network
+ */
+export function resolveIn(view: View, namespace: string | undefined, spec: unknown): ReturnType<typeof resolveServiceSpec> {
+  const idOf: IdFinder = (kind, name) => {
+    const found = kind === 'network' ? view.networkByName(name, namespace) : view.payloadByName(kind, name, namespace)
+    if (found !== undefined) return found.id
+    checkNamespace(view, namespace)
+    const words = `${kind} ${name}: there is none; create it before the service that uses it`
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind, ref: name })
+  }
+  const found = resolveServiceSpec(spec, idOf, namespace)
+  const tenant = namespace === undefined ? undefined : view.namespace(namespace)
+  return tenant === undefined ? found : { spec: found.spec, resolved: behindWall(tenant, found.spec, found.resolved) }
+}
+
+export function changedSince({ id, spec, version }: Service, expected: number): SkeinError<'ERR_SKEIN_VERSION_CONFLICT'> {
+  const words = `service ${spec.name}: changed since version ${expected}, now at ${version}; read it again`
+  return new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, { expected, current: { id, version } })
+}
+
+export function renamed({ spec }: Service, name: string): SkeinError<'ERR_SKEIN_PRECONDITION'> {
+  const words = `service ${spec.name} cannot be renamed to ${name}; create a new one and remove this one`
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rename' })
+}
+
+function needOfSpec(spec: ServiceSpec): Need {
+  const { path, level } = newestFieldOf(spec)
+  return { what: `${path} of ${spec.name}`, level }
+}

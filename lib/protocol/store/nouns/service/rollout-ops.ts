@@ -1,0 +1,209 @@
+/** The operations on rollouts, and the earlier versions that a service keeps. Pure. */
+
+import { isDeepStrictEqual } from 'node:util'
+import { SkeinError } from '../../../../base/errors.js'
+import { array, natural, number, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
+import { type CanaryRecord, openCanaryOf } from '../../../../model/canary.js'
+import { ensuredAfterRollback } from '../../../../model/ensure.js'
+import { levelOf } from '../../../../model/level.js'
+import {
+  isUnderWay,
+  type KeptVersion,
+  keptVersionsMax,
+  lastGood,
+  portStates,
+  type RollbackCause,
+  type Rollout,
+  rolloutPhases,
+} from '../../../../model/rollout.js'
+import { hasRollouts } from '../../../../model/rollout-policy.js'
+import type { ResolvedServiceSpec, Service } from '../../../../model/service.js'
+import { haveSameProgram } from '../../../../model/spec-change.js'
+import type { Draft } from '../../draft.js'
+import { operation } from '../../operation.js'
+import { specKey } from './keys.js'
+import { withLastingChanges } from './lasting-changes.js'
+import { verdictOnReplaced } from './version-verdict.js'
+
+const rolloutStep = object({
+  specVersion: natural,
+  phase: oneOf(...rolloutPhases),
+  done: natural,
+  total: natural,
+  failed: array(natural),
+  deadlineAtMs: optional(number),
+  stuckSinceMs: optional(number),
+  reason: string,
+  failedTask: optional(string),
+})
+
+export const rolloutOps = {
+  /** Records that this version has run for `monitorMs`. */
+  'service.proved': operation({ level: 5, fields: { id: string, specVersion: natural } }, (draft, { id, specVersion }) => {
+    const was = draft.tables.service(id)
+    if (was?.specVersion === specVersion)
+      draft.write({ kind: 'service', key: id, record: { ...was, provenVersion: specVersion } })
+  }),
+  /** Records a probe of this version's routed ports. */
+  'service.probed': operation(
+    { level: 6, fields: { id: string, specVersion: natural, state: oneOf(...portStates), task: string, why: string } },
+    (draft, { id, specVersion, state, task, why }) => {
+      const was = draft.tables.service(id)
+      const portCheck = { specVersion, state, task, why, atMs: draft.atMs }
+      if (was?.specVersion === specVersion) draft.write({ kind: 'service', key: id, record: { ...was, portCheck } })
+    },
+  ),
+  'service.arrived': operation({ level: 6, fields: { id: string, tasks: array(natural) } }, (draft, { id, tasks }) => {
+    const was = draft.tables.service(id)
+    if (was !== undefined) draft.write({ kind: 'service', key: id, record: { ...was, arrived: tasks } })
+  }),
+  /** `id` is the service's id. Skips a step of a rollout that was paused or superseded after the step was planned. */
+  'rollout.step': operation({ level: 3, fields: { id: string, step: rolloutStep } }, (draft, { id, step }) => {
+    const service = draft.tables.service(id)
+    if (service?.rollout?.specVersion !== step.specVersion || !isUnderWay(service.rollout)) return
+    const was = withoutDeadline(service.rollout)
+    const known = new Set(was.failed)
+    writeRollout(draft, service, {
+      ...was,
+      ...step,
+      phaseAtMs: step.phase === was.phase ? was.phaseAtMs : draft.atMs,
+      failed: [...new Set([...known, ...step.failed])],
+      failedAgain: [...new Set([...was.failedAgain, ...step.failed.filter((slot) => known.has(slot))])],
+    })
+  }),
+  /** Advances a canary. Skips a canary that was promoted or superseded meanwhile. */
+  'rollout.canary': operation(
+    {
+      level: 5,
+      fields: {
+        id: string,
+        specVersion: natural,
+        stage: oneOf('watching', 'promoted'),
+        sinceMs: optional(number),
+        reason: optional(string),
+      },
+    },
+    (draft, { id, specVersion, stage, sinceMs, reason }) => {
+      const service = draft.tables.service(id)
+      if (service?.rollout?.specVersion !== specVersion || service.rollout.canary === undefined || !openCanaryOf(service)) return
+      const canary = { ...service.rollout.canary, stage, ...(sinceMs !== undefined && { sinceMs }), ...(reason && { reason }) }
+      writeRollout(draft, service, {
+        ...withoutDeadline(service.rollout),
+        canary,
+        ...(isUnderWay(service.rollout) && { reason: '' }),
+      })
+    },
+  ),
+  /** Pausing a paused rollout and resuming a running rollout change nothing. */
+  'rollout.steer': operation(
+    { level: 3, fields: { id: string, action: oneOf('pause', 'resume', 'dismiss') } },
+    (draft, { id, action }) => {
+      const service = draft.tables.service(id)
+      if (service === undefined) return
+      const { rollout } = service
+      if (action === 'dismiss') {
+        if (rollout?.phase === 'rolled-back') writeRollout(draft, service, { ...rollout, isDismissed: true })
+        return
+      }
+      if (rollout === undefined || !(isUnderWay(rollout) || rollout.phase === 'paused')) {
+        const words = `service ${service.spec.name} has no rollout to ${action}: ${rollout === undefined ? 'it was never updated' : 'its last rollout has ended'}`
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'no rollout' })
+      }
+      const { isPausedByRequest, ...rest } = { ...withoutDeadline(rollout), phaseAtMs: draft.atMs }
+      if (action === 'pause' && isUnderWay(rollout))
+        writeRollout(draft, service, { ...rest, phase: 'paused', reason: 'paused on request', isPausedByRequest: true })
+      if (action === 'resume' && !isUnderWay(rollout)) {
+        const phase = rollout.rollback === undefined ? 'updating' : 'rolling-back'
+        // The failures that caused the pause would cause it again at once.
+        writeRollout(draft, service, { ...rest, phase, reason: '', ...(!isPausedByRequest && { failed: [], failedAgain: [] }) })
+      }
+    },
+  ),
+}
+
+/** Completes the record of a changed service. A new spec version begins a rollout, and the replaced version is kept. */
+export function withRollout(
+  draft: Draft,
+  was: Service,
+  next: Service,
+  cause?: RollbackCause,
+  resolved?: ResolvedServiceSpec,
+): Service {
+  const level = levelOf(draft.tables.cluster)
+  if (level < 3 || !hasRollouts(next.spec)) return next
+  const isSameVersion = next.specVersion === was.specVersion
+  const record = isSameVersion ? promotedIfDropped(next, was) : withNewVersion(draft, was, next, cause, resolved)
+  if (level >= 6) return withLastingChanges(draft.tables, was, record, cause, resolved)
+  const isScaled = isSameVersion && !isDeepStrictEqual([was.spec.mode, was.spec.autoscale], [next.spec.mode, next.spec.autoscale])
+  return isScaled ? { ...record, scaledVersion: next.specVersion } : record
+}
+
+function withNewVersion(
+  draft: Draft,
+  was: Service,
+  next: Service,
+  cause?: RollbackCause,
+  resolved?: ResolvedServiceSpec,
+): Service {
+  const { tables, atMs } = draft
+  const { specVersion } = next
+  const tracked =
+    levelOf(tables.cluster) >= 6 && ({ isTracked: true, ...(was.portCheck && { isProbed: true as const }) } as const)
+  const replaced = tables.spec(was.id, was.specVersion)
+  draft.write({ kind: 'spec', key: specKey(was.id, was.specVersion), record: replaced && { ...replaced, source: was.spec } })
+  const verdict = cause?.failure === undefined ? verdictOnReplaced(tables, was, atMs) : 'failed'
+  const kept = newestVersions([
+    ...(was.kept ?? []),
+    { specVersion: was.specVersion, replacedAtMs: atMs, verdict, restartedVersion: was.restartedVersion ?? 0, ...tracked },
+  ])
+  const counts = { done: 0, total: 0, failed: [], failedAgain: [] }
+  const good = tables.spec(was.id, lastGood(kept)?.specVersion ?? 0)
+  const program = resolved ?? replaced
+  // A canary needs a good version to be compared with, and a restart or a return to that version needs none.
+  const isTried =
+    cause === undefined && next.spec.update?.canary !== undefined && good && program && !haveSameProgram(good, program)
+  const rollout: Rollout = {
+    ...{ specVersion, phase: 'updating', startedAtMs: atMs, phaseAtMs: atMs, ...counts, reason: '' },
+    ...canaryAfter(was, isTried ? specVersion : undefined),
+  }
+  if (cause === undefined) return { ...next, kept, rollout }
+  return { ...next, kept, ensured: ensuredAfterRollback(was, next.spec), ...rolledBack(was, rollout, cause) }
+}
+
+/** @param tried The new spec version, if it begins with a canary. */
+function canaryAfter(was: Service, tried: number | undefined): { readonly canary?: CanaryRecord } {
+  const fromVersion = openCanaryOf(was)?.fromVersion ?? tried
+  return fromVersion === undefined ? {} : { canary: { stage: tried === undefined ? 'aborted' : 'starting', fromVersion } }
+}
+
+/** Otherwise the canary would open again with the next `update.canary`, when its version may run in most slots. */
+function promotedIfDropped(next: Service, was: Service): Service {
+  const { rollout, spec } = next
+  if (rollout?.canary === undefined || spec.update?.canary !== undefined || openCanaryOf(was) === undefined) return next
+  const canary = { ...rollout.canary, stage: 'promoted', reason: 'promoted, because update.canary was removed' } as const
+  return { ...next, rollout: { ...rollout, canary } }
+}
+
+function rolledBack(was: Service, rollout: Rollout, { failedTask, ...cause }: RollbackCause): Partial<Service> {
+  const policy = was.spec.rollback
+  const rollback = { from: was.rollout?.specVersion ?? was.specVersion, ...cause, ...(policy && { policy }) }
+  return {
+    rollout: { ...rollout, phase: 'rolling-back', rollback, ...(failedTask !== undefined && { failedTask }) },
+    // After a failed restart of all tasks, the tasks that were not reached yet must stay.
+    restartedVersion: was.kept?.find(({ specVersion }) => specVersion === cause.to)?.restartedVersion || undefined,
+  }
+}
+
+function newestVersions(versions: readonly KeptVersion[]): readonly KeptVersion[] {
+  const good = lastGood(versions)
+  return versions.filter((version, index) => version === good || index >= versions.length - keptVersionsMax)
+}
+
+function withoutDeadline({ deadlineAtMs: _deadline, stuckSinceMs: _stuck, ...rest }: Rollout): Rollout {
+  return rest
+}
+
+/** Keeps the service's version, so that the progress of a rollout never conflicts with an operator's update. */
+function writeRollout(draft: Draft, service: Service, rollout: Rollout): void {
+  draft.write({ kind: 'service', key: service.id, record: { ...service, rollout } })
+}

@@ -1,0 +1,65 @@
+/** Judges a version of a service at the moment at which it is replaced. Only a good version is restored by default. Pure. */
+
+import { openCanaryOf } from '../../../../model/canary.js'
+import { levelOf } from '../../../../model/level.js'
+import { defaultMonitorMs, hasEnded, isProven, type KeptVersion, lastGood, trialFromMs } from '../../../../model/rollout.js'
+import type { Service } from '../../../../model/service.js'
+import { endedByNodeDeathOrStop, wasDisplaced } from '../../../../model/task.js'
+import type { View } from '../../view.js'
+import { sharesOf } from '../task/census.js'
+import { portWaitOf } from './port-wait.js'
+
+type VersionVerdict = KeptVersion['verdict']
+
+/** A version is good only if it has run healthy: the leader has recorded that, or its tasks show it now. */
+export function verdictOnReplaced(view: View, service: Service, atMs: number): VersionVerdict {
+  if (levelOf(view.cluster) < 5) return verdictBelowLevel5(view, service)
+  const { id, rollout } = service
+  if (rollout !== undefined && rollout.failed.length > (hasEnded(rollout) ? rollout.done : 0)) return 'failed'
+  if (openCanaryOf(service) !== undefined) return 'unproven'
+  if (isProven(service)) return 'good'
+  const first = rollout?.specVersion ?? 0
+  const census = view.census(id)
+  if ([...sharesOf(census)].some((share) => share.specVersion < first && share.meantToRun > 0)) return 'unproven'
+  const hasFailed = [...census.failures].some(
+    (task) => task.specVersion >= first && !endedByNodeDeathOrStop(task) && !wasDisplaced(task),
+  )
+  // A version in a crash loop runs much of the time, so after a failure only a task that has lasted counts. The same holds if
+  // an earlier version was good, because a rollback would prefer this version to it.
+  const mustLast = hasFailed || lastGood(service.kept) !== undefined
+  const latestMs = mustLast ? atMs - (service.spec.update?.monitorMs ?? defaultMonitorMs) : Number.POSITIVE_INFINITY
+  const port = portWaitOf(view, service)
+  if (port !== undefined) return hasFailed || port.hasFailed ? 'failed' : 'unproven'
+  if (trialFromMs(service, latestMs) === latestMs && runsHealthy(view, id, first, latestMs)) return 'good'
+  if (hasFailed) return 'failed'
+  return rollout === undefined && hasCompleted(view, id) ? 'good' : 'unproven'
+}
+
+/** True if a task of version `first` or later passes its probes on a node that answers, and began to run by `latestMs`. */
+function runsHealthy(view: View, service: string, first: number, latestMs: number): boolean {
+  return [...view.census(service).cohorts].some(
+    ([specVersion, { shares, steadySince }]) =>
+      specVersion >= first &&
+      [...steadySince.keys()].some((sinceMs) => sinceMs <= latestMs) &&
+      [...shares.values()].some(({ node, steady }) => steady.size > 0 && view.node(node)?.state === 'ready'),
+  )
+}
+
+/** A service that relies on restarts to repeat its task may never run for long. */
+function hasCompleted(view: View, service: string): boolean {
+  for (const { observed } of view.tasksOfService(service)) if (observed === 'complete') return true
+  return false
+}
+
+/** Older managers apply the same log, so these rules must not change. */
+function verdictBelowLevel5(view: View, { id, rollout, spec }: Service): VersionVerdict {
+  const census = view.census(id)
+  const running = view.runningOfService(id).size > 0
+  // Restoring a version skips its gate, so the version must have passed that gate once.
+  if ((spec.preDeploy ?? spec.dependsOn) !== undefined && census.steadyCount + census.unsteady.size === 0) return 'unproven'
+  if (rollout === undefined) return running || census.failures.size === 0 ? 'good' : 'failed'
+  if (hasEnded(rollout)) return rollout.done >= rollout.failed.length ? 'good' : 'failed'
+  if (rollout.failed.length > 0) return 'failed'
+  const hasOlder = [...sharesOf(census)].some((share) => share.specVersion < rollout.specVersion && share.meantToRun > 0)
+  return running && !hasOlder ? 'good' : 'unproven'
+}

@@ -1,0 +1,182 @@
+/** The operations on tasks. Missing tasks are skipped, because a task may be deleted between planning and commit. Pure. */
+
+import { SkeinError } from '../../../../base/errors.js'
+import { array, integer, natural, number, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
+import type { TaskObservation } from '../../../../model/command.js'
+import { changesHealth, isDelayed, isUnready } from '../../../../model/health.js'
+import { levelOf } from '../../../../model/level.js'
+import { replicasMax } from '../../../../model/mode.js'
+import { inNamespace } from '../../../../model/namespace.js'
+import { canAdvance, isTerminal, rank, type Task, taskStates, waitingMessage } from '../../../../model/task.js'
+import { dataWords } from '../../../../model/volume.js'
+import type { Draft } from '../../draft.js'
+import { operation } from '../../operation.js'
+import { forgetSpecIfUnused } from '../service/forget-spec.js'
+import { slotKey } from '../service/keys.js'
+import { forgetSlotsIfUnused } from '../service/ops.js'
+import { claimVolumes, settleVolumes } from '../volume/ops.js'
+import { homesOfTask } from '../volume/queries.js'
+
+const desired = oneOf('ready', 'running', 'shutdown', 'remove')
+const handles = array(natural)
+
+export const taskOps = {
+  /** Creates one `pending` task in each slot of the inclusive range, with the slot's next generation. */
+  'tasks.create': operation(
+    {
+      level: 1,
+      fields: {
+        service: string,
+        specVersion: natural,
+        slotFrom: natural,
+        slotTo: natural,
+        desired,
+        startAfterMs: optional(number),
+        pinnedNode: optional(string),
+      },
+    },
+    (draft, op) => {
+      const { service, specVersion, slotFrom, slotTo, desired, startAfterMs } = op
+      if (!Number.isInteger(slotFrom) || !Number.isInteger(slotTo) || slotFrom < 1 || slotTo < slotFrom || slotTo > replicasMax) {
+        throw badOption('slotFrom', `slots ${slotFrom}..${slotTo}: expected a range within 1..${replicasMax}`, slotFrom)
+      }
+      if (desired !== 'ready' && desired !== 'running') {
+        throw badOption('desired', `desired ${desired}: expected ready or running for a new task`, desired)
+      }
+      const owner = draft.tables.service(service)
+      if (owner === undefined) {
+        throw new SkeinError('ERR_SKEIN_NOT_FOUND', `service ${service}: was removed`, { kind: 'service', ref: service })
+      }
+      if (draft.tables.spec(service, specVersion) === undefined) {
+        const current = draft.tables.service(service)?.specVersion
+        const words = `service ${service}: spec version ${specVersion} is no longer kept, now at ${current}; plan again`
+        throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, { expected: specVersion, current })
+      }
+      let { nextHandle } = draft.tables.counters
+      for (let slot = slotFrom; slot <= slotTo; slot++) {
+        const generation = draft.tables.lastGeneration(service, slot) + 1
+        const handle = nextHandle++
+        const record: Task = {
+          handle,
+          service,
+          slot,
+          generation,
+          specVersion,
+          node: undefined,
+          desired,
+          observed: 'pending',
+          message: waitingMessage,
+          exitCode: undefined,
+          startAfterMs,
+          createdAtMs: draft.atMs,
+          observedAtMs: draft.atMs,
+          version: draft.version,
+          pinnedNode: op.pinnedNode,
+          ...inNamespace(owner.namespace),
+        }
+        draft.write({ kind: 'slot', key: slotKey(service, slot), record: generation })
+        draft.write({ kind: 'task', key: handle, record })
+      }
+      draft.write({ kind: 'counters', key: '', record: { ...draft.tables.counters, nextHandle } })
+    },
+  ),
+  /**
+   * Assigns tasks[i] to node id nodes[i]. Skips a task that is no longer pending, or whose node is not ready and active.
+   * A node may have been removed or drained since the plan was made.
+   */
+  'tasks.assign': operation({ level: 1, fields: { tasks: handles, nodes: array(string) } }, (draft, { tasks, nodes }) => {
+    if (tasks.length !== nodes.length) {
+      throw badOption('nodes', `assign: expected one node for each of ${tasks.length} tasks, got ${nodes.length}`, nodes.length)
+    }
+    for (const [index, handle] of tasks.entries()) {
+      const task = draft.tables.task(handle)
+      const node = draft.tables.node(nodes[index] as string)
+      if (task === undefined || task.observed !== 'pending' || rank(task.desired) > rank('running')) continue
+      if (node === undefined || node.state !== 'ready' || node.availability !== 'active') continue
+      const [home] = homesOfTask(draft.tables, task)
+      if (!claimVolumes(draft, task, node)) continue
+      const message = `placed on ${node.name}${home === undefined ? '' : `, which has the ${dataWords(home.volume)}`}`
+      observed(draft, task, { state: 'assigned', message }, node.id)
+    }
+  }),
+  /** Desired states only advance. A task already in a later state is skipped. */
+  'tasks.desire': operation({ level: 1, fields: { tasks: handles, desired } }, (draft, { tasks, desired }) => {
+    for (const handle of tasks) {
+      const task = draft.tables.task(handle)
+      if (task === undefined || rank(desired) <= rank(task.desired)) continue
+      const record: Task = { ...task, desired, version: draft.version }
+      // On Node 20, a spread with a further key would give every record a hidden class of its own.
+      const isTimed = desired === 'shutdown' && isBeingRelieved(draft, task)
+      draft.write({ kind: 'task', key: handle, record: isTimed ? Object.assign({}, record, { stopAtMs: draft.atMs }) : record })
+    }
+  }),
+  /** Observed states only advance. A task already in a later state is skipped. */
+  'tasks.observe': operation(
+    {
+      level: 1,
+      fields: {
+        updates: array(object({ task: natural, state: oneOf(...taskStates), message: string, exitCode: optional(integer) })),
+      },
+    },
+    (draft, { updates }) => {
+      for (const update of updates) {
+        if (update.state === 'remove') throw badOption('state', 'remove can be desired, never observed', update.state)
+        const task = draft.tables.task(update.task)
+        if (task !== undefined && changesHealth({ state: task.observed, message: task.message }, update)) {
+          // `observedAtMs` stays the time since which the task runs. The time to get ready begins when the task is healthy.
+          // A new reason for a delay is no progress, and must not extend a rollout's deadline.
+          const isProgress = task.observed === 'starting' && !isUnready(task) && !isDelayed(update)
+          const observedAtMs = isProgress ? draft.atMs : task.observedAtMs
+          const record = { ...task, message: update.message, observedAtMs, version: draft.version }
+          draft.write({ kind: 'task', key: task.handle, record })
+        }
+        if (task === undefined || !canAdvance(task.observed, update.state)) continue
+        // A task without a node can only move to a terminal state.
+        if (task.node === undefined && !isTerminal(update.state)) continue
+        observed(draft, task, update)
+      }
+    },
+  ),
+  'tasks.remove': operation({ level: 1, fields: { tasks: handles } }, (draft, { tasks }) => {
+    const services = new Set<string>()
+    for (const handle of tasks) {
+      const task = draft.tables.task(handle)
+      if (task === undefined) continue
+      draft.write({ kind: 'task', key: handle, record: undefined })
+      forgetSpecIfUnused(draft, task.service, task.specVersion)
+      services.add(task.service)
+    }
+    for (const service of services) forgetSlotsIfUnused(draft, service)
+  }),
+  /** Records that the preparation of these tasks advances. Skips tasks that are not `preparing`. */
+  'tasks.progress': operation({ level: 3, fields: { tasks: handles, message: string } }, (draft, { tasks, message }) => {
+    for (const handle of tasks) {
+      const task = draft.tables.task(handle)
+      if (task?.observed === 'preparing') observed(draft, task, { state: 'preparing', message })
+    }
+  }),
+}
+
+/** The other task of an exchange waits for this task to end. That wait must count from the stop, not from its own creation. */
+function isBeingRelieved({ tables }: Draft, task: Task): boolean {
+  if (levelOf(tables.cluster) < 3 || isTerminal(task.observed)) return false
+  return [...tables.tasksOfSlot(task.service, task.slot)].some((other) => other !== task && !isTerminal(other.observed))
+}
+
+function observed(draft: Draft, task: Task, { state, message, exitCode }: Omit<TaskObservation, 'task'>, node = task.node): void {
+  const record: Task = {
+    ...task,
+    node,
+    observed: state,
+    message,
+    exitCode: exitCode ?? task.exitCode,
+    observedAtMs: draft.atMs,
+    version: draft.version,
+  }
+  draft.write({ kind: 'task', key: task.handle, record })
+  if (draft.tables.hasVolumes) settleVolumes(draft, record)
+}
+
+function badOption(option: string, words: string, got: unknown): SkeinError<'ERR_SKEIN_INVALID_OPTION'> {
+  return new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option, got })
+}

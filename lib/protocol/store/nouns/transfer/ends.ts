@@ -1,0 +1,79 @@
+/** The ways in which a transfer ends without a switch, and what other operations on bindings owe to transfers. Pure. */
+import { SkeinError } from '../../../../base/errors.js'
+import { inNamespace } from '../../../../model/namespace.js'
+import { isActive, liesApart, type Spare, type Transfer } from '../../../../model/transfer.js'
+import { dataWords, shellName, sourceOf } from '../../../../model/volume.js'
+import type { Draft } from '../../draft.js'
+import type { View } from '../../view.js'
+import { activeTransferOf, occupantOf } from './queries.js'
+
+export function writeTransfer(draft: Draft, record: Transfer): void {
+  draft.write({ kind: 'transfer', key: record.id, record })
+}
+
+export function writeSpare(draft: Draft, record: Spare): void {
+  draft.write({ kind: 'spare', key: record.id, record })
+}
+
+export function enterPhase(draft: Draft, was: Transfer, phase: Transfer['phase'], reason = ''): void {
+  writeTransfer(draft, { ...was, phase, pass: was.pass + 1, reason, phaseAtMs: draft.atMs })
+}
+
+/** What the target has got is to be deleted. Data that a restore has begun to overwrite stays, and its binding says so. */
+export function abandon(draft: Draft, transfer: Transfer, phase: 'failed' | 'cancelled', reason: string): void {
+  const { id, kind, names, parts, to, namespace } = transfer
+  enterPhase(draft, transfer, phase, reason)
+  const sources = parts.flatMap(({ source, overwrites }) => (overwrites ? [] : source))
+  if (kind === 'return' || sources.length === 0 || transfer.phase === 'preparing') return
+  const rest = { sizeBytes: 0, atMs: draft.atMs, isDropped: true, ...inNamespace(namespace) }
+  writeSpare(draft, { id, kind: kind === 'copy' ? kind : 'partial', names, sources, ...to, ...rest })
+}
+
+/** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the data is being moved or restored */
+export function refuseBusy(view: View, names: readonly string[]): void {
+  const other = activeTransferOf(view, names)
+  if (other !== undefined && other.kind !== 'copy') throw busy(other)
+}
+
+export function busy({ kind, names: [name = ''], to }: Transfer): SkeinError {
+  const words = `a ${kind} of the ${dataWords(name)} to ${to.nodeName} is under way; wait for it, or run \`skein volume move ${shellName(name)} --cancel\``
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is being transferred' })
+}
+
+/** Ends what concerns the data's present place: a copy, and the wait of an earlier move. @throws {SkeinError} as `refuseBusy` */
+export function makeWay(draft: Draft, names: readonly string[]): void {
+  for (const transfer of [...draft.tables.transfers()]) {
+    if (!transfer.names.some((name) => names.includes(name))) continue
+    if (transfer.phase === 'starting')
+      enterPhase(draft, transfer, 'cancelled', 'another command came before its tasks were healthy')
+    else if (isActive(transfer) && transfer.kind !== 'copy') throw busy(transfer)
+    else if (isActive(transfer)) abandon(draft, transfer, 'cancelled', 'the data is given another place')
+  }
+}
+
+/** The bound data no longer stems from a move's source, so a healthy task says nothing about that source. */
+export function keepSources(draft: Draft, names: readonly string[]): void {
+  for (const spare of [...draft.tables.spares()])
+    if (spare.kind === 'source' && !spare.isDropped && spare.names.some((name) => names.includes(name)))
+      writeSpare(draft, { ...spare, kind: 'replaced' })
+}
+
+/** Called before an operator binds the name to a node, or forgets it. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
+export function beforeRebinding(draft: Draft, name: string, node?: string): void {
+  makeWay(draft, [name])
+  keepSources(draft, [name])
+  const occupant = node === undefined ? undefined : occupantOf(draft.tables, node, sourceOf(name))
+  if (occupant === undefined) return
+  if ('phase' in occupant) throw busy(occupant)
+  if (occupant.isDropped && !liesApart(occupant)) {
+    const words = `the ${dataWords(name)} on ${occupant.nodeName} is incomplete or outdated, and is being deleted; choose another copy`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is being deleted' })
+  }
+  draft.write({ kind: 'spare', key: occupant.id, record: undefined })
+}
+
+/** A later namespace of the same name must not see these copies. */
+export function dropUndoCopiesIn(draft: Draft, namespace: string): void {
+  for (const spare of [...draft.tables.spares()])
+    if (spare.isUndo && spare.namespace === namespace) writeSpare(draft, { ...spare, isDropped: true })
+}

@@ -1,0 +1,87 @@
+/** Takes a restore from leg to leg. The bound data is overwritten only once its undo copy is recorded, or has been forgone. Pure. */
+import { inNamespace } from '../../../../model/namespace.js'
+import { canRevert, firstLegOf, isMidway, legIdOf, undoKeptMs } from '../../../../model/restore.js'
+import { isActive, isWithin, type Spare, type Transfer } from '../../../../model/transfer.js'
+import { sourceOf } from '../../../../model/volume.js'
+import type { Draft } from '../../draft.js'
+import type { View } from '../../view.js'
+import { writeBinding } from '../volume/ops.js'
+import { abandon, enterPhase, writeSpare } from './ends.js'
+
+/** The last pass of `fetch`, `save` or `revert` is on the target's disk. */
+export function endLeg(draft: Draft, was: Transfer, sizeBytes: number): void {
+  const { leg, phase, outcome, safeguards: { saved = [] } = {} } = was
+  if (leg === 'fetch') enterPhase(draft, { ...was, leg: firstLegOf({ isStaged: false, saved }) }, phase)
+  if (leg === 'save' && phase === 'syncing') {
+    writeSpare(draft, { ...copyOf(draft, was, 'save'), sizeBytes, isUndo: true, expiresAtMs: draft.atMs + undoKeptMs })
+    markOverwritten(draft, was)
+    enterPhase(draft, { ...was, leg: 'write' }, phase)
+  }
+  if (outcome === undefined) return
+  for (const binding of namesIn(was, saved).flatMap((name) => draft.tables.volume(name) ?? []))
+    writeBinding(draft, { ...binding, awaits: undefined })
+  dropCopy(draft, was, 'save')
+  abandon(draft, was, outcome.phase, [outcome.reason, 'the earlier data is back in place'].filter(Boolean).join('; '))
+}
+
+/** Goes on without an undo copy, for which the disk has no room. */
+export function forgoUndo(draft: Draft, was: Transfer, warning: string): void {
+  if (was.safeguards === undefined || was.leg !== 'save') return
+  dropCopy(draft, was, 'save')
+  const [safeguards, warnings] = [{ ...was.safeguards, saved: [] }, [...(was.warnings ?? []), warning]]
+  enterPhase(draft, { ...was, safeguards, warnings, leg: 'write' }, 'copying')
+}
+
+/** Ends a restore with safeguards before its switch. Half-written data that is still wanted is first replaced by the undo copy. */
+export function abandonRestore(draft: Draft, was: Transfer, phase: 'failed' | 'cancelled', reason: string): void {
+  const isWanted = draft.tables.node(was.to.node) !== undefined && !draft.tables.namespace(was.namespace ?? '')?.isPurging
+  // Giving up midway leaves the tasks waiting, so a cancellation counts only if the restore is held up anyway.
+  const mayGiveUp = phase === 'cancelled' ? was.reason !== '' : was.leg === 'write'
+  if (isWanted && isMidway(was) && !canRevert(was) && !mayGiveUp) return
+  if (was.safeguards?.isStaged && was.leg !== 'revert') dropCopy(draft, was, 'fetch')
+  if (was.leg === 'save') dropCopy(draft, was, 'save')
+  if (isWanted && canRevert(was)) {
+    // A full disk may be the cause, and the revert needs room.
+    const used = draft.tables.spare(was.spare ?? '')
+    if (used?.kind === 'upload') writeSpare(draft, { ...used, isDropped: true })
+    enterPhase(draft, { ...was, leg: 'revert', outcome: { phase, reason } }, 'syncing')
+  } else
+    abandon(draft, was, phase, isMidway(was) ? reason || 'the data is incomplete, so its tasks wait for another restore' : reason)
+}
+
+/** Called at the switch, from which the undo copy's time counts. */
+export function settleCopies(draft: Draft, transfer: Transfer): void {
+  if (transfer.safeguards?.isStaged) dropCopy(draft, transfer, 'fetch')
+  const undo = draft.tables.spare(legIdOf(transfer.id, 'save'))
+  if (undo?.isUndo) writeSpare(draft, { ...undo, expiresAtMs: draft.atMs + undoKeptMs })
+}
+
+/** From here on the tasks wait, until a restore or its revert has ended. */
+export function markOverwritten(draft: Draft, transfer: Transfer): void {
+  const sources = transfer.parts.flatMap(({ source, overwrites }) => (overwrites ? source : []))
+  for (const was of namesIn(transfer, sources).flatMap((name) => draft.tables.volume(name) ?? []))
+    writeBinding(draft, { ...was, hasData: true, awaits: 'restore' })
+}
+
+/** The undo copy that a restore has kept, or is about to keep. */
+export function undoCopyOf(view: View, transfer: Transfer): Spare | undefined {
+  const kept = view.spare(legIdOf(transfer.id, 'save'))
+  if (kept !== undefined) return kept.isUndo && !kept.isDropped ? kept : undefined
+  const planned = copyOf({ atMs: transfer.startedAtMs }, transfer, 'save')
+  return isActive(transfer) && planned.names.length > 0 ? { ...planned, isUndo: true } : undefined
+}
+
+function dropCopy(draft: Draft, transfer: Transfer, leg: 'fetch' | 'save'): void {
+  writeSpare(draft, { ...copyOf(draft, transfer, leg), isDropped: true })
+}
+
+function copyOf({ atMs }: Pick<Draft, 'atMs'>, transfer: Transfer, leg: 'fetch' | 'save'): Spare {
+  const { id, parts, safeguards, to, namespace } = transfer
+  const sources = leg === 'save' ? (safeguards?.saved ?? []) : parts.map(({ source }) => source)
+  const names = namesIn(transfer, sources)
+  return { id: legIdOf(id, leg), kind: 'copy', names, sources, ...to, sizeBytes: 0, atMs, ...inNamespace(namespace) }
+}
+
+function namesIn({ names }: Transfer, sources: readonly string[]): readonly string[] {
+  return names.filter((name) => sources.some((source) => isWithin(sourceOf(name), source)))
+}

@@ -1,0 +1,257 @@
+/** The operations on transfers and spare copies. Those of the planner are skipped if the record has moved on. Pure. */
+
+import { SkeinError } from '../../../../base/errors.js'
+import { array, boolean, natural, number, object, oneOf, optional, record, string } from '../../../../base/wire/decode.js'
+import { inNamespace } from '../../../../model/namespace.js'
+import { firstLegOf, safeguardsLevel } from '../../../../model/restore.js'
+import { isActive, overlaps, type Transfer, type TransferPlan } from '../../../../model/transfer.js'
+import { dataWords, isPath, sourceOf } from '../../../../model/volume.js'
+import { operation } from '../../operation.js'
+import type { View } from '../../view.js'
+import { checkNamespace } from '../namespace/queries.js'
+import { refuseOverQuota } from '../namespace/quotas.js'
+import { homeOf, namespaceOfData } from '../volume/queries.js'
+import { abandon, busy, enterPhase, makeWay, writeSpare, writeTransfer } from './ends.js'
+import { abandonRestore, endLeg, forgoUndo, markOverwritten } from './legs.js'
+import { activeTransferOf, copiesDisplacedBy, isInUse, nodeOfSpare, occupantOf, standsFor } from './queries.js'
+import { transferKind, transferParts, transferPhase } from './rows.js'
+import { keepCopy, switchBindings } from './switch.js'
+
+const nodeRef = object({ node: string, nodeName: string })
+/** An interrupted import goes on where it was, if it is repeated within this time. */
+const uploadKeptMs = 86_400_000
+
+export const transferOps = {
+  /** With `failure`, records a scheduled copy that cannot begin. */
+  'transfer.begin': operation(
+    {
+      level: 5,
+      fields: {
+        id: string,
+        kind: transferKind,
+        names: array(string),
+        parts: transferParts,
+        from: nodeRef,
+        to: nodeRef,
+        spare: optional(string),
+        task: optional(string),
+        keep: optional(natural),
+        scheduledAtMs: optional(number),
+        failure: optional(string),
+        safeguards: optional(object({ isStaged: boolean, saved: array(string) })),
+        warnings: optional(array(string)),
+      },
+    },
+    (draft, { id, kind, names, parts, from, to, spare, task, keep, scheduledAtMs, failure, safeguards, warnings }) => {
+      const { tables, atMs } = draft
+      const more = {
+        ...(spare && { spare }),
+        ...(task && { task }),
+        ...(keep && { keep }),
+        ...(scheduledAtMs && { scheduledAtMs }),
+        ...(safeguards && { safeguards, leg: firstLegOf(safeguards) }),
+        ...(warnings && { warnings }),
+      }
+      const plan = { id, kind, names, parts, from, to, ...more }
+      if (failure === undefined) checkPlan(tables, plan)
+      if (kind !== 'copy') makeWay(draft, names)
+      for (const old of [...tables.transfers()]) {
+        const isAlike = old.kind === kind && (old.scheduledAtMs === undefined) === (scheduledAtMs === undefined)
+        // A transfer that this command has just cancelled stays, so that its client learns why.
+        if (isAlike && standsFor(tables, plan, old) && !isActive(old) && old.phaseAtMs < atMs)
+          draft.write({ kind: 'transfer', key: old.id, record: undefined })
+      }
+      const state = {
+        pass: 0,
+        isCaughtUp: false,
+        interruptions: 0,
+        copiedBytes: 0,
+        totalBytes: 0,
+        startedAtMs: atMs,
+        phaseAtMs: atMs,
+      }
+      const where = inNamespace(namespaceOfData(tables, names[0] ?? ''))
+      writeTransfer(draft, {
+        ...plan,
+        ...state,
+        ...where,
+        phase: failure === undefined ? 'preparing' : 'failed',
+        reason: failure ?? '',
+      })
+    },
+    ({ safeguards, warnings, parts }) =>
+      safeguards || warnings || parts.some(({ index }) => index !== undefined)
+        ? { what: 'a restore with safeguards', level: safeguardsLevel }
+        : undefined,
+  ),
+  /** Going back to `copying` lets the tasks start again where they were. */
+  'transfer.step': operation(
+    { level: 5, fields: { id: string, from: transferPhase, to: transferPhase } },
+    (draft, { id, from, to }) => {
+      const was = draft.tables.transfer(id)
+      if (was?.phase !== from) return
+      const isBack = to === 'copying' && from !== 'preparing'
+      enterPhase(draft, isBack ? { ...was, isCaughtUp: false, interruptions: was.interruptions + 1 } : was, to)
+      if (to === 'syncing' && was.leg !== 'save') markOverwritten(draft, was)
+    },
+  ),
+  /** Takes the number after `pass`. Of two leaders, only one gets it. */
+  'transfer.pass': operation({ level: 5, fields: { id: string, pass: natural } }, (draft, { id, pass }) => {
+    writeTransfer(draft, { ...atPass(draft.tables, id, pass), pass: pass + 1 })
+  }),
+  'transfer.report': operation(
+    {
+      level: 5,
+      fields: {
+        id: string,
+        pass: natural,
+        copiedBytes: optional(natural),
+        totalBytes: optional(natural),
+        isCaughtUp: optional(boolean),
+        reason: optional(string),
+        failedTask: optional(string),
+      },
+    },
+    (draft, op) => {
+      const was = draft.tables.transfer(op.id)
+      if (was?.pass !== op.pass) return
+      const { copiedBytes = was.copiedBytes, totalBytes = was.totalBytes, isCaughtUp = was.isCaughtUp, reason = was.reason } = op
+      const { failedTask } = op
+      writeTransfer(draft, { ...was, copiedBytes, totalBytes, isCaughtUp, reason, ...(failedTask && { failedTask }) })
+    },
+  ),
+  'transfer.omit': operation({ level: 6, fields: { id: string, omissions: array(string) } }, (draft, { id, omissions }) => {
+    const was = draft.tables.transfer(id)
+    if (was !== undefined) writeTransfer(draft, { ...was, omissions })
+  }),
+  /** A leg of a restore, other than `write`, is complete. */
+  'transfer.endLeg': operation({ level: 6, fields: { id: string, pass: natural, sizeBytes: natural } }, (draft, op) => {
+    endLeg(draft, atPass(draft.tables, op.id, op.pass), op.sizeBytes)
+  }),
+  'transfer.forgoUndo': operation({ level: 6, fields: { id: string, pass: natural, warning: string } }, (draft, op) => {
+    forgoUndo(draft, atPass(draft.tables, op.id, op.pass), op.warning)
+  }),
+  /** The last pass is on the target's disk. */
+  'transfer.finish': operation({ level: 5, fields: { id: string, pass: natural, marks: record(string) } }, (draft, op) => {
+    const transfer = atPass(draft.tables, op.id, op.pass)
+    if (transfer.phase !== 'syncing' || (transfer.leg ?? 'write') !== 'write') throw superseded(op.id)
+    if (transfer.kind === 'copy') keepCopy(draft, transfer)
+    else switchBindings(draft, transfer, op.marks)
+  }),
+  /** Skipped after the switch. */
+  'transfer.abandon': operation(
+    { level: 5, fields: { id: string, as: oneOf('failed', 'cancelled'), reason: string } },
+    (draft, op) => {
+      const was = draft.tables.transfer(op.id)
+      if (was === undefined || !isActive(was)) return
+      if (was.leg === undefined) abandon(draft, was, op.as, op.reason)
+      else abandonRestore(draft, was, op.as, op.reason)
+    },
+  ),
+  'transfer.forget': operation({ level: 5, fields: { id: string } }, (draft, { id }) => {
+    draft.write({ kind: 'transfer', key: id, record: undefined })
+  }),
+  /** Opens an upload, or with `sizeBytes` completes it. */
+  'spare.upload': operation(
+    { level: 5, fields: { id: string, name: string, to: nodeRef, namespace: optional(string), sizeBytes: optional(natural) } },
+    (draft, { id, name, to, namespace, sizeBytes }) => {
+      const { tables, atMs } = draft
+      const was = tables.spare(id)
+      checkNamespace(tables, namespace)
+      if (was === undefined ? sizeBytes !== undefined : was.isDropped || isInUse(tables, was)) throw superseded(id)
+      if (was === undefined) refuseOverQuota(tables, namespace, 'volumeCopies', { subject: dataWords(name), more: 1 })
+      const state = { sizeBytes: sizeBytes ?? 0, atMs, expiresAtMs: atMs + uploadKeptMs, isOpen: sizeBytes === undefined }
+      writeSpare(draft, {
+        id,
+        kind: 'upload',
+        names: [name],
+        sources: [sourceOf(name)],
+        ...to,
+        ...state,
+        ...inNamespace(namespace),
+      })
+    },
+  ),
+  'spare.tried': operation({ level: 5, fields: { id: string } }, (draft, { id }) => {
+    const was = draft.tables.spare(id)
+    if (was !== undefined) writeSpare(draft, { ...was, isTried: true })
+  }),
+  /** Drops the volumes of a move's source. Its directories wait for an operator, because the host's programs may use them too. */
+  'spare.release': operation({ level: 5, fields: { id: string } }, (draft, { id }) => {
+    const was = draft.tables.spare(id)
+    if (was?.kind !== 'source' || was.isDropped || isInUse(draft.tables, was)) return
+    const [paths, volumes] = [was.sources.filter(isPath), was.sources.filter((source) => !isPath(source))]
+    if (volumes.length > 0 || paths.length === 0) writeSpare(draft, { ...was, sources: volumes, isDropped: true })
+    if (paths.length === 0) return
+    const names = was.names.filter((name) => isPath(sourceOf(name)))
+    writeSpare(draft, { ...was, id: volumes.length > 0 ? `${id}-kept` : id, kind: 'replaced', names, sources: paths })
+  }),
+  /** Skipped if the spare copy is no longer of this kind, or is needed. What a task has been given since is only forgotten. */
+  'spare.drop': operation({ level: 5, fields: { id: string, kind: string } }, (draft, { id, kind }) => {
+    const { tables } = draft
+    const was = tables.spare(id)
+    if (was?.kind !== kind || isInUse(tables, was)) return
+    const node = kind === 'copy' || kind === 'upload' ? nodeOfSpare(tables, was)?.id : was.node
+    if (kind === 'replaced' && was.sources.some((source) => boundOn(tables, was.node, source) !== undefined))
+      draft.write({ kind: 'spare', key: id, record: undefined })
+    else writeSpare(draft, { ...was, node: node ?? was.node, isDropped: true })
+  }),
+  'spare.forget': operation({ level: 5, fields: { id: string } }, (draft, { id }) => {
+    draft.write({ kind: 'spare', key: id, record: undefined })
+  }),
+}
+
+/** The engines were asked before this command, and the tables may have changed since. @throws {SkeinError} */
+export function checkPlan(view: View, plan: TransferPlan): void {
+  const { id, kind, names, parts, from, to } = plan
+  const [name = ''] = names
+  const other = activeTransferOf(view, names)
+  if (other !== undefined && (kind === 'copy' || other.kind !== 'copy')) throw busy(other)
+  const spare = view.spare(plan.spare ?? '')
+  const isThere =
+    plan.spare === undefined
+      ? names.every((each) => homeOf(view, each)?.node === from.node)
+      : spare !== undefined && !spare.isDropped && !spare.isOpen
+  if (!isThere || view.transfer(id) !== undefined || view.node(to.node) === undefined) throw superseded(id)
+  if (kind === 'copy') {
+    const namespace = namespaceOfData(view, name)
+    const more = 1 - copiesDisplacedBy(view, plan).length
+    refuseOverQuota(view, inNamespace(namespace)?.namespace, 'volumeCopies', {
+      subject: `a copy of the ${dataWords(name)}`,
+      more,
+    })
+  }
+  for (const { source, overwrites } of kind === 'copy' ? [] : parts) {
+    const occupant = occupantOf(view, to.node, source)
+    const bound = boundOn(view, to.node, source, overwrites ? names : [])
+    if (bound !== undefined || (occupant !== undefined && occupant !== spare)) throw taken(source, to.nodeName)
+  }
+}
+
+export function taken(
+  source: string,
+  nodeName: string,
+  remedy = 'remove or rename it there, or choose another node',
+): SkeinError {
+  const name = source.startsWith('/') ? `${source}@` : source
+  const words = `${nodeName} already has a ${dataWords(name)}; ${remedy}`
+  return new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'volume', name: dataWords(name).replace(/^\S+ /, '') })
+}
+
+function boundOn(view: View, node: string, source: string, besides: readonly string[] = []): string | undefined {
+  return Array.from(view.volumes(), ({ name }) => name).find(
+    (name) => overlaps(sourceOf(name), source) && homeOf(view, name)?.node === node && !besides.includes(name),
+  )
+}
+
+function atPass(view: View, id: string, pass: number): Transfer {
+  const transfer = view.transfer(id)
+  if (transfer?.pass !== pass || !isActive(transfer)) throw superseded(id)
+  return transfer
+}
+
+function superseded(id: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_PRECONDITION', `transfer ${id}: the data has changed meanwhile; try again`, {
+    what: 'transfer',
+  })
+}

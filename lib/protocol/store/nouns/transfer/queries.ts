@@ -1,0 +1,197 @@
+/** Finds the data that belongs together, the tasks that use it, and the transfers that concern it. Pure. */
+
+import { engineDriverOf } from '../../../../model/driver-status.js'
+import { legIdOf } from '../../../../model/restore.js'
+import { isTerminal, type Task } from '../../../../model/task.js'
+import {
+  coversNames,
+  isActive,
+  isHolding,
+  isWithin,
+  liesApart,
+  outermostOf,
+  overlaps,
+  type Spare,
+  sharesName,
+  type Transfer,
+} from '../../../../model/transfer.js'
+import { isPath, keyOf, sourceOf } from '../../../../model/volume.js'
+import type { View } from '../../view.js'
+import { knowsDisks } from '../disk/queries.js'
+import { boundVolumesOfTask, dataOfTask, homeOf, type SlotRef } from '../volume/queries.js'
+
+/** The slots with mounts that run, or may: each live task, and each slot under its service's current spec. */
+export function slotsWithData(view: View): readonly SlotRef[] {
+  const slots: SlotRef[] = []
+  for (const service of new Set([...view.servicesOfTasks(), ...Array.from(view.services(), ({ id }) => id)])) {
+    const { specVersion = 0, spec, previous, parked = [] } = view.service(service) ?? {}
+    if (spec !== undefined && spec.task.mounts === undefined && previous?.task.mounts === undefined) continue
+    const numbers = new Set(spec === undefined ? [] : [1, ...parked.map(({ slot }) => slot)])
+    for (const task of view.tasksOfService(service)) {
+      if (!isTerminal(task.observed) && task.specVersion !== specVersion) slots.push(task)
+      if (spec !== undefined && (task.desired !== 'remove' || !isTerminal(task.observed))) numbers.add(task.slot)
+    }
+    for (const slot of numbers) slots.push({ service, specVersion, slot })
+  }
+  return slots
+}
+
+/** Adds the bindings on the node whose paths overlap these, and those in `sets` that share a name with them. Sorted. */
+export function closureOf(view: View, names: readonly string[], node: string, sets: readonly (readonly string[])[] = []) {
+  const isHere = (name: string): boolean => homeOf(view, name)?.node === node
+  const paths = Array.from(view.volumes(), ({ name }) => name).filter((name) => isPath(name) && isHere(name))
+  const all = new Set(names)
+  for (const name of all) {
+    for (const other of isPath(name) ? paths : []) if (overlaps(sourceOf(name), sourceOf(other))) all.add(other)
+    for (const set of sets) if (set.includes(name)) for (const other of set.filter(isHere)) all.add(other)
+  }
+  return [...all].sort()
+}
+
+/** The bindings that can only leave the node together. */
+export function groupOf(view: View, names: readonly string[], node: string): readonly string[] {
+  const sets = slotsWithData(view).map((slot) => boundVolumesOfTask(view, slot))
+  return closureOf(
+    view,
+    names,
+    node,
+    sets.filter((set) => set.length > 1),
+  )
+}
+
+/** What has to be copied of these bindings. */
+export function sourcesWithData(view: View, names: readonly string[]): readonly string[] {
+  return outermostOf(names.filter((name) => view.volume(name)?.hasData && view.volume(name)?.awaits !== 'creation'))
+}
+
+/** A binding that a move would leave behind, because the services have changed since it began. */
+export function leftBehindBy(view: View, { names, parts, from }: Transfer): string | undefined {
+  const isCopied = (name: string): boolean => parts.some(({ source }) => isWithin(sourceOf(name), source))
+  return groupOf(view, names, from.node).find(
+    (name) => !names.includes(name) || (sourcesWithData(view, [name]).length > 0 && !isCopied(name)),
+  )
+}
+
+/** A task that only reads a path has no binding, but follows the same slot of the service that has one. */
+export function usesData(view: View, task: SlotRef & { readonly node?: string | undefined }, names: readonly string[]): boolean {
+  return dataOfTask(view, task).some(({ name, source, binds }) =>
+    names.some((other) => {
+      if (binds || name === other) return name === other
+      if (task.node === undefined) return keyOf(name) === keyOf(other)
+      return task.node === homeOf(view, other)?.node && overlaps(source, sourceOf(other))
+    }),
+  )
+}
+
+/** The tasks on the data's nodes that use it, also those that have ended. */
+export function tasksWithData(view: View, names: readonly string[]): readonly Task[] {
+  const nodes = new Set(names.flatMap((name) => homeOf(view, name)?.node ?? []))
+  return [...nodes].flatMap((node) => [...view.tasksOfNode(node)].filter((task) => usesData(view, task, names)))
+}
+
+/** The tasks that may still write. A restore or a return does not wait for a node that is down. */
+export function awaitedTasks(view: View, { kind, names }: Transfer): readonly Task[] {
+  const isAwaited = ({ node = '' }: Task): boolean => kind === 'move' || (view.node(node)?.state ?? 'down') !== 'down'
+  return tasksWithData(view, names).filter((task) => !isTerminal(task.observed) && isAwaited(task))
+}
+
+export function activeTransferOf(view: View, names: readonly string[]): Transfer | undefined {
+  return [...view.transfers()].find((each) => isActive(each) && each.names.some((name) => names.includes(name)))
+}
+
+/** True for an unchanged copy of sent files for which a task waits, because its node is down, gone, or has lost its engine. */
+export function isReleasable(view: View, name: string): boolean {
+  const { isUnchanged, awaits, node: id = '' } = view.volume(name) ?? {}
+  if (!isUnchanged || awaits === 'restore' || activeTransferOf(view, [name]) !== undefined) return false
+  const node = view.node(id)
+  if (node !== undefined && node.state !== 'down') {
+    const trouble = node.description?.driverStatus?.[engineDriverOf(node) ?? '']?.trouble
+    if (trouble === undefined || tasksWithData(view, [name]).some(({ observed }) => !isTerminal(observed))) return false
+  }
+  const slots = slotsWithData(view).filter((slot) => boundVolumesOfTask(view, slot).includes(name))
+  return slots.some(({ service, slot }) => [...view.tasksOfSlot(service, slot)].some(({ observed }) => observed === 'pending'))
+}
+
+/** The transfer for which a task gets no node. */
+export function transferHolding(view: View, task: SlotRef): Transfer | undefined {
+  if (dataOfTask(view, task).length === 0) return undefined
+  for (const transfer of view.transfers()) if (isHolding(transfer) && usesData(view, task, transfer.names)) return transfer
+  return undefined
+}
+
+/** What occupies the volume's name or the path on the node, besides bound data: a transfer's work, or a spare copy. */
+export function occupantOf(view: View, node: string, source: string): Transfer | Spare | undefined {
+  for (const transfer of view.transfers()) {
+    const { kind, from, to, parts } = transfer
+    if (!isActive(transfer) || kind === 'copy') continue
+    const isHeld = isHolding(transfer)
+    const isHere = (overwrites = false) =>
+      node === to.node ? isHeld || !overwrites : isHeld && kind === 'move' && node === from.node
+    if (parts.some((part) => overlaps(part.source, source) && isHere(part.overwrites))) return transfer
+  }
+  return [...view.spares()].find(
+    (spare) => spare.node === node && !liesApart(spare) && spare.sources.some((each) => overlaps(each, source)),
+  )
+}
+
+/** The node that has a spare copy. After a restore of the cluster it is known by its name. */
+export function nodeOfSpare(view: View, { node, nodeName }: Spare) {
+  return view.node(node) ?? view.nodeByName(nodeName)
+}
+
+/** The copies of a binding, newest first. */
+export function copiesOf(view: View, name: string): readonly Spare[] {
+  return [...view.spares()].filter((spare) => isKeptCopy(spare) && spare.names.includes(name)).sort((a, b) => b.atMs - a.atMs)
+}
+
+function isKeptCopy({ kind, isDropped, expiresAtMs }: Spare): boolean {
+  return kind === 'copy' && !isDropped && !expiresAtMs
+}
+
+/** `newestGoodCopyOf` for all bindings, in one pass. */
+export function newestGoodCopies(view: View): ReadonlyMap<string, Spare> {
+  const good = [...view.spares()].filter((spare) => isKeptCopy(spare) && isWithinReach(view, spare))
+  return new Map(good.sort((a, b) => a.atMs - b.atMs).flatMap((spare) => spare.names.map((name) => [name, spare])))
+}
+
+export function newestGoodCopyOf(view: View, name: string): Spare | undefined {
+  return copiesOf(view, name).find((copy) => isWithinReach(view, copy))
+}
+
+function isWithinReach(view: View, spare: Spare): boolean {
+  return (nodeOfSpare(view, spare)?.state ?? 'down') !== 'down'
+}
+
+/** The copies that go when this copy is complete: each of their bindings then has `keep` newer copies within reach. */
+export function copiesDisplacedBy(view: View, { names, keep }: Pick<Transfer, 'names' | 'keep'>): readonly Spare[] {
+  if (keep === undefined) return []
+  const all = [...new Set(names.flatMap((name) => copiesOf(view, name)))].sort((a, b) => b.atMs - a.atMs)
+  if (!knowsDisks(view)) return all.filter((copy) => coversNames({ names }, copy)).slice(keep - 1)
+  return all.filter((copy, index) => {
+    // Workers are not trusted, so a copy that a node has only reported never displaces one that the cluster took.
+    const newer = all.slice(0, index).filter((each) => isWithinReach(view, each) && (copy.isFound || !each.isFound))
+    const isSurplus = (name: string): boolean => newer.filter((each) => each.names.includes(name)).length >= keep - 1
+    return coversNames({ names }, copy) && copy.names.every(isSurplus)
+  })
+}
+
+/** True if the transfer counts as the last attempt for this data. A scheduled copy of a part does not stand for the whole. */
+export function standsFor(
+  view: View,
+  transfer: Pick<Transfer, 'names' | 'scheduledAtMs'>,
+  data: Pick<Transfer, 'names'>,
+): boolean {
+  return transfer.scheduledAtMs !== undefined && knowsDisks(view) ? coversNames(transfer, data) : sharesName(transfer, data)
+}
+
+/** What counts towards a namespace's quotas. */
+export function sparesIn(view: View, namespace: string | undefined): readonly Spare[] {
+  return [...view.spares()].filter((spare) => spare.namespace === namespace && !spare.isDropped && !spare.isUndo)
+}
+
+/** A restore or a return needs the spare copy. */
+export function isInUse(view: View, { id }: Spare): boolean {
+  return [...view.transfers()].some(
+    (transfer) => isActive(transfer) && (transfer.spare === id || legIdOf(transfer.id, 'save') === id),
+  )
+}

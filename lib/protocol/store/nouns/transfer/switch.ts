@@ -1,0 +1,88 @@
+/** The one log entry that ends a transfer: it checks again what the planner has checked, and switches the bindings. Pure. */
+
+import { SkeinError } from '../../../../base/errors.js'
+import { inNamespace } from '../../../../model/namespace.js'
+import { isWithin, outermostOf, type Spare, type Transfer } from '../../../../model/transfer.js'
+import { dataWords, sourceOf } from '../../../../model/volume.js'
+import type { Draft } from '../../draft.js'
+import { knowsDisks } from '../disk/queries.js'
+import { writeBinding } from '../volume/ops.js'
+import { homeOf } from '../volume/queries.js'
+import { enterPhase, keepSources, writeSpare } from './ends.js'
+import { settleCopies } from './legs.js'
+import { awaitedTasks, copiesDisplacedBy, leftBehindBy } from './queries.js'
+
+/** An export that is interrupted cannot discard its copy. */
+const exportKeptMs = 3_600_000
+
+export function keepCopy(draft: Draft, transfer: Transfer): void {
+  const { id, names, parts, to, keep, namespace, totalBytes: sizeBytes } = transfer
+  const { atMs } = draft
+  for (const old of copiesDisplacedBy(draft.tables, transfer)) writeSpare(draft, { ...old, isDropped: true })
+  const rest = {
+    ...(keep === undefined ? { expiresAtMs: atMs + exportKeptMs } : knowsDisks(draft.tables) && { keep }),
+    ...inNamespace(namespace),
+  }
+  writeSpare(draft, { id, kind: 'copy', names, sources: parts.map(({ source }) => source), ...to, sizeBytes, atMs, ...rest })
+  enterPhase(draft, transfer, 'done')
+}
+
+/** @param marks Of the data on the target, by source. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
+export function switchBindings(draft: Draft, transfer: Transfer, marks: Readonly<Record<string, string>>): void {
+  const { tables } = draft
+  const { kind, names, parts, to } = transfer
+  const obstacle = obstacleTo(draft, transfer)
+  if (obstacle !== undefined) throw new SkeinError('ERR_SKEIN_PRECONDITION', obstacle, { what: 'switch' })
+  const used = tables.spare(transfer.spare ?? '')
+  if (used?.kind === 'upload') writeSpare(draft, { ...used, isDropped: true })
+  else if (kind === 'return') draft.write({ kind: 'spare', key: transfer.spare ?? '', record: undefined })
+  if (kind !== 'move') keepSources(draft, names)
+  settleCopies(draft, transfer)
+  leaveBehind(draft, transfer)
+  for (const name of names) {
+    const [was, source] = [tables.volume(name), sourceOf(name)]
+    const isCopied = parts.some((part) => isWithin(source, part.source)) && (kind !== 'move' || was?.hasData === true)
+    const mark = Object.hasOwn(marks, source) ? marks[source] : undefined
+    if (isCopied && (kind !== 'move' || was?.awaits !== 'creation')) writeBinding(draft, { name, ...to, hasData: true, mark })
+    else if (was !== undefined) writeBinding(draft, { ...was, ...to })
+  }
+  enterPhase(draft, transfer, 'starting')
+}
+
+function obstacleTo({ tables }: Draft, transfer: Transfer): string | undefined {
+  const { kind, names, from, to, spare = '' } = transfer
+  if (tables.node(to.node) === undefined) return `${to.nodeName} was removed`
+  if (awaitedTasks(tables, transfer).length > 0) return 'a task still uses the data'
+  if (kind === 'return' && (tables.spare(spare)?.isDropped ?? tables.spare(spare) === undefined)) return 'the source is gone'
+  if (kind !== 'move') return undefined
+  const stray = leftBehindBy(tables, transfer) ?? names.find((name) => (homeOf(tables, name)?.node ?? from.node) !== from.node)
+  return stray && `the ${dataWords(stray)} has changed`
+}
+
+/** Records what stays on the nodes that lose the bindings. */
+function leaveBehind(draft: Draft, { id, kind, names: all, to, namespace, totalBytes }: Transfer): void {
+  const { tables, atMs } = draft
+  const homes = all.flatMap((name) => (tables.volume(name)?.hasData && homeOf(tables, name)) || [])
+  for (const [index, node] of [...new Set(homes.map((home) => home.node))].entries()) {
+    const nodeName = tables.node(node)?.name
+    if (node === to.node || nodeName === undefined) continue
+    const names = homes.flatMap((home) => (home.node === node ? home.volume : []))
+    const marks = names.flatMap((name) => {
+      const mark = tables.volume(name)?.mark
+      return mark === undefined ? [] : [[sourceOf(name), mark] as const]
+    })
+    const spare: Spare = {
+      id: index === 0 ? id : `${id}-${index}`,
+      kind: kind === 'move' ? 'source' : 'replaced',
+      names: kind === 'move' ? all : names,
+      sources: outermostOf(names),
+      node,
+      nodeName,
+      sizeBytes: totalBytes,
+      atMs,
+      marks: Object.fromEntries(marks),
+      ...inNamespace(namespace),
+    }
+    writeSpare(draft, spare)
+  }
+}

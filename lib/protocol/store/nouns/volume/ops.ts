@@ -1,0 +1,162 @@
+/** Binds volumes and paths to nodes. The command that assigns a task writes the binding, so two nodes never get one volume. Pure. */
+
+import { SkeinError } from '../../../../base/errors.js'
+import { boolean, natural, oneOf, optional, string } from '../../../../base/wire/decode.js'
+import type { Node } from '../../../../model/node.js'
+import type { Service } from '../../../../model/service.js'
+import { isTerminal, neverStartedMessage, type Task, wasDisplaced } from '../../../../model/task.js'
+import { isPath, type VolumeBinding } from '../../../../model/volume.js'
+import type { Draft } from '../../draft.js'
+import { operation } from '../../operation.js'
+import { beforeRebinding } from '../transfer/ends.js'
+import { isReleasable, transferHolding } from '../transfer/queries.js'
+import { boundDataOfTask, boundVolumesOfTask, hasMarks, homeOf, lastRunOf } from './queries.js'
+
+export const volumeOps = {
+  /** Records a volume that an engine already has, unless the name is known. Without `node` the volume is network storage. */
+  'volume.adopt': operation({ level: 3, fields: { name: string, node: optional(string) } }, (draft, { name, node }) => {
+    if (draft.tables.volume(name) !== undefined) return
+    const nodeName = node === undefined ? '' : draft.tables.node(node)?.name
+    const awaits = node !== undefined && hasMarks(draft.tables) ? 'writers' : undefined
+    if (nodeName !== undefined) writeBinding(draft, { name, node, nodeName, hasData: true, awaits })
+  }),
+  'volume.forget': operation({ level: 3, fields: { name: string } }, (draft, { name }) => {
+    beforeRebinding(draft, name)
+    draft.write({ kind: 'volume', key: name, record: undefined })
+  }),
+  /** Replaces the binding of a volume or a path. */
+  'volume.bind': operation(
+    {
+      level: 5,
+      fields: {
+        name: string,
+        node: string,
+        hasData: boolean,
+        mark: optional(string),
+        awaits: optional(oneOf('writers', 'creation')),
+      },
+    },
+    (draft, op) => {
+      const nodeName = draft.tables.node(op.node)?.name
+      if (nodeName === undefined)
+        throw new SkeinError('ERR_SKEIN_NOT_FOUND', `node ${op.node}: was removed; choose another`, {
+          kind: 'node',
+          ref: op.node,
+        })
+      beforeRebinding(draft, op.name, op.node)
+      writeBinding(draft, { ...op, nodeName })
+    },
+  ),
+  /** Records a node's check of a copy of sent files. Skipped unless the name is bound to this node. */
+  'volume.checked': operation({ level: 5, fields: { name: string, node: string, isUnchanged: boolean } }, (draft, op) => {
+    const was = draft.tables.volume(op.name)
+    if (was?.node === op.node) writeBinding(draft, { ...was, isUnchanged: op.isUnchanged || undefined })
+  }),
+  /** Skipped if a change has been reported since the plan was made. */
+  'volume.release': operation({ level: 5, fields: { name: string } }, (draft, { name }) => {
+    if (isReleasable(draft.tables, name)) draft.write({ kind: 'volume', key: name, record: undefined })
+  }),
+  /** Records that a task of this version has a volume for its image's own VOLUME. */
+  'service.imageVolumes': operation({ level: 5, fields: { id: string, specVersion: natural } }, noteImageVolumes),
+  /** Records what identifies the data. Skipped unless the name is bound to this node. */
+  'volume.mark': operation({ level: 5, fields: { name: string, node: string, mark: string } }, (draft, { name, node, mark }) => {
+    const was = draft.tables.volume(name)
+    if (was === undefined || homeOf(draft.tables, name)?.node !== node) return
+    writeBinding(draft, { ...was, hasData: true, mark, awaits: was.awaits === 'creation' ? undefined : was.awaits })
+  }),
+}
+
+/** Binds the task's volumes to the node. Returns false, and binds nothing, if one of them is on another node or is being moved. */
+export function claimVolumes(draft: Draft, task: Task, { id, name: nodeName }: Node): boolean {
+  const { tables } = draft
+  const names = boundVolumesOfTask(tables, task)
+  if (names.some((name) => (homeOf(tables, name)?.node ?? id) !== id)) return false
+  if (transferHolding(tables, task) !== undefined) return false
+  for (const name of names) {
+    const was = tables.volume(name)
+    if (was !== undefined && was.node === undefined) continue
+    // A machine that has joined again may still run the containers of its former node.
+    const isRejoined = was?.hasData === true && was.node !== id && hasMarks(tables)
+    writeBinding(draft, { hasData: false, ...(isRejoined && { awaits: 'writers' }), ...was, name, node: id, nodeName })
+  }
+  return true
+}
+
+/** Called after a task's state changed. An empty volume must not tie a service to a node that cannot run it. */
+export function settleVolumes(draft: Draft, task: Task): void {
+  const { tables } = draft
+  const neverRan = task.observed === 'rejected' ? !wasDisplaced(task) : task.message === neverStartedMessage
+  for (const { name, isWritten } of boundDataOfTask(tables, task)) {
+    const binding = tables.volume(name)
+    if (binding === undefined || task.node === undefined || binding.node !== task.node) continue
+    if (neverRan && !binding.hasData) {
+      const usesIt = (other: Task): boolean => !isTerminal(other.observed) && boundVolumesOfTask(tables, other).includes(name)
+      if (![...tables.tasksOfNode(task.node)].some(usesIt)) draft.write({ kind: 'volume', key: name, record: undefined })
+    } else if (!neverRan && (hasMarks(tables) ? hasCreated(task, name) : mayHaveRun(task))) {
+      const awaits = binding.awaits === 'restore' || (binding.awaits === 'writers' && !isWritten) ? binding.awaits : undefined
+      if (!binding.hasData || binding.awaits !== awaits) writeBinding(draft, { ...binding, hasData: true, awaits })
+    }
+  }
+}
+
+/** The rule below level 5. A report can skip `starting` and `running`. */
+function mayHaveRun(task: Task): boolean {
+  return wasDisplaced(task) || ['starting', 'running', 'complete', 'shutdown', 'failed'].includes(task.observed)
+}
+
+/**
+ * True if the data certainly exists, because later tasks wait if it is missing. An engine creates a volume with the container,
+ * and a path only at the container's start.
+ */
+function hasCreated({ observed, exitCode }: Task, name: string): boolean {
+  if (observed === 'running' || observed === 'complete' || (observed === 'failed' && exitCode !== undefined)) return true
+  return !isPath(name) && (observed === 'starting' || observed === 'failed' || exitCode !== undefined)
+}
+
+/** Binds each slot's paths to the node where the slot last ran, so that reaching level 5 moves no task. */
+export function bindPathsInUse(draft: Draft): void {
+  const { tables } = draft
+  for (const { id, spec, previous } of [...tables.services()]) {
+    if (spec.task.mounts === undefined && previous?.task.mounts === undefined) continue
+    for (const slot of new Set(Array.from(tables.tasksOfService(id), (task) => task.slot))) {
+      const task = lastRunOf(tables, id, slot) ?? [...tables.tasksOfSlot(id, slot)].findLast((each) => !isTerminal(each.observed))
+      const node = tables.node(task?.node ?? '')
+      if (task === undefined || node === undefined) continue
+      for (const name of boundVolumesOfTask(tables, task).filter(isPath))
+        writeBinding(draft, { name, node: node.id, nodeName: node.name, hasData: hasCreated(task, name) })
+    }
+  }
+}
+
+function noteImageVolumes(draft: Draft, { id, specVersion }: Pick<Service, 'id' | 'specVersion'>): void {
+  const was = draft.tables.service(id)
+  if (was === undefined || specVersion <= (was.imageVolumesVersion ?? 0)) return
+  draft.write({ kind: 'service', key: id, record: { ...was, imageVolumesVersion: specVersion } })
+}
+
+/** Nobody recorded the VOLUME paths of containers that started below level 5. A single replica loses nothing by staying. */
+export function assumeImageVolumes(draft: Draft): void {
+  for (const { id, specVersion } of [...draft.tables.services()]) {
+    const spec = draft.tables.spec(id, specVersion)
+    if (spec?.task.image === undefined || spec.mode.job !== undefined || spec.mode.isGlobal) continue
+    // With ports, the assumption would turn a start-first update into a stop-first update.
+    if (spec.mode.replicas === 1 && (spec.task.ports ?? []).length === 0) noteImageVolumes(draft, { id, specVersion })
+  }
+}
+
+type Optional = 'mark' | 'awaits' | 'isUnchanged'
+type Given = Omit<VolumeBinding, Optional> & { readonly [Key in Optional]?: VolumeBinding[Key] | undefined }
+
+/** Gives the record the keys of a decoded row, in their order. */
+export function writeBinding(draft: Draft, { name, node, nodeName, hasData, awaits, mark, isUnchanged }: Given): void {
+  const record = {
+    name,
+    node,
+    nodeName,
+    hasData,
+    ...(awaits && { awaits }),
+    ...(isUnchanged && { isUnchanged }),
+    ...(mark !== undefined && { mark }),
+  }
+  draft.write({ kind: 'volume', key: name, record })
+}

@@ -1,0 +1,63 @@
+/** Looks up where volumes are. Pure. */
+
+import { levelOf } from '../../../../model/level.js'
+import { defaultNamespace } from '../../../../model/namespace.js'
+import type { Task } from '../../../../model/task.js'
+import { dataOf, isPath, marksLevel, ownerOfData, type SlotData } from '../../../../model/volume.js'
+import type { View } from '../../view.js'
+
+/** The node that has a volume's data. The node may have left the cluster. */
+export interface VolumeHome {
+  readonly volume: string
+  readonly node: string
+  readonly nodeName: string
+}
+
+/** Undefined if the volume is not bound to a node. */
+export function homeOf(view: View, volume: string): VolumeHome | undefined {
+  const binding = view.volume(volume)
+  if (binding?.node === undefined) return undefined
+  const node = view.node(binding.node) ?? view.nodeByName(binding.nodeName)
+  return { volume, node: node?.id ?? binding.node, nodeName: node?.name ?? binding.nodeName }
+}
+
+/** What a removed namespace has left on a node belongs to `default`, where the cluster's admin can delete it. */
+export function namespaceOfData(view: Pick<View, 'namespace'>, name: string): string {
+  const { namespace, namespaceId } = ownerOfData(name)
+  return namespace !== undefined && view.namespace(namespace)?.id === namespaceId ? namespace : defaultNamespace
+}
+
+export type SlotRef = Pick<Task, 'service' | 'specVersion' | 'slot'>
+
+export function hasMarks(view: View): boolean {
+  return levelOf(view.cluster) >= marksLevel
+}
+
+export function dataOfTask(view: View, { service, specVersion, slot }: SlotRef): readonly SlotData[] {
+  const spec = view.spec(service, specVersion)
+  return spec === undefined ? [] : dataOf(spec, service, slot)
+}
+
+/** The data that the task binds to its node. */
+export function boundDataOfTask(view: View, task: SlotRef): readonly SlotData[] {
+  return dataOfTask(view, task).filter(({ name, binds }) => binds && (!isPath(name) || hasMarks(view)))
+}
+
+export function boundVolumesOfTask(view: View, task: SlotRef): readonly string[] {
+  return boundDataOfTask(view, task).map(({ name }) => name)
+}
+
+/** The homes of those of a task's volumes that are bound already. */
+export function homesOfTask(view: View, task: SlotRef): readonly VolumeHome[] {
+  return boundVolumesOfTask(view, task).flatMap((name) => homeOf(view, name) ?? [])
+}
+
+const afterStart = new Set<Task['observed']>(['starting', 'running', 'complete', 'failed', 'shutdown'])
+
+/** The slot's task that runs, or else the latest that has been started. */
+export function lastRunOf(view: View, service: string, slot: number): Task | undefined {
+  const tasks = [...view.tasksOfSlot(service, slot)].filter(
+    ({ node, desired, observed }) => node !== undefined && desired !== 'remove' && afterStart.has(observed),
+  )
+  return tasks.findLast(({ observed, desired }) => observed === 'running' && desired === 'running') ?? tasks.at(-1)
+}

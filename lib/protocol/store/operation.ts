@@ -1,0 +1,53 @@
+/** How a noun declares an operation: its fields in the log, its level, and what it does to the tables. */
+import { object, type Read, type Reader, tagged } from '../../base/wire/decode.js'
+import type { Draft } from './draft.js'
+
+export type Shape = Readonly<Record<string, Reader<unknown>>>
+
+/** The value that a shape of readers decodes. */
+export type FieldsOf<S extends Shape> = Read<ReturnType<typeof object<S>>>
+
+/** A level that an operation needs, and the name by which a refusal calls the reason. */
+export interface Need {
+  readonly what: string
+  readonly level: number
+}
+
+export interface Traits {
+  /** The first level at which every manager knows the operation. A new operation writes down the current `releaseLevel`. */
+  readonly level: number
+  /** The operation is frequent and makes no event, so its commands do not name the requester. */
+  readonly isAnonymous?: true
+  /** `apply` reads `draft.wallMs`, so the command carries the leader's wall clock. */
+  readonly readsWallClock?: true
+}
+
+export interface Operation<Fields> extends Traits {
+  readonly read: Reader<Fields>
+  /** Deterministic. A `SkeinError` refuses the whole command. Entries of older logs must apply as they did. */
+  readonly apply: (draft: Draft, op: Fields) => void
+  /** The level of fields that came later than the operation. */
+  readonly needs: ((op: Fields) => Need | undefined) | undefined
+}
+
+/** The readers in `fields` give the operation both its codec and its type. */
+export function operation<S extends Shape>(
+  { fields, ...traits }: Traits & { readonly fields: S },
+  apply: NoInfer<Operation<FieldsOf<S>>['apply']>,
+  needs?: NoInfer<Operation<FieldsOf<S>>['needs']>,
+): Operation<FieldsOf<S>> {
+  return { ...traits, read: object(fields), apply, needs }
+}
+
+type Operations = Readonly<Record<string, { readonly read: Reader<object> }>>
+
+/** The union of the operations of a table, each with its name in `op`. */
+export type OpsOf<Table extends Operations> = {
+  [Name in keyof Table]: { readonly op: Name } & Read<Table[Name]['read']>
+}[keyof Table]
+
+/** Reads any one of a table's operations. */
+export function readerOf<Table extends Operations>(table: Table): Reader<OpsOf<Table>> {
+  const readers = Object.fromEntries(Object.entries(table).map(([name, { read }]) => [name, read]))
+  return tagged('op', readers) as Reader<OpsOf<Table>>
+}

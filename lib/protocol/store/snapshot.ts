@@ -1,0 +1,153 @@
+/**
+ * Encodes and decodes snapshots. A snapshot is a stream of length-prefixed frames: a header, one frame per row, and a footer with
+ * the row count. The stream is cut into chunks of at most `snapshotChunkBytes`, regardless of frame boundaries.
+ */
+
+import { SkeinError } from '../../base/errors.js'
+import { setImmediate } from '../../base/timers.js'
+import { decode, encode } from '../../base/wire/codec.js'
+import { anything, array, natural, read, string } from '../../base/wire/decode.js'
+import { brokenInvariantsInTurns } from './invariants.js'
+import { packRow, unpackRow } from './row-codec.js'
+import type { Row } from './rows.js'
+import { Tables } from './tables.js'
+
+export const snapshotChunkBytes = 256 * 1024
+const format = 'skein store'
+const formatVersion = 1
+/** Large enough for the largest value of a key plus its framing. */
+const frameBytesMax = 4 * 1024 * 1024
+const lengthBytes = 4
+/** A chunk can hold ten thousand small rows. This many take a millisecond or two. */
+const rowsPerTurn = 500
+
+/** A snapshot of the tables at the time of the call. Rows are immutable, so chunks can be encoded lazily. */
+export function snapshotChunks(tables: Tables): Iterable<Uint8Array> {
+  return withoutPauses(chunksOf(tables.rows(), tables.version))
+}
+
+/** Like `snapshotChunks`, but yields to the event loop every few milliseconds. */
+export function snapshotInTurns(tables: Tables): AsyncIterable<Uint8Array> {
+  return inTurns(chunksOf(tables.rows(), tables.version))
+}
+
+function* withoutPauses(steps: Iterable<Uint8Array | undefined>): Generator<Uint8Array> {
+  for (const chunk of steps) if (chunk !== undefined) yield chunk
+}
+
+async function* inTurns(steps: Iterable<Uint8Array | undefined>): AsyncGenerator<Uint8Array> {
+  for (const chunk of steps) {
+    if (chunk !== undefined) yield chunk
+    await setImmediate()
+  }
+}
+
+/** Yields undefined where the caller may pause. */
+function* chunksOf(rows: Iterable<Row>, version: number): Generator<Uint8Array | undefined> {
+  const writer = new FrameWriter()
+  let count = 0
+  writer.add(encode([format, formatVersion, version]))
+  for (const row of rows) {
+    writer.add(encode(packRow(row)))
+    if (++count % rowsPerTurn === 0) yield undefined
+    while (writer.sizeBytes >= snapshotChunkBytes) yield writer.takeChunk()
+  }
+  writer.add(encode(['end', count]))
+  while (writer.sizeBytes > 0) yield writer.takeChunk()
+}
+
+class FrameWriter {
+  #bytes = Buffer.allocUnsafe(0)
+  sizeBytes = 0
+
+  add(frame: Uint8Array): void {
+    const end = this.sizeBytes + lengthBytes + frame.length
+    if (end > this.#bytes.length) {
+      const larger = Buffer.allocUnsafe(end + snapshotChunkBytes)
+      this.#bytes.copy(larger, 0, 0, this.sizeBytes)
+      this.#bytes = larger
+    }
+    this.#bytes.set(frame, this.#bytes.writeUInt32BE(frame.length, this.sizeBytes))
+    this.sizeBytes = end
+  }
+
+  takeChunk(): Uint8Array {
+    const chunk = this.#bytes.subarray(0, Math.min(this.sizeBytes, snapshotChunkBytes))
+    this.#bytes = this.#bytes.subarray(chunk.length)
+    this.sizeBytes -= chunk.length
+    return chunk
+  }
+}
+
+/**
+ * Rebuilds the tables from a snapshot. Chunks may have any size.
+ * @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE if the snapshot has another format, is incomplete, or violates an invariant
+ */
+export async function tablesFromChunks(chunks: AsyncIterable<Uint8Array>): Promise<Tables> {
+  const reader = new SnapshotReader()
+  let pending: Uint8Array = new Uint8Array()
+  for await (const chunk of chunks) {
+    // This also copies the chunk, whose buffer the caller may reuse.
+    const bytes = Buffer.concat([pending, chunk])
+    pending = bytes.subarray(takeFrames(bytes, reader))
+  }
+  if (pending.length > 0) throw refusal('it ends in the middle of a row')
+  return await reader.finish()
+}
+
+/** Returns the offset behind the last complete frame. */
+function takeFrames(bytes: Buffer, reader: SnapshotReader): number {
+  let at = 0
+  while (at + lengthBytes <= bytes.length) {
+    const length = bytes.readUInt32BE(at)
+    if (length > frameBytesMax) throw refusal(`a row of ${length} bytes, at most ${frameBytesMax} are accepted`)
+    const start = at + lengthBytes
+    if (start + length > bytes.length) break
+    at = start + length
+    reader.take(decode(bytes.subarray(start, at), frameBytesMax))
+  }
+  return at
+}
+
+class SnapshotReader {
+  readonly #tables = new Tables()
+  #state: 'header' | 'rows' | 'done' = 'header'
+  #rows = 0
+
+  take(frame: unknown): void {
+    if (this.#state === 'done') throw refusal('it goes on after its end')
+    if (this.#state === 'header') this.#takeHeader(frame)
+    else if (Array.isArray(frame) && frame[0] === 'end') this.#takeFooter(frame)
+    else this.#takeRow(unpackRow(frame, `snapshot[${this.#rows}]`))
+  }
+
+  async finish(): Promise<Tables> {
+    if (this.#state !== 'done') throw refusal(`it ends early, after ${this.#rows} rows`)
+    const broken = await brokenInvariantsInTurns(this.#tables)
+    if (broken.length > 0) throw refusal(`it does not hold together: ${broken.join('; ')}`)
+    return this.#tables
+  }
+
+  #takeHeader(frame: unknown): void {
+    const [name, version, index] = read(array(anything), frame, 'snapshot header')
+    if (string(name, 'snapshot format') !== format) throw refusal(`expected the format "${format}", got "${String(name)}"`)
+    if (version !== formatVersion) throw refusal(`its format version is ${String(version)}, this version reads ${formatVersion}`)
+    this.#tables.version = natural(index, 'snapshot index')
+    this.#state = 'rows'
+  }
+
+  #takeRow(row: Row): void {
+    this.#tables.write(row)
+    this.#rows++
+  }
+
+  #takeFooter(frame: readonly unknown[]): void {
+    const rows = natural(frame[1], 'snapshot rows')
+    if (rows !== this.#rows) throw refusal(`it has ${this.#rows} rows and should have ${rows}`)
+    this.#state = 'done'
+  }
+}
+
+function refusal(words: string): SkeinError<'ERR_SKEIN_BAD_MESSAGE'> {
+  return new SkeinError('ERR_SKEIN_BAD_MESSAGE', `snapshot of the store: ${words}`, { path: 'snapshot' })
+}

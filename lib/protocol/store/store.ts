@@ -1,0 +1,293 @@
+/** The replicated store. Raft drives it as a state machine; other modules read, submit and watch. */
+
+import { assert } from '../../base/assert.js'
+import type { Clock } from '../../base/clock.js'
+import { deferred } from '../../base/deferred.js'
+import { type ErrorCode, type ErrorDetail, SkeinError } from '../../base/errors.js'
+import { makeId } from '../../base/ids.js'
+import type { Random } from '../../base/random.js'
+import type { Storage } from '../../base/storage/index.js'
+import { type AuditFacts, auditLevel } from '../../model/audit.js'
+import type { Outcome } from '../../model/command.js'
+import { levelOf } from '../../model/level.js'
+import { AppliedNote } from './applied-note.js'
+import { applyCommand } from './apply.js'
+import type { Change, StoreChange } from './changes.js'
+import { type Op, operationOf, type StoreCommand } from './command.js'
+import { decodeCommand, encodeCommand } from './command-codec.js'
+import { LeaderTime } from './leader-time.js'
+import { isLevelReached, levelReached } from './level-reached.js'
+import { decide } from './nouns/service/decide.js'
+import type { Row, RowKind } from './rows.js'
+import { snapshotInTurns, tablesFromChunks } from './snapshot.js'
+import { Tables } from './tables.js'
+import type { View } from './view.js'
+import { Watchers, type WatchOptions } from './watch.js'
+
+/** Appends a command to the raft log and resolves with the outcome of applying it. */
+export type Propose = (
+  data: Uint8Array,
+  options: { readonly requestId: string; readonly deadlineMs: number; readonly signal?: AbortSignal },
+) => Promise<Outcome>
+
+export interface StoreOptions {
+  /** Where the store records its applied index. The tables live only in memory and are rebuilt from the log. */
+  readonly storage?: Storage
+  /** If omitted, the store is read-only and every submit fails with ERR_SKEIN_NOT_LEADER. */
+  readonly propose?: Propose
+  readonly clock: Clock
+  /** The source of request ids. Its sequence must differ between peers. */
+  readonly random: Random
+}
+
+export interface SubmitOptions {
+  /** Reusing an id makes a retry safe. Default: a new id. */
+  readonly requestId?: string
+  /** See `CommandHead.by`. */
+  readonly by: string
+  /** See `CommandHead.who`. */
+  readonly who?: string | undefined
+  /** See `CommandHead.audit`. */
+  readonly audit?: AuditFacts | undefined
+  /** Milliseconds from now, default 10,000; past it the outcome is unknown, not failed. */
+  readonly deadlineMs?: number
+  readonly signal?: AbortSignal | undefined
+}
+
+export type Accepted = Extract<Outcome, { ok: true }>
+
+/** Called once per batch of applied entries. Must not throw, and must not submit synchronously. */
+export type ChangeListener = (changes: readonly Change[], version: number) => void
+
+export class Store implements AsyncDisposable {
+  /** The clock behind every timestamp in the tables. */
+  readonly time: LeaderTime
+  readonly #clock: Clock
+  readonly #random: Random
+  readonly #propose: Propose | undefined
+  readonly #note: AppliedNote | undefined
+  readonly #watchers: Watchers
+  readonly #listeners = new Set<ChangeListener>()
+  readonly #writeListeners = new Set<{ readonly kinds: readonly RowKind[]; readonly listener: () => void; writes: number }>()
+  readonly #closed = deferred<undefined>()
+  #tables = new Tables()
+  /** Changes that have been applied but not yet sent to watchers. */
+  #unpublished: Change[] = []
+
+  /**
+   * Opens an empty store: raft restores its snapshot and applies its entries.
+   * @throws {SkeinError} ERR_SKEIN_STORAGE
+   */
+  static async open(options: StoreOptions): Promise<Store> {
+    const { storage, clock } = options
+    return new Store(options, storage && (await AppliedNote.open(storage, clock)))
+  }
+
+  private constructor({ propose, clock, random }: StoreOptions, note: AppliedNote | undefined) {
+    this.time = new LeaderTime(clock)
+    this.#clock = clock
+    this.#random = random
+    this.#propose = propose
+    this.#watchers = new Watchers(clock, this.#tables.version)
+    this.#note = note
+  }
+
+  /** Raft index of the last applied entry. */
+  get appliedIndex(): number {
+    return this.#tables.version
+  }
+
+  /** An index that was applied before this process started. A log that ends before this index has lost entries. */
+  get reachedIndex(): number {
+    return this.#note?.foundIndex ?? 0
+  }
+
+  /** Resolves to undefined after `close`, or to the error of a failed storage write. Never rejects. */
+  get ended(): Promise<unknown> {
+    return this.#note?.ended ?? this.#closed.promise
+  }
+
+  /** A live view of the tables. Reads are consistent only until the next await; call this again afterwards. */
+  view(): View {
+    return this.#tables
+  }
+
+  /** All rows in snapshot order, as of this call. Later changes do not affect the iteration. */
+  rows(): Iterable<Row> {
+    return this.#tables.rows()
+  }
+
+  /** Applies one committed entry and returns its outcome, which is the same on every replica. */
+  apply(data: Uint8Array, { index, term }: { readonly index: number; readonly term?: number }): Outcome {
+    const tables = this.#tables
+    assert(index > tables.version, 'entries are applied once and in order')
+    const command = decoded(data)
+    if (!('ops' in command)) {
+      tables.version = index
+      return command
+    }
+    this.time.advanceTo(command.atMs)
+    const { outcome, changes } = applyCommand(tables, command, index, term)
+    for (const change of changes) this.#unpublished.push(change)
+    return outcome
+  }
+
+  /** Notifies watchers. Raft calls this when all entries up to `index` are applied, including raft's internal entries. */
+  applied(index: number): void {
+    this.#tables.version = Math.max(this.#tables.version, index)
+    const changes = this.#unpublished
+    this.#unpublished = []
+    this.#note?.reached(this.#tables.version)
+    this.#publish(changes)
+    for (const each of this.#writeListeners) {
+      const was = each.writes
+      each.writes = this.#writesOf(each.kinds)
+      if (each.writes !== was) each.listener()
+    }
+  }
+
+  /** A snapshot of the tables as of this call. Encoding is lazy and yields to the event loop between chunks. */
+  snapshot(): AsyncIterable<Uint8Array> {
+    return snapshotInTurns(this.#tables)
+  }
+
+  /**
+   * Replaces the tables. Watchers get a resync, listeners an empty list of changes.
+   * @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE for a damaged snapshot: nothing is changed
+   */
+  async restore(chunks: AsyncIterable<Uint8Array>, { index }: { readonly index: number }): Promise<void> {
+    const tables = await tablesFromChunks(chunks)
+    if (tables.version > index) {
+      const words = `snapshot of the store: holds entries up to ${tables.version}, but was sent for ${index}`
+      throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', words, { path: 'snapshot' })
+    }
+    tables.version = index
+    this.#tables = tables
+    this.time.restore(tables)
+    this.#unpublished = []
+    this.#note?.reached(index)
+    this.#watchers.reset(index)
+    for (const listener of this.#listeners) listener([], index)
+    for (const each of this.#writeListeners) {
+      each.writes = this.#writesOf(each.kinds)
+      each.listener()
+    }
+  }
+
+  /**
+   * Proposes operations as one atomic command. Resolves once this replica has applied it.
+   * @throws {SkeinError} the error of a refused operation; ERR_SKEIN_PRECONDITION (a manager is too old for an operation);
+   * ERR_SKEIN_TOO_LARGE; ERR_SKEIN_NOT_LEADER, ERR_SKEIN_NO_QUORUM (not applied); ERR_SKEIN_OUTCOME_UNKNOWN (a retry with the
+   * same `requestId` is safe)
+   */
+  async submit(ops: readonly Op[], options: SubmitOptions): Promise<Accepted> {
+    // Commands must enter the log in call order, so await only when necessary.
+    if (!isLevelReached(this.#tables, ops)) await levelReached(this, ops, this.#clock, options)
+    let decided: readonly Op[] | undefined
+    try {
+      decided = decide(this.#tables, ops)
+    } catch (error) {
+      if (!(error instanceof SkeinError) || error.code === 'ERR_SKEIN_INVALID_SPEC') throw error
+    }
+    if (decided === undefined || decided.length < ops.length) {
+      // A refusal or no-op may rest on stale tables: commands may be in flight, or this leader may be deposed. Commit an empty
+      // command, then decide again.
+      await this.#submit([], { ...options, requestId: makeId(this.#random) })
+      const answered = options.requestId === undefined ? undefined : this.#tables.outcomeOf(options.requestId)
+      if (answered?.ok === true) return answered
+      decided = decide(this.#tables, ops)
+    }
+    return decided.length === 0 ? { ok: true, version: this.appliedIndex } : await this.#submit(decided, options)
+  }
+
+  async #submit(ops: readonly Op[], options: SubmitOptions): Promise<Accepted> {
+    const { requestId = makeId(this.#random), by, deadlineMs = 10_000, signal } = options
+    const command: StoreCommand = { requestId, ...this.time.stamp(ops, levelOf(this.#tables.cluster)), by, ops }
+    const who = (ops[0] && operationOf(ops[0]).isAnonymous) || levelOf(this.#tables.cluster) < 3 ? undefined : options.who
+    const audit = ops.length === 0 || levelOf(this.#tables.cluster) < auditLevel ? undefined : options.audit
+    const named = who === undefined ? command : { ...command, who }
+    const data = encodeCommand(audit === undefined ? named : { ...named, audit })
+    if (this.#propose === undefined) {
+      throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'this store only follows; ask the leader', { leader: undefined })
+    }
+    const outcome = await this.#propose(data, { requestId, deadlineMs, ...(signal && { signal }) })
+    if (outcome.ok) return outcome
+    throw refusalOf(outcome)
+  }
+
+  /**
+   * Commits an empty command. Afterwards the tables include every earlier proposal of this replica that will ever commit.
+   * @throws {SkeinError} as `submit`
+   */
+  async barrier(): Promise<void> {
+    // Wait without a deadline, because a retry would only queue behind this entry.
+    await this.#submit([], { by: 'leader', deadlineMs: Number.POSITIVE_INFINITY })
+  }
+
+  /** Streams changes from now, or after `since`, until the signal fires or the store closes. A slow reader gets a resync. */
+  watch(options?: WatchOptions): AsyncIterable<StoreChange> {
+    return this.#watchers.watch(options)
+  }
+
+  /** Calls the listener synchronously after changes are applied. Returns a function that unsubscribes. */
+  onChange(listener: ChangeListener): () => void {
+    this.#listeners.add(listener)
+    return () => this.#listeners.delete(listener)
+  }
+
+  /** Like `onChange`, for rows that watchers do not see. The listener is called after a batch that wrote one, and after a restore. */
+  onWrite(kinds: readonly RowKind[], listener: () => void): () => void {
+    const entry = { kinds, listener, writes: this.#writesOf(kinds) }
+    this.#writeListeners.add(entry)
+    return () => this.#writeListeners.delete(entry)
+  }
+
+  /** Ends every watch and records the applied index. Idempotent. */
+  async close(): Promise<void> {
+    this.#watchers.close()
+    this.#listeners.clear()
+    this.#writeListeners.clear()
+    await this.#note?.close()
+    this.#closed.resolve(undefined)
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  #writesOf(kinds: readonly RowKind[]): number {
+    return kinds.reduce((sum, kind) => sum + this.#tables.writesOf(kind), 0)
+  }
+
+  #publish(changes: readonly Change[]): void {
+    const { version } = this.#tables
+    this.#watchers.publish(changes, version)
+    if (changes.length === 0) return
+    for (const listener of this.#listeners) listener(changes, version)
+  }
+}
+
+/** The error a refused command's caller gets. */
+export function refusalOf({ code, message, detail }: Extract<Outcome, { ok: false }>): SkeinError {
+  // The casts are safe: code and detail come from a SkeinError that apply caught.
+  return new SkeinError(code as ErrorCode, message || wordsOf(code, detail), detail as ErrorDetail[ErrorCode])
+}
+
+/**
+ * Builds the message for a repeated request that was refused. Stored outcomes have no message, because wording varies by release.
+ */
+function wordsOf(code: string, detail: unknown): string {
+  const said = typeof detail === 'object' && detail !== null ? Object.entries(detail) : []
+  const facts = said.map(([key, value]) => `${key} ${typeof value === 'object' ? JSON.stringify(value) : String(value)}`)
+  return `this request was refused already (${[code, ...facts].join(', ')}); check the current state and send a new request`
+}
+
+/** Returns the command, or for malformed bytes a refusal that is the same on every replica. */
+function decoded(data: Uint8Array): StoreCommand | Extract<Outcome, { ok: false }> {
+  try {
+    return decodeCommand(data)
+  } catch (error) {
+    if (!(error instanceof SkeinError)) throw error
+    return { ok: false, code: error.code, message: error.message, detail: error.detail }
+  }
+}

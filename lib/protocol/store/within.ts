@@ -1,0 +1,56 @@
+/** The look-ups of a view, cut to what one call may see. Handlers find objects only through these. Pure. */
+import { type InNamespace, type Sight, sees } from '../../model/namespace.js'
+import type { Task } from '../../model/task.js'
+import type { View } from './view.js'
+
+type ByName = 'serviceByName' | 'secretByName' | 'configByName' | 'networkByName'
+
+export type NamespaceView = Pick<
+  View,
+  | 'service'
+  | 'services'
+  | 'secret'
+  | 'secrets'
+  | 'config'
+  | 'configs'
+  | 'network'
+  | 'networks'
+  | 'taskById'
+  | 'tasks'
+  | 'tasksOfNode'
+  | 'tasksOfService'
+  | 'tasksOfSlot'
+  | 'servicesOfTasks'
+> & { readonly [Name in ByName]: (name: string) => ReturnType<View[Name]> }
+
+export function within(view: View, sight: Sight): NamespaceView {
+  const { namespace, seesAll } = sight
+  const seen = <T extends InNamespace>(record: T | undefined): T | undefined =>
+    record !== undefined && sees(sight, record) ? record : undefined
+  function* seenTasks(tasks: Iterable<Task>): Generator<Task> {
+    for (const task of tasks) if (sees(sight, task)) yield task
+  }
+  const servicesOfTasks = () => (seesAll ? view.servicesOfTasks() : view.servicesOfTasksIn(namespace))
+  return {
+    service: (id) => seen(view.service(id)),
+    serviceByName: (name) => view.serviceByName(name, namespace),
+    services: () => (seesAll ? view.services() : view.servicesIn(namespace)),
+    secret: (id) => seen(view.secret(id)),
+    secretByName: (name) => view.secretByName(name, namespace),
+    secrets: () => (seesAll ? view.secrets() : view.secretsIn(namespace)),
+    config: (id) => seen(view.config(id)),
+    configByName: (name) => view.configByName(name, namespace),
+    configs: () => (seesAll ? view.configs() : view.configsIn(namespace)),
+    network: (id) => seen(view.network(id)),
+    networkByName: (name) => view.networkByName(name, namespace),
+    networks: () => (seesAll ? view.networks() : view.networksIn(namespace)),
+    taskById: (id) => seen(view.taskById(id)),
+    *tasks() {
+      for (const service of servicesOfTasks()) yield* view.tasksOfService(service)
+    },
+    tasksOfNode: (node) => seenTasks(view.tasksOfNode(node)),
+    tasksOfService: (service, fromSlot) => seenTasks(view.tasksOfService(service, fromSlot)),
+    tasksOfSlot: (service, slot) => seenTasks(view.tasksOfSlot(service, slot)),
+    servicesOfTasks,
+  }
+}

@@ -1,0 +1,100 @@
+/**
+ * Self-fencing: a worker that loses contact with the leader stops the tasks that must never run twice. The worker counts from the
+ * time it sent its last answered request. The leader counts from the time it received that request or later, so the worker's
+ * deadline expires first.
+ */
+import type { Clock } from '../../base/clock.js'
+import { earlierBy, type Moment, momentOf, sinceMs } from '../../base/moment.js'
+
+/** A self-fencing task on this node. */
+export interface FencedTask {
+  readonly id: string
+  readonly afterMs: number
+}
+
+export interface FenceRuling {
+  /** Tasks to be stopped now. */
+  readonly due: readonly FencedTask[]
+  /** Milliseconds until the next task is due, or undefined if no task is left. */
+  readonly nextMs: number | undefined
+}
+
+/**
+ * Decides which tasks must stop now. Pure.
+ * @param contact The last confirmed contact with the leader. Undefined if there was none since this process started.
+ */
+export function ruleFence(tasks: Iterable<FencedTask>, contact: Moment | undefined, now: Moment): FenceRuling {
+  const silentMs = contact === undefined ? Number.POSITIVE_INFINITY : sinceMs(contact, now)
+  const due: FencedTask[] = []
+  let nextMs: number | undefined
+  for (const task of tasks) {
+    if (silentMs >= task.afterMs) due.push(task)
+    else nextMs = Math.min(nextMs ?? Number.POSITIVE_INFINITY, task.afterMs - silentMs)
+  }
+  return { due, nextMs }
+}
+
+export interface FenceWorld {
+  readonly clock: Clock
+  /** The self-fencing tasks that have not ended and are not being stopped. */
+  tasks(): Iterable<FencedTask>
+  /** Stops the task permanently. */
+  stop(id: string, why: string): void
+}
+
+/** Longest time between checks. Timers may pause while the host sleeps, so one long timer could fire too late. */
+const lookMs = 250
+
+/** Enforces `ruleFence` with a timer while there are self-fencing tasks. */
+export class Fence {
+  readonly #world: FenceWorld
+  #contact: Moment | undefined
+  #shut: string | undefined
+  #cancel: (() => void) | undefined
+  #isClosed = false
+
+  constructor(world: FenceWorld) {
+    this.#world = world
+  }
+
+  /**
+   * Records that the request sent at `sent` was answered by a manager that was leader at most `ledAgoMs` before answering.
+   * Overdue tasks are stopped first: an answer from before a host slept proves nothing about the time since.
+   */
+  confirmContact(sent: Moment, ledAgoMs: number): void {
+    this.look()
+    const contact = earlierBy(ledAgoMs, sent)
+    if (this.#contact === undefined || contact.nowMs > this.#contact.nowMs) this.#contact = contact
+  }
+
+  /** Stops the tasks that are due and schedules the next check. Call it after adding tasks. */
+  look(): void {
+    this.#cancel?.()
+    this.#cancel = undefined
+    if (this.#isClosed) return
+    const { clock, stop, tasks } = this.#world
+    if (this.#shut !== undefined) for (const { id } of [...tasks()]) stop(id, this.#shut)
+    const { due, nextMs } = ruleFence([...tasks()], this.#contact, momentOf(clock))
+    for (const { id, afterMs } of due) stop(id, this.#why(afterMs))
+    if (nextMs !== undefined) this.#cancel = clock.after(Math.min(Math.ceil(nextMs), lookMs), () => this.look())
+  }
+
+  /** Stops every present and future self-fencing task, as if no manager were reachable. */
+  shut(why: string): void {
+    this.#shut ??= why
+    this.look()
+  }
+
+  /** Ends the checks. */
+  close(): void {
+    this.#isClosed = true
+    this.#cancel?.()
+    this.#cancel = undefined
+  }
+
+  #why(afterMs: number): string {
+    return this.#contact === undefined
+      ? 'fenced: no manager since the peer started'
+      : `fenced: no manager for ${afterMs / 1_000} s`
+  }
+}

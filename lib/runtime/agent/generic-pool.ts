@@ -1,0 +1,66 @@
+/**
+ * Hands out the ids of this node's generic resources. A task holds its ids from its preparation to its end. They are stored with
+ * the task, so a task that outlives the peer keeps them.
+ */
+import { abortable } from '../../base/abort.js'
+import { deferred } from '../../base/deferred.js'
+import { SkeinError } from '../../base/errors.js'
+import { amountOf, type GenericIds, ofKind } from '../../model/generic.js'
+import type { AssignedTask } from '../../protocol/contract/peers/session.js'
+
+export class GenericPool {
+  readonly #declared: GenericIds
+  /** By task id. */
+  readonly #held = new Map<string, GenericIds>()
+  #released = deferred()
+
+  constructor(declared: GenericIds = {}) {
+    this.#declared = declared
+  }
+
+  /** Call for every unfinished stored task, before the first `claim`. */
+  restore({ id, genericIds }: AssignedTask): void {
+    if (genericIds !== undefined) this.#held.set(id, genericIds)
+  }
+
+  /**
+   * Waits until enough ids are free. The leader may count a task as ended that is still stopping here, as after a lost connection.
+   * @throws {SkeinError} ERR_SKEIN_TASK_REJECTED if the node has too few, ERR_SKEIN_ABORTED
+   */
+  async claim(task: AssignedTask, signal: AbortSignal): Promise<GenericIds> {
+    // A task that is prepared again after a restart may hold ids that the node no longer declares.
+    this.release(task.id)
+    for (;;) {
+      const ids = this.#choose(task)
+      if (ids !== undefined) {
+        this.#held.set(task.id, ids)
+        return ids
+      }
+      await abortable(this.#released.promise, signal, 'generic resources')
+    }
+  }
+
+  release(task: string): void {
+    if (!this.#held.delete(task)) return
+    this.#released.resolve()
+    this.#released = deferred()
+  }
+
+  /** All kinds or none, so that two waiting tasks never block each other. */
+  #choose({ id, spec }: AssignedTask): GenericIds | undefined {
+    const chosen: Record<string, readonly string[]> = {}
+    for (const [kind, need] of Object.entries(spec.reserve.generic ?? {})) {
+      const declared = ofKind(this.#declared, kind) ?? []
+      const amount = amountOf(need, declared.length)
+      if (amount > declared.length) {
+        const words = `the task reserves ${amount} ${kind}, and this node declares ${declared.length}`
+        throw new SkeinError('ERR_SKEIN_TASK_REJECTED', words, { task: id })
+      }
+      const taken = new Set([...this.#held.values()].flatMap((ids) => ofKind(ids, kind) ?? []))
+      const free = declared.filter((each) => !taken.has(each))
+      if (free.length < amount) return undefined
+      chosen[kind] = free.slice(0, amount)
+    }
+    return chosen
+  }
+}

@@ -1,0 +1,115 @@
+/** Probes one task, one probe at a time, and carries out the decisions of `health-rules`. */
+import type { Clock } from '../../base/clock.js'
+import { isSkeinError } from '../../base/errors.js'
+import { type HealthCheck, healthTimes, readyDefaults, startAllowanceMs } from '../../model/health.js'
+import type { Unit, UnitEnd } from '../drivers/driver.js'
+import { type ProbeTarget, probe } from './health-probe.js'
+import { type Health, healthAfter, probeDelayMs, type Readiness, readinessAfter, readyDelayMs } from './health-rules.js'
+import type { ProbeTroubles } from './probe-troubles.js'
+import { pauseOrThrow, within } from './waits.js'
+
+export interface HealthWatch extends ProbeTarget {
+  readonly unit: Unit
+  readonly check: HealthCheck
+  readonly clock: Clock
+  readonly probeTroubles?: ProbeTroubles | undefined
+  /** Called after each probe, with the reason if it failed. */
+  readonly onProbe: (fault: string | undefined) => void
+  /** Called once, when unreached probes have held up the start for as long as the check allows a start to take. */
+  readonly onHeldUp?: (why: string) => void
+}
+
+export type HealthResult =
+  | Extract<Health, { state: 'healthy' | 'unhealthy' }>
+  | { readonly state: 'ended'; readonly end: UnitEnd }
+
+/**
+ * Probes until the task is unhealthy or has ended. A watch that begins at `starting` also ends at the first probe that passes.
+ * @throws {SkeinError} ERR_SKEIN_ABORTED
+ */
+export async function watchHealth(watch: HealthWatch, from: 'starting' | 'healthy', signal: AbortSignal): Promise<HealthResult> {
+  const over = new AbortController()
+  try {
+    const ended = watch.unit.wait().then((end) => ({ state: 'ended', end }) as const)
+    return await Promise.race([ended, probeUntilDecided(watch, from, AbortSignal.any([signal, over.signal]))])
+  } finally {
+    over.abort()
+    watch.probeTroubles?.set(watch, undefined)
+  }
+}
+
+async function probeUntilDecided(watch: HealthWatch, from: 'starting' | 'healthy', signal: AbortSignal): Promise<HealthResult> {
+  const { clock, check, onProbe } = watch
+  const times = healthTimes(check)
+  const beganMs = clock.now()
+  let was: Health = { state: from }
+  // The time of probes without a result does not count against a slow start.
+  let lostMs = 0
+  let onHeldUp = from === 'starting' ? watch.onHeldUp : undefined
+  for (;;) {
+    const roundAtMs = clock.now()
+    await pauseOrThrow(clock, probeDelayMs(was, clock.now() - beganMs, times), signal)
+    const fault = await probeTask(watch, times.timeoutMs, signal)
+    if (typeof fault === 'object') {
+      lostMs += clock.now() - roundAtMs
+      if (lostMs < startAllowanceMs(times)) continue
+      onHeldUp?.(fault.why)
+      onHeldUp = undefined
+      continue
+    }
+    const health = healthAfter(was, fault, clock.now() - beganMs - lostMs, times)
+    onProbe(fault)
+    if (health.state === 'unhealthy' || (health.state === 'healthy' && from === 'starting')) return health
+    was = health
+  }
+}
+
+/**
+ * Probes the ready check until the signal aborts, and calls `onProbe` whenever the task's readiness or its reason changes.
+ * @param why Why the task is not ready at first: '' if that is not known yet, and undefined if it is ready.
+ * @throws {SkeinError} ERR_SKEIN_ABORTED
+ */
+export async function watchReadiness(watch: HealthWatch, why: string | undefined, signal: AbortSignal): Promise<never> {
+  const { clock, check, onProbe } = watch
+  const { intervalMs, timeoutMs, retries } = { ...readyDefaults, ...check }
+  const beganMs = clock.now()
+  const ready = { ...watch, kind: 'ready' } as const
+  try {
+    for (let was: Readiness = { why, failures: 0 }; ; ) {
+      const fault = await probeTask(ready, timeoutMs, signal)
+      const next: Readiness =
+        typeof fault === 'object' ? { ...was, ...(was.why === '' && fault) } : readinessAfter(was, fault, retries)
+      if (next.why !== was.why && !signal.aborted) onProbe(next.why)
+      was = next
+      await pauseOrThrow(clock, readyDelayMs(was, clock.now() - beganMs, intervalMs), signal)
+    }
+  } finally {
+    watch.probeTroubles?.set(ready, undefined)
+  }
+}
+
+interface Inconclusive {
+  readonly why: string
+}
+
+async function probeTask(watch: HealthWatch, timeoutMs: number, signal: AbortSignal): Promise<string | undefined | Inconclusive> {
+  const probedAtMs = watch.clock.now()
+  let obstacle: string | undefined
+  const fault = await probeWithin({ ...watch, onDelay: (reason) => (obstacle = reason) }, timeoutMs, signal)
+  if (fault !== undefined && watch.unit.wasPausedWithin?.(watch.clock.now() - probedAtMs)) return { why: 'it is paused' }
+  const unreached = fault === undefined ? undefined : obstacle
+  if (!signal.aborted) watch.probeTroubles?.set(watch, unreached)
+  return unreached === undefined ? fault : { why: `its probes do not reach it: ${unreached}` }
+}
+
+async function probeWithin(watch: HealthWatch, timeoutMs: number, signal: AbortSignal): Promise<string | undefined> {
+  const over = new AbortController()
+  try {
+    return await within(watch.clock, timeoutMs, probe(watch.check, watch, over.signal), signal, 'health probe')
+  } catch (error) {
+    if (isSkeinError(error, 'ERR_SKEIN_TIMEOUT')) return `no answer within ${timeoutMs} ms`
+    throw error
+  } finally {
+    over.abort()
+  }
+}

@@ -1,0 +1,46 @@
+import { abortable } from '../../base/abort.js'
+import type { Clock } from '../../base/clock.js'
+import { deferred } from '../../base/deferred.js'
+import { momentOf } from '../../base/moment.js'
+import { afterFairly, noAnswer } from '../../overlay/transport/lateness.js'
+import type { SessionApi, SessionOpened } from '../../protocol/contract/peers/session.js'
+import type { Worker } from './worker.js'
+
+interface BeatParts {
+  readonly node: string
+  readonly api: Pick<SessionApi, 'beat'>
+  readonly worker: Pick<Worker, 'confirmContact'>
+  readonly clock: Clock
+}
+
+const timeoutLeastMs = 1_000
+/** Lower bound for the period that a manager asks for. Prevents a tight loop. */
+const periodLeastMs = 10
+
+/**
+ * Sends a session's heartbeats until one fails. They are a third of an idle worker's work, so all share one abort listener.
+ * @throws {SkeinError} ERR_SKEIN_TIMEOUT, ERR_SKEIN_ABORTED, or the error of `SessionApi.beat`
+ */
+export async function beat({ api, clock, node, worker }: BeatParts, opened: SessionOpened, signal: AbortSignal): Promise<never> {
+  const failed = deferred<never>()
+  let isOver = false
+  const sendAfter = (periodMs: number): (() => void) =>
+    clock.after(Math.max(periodLeastMs, periodMs), () => void send(Math.max(timeoutLeastMs, 2 * periodMs)).catch(failed.reject))
+  const send = async (timeoutMs: number): Promise<void> => {
+    if (signal.aborted) return
+    const sent = momentOf(clock)
+    cancel = afterFairly(clock, timeoutMs, () => failed.reject(noAnswer('heartbeat', timeoutMs)))
+    const answer = await api.beat(node, opened.session)
+    if (isOver || signal.aborted) return
+    cancel()
+    if (answer.ledAgoMs !== undefined) worker.confirmContact(sent, answer.ledAgoMs)
+    cancel = sendAfter(answer.heartbeatMs)
+  }
+  let cancel = sendAfter(opened.heartbeatMs)
+  try {
+    return await abortable(failed.promise, signal, 'heartbeat')
+  } finally {
+    isOver = true
+    cancel()
+  }
+}

@@ -1,0 +1,281 @@
+/** The lines that a node keeps of each service, bounded by age and size. One loop does all writing and deleting. */
+import type { Clock } from '../../../base/clock.js'
+import { messageOf } from '../../../base/errors.js'
+import { limited } from '../../../base/limited.js'
+import type { Logger } from '../../../base/logger.js'
+import { setImmediate } from '../../../base/timers.js'
+import { piecesMax } from '../../../model/log-text.js'
+import { lineBytesMax } from '../../drivers/line-splitter.js'
+import { gapRecord, recordAt } from '../../drivers/log-book.js'
+import type { Segment, SegmentStore } from './segments.js'
+
+export interface LogRetention {
+  /** Lines are deleted at this age. */
+  readonly keepMs: number
+  /** The most that one service takes on this node. Above it, the service's oldest lines are deleted. */
+  readonly bytesMax: number
+}
+
+export interface ArchiveOptions extends LogRetention {
+  readonly store: SegmentStore
+  readonly clock: Clock
+  readonly logger: Logger
+}
+
+/** What the archive has of one service. */
+interface Share {
+  /** By task, oldest first. */
+  readonly segments: Map<string, Segment[]>
+  usedBytes: number
+  lastNumber: number
+  /** No deleted line is newer than this. */
+  deletedMs: number
+  /** The records that wait to be written, by task. */
+  waiting: Map<string, Uint8Array[]>
+  waitingBytes: number
+  /** The tasks whose latest records could not be stored. */
+  readonly lost: Set<string>
+}
+
+/** A search decodes a segment in one turn of the event loop. Smaller segments make more files. */
+const segmentBytesMax = 512 * 1024
+/** Old lines are deleted by segments, so a segment takes at most this part of the size and the time. */
+const segmentsMin = 16
+/** A file takes whole blocks. Counting them also bounds the number of files. */
+const blockBytes = 4096
+/** Records wait this long, so that a task that writes line by line costs few writes. */
+const gatherMs = 200
+/** Above `slow` the writer is asked to wait. Above `drop` the records of a writer that cannot wait are lost. */
+const waitingBytes = { slow: 1024 * 1024, drop: 32 * 1024 * 1024 }
+const sweepMs = 60_000
+const newline = 0x0a
+
+export class LogArchive {
+  readonly options: ArchiveOptions
+  readonly #shares = new Map<string, Share>()
+  /** The segments that may grow. A segment of an earlier process, or one with a failed write, may end in a torn record. */
+  readonly #growing = new WeakMap<Segment, { isInLine: boolean }>()
+  readonly #inTurn = limited(1)
+  #usedBytes = 0
+  #nextFlush: Promise<void> | undefined
+  #cancelGather: (() => void) | undefined
+  #cancelSweep: (() => void) | undefined
+  #warnedAtMs = -Infinity
+  #isClosed = false
+
+  constructor(options: ArchiveOptions) {
+    this.options = options
+  }
+
+  /** Finds the segments of earlier processes in the background. Writes and `flush` wait for that. */
+  open(): void {
+    void this.#inTurn(async () => {
+      for (const segment of (await this.options.store.list()).sort((a, b) => a.number - b.number)) this.#enter(segment)
+      for (const share of this.#shares.values()) share.deletedMs = deletedEarlierMs(share)
+      await this.#sweep()
+    })
+    this.#cancelSweep = this.options.clock.every(sweepMs, () => void this.#inTurn(() => this.#sweep()))
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    this.#cancelSweep?.()
+    await this.flush()
+  }
+
+  /** Adds whole records. Await a returned promise before adding more. Never rejects. */
+  add(service: string, task: string, records: Uint8Array): Promise<void> | undefined {
+    if (this.#isClosed) return undefined
+    const share = this.#shareOf(service)
+    if (share.waitingBytes > waitingBytes.drop) return void this.#lose(service, task, 'they come faster than they can be stored')
+    const waiting = share.waiting.get(task) ?? []
+    share.waiting.set(task, waiting)
+    if (share.lost.delete(task)) waiting.push(gapRecord(records))
+    waiting.push(records)
+    share.waitingBytes += records.length
+    if (share.waitingBytes > waitingBytes.slow) return this.flush()
+    this.#cancelGather ??= this.options.clock.after(gatherMs, () => void this.flush())
+    return undefined
+  }
+
+  /** Resolves when all that was added can be read. Never rejects. */
+  flush(): Promise<void> {
+    this.#cancelGather?.()
+    this.#cancelGather = undefined
+    this.#nextFlush ??= this.#inTurn(async () => {
+      await Promise.resolve() // the assignment above comes first
+      this.#nextFlush = undefined
+      for (const [service, share] of this.#shares) {
+        const { waiting } = share
+        if (waiting.size === 0) continue
+        share.waiting = new Map()
+        share.waitingBytes = 0
+        for (const [task, records] of waiting)
+          await this.#write(service, task, Buffer.concat(records)).catch((error: unknown) =>
+            this.#lose(service, task, messageOf(error)),
+          )
+      }
+    })
+    return this.#nextFlush
+  }
+
+  /** A service's segments by task, oldest first. They change while lines are written. */
+  segmentsOf(service: string): ReadonlyMap<string, readonly Segment[]> {
+    return this.#shares.get(service)?.segments ?? new Map()
+  }
+
+  /** The time up to which lines of the service were deleted, or 0. */
+  deletedMs(service: string): number {
+    return this.#shares.get(service)?.deletedMs ?? 0
+  }
+
+  /** Puts a notice of missing lines before the task's next records. */
+  markGap(service: string, task: string): void {
+    this.#shareOf(service).lost.add(task)
+  }
+
+  hasLost(service: string, task: string): boolean {
+    return this.#shares.get(service)?.lost.has(task) === true
+  }
+
+  /** The whole records among the first `sizeBytes` of a segment. */
+  async read(segment: Segment, sizeBytes: number): Promise<Buffer> {
+    await setImmediate() // a segment in memory is read without I/O
+    const { buffer, byteOffset, length } = await this.options.store.read(segment)
+    const bytes = Buffer.from(buffer, byteOffset, Math.min(length, sizeBytes))
+    return bytes.subarray(0, bytes.lastIndexOf(newline) + 1)
+  }
+
+  async #write(service: string, task: string, all: Buffer): Promise<void> {
+    const { store, bytesMax } = this.options
+    const share = this.#shareOf(service)
+    const fullBytes = Math.min(segmentBytesMax, bytesMax / segmentsMin)
+    for (let rest = all; rest.length > 0; ) {
+      const segment = await this.#segmentFor(service, task, rest, fullBytes)
+      const records = rest.subarray(0, cutOf(rest, fullBytes - segment.sizeBytes))
+      rest = rest.subarray(records.length)
+      const last = recordAt(records, records.lastIndexOf(newline, -2) + 1)
+      this.#growing.delete(segment)
+      await store.append(segment, records)
+      this.#growing.set(segment, { isInLine: last.continues })
+      this.#count(segment, -1)
+      segment.sizeBytes += records.length
+      segment.lastMs = Math.max(segment.lastMs, last.atMs)
+      this.#count(segment, 1)
+      while (share.usedBytes > bytesMax) await this.#dropOldest(share)
+    }
+  }
+
+  /** A long line or a stack trace stays in one segment, because a search matches each segment alone. */
+  async #segmentFor(service: string, task: string, records: Buffer, fullBytes: number): Promise<Segment> {
+    const { atMs: firstMs, isIndented } = recordAt(records, 0)
+    const share = this.#shareOf(service)
+    const last = share.segments.get(task)?.at(-1)
+    const growing = last && this.#growing.get(last)
+    if (last !== undefined && growing !== undefined) {
+      // A quarter more holds a trace, and still bounds a segment whose every line is indented.
+      const room = isIndented ? 1.25 : 1
+      const hasRoom = last.sizeBytes < room * fullBytes && firstMs - last.firstMs < (room * this.options.keepMs) / segmentsMin
+      if (hasRoom || (growing.isInLine && last.sizeBytes < fullBytes + piecesMax * lineBytesMax)) return last
+    }
+    if (last?.sizeBytes === 0) await this.#drop(last) // its first write failed
+    if (!(await this.#makeRoom(fullBytes))) throw new Error('the disk is nearly full')
+    const segment = { service, task, number: share.lastNumber + 1, firstMs, lastMs: firstMs, sizeBytes: 0 }
+    this.#enter(segment)
+    return segment
+  }
+
+  /**
+   * The largest service gives way when the node runs out of room, so a chatty service cannot push a quiet one out. If something else
+   * has filled the disk and deleting all logs would not help, they stay.
+   */
+  async #makeRoom(wantedBytes: number): Promise<boolean> {
+    const targetBytes = this.#usedBytes + (await this.options.store.roomBytes(this.#usedBytes)) - wantedBytes
+    if (targetBytes < 0) return false
+    while (this.#usedBytes > targetBytes)
+      await this.#dropOldest([...this.#shares.values()].reduce((a, b) => (b.usedBytes > a.usedBytes ? b : a)))
+    return true
+  }
+
+  async #sweep(): Promise<void> {
+    const { clock, keepMs, bytesMax } = this.options
+    const oldMs = clock.wallMs() - keepMs
+    for (const [service, share] of this.#shares) {
+      for (const segment of [...share.segments.values()].flat()) if (segment.lastMs < oldMs) await this.#drop(segment)
+      while (share.usedBytes > bytesMax) await this.#dropOldest(share)
+      if (share.segments.size === 0 && share.waiting.size === 0 && share.deletedMs < oldMs) this.#shares.delete(service)
+    }
+    if (this.#usedBytes > 0) await this.#makeRoom(0)
+  }
+
+  async #dropOldest({ segments }: Share): Promise<void> {
+    const firsts = Array.from(segments.values(), ([first]) => first as Segment)
+    await this.#drop(firsts.reduce((a, b) => ((b.lastMs - a.lastMs || b.number - a.number) < 0 ? b : a)))
+  }
+
+  async #drop(segment: Segment): Promise<void> {
+    const share = this.#shareOf(segment.service)
+    const { segments } = share
+    if (segment.sizeBytes > 0) share.deletedMs = Math.max(share.deletedMs, segment.lastMs)
+    const others = segments.get(segment.task)?.filter((each) => each !== segment) ?? []
+    if (others.length === 0) segments.delete(segment.task)
+    else segments.set(segment.task, others)
+    this.#count(segment, -1)
+    await this.options.store.remove(segment)
+  }
+
+  #enter(segment: Segment): void {
+    const share = this.#shareOf(segment.service)
+    const segments = share.segments.get(segment.task) ?? []
+    share.segments.set(segment.task, segments)
+    segments.push(segment)
+    share.lastNumber = Math.max(share.lastNumber, segment.number)
+    this.#count(segment, 1)
+  }
+
+  #count({ service, sizeBytes }: Segment, sign: 1 | -1): void {
+    const bytes = sign * Math.ceil(sizeBytes / blockBytes) * blockBytes
+    this.#shareOf(service).usedBytes += bytes
+    this.#usedBytes += bytes
+  }
+
+  #shareOf(service: string): Share {
+    const known = this.#shares.get(service)
+    if (known !== undefined) return known
+    const share = {
+      segments: new Map(),
+      usedBytes: 0,
+      lastNumber: 0,
+      deletedMs: 0,
+      waiting: new Map(),
+      waitingBytes: 0,
+      lost: new Set<string>(),
+    }
+    this.#shares.set(service, share)
+    return share
+  }
+
+  #lose(service: string, task: string, why: string): void {
+    this.markGap(service, task)
+    const { clock, logger } = this.options
+    if (clock.now() - this.#warnedAtMs < sweepMs) return
+    this.#warnedAtMs = clock.now()
+    logger.warn({ service, why }, 'lines of tasks are not kept')
+  }
+}
+
+/** A missing number shows that an earlier process has deleted a segment. That segment ended before all that are left. */
+function deletedEarlierMs({ segments, lastNumber }: Share): number {
+  const left = [...segments.values()].flat()
+  return left.length < lastNumber ? left.reduce((ms, { lastMs }) => Math.min(ms, lastMs), Infinity) : 0
+}
+
+/** The end of the first whole line that reaches `roomBytes`, with the indented lines of its stack trace. */
+function cutOf(records: Buffer, roomBytes: number): number {
+  let end = records.indexOf(newline, Math.max(0, Math.floor(roomBytes) - 1)) + 1 || records.length
+  for (let pieces = 1; pieces < piecesMax && end < records.length; pieces++) {
+    if (!recordAt(records, end).isIndented && !recordAt(records, records.lastIndexOf(newline, end - 2) + 1).continues) break
+    end = records.indexOf(newline, end) + 1
+  }
+  return end
+}

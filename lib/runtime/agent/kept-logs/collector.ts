@@ -1,0 +1,183 @@
+/**
+ * Copies the output of this node's tasks to the archive. A unit with `copyOutput` hands its records over as it writes them. Any
+ * other unit is read through `logs`: a container from its start, and a task of another driver once a poll has found a line.
+ */
+import { messageOf } from '../../../base/errors.js'
+import { limited } from '../../../base/limited.js'
+import { settlesWithin } from '../../../base/pause.js'
+import { setImmediate } from '../../../base/timers.js'
+import { isContainer } from '../../../model/driver-abilities.js'
+import { isTerminal, rank, type TaskState } from '../../../model/task.js'
+import { linesPerTurn } from '../../../protocol/contract/log-search.js'
+import type { AssignedTask } from '../../../protocol/contract/peers/session.js'
+import type { Unit } from '../../drivers/driver.js'
+import { recordsOf } from '../../drivers/log-book.js'
+import type { LogArchive } from './archive.js'
+import { newestLine, StallWatch } from './stall-watch.js'
+import { extentsOf, type LineSource, linesAfter } from './unkept-lines.js'
+
+/** A task that this node still lists. */
+export interface ListedTask {
+  readonly task: AssignedTask
+  readonly source: LineSource
+  /** The unit has `copyOutput`. */
+  isHandedOver?: true
+  unit?: Pick<Unit, 'unfinishedLines'>
+}
+
+interface Entry extends ListedTask {
+  phase: 'waiting' | 'begun' | 'ended'
+  /** The read under way, or the last of several that wait for each other. */
+  reading?: Promise<void> | undefined
+  stop?: AbortController
+}
+
+/** One timer polls the silent tasks in turn. With 5,000 of them, each is polled every 50 s. */
+const poll = { everyMs: 1_000, tasksMax: 100 }
+/** How long a driver gets to yield the last lines of an ended task. The task's removal and the peer's stop wait for them. */
+const lastLinesMs = 5_000
+
+export class LogCollector {
+  readonly archive: LogArchive
+  readonly #entries = new Map<string, Entry>()
+  /** Running tasks that nobody reads, in the order of their next poll. */
+  readonly #silent = new Set<Entry>()
+  /** A start of the peer finds thousands of ended tasks at once. */
+  readonly #inTurn = limited(8)
+  #cancelPoll: (() => void) | undefined
+  #isClosed = false
+
+  constructor(archive: LogArchive) {
+    this.archive = archive
+  }
+
+  tasks(): readonly AssignedTask[] {
+    return Array.from(this.#entries.values(), ({ task }) => task)
+  }
+
+  tasksOf(service: string): readonly ListedTask[] {
+    return [...this.#entries.values()].filter(({ task }) => task.service === service)
+  }
+
+  add(task: AssignedTask, source: LineSource): void {
+    this.#entries.set(task.id, { task, source, phase: 'waiting' })
+  }
+
+  /** Call it before the unit starts. */
+  prepared(id: string, unit: Unit): void {
+    const entry = this.#entries.get(id)
+    if (entry === undefined || unit.copyOutput === undefined) return
+    entry.isHandedOver = true
+    entry.unit = unit
+    unit.copyOutput((records) => this.archive.add(entry.task.service, id, records))
+  }
+
+  reached(id: string, state: TaskState): void {
+    const entry = this.#entries.get(id)
+    if (entry === undefined || entry.isHandedOver || entry.phase === 'ended' || this.#isClosed) return
+    if (isTerminal(state)) {
+      entry.phase = 'ended'
+      void this.#readRest(entry)
+    } else if (entry.phase === 'waiting' && rank(state) >= rank('starting')) {
+      entry.phase = 'begun'
+      // An engine holds only the newest megabytes, and a stream from it costs little beside a container.
+      if (isContainer(entry.task.spec)) this.#follow(entry)
+      else this.#pollLater(entry)
+    }
+  }
+
+  /** Call it before the unit is removed. A driver may have got the last lines only after the task's end. Never rejects. */
+  async remove(id: string): Promise<void> {
+    const entry = this.#entries.get(id)
+    if (entry === undefined) return
+    entry.phase = 'ended'
+    if (!entry.isHandedOver) await this.#readRest(entry)
+    this.#entries.delete(id)
+  }
+
+  /** Call it before the drivers close. The next start goes on where the copies of running tasks end. */
+  async close(): Promise<void> {
+    this.#cancelPoll?.()
+    const entries = [...this.#entries.values()]
+    const rests = entries.flatMap(({ phase, reading }) => (phase === 'ended' && reading ? [reading] : []))
+    if (rests.length > 0) await settlesWithin(Promise.all(rests), this.archive.options.clock, lastLinesMs)
+    this.#isClosed = true
+    this.#cancelPoll?.()
+    for (const { stop } of entries) stop?.abort()
+    await this.archive.close()
+  }
+
+  #pollLater(entry: Entry): void {
+    if (entry.phase !== 'begun' || this.#isClosed) return
+    this.#silent.add(entry)
+    this.#cancelPoll ??= this.archive.options.clock.after(poll.everyMs, () => this.#poll())
+  }
+
+  #poll(): void {
+    this.#cancelPoll = undefined
+    const due: Entry[] = []
+    for (const entry of this.#silent) if (due.push(entry) === poll.tasksMax) break
+    for (const entry of due) {
+      this.#silent.delete(entry)
+      void newestLine(entry.source).then((line) =>
+        line || isContainer(entry.task.spec) ? this.#follow(entry) : this.#pollLater(entry),
+      )
+    }
+    if (this.#silent.size > 0) this.#cancelPoll ??= this.archive.options.clock.after(poll.everyMs, () => this.#poll())
+  }
+
+  /** A stream that stalls or ends before its task, as in a restart of the engine, is opened again by a poll. */
+  #follow(entry: Entry): void {
+    if (entry.phase !== 'begun') return
+    const beganMs = this.archive.options.clock.now()
+    entry.reading = this.#copy(entry, 'follow').then((lines) => {
+      // A logging driver such as `none` ends every stream at once.
+      const isUnreadable =
+        lines === 0 && isContainer(entry.task.spec) && this.archive.options.clock.now() - beganMs < poll.everyMs
+      if (!isUnreadable) this.#pollLater(entry)
+    })
+  }
+
+  #readRest(entry: Entry): Promise<void> {
+    this.#silent.delete(entry)
+    const { reading } = entry
+    const bounded = async (read: Promise<unknown>): Promise<void> => {
+      if (!(await settlesWithin(read, this.archive.options.clock, lastLinesMs))) entry.stop?.abort()
+    }
+    entry.reading = (async () => {
+      if (reading !== undefined) await bounded(reading)
+      await this.#inTurn(() => bounded(this.#copy(entry, 'present')))
+    })()
+    return entry.reading
+  }
+
+  /** Resolves with the number of copied lines, or with undefined if the driver failed. */
+  async #copy(entry: Entry, extent: 'follow' | 'present'): Promise<number | undefined> {
+    if (this.#isClosed) return 0
+    const { archive } = this
+    const { id, service } = entry.task
+    entry.stop?.abort()
+    const stop = new AbortController()
+    const { signal } = stop
+    entry.stop = stop
+    const watch = extent === 'follow' ? new StallWatch(archive.options.clock, entry.source, stop) : undefined
+    let count = 0
+    try {
+      await archive.flush()
+      const extents = extentsOf(archive.segmentsOf(service).get(id))
+      const onGap = (): void => archive.markGap(service, id)
+      for await (const line of linesAfter(archive, extents, entry.source, { follow: extent === 'follow', signal }, onGap)) {
+        if (signal.aborted) break
+        watch?.saw(line)
+        await archive.add(service, id, recordsOf(line))
+        if (++count % linesPerTurn === 0) await setImmediate()
+      }
+      return count
+    } catch (error) {
+      archive.options.logger.debug({ task: id, why: messageOf(error) }, "could not read a task's lines")
+      return undefined
+    } finally {
+      stop.abort()
+    }
+  }
+}

@@ -1,0 +1,179 @@
+/** A node's answer about the lines that it has of a service. It reads from the wanted end, and stops when it has enough. */
+import { isUtf8 } from 'node:buffer'
+import { messageOf } from '../../../base/errors.js'
+import { setImmediate } from '../../../base/timers.js'
+import { parseTaskId } from '../../../model/task.js'
+import type { UnitLogLine } from '../../../model/task-io.js'
+import {
+  BoundedLines,
+  isSearch,
+  LineMatcher,
+  type LogFilter,
+  type LogLimit,
+  linesPerTurn,
+  matching,
+  searchAnswer,
+  textTest,
+} from '../../../protocol/contract/log-search.js'
+import type { LogRequest, NodeLine } from '../../../protocol/contract/logs.js'
+import { decodeLines, isNotice, missingText } from '../../drivers/log-book.js'
+import type { LogArchive } from './archive.js'
+import type { LogCollector } from './collector.js'
+import { type Extent, extentsOf, type LineSource, linesAfter } from './unkept-lines.js'
+
+/** A task that is gone has no source. */
+interface TaskLog {
+  readonly task: string
+  readonly extents: readonly Extent[]
+  readonly source: LineSource | undefined
+  /** The archive is known to have the task's newest lines. */
+  readonly isCurrent: boolean
+  readonly unfinished: readonly UnitLogLine[]
+}
+
+type Found = BoundedLines<NodeLine>
+
+/** Outside a search, this much is read of each listed task, and of all other tasks together. */
+const readLimit: LogLimit = { lines: 200_000, chars: 48 * 1024 * 1024 }
+/** A node scans for this long, which is enough for several times the default size. The leader waits longer. */
+const scanMs = 15_000
+/** An engine reads a tail much faster than a time. The margin covers one millisecond, whose lines `linesAfter` has to count. */
+const tailMargin = 1_000
+
+export async function* searchKept(
+  collector: LogCollector,
+  service: string,
+  request: LogRequest,
+  signal: AbortSignal,
+): AsyncGenerator<NodeLine> {
+  const { archive } = collector
+  const { clock } = archive.options
+  const beganMs = clock.wallMs()
+  const marked = (mark: NodeLine['mark'] & string): NodeLine => ({ mark, stream: 'stderr', at: new Date(beganMs), text: '' })
+  yield marked('begin')
+  if (request.tail === 0) return
+  await archive.flush()
+  const logs = logsOf(collector, service, request.kept ?? {})
+  const listed = logs.filter(({ source }) => source !== undefined)
+  const groups = isSearch(request) ? [logs] : [...listed.map((log) => [log]), logs.filter(({ source }) => source === undefined)]
+  const filter = request.follow ? { ...request, untilMs: beganMs - 1 } : request
+  for (const group of groups) {
+    const found: Found = isSearch(request) ? searchAnswer(request) : new BoundedLines(readLimit, request.tail)
+    const late = new AbortController()
+    const cancel = clock.after(scanMs, () => late.abort())
+    const abort = (): void => late.abort()
+    signal.addEventListener('abort', abort)
+    try {
+      if (!signal.aborted) await scan(archive, group, filter, found, late.signal)
+    } finally {
+      cancel()
+      signal.removeEventListener('abort', abort)
+    }
+    if (signal.aborted) return
+    const { lines, isCut } = found.result()
+    for (const [index, line] of lines.entries()) {
+      if (index % linesPerTurn === linesPerTurn - 1) await setImmediate()
+      yield line
+    }
+    if (late.signal.aborted) yield marked('late')
+    else if (isCut) yield marked('full')
+  }
+  yield { ...marked('begin'), agedMs: beganMs - archive.options.keepMs, deletedMs: archive.deletedMs(service) }
+}
+
+function logsOf(collector: LogCollector, service: string, { slot, generation }: LogRequest['kept'] & object): readonly TaskLog[] {
+  const segments = collector.archive.segmentsOf(service)
+  const sources = new Map(collector.tasksOf(service).map((listed) => [listed.task.id, listed]))
+  return [...new Set([...segments.keys(), ...sources.keys()])]
+    .filter((task) => {
+      const parts = parseTaskId(task)
+      return (slot === undefined || parts?.slot === slot) && (generation === undefined || parts?.generation === generation)
+    })
+    .map((task) => {
+      const { source, unit, isHandedOver = false } = sources.get(task) ?? {}
+      const extents = extentsOf(segments.get(task))
+      const isCurrent = isHandedOver && extents.length > 0 && !collector.archive.hasLost(service, task)
+      return { task, extents, source, isCurrent, unfinished: unit?.unfinishedLines?.() ?? [] }
+    })
+}
+
+/**
+ * The driver of a listed task may have lines that the archive lacks: newer ones that are not copied yet or met a full disk, and
+ * older ones that the archive has deleted.
+ */
+async function scan(archive: LogArchive, logs: readonly TaskLog[], filter: LogRequest, found: Found, signal: AbortSignal) {
+  const take = async (task: string, lines: AsyncIterable<UnitLogLine>, rank: number): Promise<void> => {
+    try {
+      for await (const line of matching(paced(lines, signal), filter)) found.add({ ...line, task }, rank)
+    } catch (error) {
+      const text = `[skein] the driver's lines of ${task} are unavailable: ${messageOf(error)}`
+      if (!signal.aborted && rank > 0) found.add({ task, stream: 'stderr', at: new Date(), text }, rank)
+    }
+  }
+  const tail = isSearch(filter) || filter.streams ? undefined : filter.tail
+  const newest = { signal, ...(tail !== undefined && { tail: tail + tailMargin }) }
+  for (const { task, extents, source, isCurrent } of logs)
+    if (source && !isCurrent && !signal.aborted)
+      await take(task, linesAfter(archive, extents, source, newest), Number.MAX_SAFE_INTEGER)
+  // A reader that follows gets such a line when it ends.
+  for (const { task, unfinished } of isSearch(filter) && !filter.follow ? logs : [])
+    for (const line of unfinished.flatMap((each) => new LineMatcher(filter).push(each)))
+      found.add({ ...line, task, unfinished: true }, Number.MAX_SAFE_INTEGER)
+  await scanSegments(archive, logs, filter, found, signal)
+  for (const { task, extents, source } of logs) {
+    const firstMs = extents[0]?.segment.firstMs ?? -Infinity
+    if (source && !signal.aborted && firstMs > (filter.sinceMs ?? -Infinity) && found.wants(-Infinity, firstMs - 1))
+      await take(task, linesBefore(firstMs, source({ signal })), 0)
+  }
+}
+
+async function scanSegments(archive: LogArchive, logs: readonly TaskLog[], filter: LogFilter, found: Found, signal: AbortSignal) {
+  const { clock, keepMs } = archive.options
+  const { sinceMs = -Infinity, untilMs = Infinity } = filter
+  // A segment is deleted only when its newest line is too old.
+  const ofGone = { ...filter, sinceMs: Math.max(sinceMs, clock.wallMs() - keepMs) }
+  const test = textTest(filter, 'lines')
+  const inOrder = logs
+    .flatMap(({ extents, source }) => extents.map((extent) => ({ ...extent, lastMs: extent.segment.lastMs, source })))
+    .sort((a, b) => (found.sign === 1 ? b.lastMs - a.lastMs : a.segment.firstMs - b.segment.firstMs))
+  for (const { segment, sizeBytes, lastMs, source } of inOrder) {
+    if (signal.aborted || !found.wants(segment.firstMs, lastMs)) return
+    if (lastMs < sinceMs || segment.firstMs > untilMs) continue
+    const records = await archive.read(segment, sizeBytes)
+    // A filter would hide the notice of lost lines, among which may be the wanted one.
+    if ((filter.grep || filter.streams) && records.includes(missingText))
+      for (const line of decodeLines(records).filter(isNotice)) {
+        const atMs = line.at.getTime()
+        const isMatch = new LineMatcher(filter).push(line).length > 0
+        if (!isMatch && atMs >= sinceMs && atMs <= untilMs) found.add({ ...line, task: segment.task }, segment.number)
+      }
+    if (filter.grep && !mayMatch(records, test)) continue
+    const matcher = new LineMatcher(source === undefined ? ofGone : filter)
+    const matches = [...decodeLines(records).flatMap((line) => matcher.push(line)), ...matcher.end()]
+    // A line is a slice of its segment's text. A copy keeps a few matches from holding all segments in memory.
+    const own = (text: string): string => (filter.grep || filter.streams ? Buffer.from(text).toString() : text)
+    for (const line of matches) found.add({ ...line, text: own(line.text), task: segment.task }, segment.number)
+  }
+}
+
+/** Testing a segment as one text is many times as fast as decoding its lines. That misses only cut lines and other encodings. */
+function mayMatch(records: Buffer, test: (text: string) => boolean): boolean {
+  return !isUtf8(records) || records.includes('Z stdout+') || records.includes('Z stderr+') || test(records.toString())
+}
+
+async function* linesBefore(beforeMs: number, lines: AsyncIterable<UnitLogLine>): AsyncGenerator<UnitLogLine> {
+  for await (const line of lines) {
+    if (isNotice(line)) continue
+    if (line.at.getTime() >= beforeMs) return
+    yield line
+  }
+}
+
+async function* paced(lines: AsyncIterable<UnitLogLine>, signal: AbortSignal): AsyncGenerator<UnitLogLine> {
+  let count = 0
+  for await (const line of lines) {
+    if (signal.aborted) return
+    if (++count % linesPerTurn === 0) await setImmediate()
+    yield line
+  }
+}

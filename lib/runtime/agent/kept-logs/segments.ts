@@ -1,0 +1,93 @@
+/** Where kept lines lie: in files, or in memory. A segment holds records of one task, in the format of `LogBook`. */
+import { appendFile, mkdir, readdir, readFile, rm, rmdir, stat, statfs } from 'node:fs/promises'
+import { join } from 'node:path'
+import { parseTaskId } from '../../../model/task.js'
+import { MemorySegment } from '../../drivers/log-segment.js'
+
+export interface Segment {
+  readonly service: string
+  readonly task: string
+  /** Counts up within the service. */
+  readonly number: number
+  /** The time of the first record. */
+  readonly firstMs: number
+  /** No record is newer than this. */
+  lastMs: number
+  sizeBytes: number
+}
+
+export interface SegmentStore {
+  /** The segments of earlier processes. Never rejects. */
+  list(): Promise<Segment[]>
+  append(segment: Segment, records: Uint8Array): Promise<void>
+  /** Empty if the segment is gone. */
+  read(segment: Segment): Promise<Uint8Array>
+  /** Never rejects. */
+  remove(segment: Segment): Promise<void>
+  /** How many more bytes all logs together may take. Negative if they must shrink. Never rejects. */
+  roomBytes(usedBytes: number): Promise<number>
+}
+
+const memoryBytesMax = 64 * 1024 * 1024
+/** Logs leave a twentieth of the disk free, and at most this much. A peer stops when it cannot store the states of its tasks. */
+const reserveBytesMax = 512 * 1024 * 1024
+/** A file's time comes from a coarser clock than the times of its records. */
+const fileTimeSlackMs = 20
+
+export function segmentsInMemory(): SegmentStore {
+  const held = new Map<Segment, MemorySegment>()
+  return {
+    list: async () => [],
+    async append(segment, records) {
+      const memory = held.get(segment) ?? new MemorySegment()
+      held.set(segment, memory)
+      memory.append(records)
+    },
+    read: async (segment) => held.get(segment)?.read(0) ?? new Uint8Array(0),
+    remove: async (segment) => void held.delete(segment),
+    roomBytes: async (usedBytes) => memoryBytesMax - usedBytes,
+  }
+}
+
+/** The files are `SERVICE/TASK_NUMBER_FIRSTMS.log`. No file stays open, because thousands of tasks may write now and then. */
+export function segmentsOnDisk(dir: string): SegmentStore {
+  const fileOf = ({ service, task, number, firstMs }: Segment): string => join(dir, service, `${task}_${number}_${firstMs}.log`)
+  const namesIn = (path: string): Promise<string[]> => readdir(path).catch(() => [])
+  const found = async (service: string, name: string): Promise<Segment[]> => {
+    const [, task = '', number, firstMs] = /^(.+)_(\d{1,12})_(-?\d{1,16})\.log$/.exec(name) ?? []
+    if (parseTaskId(task)?.service !== service) return []
+    const file = await stat(join(dir, service, name)).catch(() => undefined)
+    if (file === undefined) return []
+    const lastMs = Math.max(Number(firstMs), file.mtimeMs + fileTimeSlackMs)
+    return [{ service, task, number: Number(number), firstMs: Number(firstMs), lastMs, sizeBytes: file.size }]
+  }
+  return {
+    async list() {
+      const segments: Segment[] = []
+      for (const service of await namesIn(dir)) {
+        const names = await namesIn(join(dir, service))
+        for (let from = 0; from < names.length; from += 100)
+          segments.push(...(await Promise.all(names.slice(from, from + 100).map((name) => found(service, name)))).flat())
+      }
+      return segments
+    },
+    async append(segment, records) {
+      // Other users must not read task output.
+      if (segment.sizeBytes === 0) await mkdir(join(dir, segment.service), { recursive: true, mode: 0o700 })
+      await appendFile(fileOf(segment), records, { mode: 0o600 })
+    },
+    read: (segment) => readFile(fileOf(segment)).catch(() => new Uint8Array(0)),
+    async remove(segment) {
+      await rm(fileOf(segment), { force: true }).catch(() => {}) // the next start finds the file again
+      await rmdir(join(dir, segment.service)).catch(() => {}) // not empty
+    },
+    async roomBytes() {
+      const disk = await statfs(dir)
+        .catch(() => statfs(join(dir, '..')))
+        .catch(() => undefined)
+      // Some file systems report no size.
+      if (!disk?.blocks) return Infinity
+      return disk.bavail * disk.bsize - Math.min(reserveBytesMax, (disk.blocks * disk.bsize) / 20)
+    },
+  }
+}

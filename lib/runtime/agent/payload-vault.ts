@@ -1,0 +1,88 @@
+import { abortable } from '../../base/abort.js'
+import { concatBytes } from '../../base/bytes.js'
+import { type Deferred, deferred } from '../../base/deferred.js'
+import { SkeinError } from '../../base/errors.js'
+import type { PayloadKind, PayloadRef } from '../../model/payload.js'
+import type { AssignedPayload } from '../../protocol/contract/peers/session.js'
+
+/**
+ * Holds the secrets or the configs of this node's tasks, in memory only, until the manager withdraws them. Values are zeroed when
+ * they are dropped. Drivers are responsible for the copies given to tasks.
+ */
+export class PayloadVault {
+  readonly #kind: PayloadKind
+  /** Values by id. Undefined means that the cluster cannot provide the value. */
+  readonly #held = new Map<string, Uint8Array | undefined>()
+  /** The pieces received so far of each incomplete value. */
+  readonly #begun = new Map<string, readonly Uint8Array[]>()
+  #changed: Deferred<void> = deferred()
+
+  constructor(kind: PayloadKind) {
+    this.#kind = kind
+  }
+
+  /** Ids of the values held now. */
+  get ids(): readonly string[] {
+    return [...this.#held.keys()]
+  }
+
+  take(payloads: readonly AssignedPayload[]): void {
+    if (payloads.length === 0) return
+    for (const { id, data, hasMore } of payloads) {
+      const before = this.#begun.get(id)
+      if (hasMore && data !== undefined) {
+        this.#begun.set(id, [...(before ?? []), data])
+        continue
+      }
+      const whole = before === undefined || data === undefined ? data : concatBytes([...before, data])
+      if (whole !== data) data?.fill(0)
+      this.#drop(id)
+      this.#held.set(id, whole)
+    }
+    const { resolve } = this.#changed
+    this.#changed = deferred()
+    resolve()
+  }
+
+  /** Discards incomplete values, because a new stream sends them again from the start. */
+  beginAnew(): void {
+    for (const id of [...this.#begun.keys()]) this.#dropBegun(id)
+  }
+
+  drop(ids: Iterable<string>): void {
+    for (const id of ids) this.#drop(id)
+  }
+
+  keepOnly(ids: ReadonlySet<string>): void {
+    this.drop([...this.#held.keys(), ...this.#begun.keys()].filter((id) => !ids.has(id)))
+  }
+
+  /**
+   * Waits until all of `refs` have arrived and returns copies of their values by target.
+   * @throws {SkeinError} ERR_SKEIN_TASK_REJECTED when the cluster cannot provide a value, ERR_SKEIN_ABORTED
+   */
+  async gather(task: string, refs: readonly PayloadRef[], signal: AbortSignal): Promise<ReadonlyMap<string, Uint8Array>> {
+    while (refs.some(({ id }) => !this.#held.has(id))) await abortable(this.#changed.promise, signal, `${this.#kind}s`)
+    const found = new Map<string, Uint8Array>()
+    for (const { id, target } of refs) {
+      const data = this.#held.get(id)
+      if (data === undefined) {
+        const words = `${this.#kind} ${target} (${id}): the cluster has it no more, or its managers cannot open it`
+        throw new SkeinError('ERR_SKEIN_TASK_REJECTED', words, { task })
+      }
+      found.set(target, Uint8Array.from(data))
+    }
+    return found
+  }
+
+  #drop(id: string): void {
+    this.#held.get(id)?.fill(0)
+    this.#held.delete(id)
+    this.#dropBegun(id)
+  }
+
+  #dropBegun(id: string): void {
+    for (const piece of this.#begun.get(id) ?? []) piece.fill(0)
+    this.#begun.delete(id)
+  }
+}

@@ -1,0 +1,41 @@
+/** Collects the checks whose probes do not reach their tasks, so that the node shows one trouble for each driver. */
+import type { Clock } from '../../base/clock.js'
+import { pause } from '../../base/pause.js'
+
+/** Each change costs a registration and a write to the log. A trouble that passes within this time is not shown. */
+const settleMs = 2_000
+
+export class ProbeTroubles {
+  /** By driver. The first reason stays while the trouble lasts, because reasons may differ with every probe. */
+  readonly shown = new Map<string, string>()
+  readonly #unreached = new Map<object, { readonly driver: string; readonly why: string }>()
+  readonly #clock: Clock
+  readonly #stopping: AbortSignal
+  readonly #changed: () => void
+  #isSettling = false
+
+  constructor(clock: Clock, stopping: AbortSignal, changed: () => void) {
+    this.#clock = clock
+    this.#stopping = stopping
+    this.#changed = changed
+  }
+
+  /** @param why Undefined if the check's probe has reached its task, or if the check has ended. */
+  set(check: { readonly spec: { readonly driver: string } }, why: string | undefined): void {
+    if (why !== undefined) this.#unreached.set(check, { driver: check.spec.driver, why })
+    else if (!this.#unreached.delete(check)) return
+    if (!this.#isSettling) void this.#settle()
+  }
+
+  async #settle(): Promise<void> {
+    this.#isSettling = true
+    await pause(this.#clock, settleMs, this.#stopping)
+    this.#isSettling = false
+    const now = new Map(Array.from(this.#unreached.values(), ({ driver, why }) => [driver, why]))
+    const ended = [...this.shown.keys()].filter((driver) => !now.has(driver))
+    const begun = [...now].filter(([driver]) => !this.shown.has(driver))
+    for (const driver of ended) this.shown.delete(driver)
+    for (const [driver, why] of begun) this.shown.set(driver, `probes do not reach their tasks: ${why}`)
+    if (ended.length + begun.length > 0) this.#changed()
+  }
+}

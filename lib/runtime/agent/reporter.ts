@@ -1,0 +1,115 @@
+import { abortable } from '../../base/abort.js'
+import { type Deferred, deferred } from '../../base/deferred.js'
+import { changesHealth } from '../../model/health.js'
+import { canAdvance, isTerminal } from '../../model/task.js'
+import type { TaskReport } from '../../protocol/contract/peers/session.js'
+
+/** The maximum number of reports in one message. The rest follows after the acknowledgement. */
+export const reportsMax = 1_000
+
+/** An additional receiver of each task's latest report. */
+export interface ReportSink {
+  set(report: TaskReport): void
+  delete(id: string): void
+}
+
+/** Sends reports to the leader. Resolves with the ids of tasks that the cluster does not know. */
+export type SendReports = (reports: readonly TaskReport[]) => Promise<{ readonly forget: readonly string[] }>
+
+/**
+ * Queues the latest state of each task until the manager acknowledges it. Changes accumulate while a message is in flight, so a
+ * busy node sends few, large messages.
+ */
+export class Reporter {
+  /** The gossip rows. They carry what the leader must learn even without a session: ends at once, other states while there is none. */
+  readonly #sink: ReportSink | undefined
+  readonly #latest = new Map<string, TaskReport>()
+  readonly #due = new Set<string>()
+  #changed: Deferred<void> = deferred()
+  #hasSession = false
+
+  constructor(sink?: ReportSink) {
+    this.#sink = sink
+  }
+
+  /** Queues a report. Returns false and drops the report if it brings neither a later state nor a change of health. */
+  update(report: TaskReport): boolean {
+    const last = this.#latest.get(report.id)
+    if (last !== undefined && !canAdvance(last.state, report.state) && !changesHealth(last, report)) return false
+    this.#latest.set(report.id, report)
+    this.#due.add(report.id)
+    if (!this.#hasSession || isTerminal(report.state)) this.#sink?.set(report)
+    this.#wake()
+    return true
+  }
+
+  /** Stops reporting on the task. */
+  forget(id: string): void {
+    this.#latest.delete(id)
+    this.#due.delete(id)
+    this.#sink?.delete(id)
+    this.#wake()
+  }
+
+  /**
+   * Reports for one session: first all known states, then the changes. Never resolves. A failure loses nothing, because the next
+   * session sends all states again.
+   * @throws what `send` rejects with, ERR_SKEIN_ABORTED
+   */
+  async run(send: SendReports, onForget: (ids: readonly string[]) => void, signal: AbortSignal): Promise<never> {
+    for (const id of this.#latest.keys()) this.#due.add(id)
+    this.#hasSession = true
+    try {
+      for (;;) {
+        const changed = this.#changed.promise
+        const batch = this.#nextBatch()
+        if (batch.length === 0) {
+          await abortable(changed, signal, 'report')
+          continue
+        }
+        const forget = await this.#tell(batch, send)
+        if (forget.length > 0) onForget(forget)
+      }
+    } finally {
+      this.#hasSession = false
+      for (const report of this.due(reportsMax)) this.#sink?.set(report)
+    }
+  }
+
+  /** Sends the unacknowledged reports and returns. @throws what `send` rejects with */
+  async finish(send: SendReports, signal: AbortSignal): Promise<void> {
+    for (let batch = this.#nextBatch(); batch.length > 0 && !signal.aborted; batch = this.#nextBatch())
+      await this.#tell(batch, send)
+  }
+
+  /** At most `max` unacknowledged reports, terminal states first. After a restart all reports are unacknowledged. */
+  due(max: number): readonly TaskReport[] {
+    const due = [...this.#due].flatMap((id) => this.#latest.get(id) ?? [])
+    return due.sort((a, b) => Number(isTerminal(b.state)) - Number(isTerminal(a.state))).slice(0, max)
+  }
+
+  async #tell(batch: readonly TaskReport[], send: SendReports): Promise<readonly string[]> {
+    const { forget } = await send(batch)
+    for (const report of batch) {
+      if (this.#latest.get(report.id) === report) this.#due.delete(report.id)
+    }
+    this.#wake()
+    return forget
+  }
+
+  #nextBatch(): TaskReport[] {
+    const batch: TaskReport[] = []
+    for (const id of this.#due) {
+      const report = this.#latest.get(id)
+      if (report !== undefined) batch.push(report)
+      if (batch.length >= reportsMax) break
+    }
+    return batch
+  }
+
+  #wake(): void {
+    const { resolve } = this.#changed
+    this.#changed = deferred()
+    resolve()
+  }
+}

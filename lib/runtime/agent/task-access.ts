@@ -1,0 +1,114 @@
+/** Serves exec and stats for the tasks of this node. */
+import { PassThrough } from 'node:stream'
+import { abortable } from '../../base/abort.js'
+import { messageOf, SkeinError } from '../../base/errors.js'
+import { piecesOf, type TaskAnswer, type TaskRequest } from '../../protocol/contract/peers/task-access.js'
+import type { Unit } from '../drivers/driver.js'
+import type { Worker } from './worker.js'
+
+/** Each command holds a process and a few pieces of input and output. Further commands are refused. */
+const commandsMax = 64
+/** The share of one namespace other than `default`. */
+const commandsOfTenantMax = 16
+
+interface Running {
+  readonly namespace: string | undefined
+  readonly input: PassThrough
+  readonly over: AbortSignal
+}
+
+export class TaskAccess {
+  readonly #worker: Pick<Worker, 'runner'>
+  readonly #commands = new Map<string, Running>()
+
+  constructor(worker: Pick<Worker, 'runner'>) {
+    this.#worker = worker
+  }
+
+  /** @throws {SkeinError} ERR_SKEIN_PRECONDITION, ERR_SKEIN_BUSY */
+  async *ask(task: string, request: TaskRequest, signal: AbortSignal): AsyncGenerator<TaskAnswer, void> {
+    try {
+      if (request.type === 'exec') yield* this.#exec(task, request, signal)
+      else if (request.type === 'input') await this.#feed(task, request)
+      else yield { type: 'stats', stats: await this.#unitWith('stats', task).stats(signal) }
+    } catch (cause) {
+      // An engine that is unreachable must not look like an unreachable node.
+      if (cause instanceof SkeinError && cause.code !== 'ERR_SKEIN_UNREACHABLE') throw cause
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', `task ${task}: ${messageOf(cause)}`, { what: request.type }, { cause })
+    }
+  }
+
+  async *#exec(
+    task: string,
+    request: Extract<TaskRequest, { type: 'exec' }>,
+    caller: AbortSignal,
+  ): AsyncGenerator<TaskAnswer, void> {
+    const { command, terminal, hasInput, env, workingDir, user } = request
+    const unit = this.#unitWith('exec', task)
+    const [namespace, id] = [this.#namespaceOf(task), this.#keyOf(task, request.id)]
+    const own = [...this.#commands.values()].filter((each) => each.namespace === namespace).length
+    if (namespace !== undefined && own >= commandsOfTenantMax) {
+      const words = `namespace ${namespace} already runs ${own} commands on this node, as many as it may; end one first`
+      throw new SkeinError('ERR_SKEIN_BUSY', words, { limit: 'exec' })
+    }
+    if (this.#commands.size >= commandsMax || this.#commands.has(id))
+      throw new SkeinError(
+        'ERR_SKEIN_BUSY',
+        `this node already runs ${this.#commands.size} commands in its tasks; end one first`,
+        { limit: 'exec' },
+      )
+    const done = new AbortController()
+    const over = AbortSignal.any([caller, done.signal])
+    const [input, output] = [new PassThrough({ objectMode: true }), new PassThrough({ objectMode: true })]
+    input.on('error', () => {}) // input that arrives after its end is dropped
+    this.#commands.set(id, { namespace, input, over })
+    const onOutput = async (stream: 'stdout' | 'stderr', whole: Uint8Array): Promise<void> => {
+      for (const data of piecesOf(whole)) await write(output, { type: 'output', stream, data }, over)
+    }
+    try {
+      output.write({ type: 'started', task })
+      unit.exec(command, { signal: over, onOutput, terminal, env, workingDir, user, input: hasInput ? input : undefined }).then(
+        (code) => output.end({ type: 'exit', code }),
+        (error: Error) => output.destroy(error),
+      )
+      yield* output
+    } finally {
+      this.#commands.delete(id)
+      done.abort()
+      input.end()
+    }
+  }
+
+  /** Input for a command that has ended is dropped, as a pipe would drop it. */
+  async #feed(task: string, { id, item }: Extract<TaskRequest, { type: 'input' }>): Promise<void> {
+    const running = this.#commands.get(this.#keyOf(task, id))
+    if (item === null) running?.input.end()
+    else if (running !== undefined) await write(running.input, item, running.over)
+  }
+
+  #namespaceOf(task: string): string | undefined {
+    return this.#worker.runner(task)?.task.spec.namespace
+  }
+
+  /** Callers choose the ids, and must not feed the command of another namespace. */
+  #keyOf(task: string, id: string): string {
+    return `${this.#namespaceOf(task) ?? ''} ${id}`
+  }
+
+  #unitWith<Part extends 'exec' | 'stats'>(part: Part, task: string): Required<Pick<Unit, Part>> {
+    const runner = this.#worker.runner(task)
+    if (runner?.unit === undefined || !['starting', 'running'].includes(runner.report.state))
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', `task ${task} is not running; see \`skein task why ${task}\``, {
+        what: 'task is not running',
+      })
+    if (runner.unit[part] !== undefined) return runner.unit as Unit & Required<Pick<Unit, Part>>
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', `task ${task}: the ${runner.task.spec.driver} driver has no ${part}`, {
+      what: 'driver',
+    })
+  }
+}
+
+/** Resolves when the stream has room for more, or when the command is over. */
+async function write(stream: PassThrough, item: object, over: AbortSignal): Promise<void> {
+  await abortable(new Promise((resolve) => stream.write(item, resolve)), over, 'exec').catch(() => {})
+}

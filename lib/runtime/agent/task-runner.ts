@@ -1,0 +1,580 @@
+import { constants } from 'node:os'
+import { abortable } from '../../base/abort.js'
+import { unreachable } from '../../base/assert.js'
+import { backoffMs } from '../../base/backoff.js'
+import type { Clock } from '../../base/clock.js'
+import { type Deferred, deferred } from '../../base/deferred.js'
+import { messageOf, SkeinError } from '../../base/errors.js'
+import type { Logger } from '../../base/logger.js'
+import { pause } from '../../base/pause.js'
+import type { Random } from '../../base/random.js'
+import { abilitiesOf, unmetNeed } from '../../model/driver-abilities.js'
+import {
+  changesHealth,
+  delayedWords,
+  effectiveHealth,
+  failingWords,
+  type HealthCheck,
+  isUnready,
+  programExitedWords,
+  startingMessage,
+  unreadyWords,
+} from '../../model/health.js'
+import { type DesiredState, isTerminal, neverStartedMessage } from '../../model/task.js'
+import type { LogOptions, UnitLogLine } from '../../model/task-io.js'
+import type { AssignedTask, TaskReport } from '../../protocol/contract/peers/session.js'
+import type { Assigned, KeptLog, RuntimeDriver, Unit, UnitEnd } from '../drivers/driver.js'
+import type { GenericPool } from './generic-pool.js'
+import { type HealthResult, watchHealth, watchReadiness } from './health-check.js'
+import { endedUnhealthyText } from './health-rules.js'
+import type { LogCollector } from './kept-logs/collector.js'
+import type { ProbeTroubles } from './probe-troubles.js'
+import { endsFromOutside, isStopWanted, laterDesired, next, type Observation, observe, type StepResult } from './task-states.js'
+import { type TaskTraffic, withOwnPorts, withServiceVariables } from './task-traffic.js'
+import { filledSpec } from './templates.js'
+import { pauseOrThrow } from './waits.js'
+
+export interface TaskRunnerOptions {
+  /** Id of the node that runs it. */
+  readonly node: string
+  readonly task: AssignedTask
+  /** The last observed state. */
+  readonly report: TaskReport
+  /** A unit that kept running through a restart of the agent. */
+  readonly unit?: Unit | undefined
+  /** Lines of the task from before a restart of the agent. */
+  readonly kept?: KeptLog | undefined
+  /** @throws {SkeinError} ERR_SKEIN_NO_DRIVER */
+  readonly driver: (name: string) => RuntimeDriver
+  /** The task's secrets and configs by target, once they are here. @throws {SkeinError} ERR_SKEIN_TASK_REJECTED, ERR_SKEIN_ABORTED */
+  readonly payloads: (task: AssignedTask, signal: AbortSignal) => Promise<TaskPayloads>
+  /** The ends of the tasks that must not run beside this one. They never reject. */
+  readonly predecessors: () => readonly Promise<unknown>[]
+  /** Stores a state. The runner waits for this before it acts on the state. */
+  readonly record: (report: TaskReport) => Promise<void>
+  /** Called when the task begins or ceases to fail its probes. The runner does not wait until that change of `report` is stored. */
+  readonly healthChanged: () => void
+  /** Fires with the reason when this peer starts to shut down. */
+  readonly ending: AbortSignal
+  readonly traffic?: TaskTraffic | undefined
+  readonly probeTroubles?: ProbeTroubles | undefined
+  readonly generic: GenericPool
+  readonly logs?: Pick<LogCollector, 'prepared' | 'remove'> | undefined
+  readonly clock: Clock
+  readonly random: Random
+  readonly logger: Logger
+}
+
+/** `workingDir` is where the task's own files are unpacked. */
+export type TaskPayloads = Pick<Assigned, 'secrets' | 'configs'> & { readonly workingDir?: string | undefined }
+
+const { signals } = constants
+
+/** Longer state messages are truncated. */
+const messageMaxChars = 1_000
+const stopRetry = { firstMs: 500, maxMs: 30_000 }
+/** During shutdown the agent gives up on a unit after this many failed attempts to stop it. */
+const haltTriesMax = 3
+/** During shutdown the agent also gives up on a unit this long after its grace period. */
+const haltExtraMs = 5_000
+/** An endpoint needs up to three gossip pushes, 100 ms apart, to reach a worker. A longer time slows every stop. */
+const noticeMs = 500
+
+const unitParts = ['start', 'wait', 'stop', 'remove', 'logs'] as const satisfies readonly (keyof Unit)[]
+
+/**
+ * A service manager (systemd's KillMode=control-group) or a host shutdown may signal the peer and all its tasks at once. When
+ * such a signal ends a task, the runner waits this long to see whether the peer stops too. A shorter wait mistakes a shutdown for
+ * a task failure. A longer wait delays the replacement of a task that was killed on its own.
+ */
+const sharedSignalMs = 500
+/** A shorter time costs most exits a second report. A longer time lets a dead program pass a short `monitorMs`. */
+const cleanupQuietMs = 100
+const sharedSignalCodes: ReadonlySet<number> = new Set(
+  [signals.SIGTERM, signals.SIGHUP, signals.SIGINT].map((number) => 128 + number),
+)
+
+type Stopped =
+  | { readonly type: 'gone'; readonly end: UnitEnd }
+  | { readonly type: 'never-began' }
+  | { readonly type: 'stuck'; readonly why: string }
+  | { readonly type: 'left' }
+
+/** Runs one task on one driver unit by carrying out the decisions of `task-states`. */
+export class TaskRunner {
+  readonly #options: TaskRunnerOptions
+  readonly #stopWanted = new AbortController()
+  /** Fires when the agent no longer waits for the driver to stop the unit. */
+  readonly #overdue = new AbortController()
+  /** Ends the drain early. A fenced task must stop on time, whatever connections it has. */
+  readonly #hurry = new AbortController()
+  readonly #prepared = deferred()
+  #report: TaskReport
+  #task: AssignedTask
+  #unit: Unit | undefined
+  #desireChanged: Deferred<void> = deferred()
+  #drained: Promise<void> | undefined
+  /** The loop must end, and leave the unit as it is. */
+  #isLeaving = false
+  #halted: string | undefined
+  #fenced: string | undefined
+  /** Why the health check gave up on the task. */
+  #failedHealth: string | undefined
+  /** Why the last probe of the health check failed. */
+  #healthFault: string | undefined
+  /** Why the task is not ready. */
+  #unready: string | undefined
+  #ended: Promise<void> | undefined
+
+  constructor(options: TaskRunnerOptions) {
+    this.#options = options
+    this.#report = options.report
+    this.#task = options.task
+    if (isUnready(options.report)) this.#unready = options.report.message.slice(unreadyWords.length)
+    if (isStopWanted(this.#task.desired)) this.#stopWanted.abort()
+    if (options.unit !== undefined) this.#hold(options.unit)
+  }
+
+  /** The assignment with the current desired state. */
+  get task(): AssignedTask {
+    return this.#task
+  }
+
+  get unit(): Unit | undefined {
+    return this.#unit
+  }
+
+  get report(): TaskReport {
+    return this.#report
+  }
+
+  /** Resolves when the task has ended, or after `leave`. Rejects if a state could not be stored. */
+  run(): Promise<void> {
+    this.#ended ??= this.#run()
+    return this.#ended
+  }
+
+  /** Advances the desired state and returns whether it changed. An earlier state is ignored. */
+  desire(desired: DesiredState): boolean {
+    const later = laterDesired(this.#task.desired, desired)
+    if (later === this.#task.desired) return false
+    this.#task = { ...this.#task, desired: later }
+    if (isStopWanted(later)) this.#stopWanted.abort()
+    this.#wake()
+    return true
+  }
+
+  /** Stops the task because the agent shuts down. This counts neither as a failure nor as a restart attempt. */
+  async halt(why: string): Promise<void> {
+    this.#halted ??= why
+    if (this.#beginDrain()) await this.#drained
+    const { clock, task } = this.#options
+    const cancel = clock.after(task.spec.stopGraceMs + haltExtraMs, () => this.#overdue.abort())
+    try {
+      await this.#stopNow()
+    } finally {
+      cancel()
+    }
+  }
+
+  /** Stops a self-fencing task permanently, by this node's own decision. */
+  async fence(why: string): Promise<void> {
+    this.#fenced ??= why
+    this.#hurry.abort()
+    await this.#stopNow()
+  }
+
+  /** Whether the manager or this node has asked the task to stop. */
+  get isStopping(): boolean {
+    return this.#stopWanted.signal.aborted
+  }
+
+  async #stopNow(): Promise<void> {
+    this.#stopWanted.abort()
+    this.#wake()
+    try {
+      await this.run()
+    } catch (error) {
+      // Stop the unit even though its state can no longer be stored.
+      await this.#stop()
+      throw error
+    }
+  }
+
+  /** Ends the loop and leaves the unit as it is. */
+  async leave(): Promise<void> {
+    this.#leaveUnit()
+    this.#hurry.abort()
+    this.#stopWanted.abort()
+    this.#wake()
+    await this.run()
+  }
+
+  /** Stops the task and frees what its unit held. */
+  async remove(): Promise<void> {
+    this.desire('remove')
+    await this.run()
+    if (this.#isLeaving) return
+    if (this.#options.logs) await this.#options.logs.remove(this.#report.id)
+    try {
+      await this.#unit?.remove()
+      await this.#options.kept?.remove()
+    } catch (error) {
+      // The task has ended. Leftover files must not prevent its removal.
+      this.#options.logger.warn({ task: this.#report.id, why: messageOf(error) }, 'could not remove what a task left behind')
+    }
+  }
+
+  /** The unit's log. Without a unit, yields the lines kept from before a restart, or with `follow` waits for the unit. */
+  async *logs(options: LogOptions = {}): AsyncGenerator<UnitLogLine, void, undefined> {
+    if (this.#unit === undefined && options.follow === true && !isTerminal(this.#report.state)) {
+      const { signal } = options
+      // An aborted reader ends quietly, as in a driver's own logs.
+      await (signal === undefined ? this.#prepared.promise : abortable(this.#prepared.promise, signal, 'logs').catch(() => {}))
+    }
+    const lines = (this.#unit ?? this.#options.kept)?.logs(options)
+    if (lines !== undefined) yield* lines
+  }
+
+  async #run(): Promise<void> {
+    while (!this.#isLeaving) {
+      const isOurs = this.#halted !== undefined || this.#fenced !== undefined || this.#failedHealth !== undefined
+      const desired = isOurs ? laterDesired(this.#task.desired, 'shutdown') : this.#task.desired
+      const act = next(this.#report.state, desired, this.#unit !== undefined)
+      switch (act.type) {
+        case 'advance':
+          await this.#observed({ state: act.to, message: act.to === 'starting' ? startingMessage(this.#check) : act.to })
+          break
+        case 'prepare':
+          await this.#learned(await this.#prepare())
+          break
+        case 'start':
+          await this.#learned(await this.#start())
+          break
+        case 'wait':
+          await this.#learned(await this.#wait())
+          break
+        case 'stop':
+          await this.#stopped(await this.#stop())
+          break
+        case 'hold':
+          await this.#desireChanged.promise
+          break
+        case 'end':
+          this.#options.traffic?.close(this.#report.id)
+          this.#prepared.resolve()
+          return
+        default:
+          unreachable(act)
+      }
+    }
+  }
+
+  /** Resolves with undefined if a stop came first. A unit that the driver still delivers afterwards is removed. */
+  async #prepare(): Promise<StepResult | undefined> {
+    const { signal } = this.#stopWanted
+    let work: Promise<Unit> | undefined
+    try {
+      const { task, node } = this.#options
+      const driver = this.#options.driver(task.spec.driver)
+      // Below level 5 the leader places tasks without knowing the declaration.
+      const unmet = driver.abilities && unmetNeed(task.spec, abilitiesOf(driver.name, { [driver.name]: driver.abilities }))
+      if (unmet !== undefined) return { type: 'refused', why: unmet }
+      const genericIds = task.spec.reserve.generic && (await this.#options.generic.claim(task, signal))
+      if (genericIds !== undefined) this.#task = { ...this.#task, genericIds }
+      const { traffic } = this.#options
+      const ownPorts = task.spec.ports && (await traffic?.reserve(task, signal))
+      if (ownPorts !== undefined) this.#task = { ...this.#task, ownPorts }
+      const serviceVariables = traffic?.names && (await traffic.names.variablesOf(task, signal))
+      if (serviceVariables !== undefined) this.#task = { ...this.#task, serviceVariables }
+      work = driver.prepare(assignedOf(this.task, node, await this.#options.payloads(task, signal)), signal)
+      this.#hold(checkUnit(await abortable(work, signal, 'prepare'), task))
+      return { type: 'prepared' }
+    } catch (error) {
+      if (!signal.aborted) return { type: 'refused', why: messageOf(error) }
+      void work?.then((unit) => (unit === this.#unit ? undefined : unit.remove())).catch(() => {})
+      return undefined
+    }
+  }
+
+  async #start(): Promise<StepResult | undefined> {
+    const { signal } = this.#stopWanted
+    try {
+      if (this.#unit === undefined) return { type: 'refused', why: 'its unit was lost' }
+      // A recovered unit already runs.
+      if (this.#options.unit === undefined) {
+        for (const ended of this.#options.predecessors()) await abortable(ended, signal, 'start')
+        await this.#startUnit(this.#unit, signal)
+      }
+      const first = await this.#watchHealth(this.#unit, 'starting')
+      const isAlive = first === undefined || first.state === 'healthy'
+      const awaitsReady = isAlive && this.#options.task.spec.ready !== undefined
+      const health = awaitsReady ? await this.#untilReady(this.#unit) : first
+      if (health?.state === 'unhealthy') return undefined
+      if (health?.state !== 'ended') return { type: 'started' }
+      const end = endOf(health.end)
+      return (await this.#endsWithPeer(end))
+        ? undefined
+        : { type: 'ended', code: end.code, why: endedUnhealthyText(end, awaitsReady ? 'ready' : 'healthy') }
+    } catch (error) {
+      return signal.aborted ? undefined : { type: 'refused', why: messageOf(error) }
+    }
+  }
+
+  async #startUnit(unit: Unit, signal: AbortSignal): Promise<void> {
+    let isStarting = true
+    const onDelay = (reason: string): void => {
+      if (isStarting) this.#reword(`${delayedWords}${reason}`)
+    }
+    try {
+      await abortable(unit.start(signal, onDelay), signal, 'start')
+    } finally {
+      isStarting = false
+    }
+    this.#reword(startingMessage(this.#check))
+  }
+
+  async #wait(): Promise<StepResult | undefined> {
+    const over = new AbortController()
+    const { signal } = this.#stopWanted
+    try {
+      if (this.#unit === undefined) return { type: 'refused', why: 'its unit was lost' }
+      if (this.#drained === undefined) this.#options.traffic?.open(this.task, this.#unit)
+      if (this.#unready !== undefined) this.#options.traffic?.setHealth(this.#report.id, 'unready')
+      if (this.#options.task.spec.ready !== undefined)
+        // Only an abort ends the watch.
+        this.#watchReadiness(this.#unit, this.#unready, AbortSignal.any([signal, over.signal])).catch(() => {})
+      void this.#failAfterExit(this.#unit, over)
+      if ((await this.#watchHealth(this.#unit, 'healthy'))?.state === 'unhealthy') return undefined
+      const end = endOf(await abortable(this.#unit.wait(), signal, 'wait'))
+      if (await this.#endsWithPeer(end)) return undefined
+      return { type: 'ended', ...end }
+    } catch (error) {
+      return signal.aborted ? undefined : { type: 'refused', why: messageOf(error) }
+    } finally {
+      over.abort()
+    }
+  }
+
+  /** The cleanup after an exit can take seconds on a busy host. A rollout must not count that time as running healthy. */
+  async #failAfterExit({ programExited }: Unit, over: AbortController): Promise<void> {
+    if (programExited === undefined) return
+    await programExited
+    await pause(this.#options.clock, cleanupQuietMs, over.signal)
+    if (!over.signal.aborted) this.#probed(programExitedWords)
+  }
+
+  get #check(): HealthCheck | undefined {
+    return effectiveHealth(this.#options.task.spec.health, this.#unit?.imageHealth)
+  }
+
+  /** Resolves with undefined if the task has no health check. After the result `unhealthy`, the loop stops the task. */
+  async #watchHealth(
+    unit: Unit,
+    from: 'starting' | 'healthy',
+    signal = this.#stopWanted.signal,
+  ): Promise<HealthResult | undefined> {
+    const { node, clock, probeTroubles } = this.#options
+    const check = this.#check
+    if (check === undefined) return undefined
+    const watch = { unit, spec: assignedOf(this.task, node).spec, check, clock, probeTroubles }
+    const onHeldUp = (why: string): void => this.#reword(`${unreadyWords}${why}`)
+    const result = await watchHealth({ ...watch, onHeldUp, onProbe: (fault) => this.#probed(fault) }, from, signal)
+    if (result.state === 'unhealthy') this.#failedHealth = result.why
+    return result
+  }
+
+  /** Resolves with undefined once the task is ready. That may take any time, so the health check goes on meanwhile. */
+  async #untilReady(unit: Unit): Promise<HealthResult | undefined> {
+    const [over, ready] = [new AbortController(), deferred<undefined>()]
+    const signal = AbortSignal.any([this.#stopWanted.signal, over.signal])
+    const ended = async (): Promise<HealthResult> =>
+      (await this.#watchHealth(unit, 'healthy', signal)) ?? { state: 'ended', end: await unit.wait() }
+    try {
+      return await Promise.race([ready.promise, ended(), this.#watchReadiness(unit, '', signal, () => ready.resolve(undefined))])
+    } finally {
+      over.abort()
+    }
+  }
+
+  #watchReadiness(unit: Unit, why: string | undefined, signal: AbortSignal, onReady?: () => void): Promise<never> {
+    const { node, clock, task, traffic, probeTroubles } = this.#options
+    const onProbe = (fault: string | undefined): void => {
+      this.#unready = fault
+      traffic?.setHealth(task.id, fault === undefined ? 'healthy' : 'unready')
+      this.#reportChecks('ready again')
+      if (fault === undefined) onReady?.()
+    }
+    return watchReadiness(
+      { unit, spec: assignedOf(this.task, node).spec, check: task.spec.ready ?? {}, clock, probeTroubles, onProbe },
+      why,
+      signal,
+    )
+  }
+
+  #probed(fault: string | undefined): void {
+    this.#healthFault = fault
+    this.#reportChecks('healthy again')
+  }
+
+  /** @param recovered The message if both checks pass. */
+  #reportChecks(recovered: string): void {
+    const failing = this.#healthFault === undefined ? recovered : `${failingWords}: ${this.#healthFault}`
+    this.#reword(this.#unready === undefined ? failing : `${unreadyWords}${this.#unready}`)
+  }
+
+  /** Reports another message for the same state, if the cluster records such a change. */
+  #reword(message: string): void {
+    const report = { ...this.#report, message: message.slice(0, messageMaxChars) }
+    if (!changesHealth(this.#report, report)) return
+    this.#report = report
+    this.#options.healthChanged()
+  }
+
+  /** Whether the task ended because this peer shuts down. Such a task counts as stopped, not as failed or complete. */
+  async #endsWithPeer({ code }: UnitEnd): Promise<boolean> {
+    const { clock, ending } = this.#options
+    if (!ending.aborted && sharedSignalCodes.has(code))
+      // An abort only cuts the wait short.
+      await pauseOrThrow(clock, sharedSignalMs, AbortSignal.any([ending, this.#stopWanted.signal])).catch(() => {})
+    if (!ending.aborted) return this.#stopWanted.signal.aborted
+    this.#halted ??= String(ending.reason)
+    return true
+  }
+
+  /** Takes the task out of the traffic, once. Returns whether there is a drain to wait for. */
+  #beginDrain(): boolean {
+    this.#drained ??= this.#options.traffic?.drain(this.#report.id, this.#hurry.signal)
+    return this.#drained !== undefined
+  }
+
+  /** Gives clients that use the task's endpoint directly time to see it drain. Undefined if the task has no such endpoint. */
+  #notice(): Promise<void> | undefined {
+    const isAnnounced = this.#task.ownPorts !== undefined && this.#report.state === 'running' && isStopWanted(this.#task.desired)
+    return isAnnounced ? pause(this.#options.clock, noticeMs, this.#hurry.signal) : undefined
+  }
+
+  /** Retries until the unit has stopped. Reporting a running task as ended would let its replacement run beside it. */
+  async #stop(): Promise<Stopped> {
+    const unit = this.#unit
+    if (unit === undefined) return { type: 'never-began' }
+    const notice = this.#notice()
+    if (this.#beginDrain()) await this.#drained
+    if (notice !== undefined) await notice
+    if ((notice ?? this.#drained) !== undefined && this.#isLeaving) return { type: 'left' }
+    const { clock, random, logger, task } = this.#options
+    const { signal } = this.#overdue
+    for (let attempt = 0; ; attempt++) {
+      try {
+        await abortable(unit.stop(task.spec.stopGraceMs), signal, 'stop')
+        return { type: 'gone', end: endOf(await abortable(unit.wait(), signal, 'stop')) }
+      } catch (error) {
+        if (signal.aborted) return this.#givenUp()
+        const why = messageOf(error)
+        logger.warn({ task: task.id, attempt, why }, 'could not stop a task')
+        if (this.#halted !== undefined && attempt + 1 >= haltTriesMax) return { type: 'stuck', why }
+        try {
+          await pauseOrThrow(clock, backoffMs(attempt, stopRetry, random), signal)
+        } catch {
+          return this.#givenUp() // only an abort ends a pause early
+        }
+      }
+    }
+  }
+
+  #givenUp(): Stopped {
+    if (this.#isLeaving) return { type: 'left' }
+    return { type: 'stuck', why: `its driver did not stop it within ${this.#options.task.spec.stopGraceMs + haltExtraMs} ms` }
+  }
+
+  async #stopped(stopped: Stopped): Promise<void> {
+    if (stopped.type === 'left') return
+    const stuck = stopped.type === 'stuck' ? `could not be stopped: ${stopped.why}` : undefined
+    // Do not report a stuck self-fencing task as ended: the leader would replace it, and it would run twice.
+    if (stuck !== undefined && this.#options.task.spec.selfFenceAfterMs !== undefined) return this.#leaveUnit()
+    // Probes fail while an engine shuts its containers down.
+    if (this.#failedHealth !== undefined && stopped.type === 'gone' && endsFromOutside(stopped.end.why))
+      return this.#learned({ type: 'ended', ...stopped.end })
+    if (this.#failedHealth !== undefined) return this.#learned({ type: 'unhealthy', why: this.#failedHealth })
+    const localReason = isStopWanted(this.#task.desired) ? undefined : (this.#fenced ?? this.#halted)
+    if (localReason !== undefined && stuck !== undefined) {
+      return this.#observed({ state: 'shutdown', message: `${localReason}; the task ${stuck}` })
+    }
+    if (stuck !== undefined) return this.#learned({ type: 'stopped', why: stuck })
+    const end = stopped.type === 'gone' ? stopped.end : { why: neverStartedMessage }
+    return this.#learned({ type: 'stopped', ...end, ...(localReason !== undefined && { why: localReason }) })
+  }
+
+  async #learned(outcome: StepResult | undefined): Promise<void> {
+    const observation = outcome && observe(this.#report.state, outcome)
+    if (observation !== undefined) await this.#observed(observation)
+  }
+
+  async #observed(observation: Observation): Promise<void> {
+    if (this.#isLeaving) return
+    // A driver's message may have any length. An oversized message would block all other reports or make the row unreadable.
+    this.#report = { id: this.#report.id, ...observation, message: observation.message.slice(0, messageMaxChars) }
+    const recorded = this.#options.record(this.#report)
+    if (this.#report.state !== 'running') return await recorded
+    // A slow disk must not delay stopping the task.
+    const { signal } = this.#stopWanted
+    await abortable(recorded, signal, 'record').catch((error: unknown) => {
+      if (!signal.aborted) throw error
+    })
+  }
+
+  #leaveUnit(): void {
+    this.#isLeaving = true
+    this.#overdue.abort()
+  }
+
+  #hold(unit: Unit): void {
+    this.#unit = unit
+    this.#options.logs?.prepared(this.#report.id, unit)
+    this.#prepared.resolve()
+  }
+
+  #wake(): void {
+    const { resolve } = this.#desireChanged
+    this.#desireChanged = deferred()
+    resolve()
+  }
+}
+
+/** Validates a unit, because drivers may be untyped third-party code. @throws {SkeinError} ERR_SKEIN_TASK_REJECTED */
+function checkUnit(unit: Unit, { id, spec: { driver } }: AssignedTask): Unit {
+  const has = (name: keyof Unit): boolean => typeof (unit as Partial<Unit> | undefined)?.[name] === 'function'
+  if (unitParts.every(has)) return unit
+  const missing = unitParts.filter((name) => !has(name)).join(', ')
+  const words = `driver ${driver}: what prepare() resolved with is no unit: it has no ${missing}`
+  throw new SkeinError('ERR_SKEIN_TASK_REJECTED', words, { task: id })
+}
+
+/** Validates a driver's result, like `checkUnit`. A missing exit code counts as a failure. */
+function endOf(end: UnitEnd): UnitEnd {
+  const { code, why }: { readonly code?: unknown; readonly why?: unknown } = end ?? {}
+  const exitCode = Number.isSafeInteger(code) ? (code as number) : 1
+  if (why === undefined) return { code: exitCode }
+  return { code: exitCode, why: typeof why === 'string' ? why : messageOf(why) }
+}
+
+/** Converts an assignment to the form that drivers receive. */
+export function assignedOf(
+  task: AssignedTask,
+  node: string,
+  { secrets, configs, workingDir }: TaskPayloads = { secrets: new Map(), configs: new Map() },
+): Assigned {
+  const { id, service, serviceName, slot } = task
+  const spec = withServiceVariables(withOwnPorts(filledSpec(task, node), task.ownPorts), task.serviceVariables)
+  return {
+    id,
+    service,
+    serviceName,
+    slot: String(slot),
+    spec: workingDir === undefined ? spec : { ...spec, workingDir },
+    secrets,
+    configs,
+    ...(task.genericIds && { genericIds: task.genericIds }),
+    ...(task.desired === 'ready' && { isHeld: true }),
+  }
+}

@@ -1,0 +1,131 @@
+import { assert, unreachable } from '../../base/assert.js'
+import {
+  canAdvance,
+  type DesiredState,
+  engineLostMessage,
+  evictedWords,
+  isTerminal,
+  rank,
+  type TaskState,
+} from '../../model/task.js'
+
+/**
+ * The states of one task. `next` maps the observed and desired states to an action. `observe` maps the action's outcome to
+ * the next observed state. The agent owns every transition from `accepted` on, and states only advance.
+ * Source: Docker Swarm's agent (swarmkit `exec.Do`).
+ */
+
+/** What to do next. */
+export type Act =
+  /** Record this state. Reaching it needs no other work. */
+  | { readonly type: 'advance'; readonly to: TaskState }
+  | { readonly type: 'prepare' }
+  | { readonly type: 'start' }
+  /** Wait for the unit to end. */
+  | { readonly type: 'wait' }
+  /** Stop the unit, if there is one. The task then ends. */
+  | { readonly type: 'stop' }
+  /** Nothing until the desired state changes. */
+  | { readonly type: 'hold' }
+  /** The task has ended. No further action follows. */
+  | { readonly type: 'end' }
+
+/** @param hasUnit Whether this process holds the prepared unit: after a restart of the agent it may have to be made again. */
+export function next(observed: TaskState, desired: DesiredState, hasUnit: boolean): Act {
+  if (isTerminal(observed)) return { type: 'end' }
+  if (isStopWanted(desired)) return { type: 'stop' }
+  switch (observed) {
+    case 'new':
+    case 'pending':
+    case 'assigned':
+      return { type: 'advance', to: 'accepted' }
+    case 'accepted':
+      return { type: 'advance', to: 'preparing' }
+    case 'preparing':
+      return { type: 'prepare' }
+    case 'ready':
+      if (!hasUnit) return { type: 'prepare' }
+      return desired === 'running' ? { type: 'advance', to: 'starting' } : { type: 'hold' }
+    case 'starting':
+      return { type: 'start' }
+    case 'running':
+      return { type: 'wait' }
+    default:
+      assert(false, `no task is ${observed} and not over`)
+  }
+}
+
+/** The result of an action. */
+export type StepResult =
+  | { readonly type: 'prepared' }
+  | { readonly type: 'started' }
+  /** The unit was stopped because it failed its health check. */
+  | { readonly type: 'unhealthy'; readonly why: string }
+  | { readonly type: 'ended'; readonly code: number; readonly why?: string }
+  | { readonly type: 'stopped'; readonly code?: number; readonly why?: string }
+  | { readonly type: 'refused'; readonly why: string }
+
+/** The state observed after an action. `message` is for people. */
+export interface Observation {
+  readonly state: TaskState
+  readonly message: string
+  readonly exitCode?: number
+}
+
+/** The state after an outcome. Undefined if nothing changes: the task has ended, or its unit was prepared a second time. */
+export function observe(observed: TaskState, outcome: StepResult): Observation | undefined {
+  if (isTerminal(observed)) return undefined
+  const found = observation(observed, outcome)
+  return canAdvance(observed, found.state) ? found : undefined
+}
+
+/** An attempt that never began was rejected; one that may have begun has failed. */
+function refusedState(observed: TaskState): 'rejected' | 'failed' {
+  return rank(observed) < rank('starting') ? 'rejected' : 'failed'
+}
+
+export function isStopWanted(desired: DesiredState): boolean {
+  return desired === 'shutdown' || desired === 'remove'
+}
+
+/** The later of two desired states. Like observed states, desired states only advance. */
+export function laterDesired(a: DesiredState, b: DesiredState): DesiredState {
+  return desiredOrder.indexOf(b) > desiredOrder.indexOf(a) ? b : a
+}
+
+const desiredOrder: readonly DesiredState[] = ['ready', 'running', 'shutdown', 'remove']
+
+/** True if the reason of a unit's end also explains the probes that failed just before. */
+export function endsFromOutside(why = ''): boolean {
+  return why === engineLostMessage || why.startsWith(evictedWords)
+}
+
+function observation(observed: TaskState, outcome: StepResult): Observation {
+  if ((outcome.type === 'ended' || outcome.type === 'refused') && outcome.why?.startsWith(evictedWords))
+    return observation(observed, { ...outcome, type: 'stopped' })
+  switch (outcome.type) {
+    case 'prepared':
+      return { state: 'ready', message: 'prepared' }
+    case 'started':
+      return { state: 'running', message: 'started' }
+    case 'unhealthy':
+      return { state: 'failed', message: outcome.why }
+    case 'ended':
+      return {
+        // A program may exit with 0 on the signal of an engine that shuts down. Its work is not done.
+        state: outcome.code === 0 && outcome.why !== engineLostMessage ? 'complete' : 'failed',
+        message: outcome.why ?? (outcome.code === 0 ? 'finished' : `exited with code ${outcome.code}`),
+        exitCode: outcome.code,
+      }
+    case 'stopped':
+      return {
+        state: 'shutdown',
+        message: outcome.why ?? 'stopped',
+        ...(outcome.code !== undefined && { exitCode: outcome.code }),
+      }
+    case 'refused':
+      return { state: refusedState(observed), message: outcome.why }
+    default:
+      return unreachable(outcome)
+  }
+}

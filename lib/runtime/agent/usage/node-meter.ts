@@ -1,0 +1,62 @@
+/** Runs the measuring of one node: reads its tasks every two seconds, and publishes the sums with its proxies' traffic. */
+import type { Clock } from '../../../base/clock.js'
+import { settlesWithin } from '../../../base/pause.js'
+import { parseTaskId } from '../../../model/task.js'
+import type { NodeTraffic } from '../../../model/usage.js'
+import type { TaskUsageRow } from '../../../protocol/contract/peers/usage-rows.js'
+import { TaskMeter, type TaskMeterWorld } from './task-meter.js'
+import { type UsageTables, UsageWriter } from './usage-writer.js'
+
+export interface NodeMeterWorld extends TaskMeterWorld, UsageTables {
+  readonly clock: Clock
+  traffic(): NodeTraffic
+}
+
+/** The cost of measuring is inversely proportional to this time, and the autoscaler's delay grows with it. */
+const roundMs = 2_000
+/** Readings that take longer are published with the next round. */
+const readingMs = 250
+
+export class NodeMeter {
+  readonly #world: NodeMeterWorld
+  readonly #tasks: TaskMeter
+  readonly #writer: UsageWriter
+  #cancel: (() => void) | undefined
+
+  constructor(world: NodeMeterWorld) {
+    this.#world = world
+    this.#tasks = new TaskMeter(world)
+    this.#writer = new UsageWriter(world)
+  }
+
+  start(): void {
+    this.#cancel = this.#world.clock.every(roundMs, () => void this.#round())
+  }
+
+  stop(): void {
+    this.#cancel?.()
+    this.#cancel = undefined
+  }
+
+  /** Call when a proxy has reported, so that a change of the load does not wait for a round. */
+  publish(): void {
+    if (this.#cancel === undefined) return
+    const [rows, { byId, isBlind }] = [this.#tasks.rows(), this.#world.traffic()]
+    for (const [id, traffic] of byId) if (parseTaskId(id) === undefined) rows.set(id, { ...rows.get(id), traffic })
+    this.#writer.write(rows, isBlind, this.#world.clock.now())
+  }
+
+  /** The figures of the services' tasks on this node, and the traffic that this node passes to their tasks anywhere. */
+  tasks(services: readonly string[]): readonly TaskUsageRow[] {
+    const wanted = new Set(services)
+    const rows = new Map(this.#tasks.tasks(wanted).map((row) => [row.id, row]))
+    for (const [id, traffic] of this.#world.traffic().byId)
+      if (wanted.has(parseTaskId(id)?.service ?? '')) rows.set(id, { ...rows.get(id), id, traffic })
+    return [...rows.values()]
+  }
+
+  async #round(): Promise<void> {
+    await settlesWithin(this.#tasks.measure(), this.#world.clock, readingMs)
+    this.publish()
+  }
+}

@@ -1,0 +1,36 @@
+import { abortable } from '../../base/abort.js'
+import type { Clock } from '../../base/clock.js'
+import { deferred } from '../../base/deferred.js'
+import { afterFairly, noAnswer } from '../../overlay/transport/lateness.js'
+
+/** @throws {SkeinError} ERR_SKEIN_ABORTED */
+export async function pauseOrThrow(clock: Clock, delayMs: number, signal: AbortSignal): Promise<void> {
+  const over = deferred()
+  const cancel = clock.after(delayMs, () => over.resolve())
+  try {
+    await abortable(over.promise, signal, 'pause')
+  } finally {
+    cancel()
+  }
+}
+
+/**
+ * Waits for an answer; a stall of our own process is not held against the other end.
+ * @throws {SkeinError} ERR_SKEIN_TIMEOUT, ERR_SKEIN_ABORTED, or what `work` rejects with
+ */
+export async function within<T>(
+  clock: Clock,
+  timeoutMs: number,
+  work: Promise<T>,
+  signal: AbortSignal | undefined,
+  what: string,
+): Promise<T> {
+  const late = deferred<never>()
+  const cancel = afterFairly(clock, timeoutMs, () => late.reject(noAnswer(what, timeoutMs)))
+  try {
+    const answer = Promise.race([work, late.promise])
+    return await (signal === undefined ? answer : abortable(answer, signal, what))
+  } finally {
+    cancel()
+  }
+}

@@ -1,0 +1,522 @@
+import type { Clock } from '../../base/clock.js'
+import { messageOf } from '../../base/errors.js'
+import type { Logger } from '../../base/logger.js'
+import type { Moment } from '../../base/moment.js'
+import type { Random } from '../../base/random.js'
+import { emptyCatalog } from '../../model/catalog.js'
+import type { GenericIds } from '../../model/generic.js'
+import { effectiveHealth, isFailing } from '../../model/health.js'
+import { outlivesPeer } from '../../model/outliving.js'
+import type { Resources } from '../../model/resources.js'
+import { isTerminal, rank, restartedMessage, type TaskState } from '../../model/task.js'
+import { type AssignedTask, type Assignments, reportedStates, type TaskReport } from '../../protocol/contract/peers/session.js'
+import type { KeptLog, RuntimeDriver, Unit } from '../drivers/driver.js'
+import type { DriverRegistry } from '../drivers/registry.js'
+import { Fence, type FencedTask } from './fence.js'
+import { GenericPool } from './generic-pool.js'
+import type { LogCollector } from './kept-logs/collector.js'
+import { PayloadVault } from './payload-vault.js'
+import { isPredecessor, writtenData } from './predecessors.js'
+import type { ProbeTroubles } from './probe-troubles.js'
+import type { Reporter } from './reporter.js'
+import type { TaskRow, TaskRows } from './task-db.js'
+import type { TaskFolders } from './task-folders.js'
+import { assignedOf, type TaskPayloads, TaskRunner } from './task-runner.js'
+import { isStopWanted } from './task-states.js'
+import type { TaskTraffic } from './task-traffic.js'
+import type { TaskWitness } from './task-witness.js'
+import { inTurns } from './turns.js'
+import { within } from './waits.js'
+
+export interface WorkerOptions {
+  /** Id of this node. */
+  readonly node: string
+  readonly drivers: DriverRegistry
+  readonly generic?: GenericIds | undefined
+  readonly db: TaskRows
+  readonly reporter: Reporter
+  readonly witness?: TaskWitness | undefined
+  readonly traffic?: TaskTraffic | undefined
+  readonly folders?: TaskFolders | undefined
+  readonly logs?: LogCollector | undefined
+  readonly probeTroubles?: ProbeTroubles | undefined
+  readonly clock: Clock
+  readonly random: Random
+  readonly logger: Logger
+  /** Called when a disk write fails. Task states can no longer be stored, so no new task may start. */
+  readonly onFault: (error: unknown) => void
+}
+
+/** The resources reserved by a node's unfinished tasks. */
+export interface Reserved extends Resources {
+  readonly tasks: number
+}
+
+const removalMaxMs = 10_000
+
+const reportable: ReadonlySet<TaskState> = new Set(reportedStates)
+
+/**
+ * Reconciles the tasks running on this node with its assignments. Tasks keep running while no manager is reachable, except
+ * self-fencing tasks (see `Fence`).
+ */
+export class Worker {
+  readonly #options: WorkerOptions
+  readonly #runners = new Map<string, TaskRunner>()
+  /** The self-fencing runners. They have their own map because every assignment scans them. */
+  readonly #fenced = new Map<string, TaskRunner>()
+  /** The unfinished tasks whose units tell their usage. They are scanned every two seconds. */
+  readonly #measurable = new Set<TaskRunner>()
+  /** Tasks being removed, each with any new assignment that has arrived for its id meanwhile. */
+  readonly #leaving = new Map<string, AssignedTask | undefined>()
+  readonly #removals = new Set<Promise<void>>()
+  /** Logs of unknown tasks from before this start. The next complete assignment decides which logs stay. */
+  readonly #kept = new Map<string, KeptLog>()
+  readonly #secrets = new PayloadVault('secret')
+  readonly #configs = new PayloadVault('config')
+  readonly #fence: Fence
+  readonly #generic: GenericPool
+  readonly #ending = new AbortController()
+  readonly #reserved = { cpuNanos: 0, memoryBytes: 0, tasks: 0 }
+  #closing = false
+
+  constructor(options: WorkerOptions) {
+    this.#options = options
+    this.#generic = new GenericPool(options.generic)
+    this.#fence = new Fence({
+      clock: options.clock,
+      tasks: () => this.#fencedTasks(),
+      stop: (id, why) => this.#stopFenced(id, why),
+    })
+  }
+
+  /**
+   * Restores the stored tasks. Running units are adopted. A task whose unit is gone is reported as ended, so that it is replaced.
+   * A task that had not started continues. Self-fencing tasks are stopped, because the time without a manager is unknown.
+   * @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_BAD_MESSAGE, and what a driver's `recover` throws
+   */
+  async open(): Promise<void> {
+    const { db, reporter } = this.#options
+    const rows = await db.load()
+    const units = await this.#recover(rows)
+    await this.#findKept()
+    await this.#options.folders?.open(() =>
+      Array.from(this.#runners.values(), ({ task, report }) => ({ task, hasEnded: isTerminal(report.state) })),
+    )
+    // The worker was stopped meanwhile. Nothing would stop a task that started now.
+    if (this.#closing) return
+    const found = rows.map((row) => ({ task: row.task, report: afterRestart(row, units.get(row.task.id)) }))
+    for (const { task, report } of found) if (!isTerminal(report.state)) this.#generic.restore(task)
+    await db.write({ put: found.filter(({ report }, index) => report !== rows[index]?.report) })
+    await inTurns(found, async (some) => {
+      for (const { task, report } of this.#closing ? [] : some) {
+        reporter.update(report)
+        this.#begin(task, report, units.get(task.id))
+      }
+    })
+    this.#fence.look()
+  }
+
+  /** Records contact with the leader. See `Fence.confirmContact`. */
+  confirmContact(sent: Moment, ledAgoMs: number): void {
+    this.#fence.confirmContact(sent, ledAgoMs)
+  }
+
+  /**
+   * Stops every present and future self-fencing task for a shutdown, and waits for them. A task that cannot be stopped is
+   * abandoned and not reported as ended.
+   */
+  async shutFence(why: string): Promise<void> {
+    this.#fence.shut(why)
+    await Promise.all([...this.#fenced.values()].map((runner) => this.#guarded(runner.halt(why))))
+  }
+
+  /** States of all tasks here, by id. */
+  reports(): readonly TaskReport[] {
+    return [...this.#runners.values()].map(({ report }) => report)
+  }
+
+  reserved(): Reserved {
+    return { ...this.#reserved }
+  }
+
+  /** Whether this node has any self-fencing task, ended or not. */
+  get hasFenced(): boolean {
+    return this.#fenced.size > 0
+  }
+
+  runners(which: 'all' | 'measurable'): Iterable<TaskRunner> {
+    return which === 'all' ? this.#runners.values() : this.#measurable
+  }
+
+  runner(id: string): TaskRunner | undefined {
+    return this.#runners.get(id)
+  }
+
+  /**
+   * Applies assignments and resolves when they are stored. Tasks start and stop in the background.
+   * @throws {SkeinError} ERR_SKEIN_STORAGE
+   */
+  async apply(assignments: Assignments): Promise<void> {
+    if (this.#closing) return
+    this.#applyPayloads(assignments)
+    this.#applyBudgets(assignments)
+    const { type, set, remove, routes: catalog = type === 'complete' ? emptyCatalog : undefined } = assignments
+    if (catalog !== undefined) this.#options.traffic?.updateCatalog(catalog)
+    await inTurns(set, (some) => this.#assign(some))
+    if (this.#closing) return
+    if (type === 'complete') {
+      const { db, logger } = this.#options
+      // A first start that failed also leaves an empty table, but such a node has no tasks to lose.
+      if (db.hasForgotten && set.length > 0)
+        logger.warn({ tasks: set.length }, 'the task table in db/ was damaged; tasks that may have started are replaced')
+      await this.#remembered(db.filled())
+      this.#dropKept()
+      this.#options.folders?.sweep()
+    }
+    const wanted = new Set(set.map(({ id }) => id))
+    const unwanted = type === 'complete' ? [...this.#runners.keys()] : remove
+    await inTurns(
+      unwanted.filter((id) => !wanted.has(id)),
+      async (some) => this.forget(some),
+    )
+  }
+
+  async #assign(tasks: readonly AssignedTask[]): Promise<void> {
+    if (this.#closing) return
+    const { db } = this.#options
+    const put: TaskRow[] = []
+    for (const task of tasks) {
+      const runner = this.#runners.get(task.id)
+      if (this.#leaving.has(task.id)) this.#leaving.set(task.id, task)
+      else if (runner === undefined) put.push({ task, report: newReport(task, db.hasForgotten) })
+      else if (runner.desire(task.desired)) {
+        put.push({ task: runner.task, report: runner.report })
+        this.#saw(runner)
+      }
+    }
+    await this.#remembered(db.write({ put }))
+    for (const { task, report } of put) {
+      if (this.#runners.has(task.id)) continue
+      // The task counts as failed because this node lost its rows. The managers do not know that yet.
+      if (task.ended === undefined && isTerminal(report.state)) this.#options.reporter.update(report)
+      this.#begin(task, report, undefined)
+    }
+    if (put.length > 0) this.#fence.look()
+  }
+
+  async #remembered(written: Promise<void>): Promise<void> {
+    try {
+      await written
+    } catch (error) {
+      // A failed write is fatal: after a restart this node would not know which tasks it runs.
+      this.#options.onFault(error)
+      throw error
+    }
+  }
+
+  /** Without a session no manager withdraws secrets and configs. Keep only those that active tasks use. */
+  sessionEnded(): void {
+    const running = [...this.#runners.values()].filter(({ report }) => !isTerminal(report.state))
+    this.#keepPayloadsOf(running.map(({ task }) => task))
+  }
+
+  /** Stops these tasks and forgets them. */
+  forget(ids: readonly string[]): void {
+    for (const id of ids) {
+      const runner = this.#runners.get(id)
+      if (runner === undefined || this.#closing) continue
+      if (this.#leaving.has(id)) this.#leaving.set(id, undefined)
+      else {
+        this.#leaving.set(id, undefined)
+        this.#options.reporter.forget(id)
+        const removal = this.#guarded(this.#remove(id, runner)).finally(() => this.#removals.delete(removal))
+        this.#removals.add(removal)
+        this.#saw(runner)
+      }
+    }
+  }
+
+  /** Marks the start of the peer's shutdown. A task that exits from now on has not failed. */
+  end(why: string): void {
+    this.#ending.abort(why)
+  }
+
+  /** Stops all tasks concurrently, each within its grace period. No task starts afterwards. */
+  async halt(why: string): Promise<void> {
+    this.#closing = true
+    this.#fence.close()
+    const halts: Promise<void>[] = []
+    await inTurns([...this.#runners.values()], async (some) => {
+      halts.push(...some.map((runner) => this.#guarded(runner.halt(why))))
+      for (const { task, report } of some) this.#options.witness?.saw({ ...task, desired: 'remove' }, report)
+    })
+    await Promise.all(halts)
+    await this.#removed()
+    this.#keepPayloadsOf([])
+  }
+
+  /** Detaches from the tasks that outlive the peer, so that `halt` leaves them running. */
+  async releaseContainers(): Promise<void> {
+    this.#closing = true
+    const kept = [...this.#runners.values()].filter(
+      ({ task, report, isStopping }) =>
+        !isStopping && outlivesPeer(task.spec, report.state, this.#options.drivers.abilities(task.spec.driver)),
+    )
+    for (const { task } of kept) this.#runners.delete(task.id)
+    await Promise.all(kept.map((runner) => this.#guarded(runner.leave())))
+  }
+
+  /** Detaches from all tasks and leaves them running. Only self-fencing tasks are stopped. */
+  async leave(why: string): Promise<void> {
+    this.#closing = true
+    await this.shutFence(why)
+    this.#fence.close()
+    await Promise.all([...this.#runners.values()].map((runner) => this.#guarded(runner.leave())))
+    await this.#removed()
+    this.#keepPayloadsOf([])
+  }
+
+  /** Waits for pending removals, with a time limit so that a hung driver cannot block shutdown. */
+  async #removed(): Promise<void> {
+    const { clock, logger } = this.#options
+    try {
+      await within(clock, removalMaxMs, Promise.all(this.#removals), undefined, 'removal of tasks')
+    } catch (error) {
+      logger.warn({ why: messageOf(error) }, 'a driver did not remove what a task left behind')
+    }
+  }
+
+  *#fencedTasks(): Generator<FencedTask, void> {
+    for (const { task, report, isStopping } of this.#fenced.values()) {
+      const { selfFenceAfterMs: afterMs } = task.spec
+      if (afterMs !== undefined && !isStopping && !isTerminal(report.state)) yield { id: task.id, afterMs }
+    }
+  }
+
+  #stopFenced(id: string, why: string): void {
+    const runner = this.#runners.get(id)
+    if (runner === undefined) return
+    const { task, report } = runner
+    this.#options.logger.warn({ task: id, why }, 'stopping a task that must not run without a manager')
+    void this.#guarded(runner.fence(why))
+    this.#options.witness?.saw({ ...task, desired: 'shutdown' }, report)
+  }
+
+  #applyBudgets({ type, budgets = type === 'complete' ? [] : undefined }: Assignments): void {
+    if (budgets === undefined) return
+    for (const each of this.#options.drivers.all())
+      each.setBudgets?.(new Map(budgets.filter(({ driver }) => driver === each.name).map((own) => [own.service, own.minRunning])))
+  }
+
+  #applyPayloads({ type, set, secrets = [], dropSecrets = [], configs = [], dropConfigs = [] }: Assignments): void {
+    if (type === 'complete') {
+      this.#keepPayloadsOf(set)
+      this.#secrets.beginAnew()
+      this.#configs.beginAnew()
+    }
+    this.#secrets.drop(dropSecrets)
+    this.#secrets.take(secrets)
+    this.#configs.drop(dropConfigs)
+    this.#configs.take(configs)
+  }
+
+  /** Drops all secrets and configs except those of the given tasks that are neither stopping nor ended. */
+  #keepPayloadsOf(tasks: readonly AssignedTask[]): void {
+    const wanted = tasks.filter(({ desired, ended }) => !isStopWanted(desired) && ended === undefined)
+    this.#secrets.keepOnly(new Set(wanted.flatMap(({ spec }) => spec.secrets.map(({ id }) => id))))
+    this.#configs.keepOnly(new Set(wanted.flatMap(({ spec }) => spec.configs.map(({ id }) => id))))
+  }
+
+  async #gather(task: AssignedTask, signal: AbortSignal): Promise<TaskPayloads> {
+    const { id, spec } = task
+    const workingDir = spec.files === undefined ? undefined : await this.#options.folders?.prepare(task, signal)
+    const configs = await this.#configs.gather(id, spec.configs, signal)
+    // Copy the secrets last, so that the copies do not sit in memory during another wait.
+    return { workingDir, configs, secrets: await this.#secrets.gather(id, spec.secrets, signal) }
+  }
+
+  async #recover(rows: readonly TaskRow[]): Promise<ReadonlyMap<string, Unit>> {
+    const units = new Map<string, Unit>()
+    for (const driver of this.#options.drivers.all()) {
+      for (const [id, unit] of await recoverWith(driver, rows, this.#options.node)) units.set(id, unit)
+    }
+    return units
+  }
+
+  /** Collects the logs of earlier tasks. Never rejects, because the node works without them. */
+  async #findKept(): Promise<void> {
+    const { drivers, logger } = this.#options
+    for (const driver of drivers.all()) {
+      try {
+        for (const [id, log] of (await driver.kept?.()) ?? []) this.#kept.set(id, log)
+      } catch (error) {
+        logger.warn({ driver: driver.name, why: messageOf(error) }, 'the lines of earlier tasks cannot be read')
+      }
+    }
+  }
+
+  /** Removes the old logs that no assigned task has claimed. */
+  #dropKept(): void {
+    const { logger } = this.#options
+    for (const [id, log] of this.#kept)
+      log.remove().catch((error: unknown) => logger.warn({ task: id, why: messageOf(error) }, 'could not remove old lines'))
+    this.#kept.clear()
+  }
+
+  #begin(task: AssignedTask, report: TaskReport, unit: Unit | undefined): void {
+    if (this.#closing) return // stopped while the assignment was being written
+    const { drivers, logs, clock, random, logger } = this.#options
+    logs?.add(task, (options) => runner.logs(options))
+    const runner: TaskRunner = new TaskRunner({
+      node: this.#options.node,
+      task,
+      report,
+      unit,
+      kept: this.#kept.get(task.id),
+      driver: (name) => drivers.get(name),
+      payloads: (task, signal) => this.#gather(task, signal),
+      predecessors: () => this.#predecessorsOf(task),
+      traffic: this.#options.traffic,
+      probeTroubles: this.#options.probeTroubles,
+      generic: this.#generic,
+      logs,
+      ending: this.#ending.signal,
+      healthChanged: () => {
+        this.#saw(runner)
+        this.#options.reporter.update(runner.report)
+        // A kept task must not return to the traffic through a restart of the peer. If the write fails, the first probes decide.
+        if (task.spec.ready) this.#options.db.write({ put: [{ task: runner.task, report: runner.report }] }).catch(() => {})
+      },
+      record: (report) => {
+        this.#noteMeasurable(runner)
+        noteServing(runner)
+        return this.#record(runner.task, report)
+      },
+      clock,
+      random,
+      logger,
+    })
+    this.#kept.delete(task.id)
+    this.#runners.set(task.id, runner)
+    this.#noteMeasurable(runner)
+    if (!isTerminal(report.state)) this.#reserve(task, 1)
+    if (task.spec.selfFenceAfterMs !== undefined) this.#fenced.set(task.id, runner)
+    this.#saw(runner)
+    logs?.reached(task.id, report.state)
+    void this.#guarded(runner.run())
+  }
+
+  #noteMeasurable(runner: TaskRunner): void {
+    if (runner.unit?.usage === undefined) return
+    if (isTerminal(runner.report.state)) this.#measurable.delete(runner)
+    else this.#measurable.add(runner)
+  }
+
+  #reserve({ spec: { reserve } }: AssignedTask, by: 1 | -1): void {
+    this.#reserved.cpuNanos += by * reserve.cpuNanos
+    this.#reserved.memoryBytes += by * reserve.memoryBytes
+    this.#reserved.tasks += by
+  }
+
+  #predecessorsOf(task: AssignedTask): readonly Promise<void>[] {
+    const { node } = this.#options
+    if (writtenData(task, node).length === 0) return []
+    return [...this.#runners.values()]
+      .filter((other) => other.isStopping && other.task.id !== task.id && isPredecessor(other.task, task, node))
+      .map((other) => this.#guarded(other.run()))
+  }
+
+  async #record(task: AssignedTask, report: TaskReport): Promise<void> {
+    const { db, reporter, logger } = this.#options
+    logger.debug({ task: report.id, state: report.state, why: report.message }, 'task')
+    if (isTerminal(report.state)) this.#reserve(task, -1)
+    // Until a task is prepared, its stored assignment says all that a restart needs.
+    if (rank(report.state) >= rank('ready')) await db.write({ put: [{ task, report }] })
+    if (isTerminal(report.state)) this.#generic.release(report.id)
+    // Use the current desired state, which may have changed during the write.
+    this.#options.witness?.saw(this.#runners.get(report.id)?.task ?? task, report)
+    if (!this.#leaving.has(report.id)) reporter.update(report)
+    if (isTerminal(report.state)) this.#options.folders?.sweep()
+    this.#options.logs?.reached(report.id, report.state)
+  }
+
+  async #remove(id: string, runner: TaskRunner): Promise<void> {
+    await runner.remove()
+    // The task was left running. Keep its row for the next start.
+    if (!isTerminal(runner.report.state)) return
+    await this.#options.db.write({ remove: [id] })
+    this.#runners.delete(id)
+    this.#fenced.delete(id)
+    this.#options.witness?.gone(id)
+    this.#options.folders?.sweep()
+    const again = this.#leaving.get(id)
+    this.#leaving.delete(id)
+    if (again === undefined || this.#closing) return
+    const report = newReport(again)
+    await this.#options.db.write({ put: [{ task: again, report }] })
+    this.#begin(again, report, undefined)
+  }
+
+  #saw(runner: TaskRunner): void {
+    const { task, report } = runner
+    noteServing(runner)
+    this.#options.witness?.saw(task, report)
+  }
+
+  /** Never rejects. */
+  async #guarded(work: Promise<void>): Promise<void> {
+    try {
+      await work
+    } catch (error) {
+      this.#options.onFault(error)
+    }
+  }
+}
+
+/**
+ * The first report of a newly assigned task. The task must not run if the cluster knows that it has ended, or if it may have
+ * started before this node lost its rows.
+ */
+function newReport({ id, ended }: AssignedTask, hasForgotten = false): TaskReport {
+  if (ended === undefined && hasForgotten) return { id, state: 'failed', message: restartedMessage }
+  if (ended === undefined) return { id, state: 'assigned', message: 'assigned' }
+  return { id, state: reportableState(ended), message: 'ended before' }
+}
+
+/**
+ * Maps states that only managers may set, such as `orphaned`, to `shutdown`. A manager would refuse a worker's whole message for
+ * one such state.
+ */
+function reportableState(state: TaskState): TaskState {
+  return reportable.has(state) ? state : 'shutdown'
+}
+
+/** Asks the driver for the units of tasks that may still run. Without `recover`, no unit outlives the peer. */
+async function recoverWith(driver: RuntimeDriver, rows: readonly TaskRow[], node: string): Promise<ReadonlyMap<string, Unit>> {
+  const tasks = rows
+    .filter((row) => row.task.spec.driver === driver.name && mayRun(row.report))
+    .map(({ task }) => assignedOf(task, node))
+  return (await driver.recover?.(tasks)) ?? new Map()
+}
+
+function mayRun({ state }: TaskReport): boolean {
+  return rank(state) >= rank('starting') && !isTerminal(state)
+}
+
+/**
+ * A task's report after a restart; the same object if nothing changed. A task that ran and is gone counts as a failed attempt,
+ * because it may have crashed the peer.
+ */
+function afterRestart({ task, report }: TaskRow, unit: Unit | undefined): TaskReport {
+  if (!reportable.has(report.state)) return { ...report, state: reportableState(report.state) }
+  if (!mayRun(report)) return report
+  // A recovered task that was never healthy must still pass its checks.
+  if (unit && (task.spec.ready ?? effectiveHealth(task.spec.health, unit.imageHealth))) return report
+  if (unit) return report.state === 'running' ? report : { id: report.id, state: 'running', message: 'taken over' }
+  return { id: report.id, state: isStopWanted(task.desired) ? 'shutdown' : 'failed', message: restartedMessage }
+}
+
+function noteServing({ unit, report, isStopping }: TaskRunner): void {
+  unit?.setServing?.(report.state === 'running' && !isStopping && !isFailing(report))
+}

@@ -1,0 +1,138 @@
+import { hashText, mix } from '../../base/hash.js'
+import type { Random } from '../../base/random.js'
+import type { CatalogTask } from '../../model/catalog.js'
+import type { Balance } from '../../model/port.js'
+import type { Catalog } from './catalog.js'
+
+export interface Choice {
+  /** Service id. */
+  readonly service: string
+  /** Default 'least-busy'. */
+  readonly balance?: Balance | undefined
+  /** The client's IP address, for the `source` policy. */
+  readonly source?: string | undefined
+  /** The id of a task that is chosen as long as it takes traffic, whatever the policy. Any other id is ignored. */
+  readonly prefer?: string | undefined
+}
+
+/** Chooses among the ready tasks of a service. Tasks that failed just now, or whose node seems dead, are the last resort. */
+export class Balancer {
+  /** Nodes that the failure detector does not consider alive. */
+  silentNodes: ReadonlySet<string> = new Set()
+  readonly #catalog: Catalog
+  readonly #random: Random
+  readonly #busy = new Map<string, number>()
+  readonly #avoidedUntilMs = new Map<string, number>()
+  readonly #withdrawn = new Set<string>()
+  /** The next position for round robin, by service. */
+  readonly #turns = new Map<string, number>()
+  /** With one position for both versions, a share of 50 percent would skip every second task. */
+  readonly #canaryTurns = new Map<string, number>()
+  /** By service, the percent of a choice that is owed to its canaries. */
+  readonly #owed = new Map<string, number>()
+
+  constructor(catalog: Catalog, random: Random) {
+    this.#catalog = catalog
+    this.#random = random
+    catalog.observe(({ removed }) => {
+      for (const id of removed)
+        for (const each of [this.#avoidedUntilMs, this.#withdrawn, this.#turns, this.#canaryTurns, this.#owed]) each.delete(id)
+    })
+  }
+
+  /** @param tried Ids of tasks to leave out. */
+  pick(choice: Choice, nowMs: number, tried?: ReadonlySet<string>): CatalogTask | undefined {
+    const { service, balance, source = '', prefer } = choice
+    const all = this.#candidates(service, nowMs, tried)
+    if (all.length <= 1) return all[0]
+    const preferred = prefer === undefined ? undefined : all.find(({ id }) => id === prefer)
+    if (preferred !== undefined) return preferred
+    const tasks = this.#ofOneVersion(all, choice)
+    if (tasks.length === 1) return tasks[0]
+    if (balance === 'source') return bySource(tasks, source)
+    return balance === 'round-robin'
+      ? this.#nextInTurn(service, tasks, tasks !== all && tasks[0]?.canary ? this.#canaryTurns : this.#turns)
+      : this.#lessBusyOfTwo(tasks)
+  }
+
+  /** Counts a connection or request that begins (1) or ends (-1). */
+  count(task: string, by: 1 | -1): void {
+    const busy = (this.#busy.get(task) ?? 0) + by
+    if (busy === 0) this.#busy.delete(task)
+    else this.#busy.set(task, busy)
+  }
+
+  avoid(task: string, untilMs: number): void {
+    if (this.#catalog.task(task) !== undefined && !this.isAvoided(task, untilMs)) this.#avoidedUntilMs.set(task, untilMs)
+  }
+
+  isAvoided(task: string, nowMs: number): boolean {
+    return (this.#avoidedUntilMs.get(task) ?? 0) > nowMs
+  }
+
+  /** Never picks this task again. Its node reports a drain before the catalog does, and also while the managers are away. */
+  withdraw(task: string): void {
+    if (this.#catalog.task(task) !== undefined) this.#withdrawn.add(task)
+  }
+
+  /** Whether the task may get new work, also on a connection that is already open. */
+  isOffered(task: string): boolean {
+    const entry = this.#catalog.task(task)
+    if (entry?.isFailing && !this.#catalog.ready(entry.service).includes(entry)) return false
+    return entry?.state === 'ready' && !this.#withdrawn.has(task)
+  }
+
+  #candidates(service: string, nowMs: number, tried: ReadonlySet<string> | undefined): readonly CatalogTask[] {
+    const ready = this.#catalog.ready(service)
+    for (const [id, untilMs] of this.#avoidedUntilMs) if (untilMs <= nowMs) this.#avoidedUntilMs.delete(id)
+    if ((tried?.size ?? 0) + this.#withdrawn.size + this.#avoidedUntilMs.size + this.silentNodes.size === 0) return ready
+    const allowed = ready.filter(({ id }) => !this.#withdrawn.has(id) && tried?.has(id) !== true)
+    const alive = allowed.filter(({ node }) => !this.silentNodes.has(node))
+    const preferred = alive.filter(({ id }) => !this.#avoidedUntilMs.has(id))
+    return [preferred, alive].find((tasks) => tasks.length > 0) ?? allowed
+  }
+
+  /** Gives canaries their share. A version without a candidate leaves its share to the other. */
+  #ofOneVersion(tasks: readonly CatalogTask[], { service, balance, source = '' }: Choice): readonly CatalogTask[] {
+    const percent = this.#catalog.service(service)?.canary?.percent
+    if (percent === undefined) return tasks
+    const canaries = tasks.filter(({ canary }) => canary !== undefined)
+    if (canaries.length === 0 || canaries.length === tasks.length) return tasks
+    const isDue =
+      balance === 'source' ? (mix(seedOf(source)) >>> 0) % 10_000 < percent * 100 : this.#isCanaryDue(service, percent)
+    return isDue ? canaries : tasks.filter(({ canary }) => canary === undefined)
+  }
+
+  /** Unlike chance, a running sum gives the exact share also to a few requests. */
+  #isCanaryDue(service: string, percent: number): boolean {
+    const owed = (this.#owed.get(service) ?? this.#random() * 100) + percent
+    this.#owed.set(service, owed % 100)
+    return owed >= 100
+  }
+
+  #nextInTurn(service: string, tasks: readonly CatalogTask[], turns: Map<string, number>): CatalogTask | undefined {
+    const turn = turns.get(service) ?? 0
+    turns.set(service, turn + 1)
+    return tasks[turn % tasks.length]
+  }
+
+  /** With two random choices, nodes that count only their own connections do not all rush to the same task. */
+  #lessBusyOfTwo(tasks: readonly CatalogTask[]): CatalogTask {
+    const first = Math.floor(this.#random() * tasks.length)
+    const second = (first + 1 + Math.floor(this.#random() * (tasks.length - 1))) % tasks.length
+    const [a, b] = [tasks[first] as CatalogTask, tasks[second] as CatalogTask]
+    return (this.#busy.get(b.id) ?? 0) < (this.#busy.get(a.id) ?? 0) ? b : a
+  }
+}
+
+/** Rendezvous hashing: every node picks the same task for a client, and the loss of a task moves only that task's clients. */
+function bySource(tasks: readonly CatalogTask[], source: string): CatalogTask {
+  const seed = seedOf(source)
+  const weighed = tasks.map((task) => ({ task, weight: mix(hashText(task.id, seed)) }))
+  return weighed.reduce((best, each) => (each.weight > best.weight ? each : best)).task
+}
+
+function seedOf(source: string): number {
+  // A listener on all addresses sees an IPv4 client in its IPv6 form.
+  return hashText(source.replace(/^::ffff:/, ''))
+}

@@ -1,0 +1,69 @@
+import type { CanaryReport, RequestCount } from '../../model/canary.js'
+import type { Catalog } from './catalog.js'
+import { type Outcome, verdictOf } from './request-outcome.js'
+
+type Count = { -readonly [Key in keyof RequestCount]: RequestCount[Key] }
+type Counts = Pick<CanaryReport, 'period'> & Record<'canary' | 'old', Count>
+
+/** Counts one proxy's requests by version, for the services that have a canary. The counts only grow, so any leader can ask for them. */
+export class CanaryCounter {
+  readonly #catalog: Catalog
+  readonly #id: string
+  /** By service id. */
+  readonly #counts = new Map<string, Counts>()
+
+  /** @param id Differs from that of every other proxy on this node. */
+  constructor(catalog: Catalog, id: string) {
+    this.#catalog = catalog
+    this.#id = id
+    catalog.observe(() => {
+      for (const [service, { period }] of this.#counts)
+        if (catalog.service(service)?.canary?.period !== period) this.#counts.delete(service)
+    })
+  }
+
+  /** Counts a request to a canary as unanswered, until the returned function is called once. */
+  sent(task: string): (() => void) | undefined {
+    const count = this.#catalog.task(task)?.canary === 'current' ? this.#countOf(task) : undefined
+    if (count === undefined) return undefined
+    const change = (by: 1 | -1): void => {
+      count.unanswered = (count.unanswered ?? 0) + by
+    }
+    change(1)
+    return () => change(-1)
+  }
+
+  /** Counts a request that has ended. @param task The task that was chosen for it. */
+  answered(task: string, outcome: Outcome): void {
+    const verdict = verdictOf(outcome)
+    const count = verdict === 'abandoned' ? undefined : this.#countOf(task)
+    if (count === undefined) return
+    count.requests++
+    if (verdict === 'failed') count.errors++
+  }
+
+  /**
+   * Counts a request for which the task refused the connection. Another task hides that from the client, but a version that
+   * does not listen would otherwise be promoted without a single error.
+   */
+  refused(task: string): void {
+    if (this.#catalog.service(this.#catalog.task(task)?.service ?? '')?.canary?.isWatched) this.answered(task, { status: 502 })
+  }
+
+  reports(): readonly CanaryReport[] {
+    return [...this.#counts].map(([service, counts]) => ({ service, counter: this.#id, ...structuredClone(counts) }))
+  }
+
+  #countOf(task: string): Count | undefined {
+    const entry = this.#catalog.task(task)
+    const period = entry && this.#catalog.service(entry.service)?.canary?.period
+    if (entry === undefined || period === undefined || entry.canary === 'abandoned') return undefined
+    const counts = this.#counts.get(entry.service) ?? {
+      period,
+      canary: { requests: 0, errors: 0 },
+      old: { requests: 0, errors: 0 },
+    }
+    this.#counts.set(entry.service, counts)
+    return counts[entry.canary === undefined ? 'old' : 'canary']
+  }
+}

@@ -1,0 +1,53 @@
+/** The names and port numbers under which clients know a service. Pure. */
+
+import type { CatalogService } from '../../model/catalog.js'
+import type { Protocol } from '../../model/port.js'
+import { type PortRef, portRefOf } from './port-ref.js'
+
+/** `web` for the service `shop_web` of the stack `shop`. */
+export function shortNameOf({ name, stack }: CatalogService): string {
+  return stack === undefined ? name : name.slice(stack.length + 1)
+}
+
+/** The names that mean this service on any network, in lower case: `shop_web` and `web.shop`. */
+export function fullNamesOf(service: CatalogService): readonly string[] {
+  const names = service.stack === undefined ? [service.name] : [service.name, `${shortNameOf(service)}.${service.stack}`]
+  return names.map((name) => name.toLowerCase())
+}
+
+/** The services of one network by host name, in lower case. Several services may share an alias. */
+export function namesOn(network: string, services: readonly CatalogService[]): ReadonlyMap<string, readonly CatalogService[]> {
+  const byName = new Map<string, CatalogService[]>()
+  for (const service of services) {
+    const joined = service.networks.find(({ id }) => id === network)
+    if (joined === undefined) continue
+    const { aliases = {} } = service
+    const given = (Object.hasOwn(aliases, joined.name) && aliases[joined.name]) || []
+    for (const name of new Set([...fullNamesOf(service), shortNameOf(service), ...given].map((each) => each.toLowerCase())))
+      byName.set(name, [...(byName.get(name) ?? []), service])
+  }
+  return byName
+}
+
+/**
+ * The port that a client means by `web:NUMBER`. The number is the task's own port, declared or not. A port whose number the node
+ * chooses goes by its published number, and the port in `PORT` also by 80.
+ */
+export function portByNumber({ ports }: CatalogService, protocol: Protocol, number: number): PortRef {
+  const declared = ports.filter((port) => port.protocol === protocol)
+  if (declared.some(({ target }) => target === number)) return { protocol, target: number }
+  const chosen = declared.filter(({ target }) => target === undefined)
+  const port = chosen.find(({ published }) => published === number) ?? (number === 80 ? mainOf(chosen) : undefined)
+  return port === undefined ? { protocol, target: number } : portRefOf(port, ports)
+}
+
+/** The TCP port of that name. Without a name: the unnamed port, or else the first. */
+export function portByName({ ports }: CatalogService, name: string | undefined): PortRef | undefined {
+  const declared = ports.filter(({ protocol }) => protocol === 'tcp')
+  const port = name === undefined ? mainOf(declared) : declared.find((each) => each.name === name)
+  return port && portRefOf(port, ports)
+}
+
+function mainOf(ports: CatalogService['ports']): CatalogService['ports'][number] | undefined {
+  return ports.find(({ name }) => name === undefined) ?? ports[0]
+}

@@ -1,0 +1,107 @@
+import { addTraffic, bucketOf, bucketsMax, noTraffic, type Traffic } from '../../model/usage.js'
+import { type Outcome, verdictOf } from './request-outcome.js'
+
+interface Counts {
+  requests: number
+  errors: number
+  served: number
+  latencySumMs: number
+  readonly buckets: Uint32Array
+}
+
+/** A connection or a request that is open now. */
+export interface OpenTraffic {
+  readonly service: string
+  readonly kind: 'connections' | 'inFlight'
+}
+
+/** Clients that leave after `waitedMs` count as errors once more than `excused` have done so without a success in between. */
+const leavers = { waitedMs: 900, excused: 3, idsMax: 10_000 }
+
+/** Counts what one proxy passes on. An id is that of a service or of a task. */
+export class TrafficCounter {
+  #counts = new Map<string, Counts>()
+  #sinceMs: number
+  readonly #leavers = new Map<string, number>()
+  /** The counts that the previous report took. */
+  #before: { readonly counts: ReadonlyMap<string, Counts>; readonly sinceMs: number }
+
+  constructor(nowMs: number) {
+    this.#sinceMs = nowMs
+    this.#before = { counts: new Map(), sinceMs: nowMs }
+  }
+
+  arrived(id: string, requests = 1): void {
+    this.#of(id).requests += requests
+  }
+
+  /** Counts successes whose end comes late, or is not seen here. */
+  served(id: string, requests = 1): void {
+    this.#of(id).served += requests
+    this.#leavers.delete(id)
+  }
+
+  /** Counts a connection that no task has accepted. */
+  failed(id: string): void {
+    this.#of(id).errors++
+  }
+
+  /** Counts the end of an HTTP request. */
+  ended(id: string, outcome: Outcome): void {
+    const [counts, verdict] = [this.#of(id), verdictOf(outcome)]
+    const { status, durationMs = 0 } = outcome
+    if (verdict === 'failed') counts.errors++
+    if (verdict === 'served' && !outcome.isCounted) this.served(id)
+    if (verdict === 'abandoned' && durationMs >= leavers.waitedMs) this.#left(id)
+    if (verdict === 'abandoned' || status === 101) return // the life of a WebSocket is no latency
+    const bucket = bucketOf(durationMs)
+    counts.buckets[bucket] = (counts.buckets[bucket] as number) + 1
+    counts.latencySumMs += durationMs
+  }
+
+  /**
+   * The traffic since the report before the last, which is two seconds. A longer window would delay the autoscaler. A shorter one
+   * would make the rate of a small service jump.
+   */
+  report(nowMs: number, open: Iterable<OpenTraffic>): ReadonlyMap<string, Traffic> {
+    const seconds = Math.max(1, nowMs - this.#before.sinceMs) / 1_000
+    const report = new Map<string, Traffic>()
+    for (const [id, { requests, errors, served, latencySumMs, buckets }] of [...this.#before.counts, ...this.#counts]) {
+      const latencies = [...buckets].flatMap((count, bucket) => (count > 0 ? [bucket, count] : []))
+      const rates = {
+        requestsPerSecond: requests / seconds,
+        errorsPerSecond: errors / seconds,
+        servedPerSecond: served / seconds,
+      }
+      report.set(id, addTraffic(report.get(id) ?? noTraffic, { ...noTraffic, ...rates, latencySumMs, latencies }))
+    }
+    const opened = new Map<string, Record<OpenTraffic['kind'], number>>()
+    for (const { service, kind } of open) {
+      const counts = opened.get(service) ?? { connections: 0, inFlight: 0 }
+      opened.set(service, counts)
+      counts[kind]++
+    }
+    for (const [service, counts] of opened) report.set(service, { ...(report.get(service) ?? noTraffic), ...counts })
+    this.#before = { counts: this.#counts, sinceMs: this.#sinceMs }
+    this.#counts = new Map()
+    this.#sinceMs = nowMs
+    return report
+  }
+
+  /** A task that hangs causes no other error if its clients have short timeouts. */
+  #left(id: string): void {
+    const count = (this.#leavers.get(id) ?? 0) + 1
+    if (this.#leavers.size >= leavers.idsMax) this.#leavers.clear()
+    this.#leavers.set(id, count)
+    if (count > leavers.excused) this.failed(id)
+  }
+
+  #of(id: string): Counts {
+    let counts = this.#counts.get(id)
+    if (counts === undefined) {
+      counts = { requests: 0, errors: 0, served: 0, latencySumMs: 0, buckets: new Uint32Array(bucketsMax) }
+      this.#counts.set(id, counts)
+    }
+    return counts
+  }
+}

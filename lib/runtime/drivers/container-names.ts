@@ -1,0 +1,60 @@
+/** What a driver reports so that its containers can find services by name. */
+import { formatIPv4, type Subnet } from '../../model/subnet.js'
+
+/** The bridge of a cluster network on this node. Containers use only the lower half of its subnet. */
+export interface NetworkBridge {
+  /** The id of the cluster network. */
+  readonly network: string
+  /** The name of the network interface. */
+  readonly device: string
+  readonly subnet: Subnet
+  /** The engine's default bridge. It has no resolver, and its foreign containers must not reach services. */
+  readonly isShared?: boolean
+  /** The network belongs to a namespace. Its containers reach other bridges and the nodes only on public ports. */
+  readonly isWalled?: boolean
+  /** The engine drops packets between the bridge's containers, so they reach each other only through the proxy. */
+  readonly separatesContainers?: boolean
+}
+
+export interface NamedContainer {
+  /** Service id. */
+  readonly service: string
+  readonly bridges: readonly NetworkBridge[]
+  /** The DNS servers that the node asks for other names. With none the node refuses, and the engine asks its next server. */
+  readonly forwardTo: readonly string[]
+  /** The container may already send packets, from addresses that are not known yet. */
+  readonly isStarting?: boolean
+  /** The container's first process, and its address on each bridge by device. */
+  readonly running?: { readonly pid: number; readonly addresses: Readonly<Record<string, string>> }
+}
+
+export interface ContainerNames {
+  /**
+   * Resolves when names work on the container's bridges, and rejects with the reason if this node cannot provide them.
+   * @param container Undefined once the task has left its networks.
+   */
+  setContainer(task: string, container: NamedContainer | undefined): Promise<void>
+}
+
+/** The DNS server answers this name with its own address. It has no dot, like the names of services. */
+export const probeName = 'skein-host-check'
+
+/**
+ * The proxy's listeners lie above the ports of outgoing connections. A host's firewall must admit them, because it sees a packet
+ * after its redirection.
+ */
+export const listenerPorts = { from: 61_000, count: 4_500 }
+
+/** The upper half of the subnet, which holds the DNS server and the virtual addresses. */
+export function virtualRangeOf({ subnet: { first, size } }: NetworkBridge): Subnet {
+  return { first: first + size / 2, size: size / 2 }
+}
+
+/** The address from which a container sees the connections that bypass the proxy. */
+export function directSourceOf(bridge: NetworkBridge): string {
+  return formatIPv4(virtualRangeOf(bridge).first)
+}
+
+export function dnsAddressOf(bridge: NetworkBridge): string {
+  return formatIPv4(virtualRangeOf(bridge).first + 1)
+}

@@ -1,0 +1,137 @@
+/** Builds one image: with BuildKit where it can be used, and otherwise with the classic builder. */
+import { Readable } from 'node:stream'
+import { text } from 'node:stream/consumers'
+import { type DockerfileFacts, readDockerfile, withoutFrontend } from '../../../../model/dockerfile.js'
+import { canonicalImage, parseImage, readImage } from '../../../../model/image.js'
+import type { EngineCalls } from '../../engine-store.js'
+import type { Engine } from '../engine.js'
+import { pull } from '../image-pull.js'
+import { eventsOf, failureOf, inspectImage, loginsHeader } from '../image-requests.js'
+import { chooseBuilder, mayRetryClassic, platformArgs, platformOf } from './choose-builder.js'
+import { type ContextEntry, type ContextFile, fileEntry } from './context-file.js'
+import { openSession } from './session.js'
+import { Trace } from './trace.js'
+
+export type BuildOrder = EngineCalls['startBuild'][0]
+
+export interface BuildJob extends BuildOrder {
+  readonly engine: Engine
+  readonly context: ContextFile
+  readonly signal: AbortSignal
+  print(text: string): void
+  /** The latest lines that were printed. */
+  readonly output: readonly string[]
+  /** Receives the id of each stage that the classic builder leaves as an image. */
+  staged(id: string): void
+  /** The name that the result gets. No other build has it. */
+  readonly tag: string
+}
+
+/** BuildKit's own limit. */
+const dockerfileBytesMax = 16 * 1024 ** 2
+
+export async function buildImage(job: BuildJob): Promise<void> {
+  const { engine, settings, signal } = job
+  const entries = await job.context.entries()
+  const dockerfile = await withFrontend(job, await dockerfileOf(job, entries))
+  const facts = readDockerfile(dockerfile, settings.args, settings.target)
+  if (chooseBuilder(facts, settings, await engine.version(signal)) === 'classic') return await buildClassic(job, facts)
+  // BuildKit keeps no base image, so the next build would need the registry again.
+  for (const base of facts.bases) {
+    const failure = await fetchImage(job, base.image, platformOf(base, settings))
+    // Otherwise the builder decides, because the name may mean something else to it.
+    if (failure !== undefined && settings.pull) throw new Error(failure)
+  }
+  try {
+    const context = entries.filter((entry) => entry.path !== settings.dockerfile && entry.path !== '.dockerignore')
+    await buildWithKit(job, dockerfile, context)
+  } catch (error) {
+    const { why } = failureOf(error)
+    if (signal.aborted || !mayRetryClassic(facts, why, job.output)) throw error
+    job.print(`BuildKit failed, so the classic builder takes over: ${why}`)
+    await buildClassic(job, facts)
+  }
+}
+
+export async function dockerfileOf({ settings }: BuildJob, entries: readonly ContextEntry[]): Promise<string> {
+  const file = entries.find(({ path }) => path === settings.dockerfile)
+  if (file === undefined || file.sizeBytes > dockerfileBytesMax)
+    throw new Error('the Dockerfile is missing, or larger than 16 MiB')
+  return await text(Readable.from(file.content()))
+}
+
+/** Docker's own frontend is only a newer version of the engine's parser, so a build goes on without it. */
+async function withFrontend(job: BuildJob, dockerfile: string): Promise<string> {
+  const { frontend = '' } = readDockerfile(dockerfile)
+  const reference = readImage(frontend)
+  if (reference === undefined || (await fetchImage(job, frontend)) === undefined) return dockerfile
+  if (!/^docker\.io\/docker\/dockerfile[:@]/.test(canonicalImage(reference))) return dockerfile
+  job.print(`the engine's own parser stands in for ${frontend}`)
+  return withoutFrontend(dockerfile)
+}
+
+/** Resolves with the reason if the image is needed from its registry and could not be pulled. */
+async function fetchImage(
+  { engine, settings, logins, signal, print }: BuildJob,
+  image: string,
+  platform?: string,
+): Promise<string | undefined> {
+  if (!settings.pull && (await inspectImage(engine, image, signal)) !== undefined) return undefined
+  print(`pulling ${image}`)
+  const host = {
+    credentials: async () => logins[parseImage(image).registry],
+    progress: (_image: string, words: string) => print(`pulling ${image}: ${words}`),
+  }
+  try {
+    await pull(engine, host, image, platform, signal)
+    return undefined
+  } catch (error) {
+    signal.throwIfAborted()
+    const failure = `${image} was not pulled: ${failureOf(error).why}`
+    print(failure)
+    return failure
+  }
+}
+
+async function buildWithKit(job: BuildJob, dockerfile: string, context: readonly ContextEntry[]): Promise<void> {
+  const { engine, logins, signal } = job
+  const directories = new Map(Object.entries({ context, dockerfile: [fileEntry('Dockerfile', Buffer.from(dockerfile))] }))
+  const session = await openSession(engine, { directories, logins }, signal)
+  try {
+    const query = {
+      ...queryOf(job, {}),
+      version: 2,
+      remote: 'client-session',
+      session: session.id,
+      pull: false,
+      dockerfile: 'Dockerfile',
+    }
+    const trace = new Trace()
+    for await (const { id, aux } of eventsOf(engine, '/build', { query, signal }))
+      if (id === 'moby.buildkit.trace' && typeof aux === 'string') job.print(trace.linesOf(Buffer.from(aux, 'base64')).join('\n'))
+  } finally {
+    session.close()
+  }
+}
+
+export async function buildClassic(job: BuildJob, facts: DockerfileFacts, archive = job.context.archive()): Promise<void> {
+  const { engine, settings, logins, signal } = job
+  const query = queryOf(job, platformArgs(facts, settings, await engine.version(signal)))
+  // The engine's answer carries the failure, if the file is closed under a cancelled upload.
+  const file = Readable.from(archive).on('error', () => undefined)
+  for await (const { stream, status, id, aux } of eventsOf(engine, '/build', {
+    query,
+    headers: loginsHeader(logins),
+    file,
+    signal,
+  })) {
+    job.print(stream ?? (id === undefined ? (status ?? '') : ''))
+    if (typeof aux === 'object' && aux.ID !== undefined) job.staged(aux.ID)
+  }
+}
+
+function queryOf({ settings, tag }: BuildJob, defaults: Readonly<Record<string, string>>) {
+  const { dockerfile, args, labels = {}, target, network, platform, noCache, pull } = settings
+  const texts = { buildargs: JSON.stringify({ ...defaults, ...args }), labels: JSON.stringify(labels) }
+  return { t: tag, dockerfile, target, platform, pull, networkmode: network, nocache: noCache, forcerm: true, ...texts }
+}

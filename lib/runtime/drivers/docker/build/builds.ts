@@ -1,0 +1,268 @@
+import { open } from 'node:fs/promises'
+import { addAbortSignal, PassThrough } from 'node:stream'
+import { deferred } from '../../../../base/deferred.js'
+import { SkeinError } from '../../../../base/errors.js'
+import { parseImage, readImage } from '../../../../model/image.js'
+import type { BuildOutput, SavedBuild } from '../../../../model/image-build.js'
+import { scopedImage, scopeOf } from '../../../../model/scope.js'
+import { engineNameOf } from '../../../../model/stored-image.js'
+import type { EngineCalls } from '../../engine-store.js'
+import { askHelper, type CredentialHelpers } from '../credential-helpers.js'
+import type { Engine } from '../engine.js'
+import { noteOf } from '../image-marks.js'
+import { transferFailureWords } from '../image-pull.js'
+import { authHeader, eventsOf, failureOf, inspectImage, tagImage } from '../image-requests.js'
+import { type SavedImage, saveImage } from '../image-save.js'
+import { lendImage, lendTag } from '../tenant-images.js'
+import { type BuildOrder, buildImage } from './builders.js'
+import type { BuildCache } from './cache.js'
+import { ContextFile } from './context-file.js'
+import { giveName, inTurnFor } from './name-turns.js'
+import { buildForTenant, type TenantWorld, underPublicName } from './tenant-build.js'
+
+export interface BuildWorld extends TenantWorld {
+  readonly engine: Engine
+  readonly cache: BuildCache
+  readonly helpers: CredentialHelpers
+  scratchDir(): Promise<string>
+}
+
+/** A built image is kept this long for the deploy that follows the build. */
+const undeployedMs = 3_600_000
+/** Beyond this many lines the oldest are dropped, even if they were not read. */
+const linesMax = 500
+const lineCharsMax = 1_000
+/** How long a reader waits for output. This is well below the deadline of its call. */
+const readWaitMs = 3_000
+
+/** One build with its push. The client uploads the context and reads the output in calls that are safe to repeat. */
+class Build {
+  /** An upload that is cancelled before it is read must not crash the peer. */
+  readonly #context = new PassThrough().on('error', () => undefined)
+  readonly #cancelled = new AbortController()
+  readonly #lines: string[] = []
+  readonly #stages: string[] = []
+  #saved: SavedImage | undefined
+  #droppedLines = 0
+  #receivedBytes = 0
+  #changed = deferred()
+  #end: BuildOutput['end']
+  #done: Promise<void> = Promise.resolve()
+
+  /** Resolves when the build has ended, with what it left for the cache. Never rejects. */
+  async run(world: BuildWorld, order: BuildOrder): Promise<readonly string[]> {
+    this.#done = this.#run(world, order)
+    await this.#done
+    return this.#stages
+  }
+
+  async feed(offset: number, data: Uint8Array): Promise<boolean> {
+    if (offset > this.#receivedBytes)
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', 'a part of the build context was lost; build again', { what: 'build' })
+    if (offset === this.#receivedBytes && this.#context.writable) {
+      this.#receivedBytes += data.length
+      if (data.length === 0) this.#context.end()
+      else await Promise.race([new Promise((resolve) => this.#context.write(data, resolve)), this.#done])
+    }
+    return this.#end === undefined
+  }
+
+  async read(from: number): Promise<BuildOutput> {
+    if (this.#end === undefined && from >= this.#droppedLines + this.#lines.length) {
+      const timer = setTimeout(() => this.#wake(), readWaitMs)
+      await this.#changed.promise
+      clearTimeout(timer)
+    }
+    const lines = this.#lines.slice(Math.max(0, from - this.#droppedLines))
+    return { lines, next: this.#droppedLines + this.#lines.length, ...(this.#end && { end: this.#end }) }
+  }
+
+  async readBuilt({ digest, offset, length }: Omit<EngineCalls['readBuilt'][0], 'build'>): Promise<Uint8Array> {
+    const path = this.#saved?.blobs.find((blob) => blob.digest === digest)?.path
+    if (path === undefined)
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', 'the build does not hold this layer; build again', { what: 'build' })
+    const handle = await open(path)
+    const { buffer, bytesRead } = await handle.read(Buffer.allocUnsafe(length), 0, length, offset).finally(() => handle.close())
+    return buffer.subarray(0, bytesRead)
+  }
+
+  async cancel(): Promise<void> {
+    if (this.#end === undefined) this.#cancelled.abort()
+    await this.#done
+    await this.#saved?.[Symbol.asyncDispose]()
+  }
+
+  async #run(world: BuildWorld, given: BuildOrder): Promise<void> {
+    const [{ engine, ledger }, { signal }] = [world, this.#cancelled]
+    try {
+      const order = await withHelpedLogins(world, given, signal)
+      const { id, ...end } = await ledger.withOwnTag(engine, async (tag) => {
+        const image = scopedImage(order, order.settings.image)
+        await ledger.bring(engine, image, undeployedMs, signal, () => this.#build(world, order, tag), tag)
+        return await inTurnFor(engine, image, signal, () => this.#publish(world, order, tag))
+      })
+      this.#end = order.store === undefined ? end : { saved: await this.#save(world, order, id) }
+    } catch (error) {
+      this.#end = { failure: failureOf(error).why }
+    }
+    this.#context.destroy()
+    this.#wake()
+  }
+
+  /** Gives the built image its name, and pushes it. */
+  async #publish(world: BuildWorld, order: BuildOrder, tag: string): Promise<{ id: string; digest?: string }> {
+    const { engine, cluster, ledger } = world
+    const [image, { signal }] = [scopedImage(order, order.settings.image), this.#cancelled]
+    await giveName(engine, tag, image, signal)
+    const { Id: id = '', RepoTags, RepoDigests } = (await inspectImage(engine, tag, signal)) ?? {}
+    const note = noteOf(cluster, order.push ? 'pushed' : 'built', id, image)
+    const pushed = RepoTags?.includes(note) ? RepoDigests : undefined
+    const push = () => this.#push(engine, order, pushed ?? [])
+    const end =
+      order.namespace !== undefined
+        ? await this.#handToTenant(world, order, id, push)
+        : order.push && { digest: await ledger.bring(engine, image, undeployedMs, signal, push) }
+    await tagImage(engine, id, note, signal)
+    return { id, ...end }
+  }
+
+  /** Also gives the image the name under which this node's tasks look for it, so that they need not load it. */
+  async #save(world: BuildWorld, order: BuildOrder, id: string): Promise<SavedBuild> {
+    const [{ engine }, { signal }, last] = [world, this.#cancelled, order.store?.last]
+    const nameOf = ({ digest }: SavedBuild): string => engineNameOf(order, { name: order.settings.image, stored: digest })
+    if (last !== undefined && (await inspectImage(engine, nameOf(last), signal))?.Id === id) return last
+    this.#saved = await saveImage(engine, id, await world.scratchDir(), signal)
+    await lendTag(world, id, nameOf(this.#saved), signal)
+    return { digest: this.#saved.digest, blobs: this.#saved.blobs.map(({ digest, sizeBytes }) => ({ digest, sizeBytes })) }
+  }
+
+  async #handToTenant(
+    world: BuildWorld,
+    order: BuildOrder,
+    id: string,
+    push: () => Promise<string>,
+  ): Promise<{ digest?: string }> {
+    const [{ image }, { signal }] = [order.settings, this.#cancelled]
+    await lendImage(world, order, { id, name: image }, signal)
+    if (!order.push) return {}
+    const digest = await inTurnFor(world.engine, image, signal, () => underPublicName(world.engine, id, image, push))
+    await lendImage(world, order, { id, name: `${image}@${digest}` }, signal)
+    return { digest }
+  }
+
+  async #build(world: BuildWorld, order: BuildOrder, tag: string): Promise<void> {
+    const { signal } = this.#cancelled
+    const context = await ContextFile.of(addAbortSignal(signal, this.#context))
+    const print = (text: string) => this.#print(text.replaceAll(tag, order.settings.image))
+    const staged = (id: string) => void this.#stages.push(id)
+    const job = { ...order, engine: world.engine, context, signal, print, staged, tag, output: this.#lines }
+    await (order.namespace === undefined ? buildImage(job) : buildForTenant(world, job)).finally(() => context.close())
+  }
+
+  /** @param pushed The image's references with a digest, if an earlier build gave the same image and pushed it. */
+  async #push(engine: Engine, { settings, logins }: BuildOrder, pushed: readonly string[]): Promise<string> {
+    const { registry, repository, tag } = parseImage(settings.image)
+    const request = { query: { tag }, headers: authHeader(registry, logins[registry]), signal: this.#cancelled.signal }
+    let digest: string | undefined
+    try {
+      for await (const { status = '', id } of eventsOf(engine, `/images/${registry}/${repository}/push`, request)) {
+        digest = /digest: (sha256:[0-9a-f]{64})/.exec(status)?.[1] ?? digest
+        // The events of single layers only make sense as progress bars.
+        if (id === undefined) this.#print(status)
+      }
+    } catch (error) {
+      const why = transferFailureWords(error, registry, logins[registry])
+      digest = pushed.map(readImage).find((each) => each?.registry === registry && each.repository === repository)?.digest
+      if (digest === undefined || failureOf(error).type !== 'unreachable') throw new Error(`the push failed: ${why}`)
+      this.#print(`warning: ${why}; the image is unchanged since its last push`)
+    }
+    if (digest === undefined) throw new Error('the push ended without a digest')
+    return digest
+  }
+
+  #print(text: string): void {
+    const lines = text.split('\n').filter((line) => line.trim() !== '')
+    if (lines.length === 0) return
+    for (const line of lines) this.#lines.push(line.trimEnd().slice(0, lineCharsMax))
+    this.#droppedLines += this.#lines.splice(0, Math.max(0, this.#lines.length - linesMax)).length
+    this.#wake()
+  }
+
+  #wake(): void {
+    this.#changed.resolve()
+    this.#changed = deferred()
+  }
+}
+
+async function withHelpedLogins({ helpers }: BuildWorld, order: BuildOrder, signal: AbortSignal): Promise<BuildOrder> {
+  const logins = { ...order.logins }
+  for (const registry of new Set(order.helped)) {
+    const credentials = await askHelper(helpers, registry, signal)
+    if (credentials !== undefined) logins[registry] = credentials
+  }
+  return { ...order, logins }
+}
+
+/** A build is cancelled when its client has not called for this long. */
+const abandonedMs = 120_000
+const buildsMax = 32
+/** The share of one namespace other than `default`. */
+const buildsOfTenantMax = 4
+/** A stopping peer waits this long for the cache of its last build to be noted. */
+const trimAtCloseMs = 5_000
+
+/** The builds of one node, by id. */
+export class Builds {
+  readonly #open = new Map<string, { readonly build: Build; readonly timer: NodeJS.Timeout }>()
+  readonly #closing = new AbortController()
+  readonly #running = new Set<Promise<void>>()
+
+  start(world: BuildWorld, order: BuildOrder): null {
+    if (this.#open.has(order.build)) return null
+    const own = [...this.#open.keys()].filter((id) => id.startsWith(scopeOf(order))).length
+    if (order.namespace !== undefined && own >= buildsOfTenantMax) {
+      const words = `namespace ${order.namespace} already runs ${own} builds on this node, as many as it may; try again later`
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'build' })
+    }
+    if (this.#open.size >= buildsMax)
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', `${buildsMax} builds are running already; try again later`, {
+        what: 'build',
+      })
+    const build = new Build()
+    this.#open.set(order.build, { build, timer: setTimeout(() => void this.end(order.build), abandonedMs) })
+    const [image, startedAtMs] = [scopedImage(order, order.settings.image), Date.now()]
+    const running = build
+      .run(world, order)
+      .then((stages) => world.cache.trim(world.engine, { image, startedAtMs, stages }, this.#closing.signal))
+      .catch(() => undefined) // the next build removes what is left
+      .finally(() => this.#running.delete(running))
+    this.#running.add(running)
+    return null
+  }
+
+  /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
+  get(id: string): Build {
+    const open = this.#open.get(id)
+    if (open === undefined)
+      throw new SkeinError('ERR_SKEIN_NOT_FOUND', 'the build was cancelled, or its node restarted; build again', {
+        kind: 'build',
+        ref: id,
+      })
+    open.timer.refresh()
+    return open.build
+  }
+
+  async end(id: string): Promise<null> {
+    const open = this.#open.get(id)
+    this.#open.delete(id)
+    clearTimeout(open?.timer)
+    await open?.build.cancel()
+    return null
+  }
+
+  async close(): Promise<void> {
+    const timer = setTimeout(() => this.#closing.abort(), trimAtCloseMs)
+    await Promise.all([...[...this.#open.keys()].map((id) => this.end(id)), ...this.#running])
+    clearTimeout(timer)
+  }
+}

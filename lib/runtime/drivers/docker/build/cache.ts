@@ -1,0 +1,63 @@
+/** Bounds what skein's builds leave in the engine. Its list lies in the peer's directory, so it outlasts a restart. */
+import { mkdir, readFile, rename, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { limited } from '../../../../base/limited.js'
+import { type Engine, ignoring } from '../engine.js'
+import { namesOf } from '../image-marks.js'
+import { hasContainerdStore, inspectImage } from '../image-requests.js'
+import { type CacheRecord, type Generation, isWorthAFlush, planCache } from './cache-plan.js'
+
+const fileName = 'builds.json'
+
+export class BuildCache {
+  readonly #dir: () => string | undefined
+  readonly #inTurn = limited(1)
+  #generations: readonly Generation[] | undefined
+
+  constructor(dir: () => string | undefined) {
+    this.#dir = dir
+  }
+
+  /** Notes what a build added, also a failed build, and removes what that build has superseded. */
+  trim(engine: Engine, build: Omit<Generation, 'records'>, signal: AbortSignal): Promise<void> {
+    return this.#inTurn(async () => {
+      const query = { type: 'build-cache' }
+      const { BuildCache: listed } = await engine.read<{ BuildCache?: CacheRecord[] | null }>('/system/df', { query, signal })
+      const { generations, records, stages } = planCache(this.#generations ?? (await this.#load()), build, listed ?? [])
+      await this.#save(generations)
+      // The filter takes one value, which is a regular expression. `all` includes the records that share a layer with an image.
+      const filters = JSON.stringify({ id: [`^(${records.join('|')})$`] })
+      const isDue = records.length > 0 && (isWorthAFlush(records, listed ?? []) || !(await hasContainerdStore(engine, signal)))
+      if (isDue) await engine.call('POST', '/build/prune', { query: { filters, all: true }, signal })
+      const gone = new Set<string>()
+      for (const id of stages) if (await removeStage(engine, id, signal)) gone.add(id)
+      await this.#save(generations.map((each) => ({ ...each, stages: each.stages.filter((id) => !gone.has(id)) })))
+    })
+  }
+
+  async #load(): Promise<readonly Generation[]> {
+    const dir = this.#dir()
+    try {
+      return dir === undefined ? [] : (JSON.parse(await readFile(join(dir, fileName), 'utf8')) as Generation[])
+    } catch {
+      return [] // nothing was built yet
+    }
+  }
+
+  async #save(generations: readonly Generation[]): Promise<void> {
+    this.#generations = generations
+    const dir = this.#dir()
+    if (dir === undefined) return
+    const file = join(dir, fileName)
+    await mkdir(dir, { recursive: true, mode: 0o700 })
+    await writeFile(`${file}.new`, JSON.stringify(generations))
+    await rename(`${file}.new`, file)
+  }
+}
+
+/** Resolves with false if the stage has to stay for now. A stage with a name is a result, which is not removed here. */
+async function removeStage(engine: Engine, id: string, signal: AbortSignal): Promise<boolean> {
+  const image = await inspectImage(engine, id, signal)
+  if (image === undefined || namesOf(image).length > 0) return true
+  return (await engine.call('DELETE', `/images/${id}`, { signal }).catch(ignoring(404, 409))) !== undefined
+}

@@ -1,0 +1,96 @@
+/**
+ * Builds and pushes for a namespace. The classic builder does the work, because BuildKit runs commands only on the default bridge
+ * or in the host's network.
+ */
+import { randomUUID } from 'node:crypto'
+import type Dockerode from 'dockerode'
+import { type BaseImage, readDockerfile } from '../../../../model/dockerfile.js'
+import { parseImage } from '../../../../model/image.js'
+import { scopedImage } from '../../../../model/scope.js'
+import { type Engine, ignoring } from '../engine.js'
+import type { ImageLedger } from '../image-ledger.js'
+import { pushingNote } from '../image-marks.js'
+import { pull } from '../image-pull.js'
+import { failureOf, inspectImage, tagImage } from '../image-requests.js'
+import { lendImage, pinForTenant } from '../tenant-images.js'
+import { type BuildJob, buildClassic, dockerfileOf } from './builders.js'
+import { platformArgs } from './choose-builder.js'
+import { giveName } from './name-turns.js'
+import { confineDockerfile, isPlainTrigger } from './tenant-dockerfile.js'
+
+export interface TenantWorld {
+  readonly cluster: string
+  readonly ledger: ImageLedger
+  /** Runs `work` with the name of a network that has the namespace's wall, and none of its services. */
+  withNetwork(job: BuildJob, work: (network: string) => Promise<void>): Promise<void>
+}
+
+/** A base image is kept this long, so that the builds of one afternoon pull it once. */
+const baseKeptMs = 4 * 3_600_000
+
+export async function buildForTenant(world: TenantWorld, job: BuildJob): Promise<void> {
+  const { engine, settings, signal } = job
+  const given = await dockerfileOf(job, await job.context.entries())
+  const facts = readDockerfile(given, settings.args, settings.target)
+  const openArgs = ['BUILD', 'TARGET'].flatMap((side) => ['PLATFORM', 'OS', 'ARCH', 'VARIANT'].map((part) => side + part))
+  const args = { ...platformArgs({ ...facts, openArgs }, settings, await engine.version(signal)), ...settings.args }
+  const { text, bases } = confineDockerfile(given, { ...settings, args }, job)
+  for (const base of bases) await fetchBase(world, job, base)
+  // The context cannot hold a file of this name. The engine removes both files before it builds, because the ignore file lists them.
+  const dockerfile = `.dockerfile.${randomUUID()}`
+  const ignored = `.dockerignore\n${dockerfile}\n`
+  const archive = job.context.archiveBetween([dockerfile, text], ['.dockerignore', ignored], settings.dockerfile)
+  const build = (network: string): Promise<void> => {
+    const own = { ...settings, dockerfile, network, target: undefined, pull: false }
+    return buildClassic({ ...job, settings: own, logins: {} }, facts, archive)
+  }
+  const { network = 'default' } = settings
+  await (network === 'default' ? world.withNetwork(job, build) : build(network))
+}
+
+async function fetchBase({ cluster, ledger }: TenantWorld, job: BuildJob, { image, platform }: BaseImage): Promise<void> {
+  const { engine, settings, logins, signal, print } = job
+  let found = settings.pull ? undefined : await inspectImage(engine, scopedImage(job, image), signal)
+  try {
+    if (found === undefined) {
+      print(`pulling ${image}`)
+      const credentials = logins[parseImage(image).registry]
+      const pinned = await pinForTenant(engine, image, credentials, signal)
+      const host = {
+        credentials: async () => credentials,
+        progress: (_: string, words: string) => print(`pulling ${image}: ${words}`),
+      }
+      await ledger.bring(engine, pinned, baseKeptMs, signal, () => pull(engine, host, pinned, platform, signal))
+      found = await engine.read<Dockerode.ImageInspectInfo>(`/images/${pinned}/json`, { signal })
+      await lendImage({ engine, cluster }, job, { id: found.Id, name: image }, signal)
+    }
+  } catch (error) {
+    throw new Error(`${image} was not pulled: ${failureOf(error).why}`)
+  }
+  ledger.hold(found.Id, baseKeptMs)
+  if (!((found.Config?.OnBuild ?? []) as readonly string[]).every(isPlainTrigger))
+    throw new Error(
+      `${image} has an ONBUILD instruction with flags or a URL, which a namespace's build cannot run; use another base image`,
+    )
+}
+
+/**
+ * An engine pushes only an image that has the registry's name. So the image gets that name for the time of the push, and a note
+ * that hides the name from this cluster's other look-ups. Call it through `inTurnFor`.
+ * @throws {Error} if the name is in use on this engine
+ */
+export async function underPublicName<T>(engine: Engine, id: string, image: string, push: () => Promise<T>): Promise<T> {
+  const note = pushingNote(image)
+  // A cancelled build must still take the name away.
+  const signal = new AbortController().signal
+  if ((await inspectImage(engine, image, signal)) !== undefined)
+    throw new Error(`the push failed: the name ${image} is in use on this node; choose another tag`)
+  await tagImage(engine, id, note, signal)
+  await giveName(engine, id, image, signal)
+  try {
+    return await push()
+  } finally {
+    const isStillHidden = (await inspectImage(engine, image, signal)) === undefined
+    for (const name of isStillHidden ? [image, note] : [note]) await engine.call('DELETE', `/images/${name}`).catch(ignoring(404))
+  }
+}

@@ -1,0 +1,143 @@
+/**
+ * A container's log. The engine holds the lines while the container exists, so they cost the peer nothing and survive its restart.
+ * They are copied to the log shelf before the container is removed.
+ */
+import { addAbortSignal } from 'node:stream'
+import { abortable } from '../../../base/abort.js'
+import { deferred } from '../../../base/deferred.js'
+import type { LogOptions, UnitLogLine } from '../../../model/task-io.js'
+import type { Assigned } from '../driver.js'
+import type { LogBook } from '../log-book.js'
+import type { LogShelf } from '../log-shelf.js'
+import { type Engine, statusOf } from './engine.js'
+import { Follower } from './follower.js'
+import { frames, logLinesOf, type StampedLines, stampedLines, terminalFrames } from './output.js'
+
+/** Bounds the copy, of which the shelf keeps only the newest megabytes. */
+const copiedLinesMax = 50_000
+/** The copy delays the report of the task's end, so a hung engine must not hold it for long. */
+const copyWithinMs = 10_000
+const notReadableStatus = 501
+
+export class ContainerLog {
+  readonly #engine: Engine
+  readonly #path: string
+  readonly #task: Assigned
+  readonly #shelf: LogShelf
+  readonly #readable = deferred()
+  readonly #followers = new Set<Follower>()
+  #book: LogBook | undefined
+  #isClosed = false
+  #isRemoved = false
+
+  constructor(engine: Engine, container: string, task: Assigned, shelf: LogShelf) {
+    this.#engine = engine
+    this.#path = `/containers/${container}/logs`
+    this.#task = task
+    this.#shelf = shelf
+  }
+
+  /** Releases readers that follow. The engine would end their streams at once before the start. */
+  started(): void {
+    this.#readable.resolve()
+  }
+
+  async *read(options: LogOptions): AsyncGenerator<UnitLogLine, void> {
+    const { follow, signal = new AbortController().signal } = options
+    let hasLines = false
+    try {
+      if (follow) await abortable(this.#readable.promise, signal, 'logs')
+      for await (const some of this.#isClosed ? [] : this.#read({ ...options, signal })) {
+        for (const line of logLinesOf(some)) {
+          if (signal.aborted) return
+          hasLines = true
+          yield line
+        }
+      }
+    } catch (error) {
+      if (signal.aborted || statusOf(error) === notReadableStatus) return
+      if (!this.#isClosed) throw error
+    }
+    // The container may have been removed while the request was on its way.
+    if (!hasLines && this.#isClosed && this.#book !== undefined) yield* this.#book.read(options)
+  }
+
+  /** Copies the lines of the ended container to the shelf. */
+  async copy(): Promise<void> {
+    if (this.#isRemoved) return
+    const book = await this.#shelf.open(this.#task.id)
+    try {
+      const signal = AbortSignal.timeout(copyWithinMs)
+      let run: (StampedLines & { lines: Uint8Array[] }) | undefined
+      // One write for all lines of a millisecond keeps the copy of a flood short.
+      for await (const next of this.#fromEngine({ tail: copiedLinesMax, signal })) {
+        if (run?.stream === next.stream && run.at.getTime() === next.at.getTime()) run.lines.push(...next.lines)
+        else {
+          if (run !== undefined) await book.append(run.stream, run.lines, run.at)
+          run = { ...next, lines: [...next.lines] }
+        }
+      }
+      if (run !== undefined) await book.append(run.stream, run.lines, run.at)
+      // The rest of a burst is lost to its readers once the container is removed.
+      const behind = [...this.#followers].flatMap(({ isBehind, ended }) => (isBehind ? [ended] : []))
+      await abortable(Promise.all(behind), signal, 'logs').catch(() => {})
+    } catch (error) {
+      if (statusOf(error) !== notReadableStatus) throw error
+    } finally {
+      this.#book = book
+      await book.close()
+      this.#shelf.ended(this.#task.id, book)
+    }
+  }
+
+  /** From now on readers get the copy, if there is one. */
+  close(): void {
+    this.#isClosed = true
+    this.#readable.resolve()
+  }
+
+  async remove(): Promise<void> {
+    this.#isRemoved = true
+    await this.#book?.remove()
+    await this.#shelf.remove(this.#task.id)
+  }
+
+  async *#read(options: LogOptions & { readonly signal: AbortSignal }): AsyncGenerator<StampedLines, void> {
+    if (!options.follow) return yield* this.#fromEngine(options)
+    const { tail: _, ...untailed } = options
+    const follower = new Follower({
+      open: (since) => this.#fromEngine(since ? { ...untailed, since } : options),
+      canOpen: () => !this.#isClosed,
+      wallMs: Date.now,
+    })
+    this.#followers.add(follower)
+    try {
+      yield* follower.read()
+    } finally {
+      this.#followers.delete(follower)
+    }
+  }
+
+  async *#fromEngine(options: LogOptions & { readonly signal: AbortSignal }): AsyncGenerator<StampedLines, void> {
+    const { follow, tail, since, streams = ['stdout', 'stderr'], signal } = options
+    if (streams.length === 0) return
+    const query = {
+      follow,
+      tail: tail && streams.length === 1 ? await this.#tailOfBoth(tail, streams, signal) : tail,
+      since: since && (Math.max(0, since.getTime()) / 1000).toFixed(3),
+      stdout: streams.includes('stdout'),
+      stderr: streams.includes('stderr'),
+      timestamps: true,
+    }
+    const response = addAbortSignal(signal, await this.#engine.stream('GET', this.#path, { query, signal }))
+    yield* stampedLines(this.#task.spec.container?.tty ? terminalFrames(response) : frames(response))
+  }
+
+  /** The engine takes the tail before it filters by stream. Returns how many lines of both streams hold `tail` wanted lines. */
+  async #tailOfBoth(tail: number, streams: readonly string[], signal: AbortSignal): Promise<number> {
+    const isWanted: boolean[] = []
+    for await (const { stream, lines } of this.#fromEngine({ tail: copiedLinesMax, signal }))
+      isWanted.push(...lines.map(() => streams.includes(stream)))
+    return isWanted.length - (isWanted.flatMap((wanted, index) => (wanted ? [index] : [])).at(-tail) ?? 0)
+  }
+}

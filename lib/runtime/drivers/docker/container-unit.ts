@@ -1,0 +1,269 @@
+/** One container, from its creation to its removal. An ended container is removed at once, and only its log stays. */
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import type Dockerode from 'dockerode'
+import { deferred } from '../../../base/deferred.js'
+import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
+import type { Logger } from '../../../base/logger.js'
+import type { HealthCheck } from '../../../model/health.js'
+import { containerWaitMs } from '../../../model/outliving.js'
+import { engineLostMessage } from '../../../model/task.js'
+import type { ExecOptions, LogOptions, UnitLogLine, UnitStats } from '../../../model/task-io.js'
+import type { Assigned, Unit, UnitEnd, UnitUsage } from '../driver.js'
+import type { LogShelf } from '../log-shelf.js'
+import { blamed } from '../probe-failure.js'
+import { ContainerLog } from './container-log.js'
+import { containerUsage } from './container-usage.js'
+import { type Engine, ignoring } from './engine.js'
+import { execIn } from './exec.js'
+import { endedWithHost } from './host-end.js'
+import { type EngineStats, statsOf } from './stats.js'
+
+export interface ContainerParts {
+  readonly engine: Engine
+  /** The engine's id of the container. */
+  readonly id: string
+  readonly task: Assigned
+  readonly imageHealth: HealthCheck | undefined
+  readonly forwardsPorts: boolean
+  readonly shelf: LogShelf
+  readonly logger: Logger
+  /** Limits how many heavy requests the engine gets at once. */
+  inTurn<T>(request: () => Promise<T>): Promise<T>
+  wasPausedWithin(ms: number): boolean
+  /** Reports a failed request, which may mean that the engine is in trouble. */
+  failed(): void
+  entered(phase: ContainerPhase): void
+  /** Resolves when no other container is in the way of the start. */
+  awaitPredecessors(signal: AbortSignal): Promise<void>
+  /** Removes the container with its files and unused networks. Never rejects. */
+  release(): Promise<void>
+  /** Like `release`, for an engine that is away. The log is copied, and the container removed, when the engine is back. */
+  abandon(log: ContainerLog): Promise<void>
+}
+
+type Inspected = Dockerode.ContainerInspectInfo
+/** A running container is given by the engine's description. */
+export type ContainerPhase = 'starting' | Inspected | 'ended'
+
+const killedCode = 137
+const reconnectMs = 250
+
+export class ContainerUnit implements Unit {
+  readonly imageHealth: HealthCheck | undefined
+  readonly #parts: ContainerParts
+  readonly #path: string
+  readonly #log: ContainerLog
+  readonly #ended = deferred<UnitEnd>()
+  #inspected: Inspected | undefined
+  #starting: Promise<void> | undefined
+  readonly #stopping = new AbortController()
+  #isEngineAway = false
+  #isSignalled = false
+  #hasExited = false
+  #forcedAfterMs: number | undefined
+  #evictedWhy: string | undefined
+  #usage: Unit['usage']
+
+  constructor(parts: ContainerParts) {
+    this.imageHealth = parts.imageHealth
+    this.#parts = parts
+    this.#path = `/containers/${parts.id}`
+    this.#log = new ContainerLog(parts.engine, parts.id, parts.task, parts.shelf)
+  }
+
+  /** The container's address on its first network. */
+  get host(): string | undefined {
+    if (this.#inspected === undefined) return undefined
+    const { NetworkMode = '' } = this.#inspected.HostConfig
+    if (NetworkMode === 'host' || this.#parts.forwardsPorts) return '127.0.0.1'
+    return this.#inspected.NetworkSettings.Networks[NetworkMode]?.IPAddress || undefined
+  }
+
+  get pid(): number | undefined {
+    return this.#inspected?.State.Pid || undefined
+  }
+
+  get forwardedPorts(): Unit['forwardedPorts'] {
+    if (!this.#parts.forwardsPorts) return undefined
+    const bound = Object.entries(this.#inspected?.NetworkSettings.Ports ?? {})
+    return Object.fromEntries(
+      bound.flatMap(([port, bindings]) =>
+        (bindings ?? []).filter(({ HostIp }) => HostIp === '127.0.0.1').map(({ HostPort }) => [port, Number(HostPort)]),
+      ),
+    )
+  }
+
+  /** Takes charge of a container that has been started, possibly by an earlier peer. */
+  adopt(inspected: Inspected): this {
+    this.#starting ??= Promise.resolve()
+    this.#inspected = inspected
+    this.#parts.entered(inspected)
+    this.#log.started()
+    void this.#watch().then((end) => end && this.#finish(end))
+    return this
+  }
+
+  start(signal: AbortSignal): Promise<void> {
+    this.#starting ??= this.#start(signal)
+    return this.#starting
+  }
+
+  wait(): Promise<UnitEnd> {
+    return this.#ended.promise
+  }
+
+  async stop(graceMs: number): Promise<void> {
+    this.#stopping.abort()
+    if (this.#starting === undefined) await this.#finish({ code: killedCode, why: 'stopped before it started' })
+    await this.#starting?.catch(() => {}) // a failed start has ended the unit
+    if (!this.#isSignalled) await this.#kill((this.#inspected?.Config as { StopSignal?: string })?.StopSignal || 'SIGTERM')
+    this.#isSignalled = true
+    const graceOver = deferred()
+    const timer = setTimeout(graceOver.resolve, graceMs).unref()
+    await Promise.race([this.#ended.promise, graceOver.promise])
+    clearTimeout(timer)
+    this.#forcedAfterMs ??= graceMs
+    await this.#kill('SIGKILL')
+    await this.#ended.promise
+  }
+
+  /** Kills a running container without a grace period. Its task fails with this reason. */
+  async evict(why: string): Promise<void> {
+    if (this.#starting === undefined) return
+    this.#evictedWhy = why
+    await this.#kill('SIGKILL')
+  }
+
+  async remove(): Promise<void> {
+    await this.stop(0)
+    await this.#log.remove()
+  }
+
+  logs(options: LogOptions): AsyncIterable<UnitLogLine> {
+    return this.#log.read(options)
+  }
+
+  exec(command: readonly string[], options: ExecOptions): Promise<number> {
+    const { engine, id } = this.#parts
+    return execIn(engine, id, command, options).catch((cause: unknown) => Promise.reject(blamed(cause, engine.socket, options)))
+  }
+
+  wasPausedWithin(ms: number): boolean {
+    return this.#parts.wasPausedWithin(ms)
+  }
+
+  async stats(signal: AbortSignal): Promise<UnitStats> {
+    return statsOf(await this.#parts.engine.read<EngineStats>(`${this.#path}/stats`, { query: { stream: false }, signal }))
+  }
+
+  async usage(): Promise<UnitUsage | undefined> {
+    const { engine, id } = this.#parts
+    if (this.pid === undefined) return undefined
+    this.#usage ??= containerUsage(engine, { id, pid: this.pid }, () => this.#hasExited || engine.isClosed)
+    return await this.#usage()
+  }
+
+  async #start(signal: AbortSignal): Promise<void> {
+    const { engine, inTurn, failed } = this.#parts
+    const unwanted = AbortSignal.any([signal, this.#stopping.signal])
+    try {
+      await this.#parts.awaitPredecessors(unwanted).catch((error: unknown) => {
+        if (!unwanted.aborted) throw error
+      })
+      await inTurn(async () => {
+        if (unwanted.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', 'stopped before it started', { what: 'start' })
+        this.#parts.entered('starting')
+        // The request gets no signal, because the engine would start the container anyway.
+        await engine.call('POST', `${this.#path}/start`)
+      })
+      this.adopt(await engine.read<Inspected>(`${this.#path}/json`))
+    } catch (cause) {
+      const isAborted = isSkeinError(cause, 'ERR_SKEIN_ABORTED')
+      if (!isAborted) failed()
+      this.#isEngineAway = !isAborted && (await engine.isGone(cause))
+      const why = this.#isEngineAway ? engineLostMessage : startFailure(messageOf(cause))
+      await this.#finish({ code: isAborted ? killedCode : 126, why })
+      throw isAborted ? cause : new Error(why, { cause })
+    }
+  }
+
+  async #kill(signal: string): Promise<void> {
+    if (this.#hasExited) return
+    await this.#parts.engine.call('POST', `${this.#path}/kill`, { query: { signal } }).catch(ignoring(404, 409))
+  }
+
+  /** Waits for the container's end, across short outages of the engine. Resolves with undefined if the driver closes first. */
+  async #watch(): Promise<UnitEnd | undefined> {
+    const { engine, task, failed } = this.#parts
+    let lostAtMs: number | undefined
+    while (!engine.isClosed) {
+      try {
+        if (lostAtMs === undefined)
+          await engine.call('POST', `${this.#path}/wait`, { timeoutMs: Number.POSITIVE_INFINITY }).catch(ignoring(404))
+        // A starting engine accepts connections long before it answers.
+        const deadline =
+          lostAtMs === undefined ? {} : { timeoutMs: Math.max(1_000, lostAtMs + containerWaitMs - performance.now()) }
+        const found = await engine.read<Inspected>(`${this.#path}/json`, deadline).catch(ignoring(404))
+        if (found === undefined) return { code: killedCode, why: 'its container was removed from the engine' }
+        if (!found.State.Running) {
+          const isLost =
+            lostAtMs !== undefined || (!this.#isSignalled && !this.#evictedWhy && (await endedWithHost(engine, found.State)))
+          return isLost ? { code: found.State.ExitCode, why: engineLostMessage } : this.#endOf(found)
+        }
+        lostAtMs = undefined
+      } catch {
+        if (engine.isClosed) break
+        if (lostAtMs === undefined) failed()
+        lostAtMs ??= performance.now()
+        // The container may still run. A self-fencing task must not be replaced on a guess.
+        this.#isEngineAway = performance.now() - lostAtMs >= containerWaitMs && task.spec.selfFenceAfterMs === undefined
+        if (this.#isEngineAway) return { code: killedCode, why: engineLostMessage }
+      }
+      await sleep(reconnectMs)
+    }
+    return undefined
+  }
+
+  #endOf({ State: { ExitCode: code, OOMKilled } }: Inspected): UnitEnd {
+    if (code === killedCode && this.#evictedWhy !== undefined) return { code, why: this.#evictedWhy }
+    if (code === killedCode && this.#forcedAfterMs !== undefined)
+      return { code, why: `did not stop within ${this.#forcedAfterMs} ms and was killed` }
+    const { memoryBytes } = this.#parts.task.spec.limit
+    const limit = memoryBytes === undefined ? '' : `; its limit is ${Math.round(memoryBytes / 1024 ** 2)} MiB`
+    if (code !== 0 && OOMKilled) return { code, why: `ran out of memory and was killed${limit}` }
+    // The kernel's notice can reach the engine after the exit.
+    return code === killedCode && limit !== '' && !this.#stopping.signal.aborted
+      ? { code, why: `was killed, possibly for lack of memory${limit}` }
+      : { code }
+  }
+
+  /** The end is reported after the removal, so that a successor finds the container's ports and volumes free. */
+  async #finish(end: UnitEnd): Promise<void> {
+    if (this.#hasExited) return
+    this.#hasExited = true
+    this.#parts.entered('ended')
+    const { task, logger, release } = this.#parts
+    // A lost engine may take minutes to answer, and the replacement must not wait for that.
+    if (this.#isEngineAway) {
+      this.#log.close()
+      this.#ended.resolve(end)
+      return await this.#parts.abandon(this.#log)
+    }
+    if (this.#inspected !== undefined)
+      await this.#log
+        .copy()
+        .catch((error: unknown) => logger.warn({ task: task.id, why: messageOf(error) }, "could not keep a container's log"))
+    this.#log.close()
+    await release()
+    this.#ended.resolve(end)
+  }
+}
+
+/** Drops the chain of prefixes that the engine, containerd and runc put before the reason. */
+function startFailure(message: string): string {
+  return message
+    .replace(/^.*(?:unable to start container process|starting container process caused): /, 'the container cannot start: ')
+    .replace(/^.*driver failed programming external connectivity on endpoint \S+ \(\w+\): /, 'a port cannot be published: ')
+    .replace(/: unknown$/, '')
+}

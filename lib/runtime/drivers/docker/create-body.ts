@@ -1,0 +1,203 @@
+/** Translates a task to the engine's request for a container. Pure. Source: Docker Engine API 1.41, ContainerCreate. */
+
+import type Dockerode from 'dockerode'
+import { gpuKind } from '../../../model/generic.js'
+import type { HealthCheck } from '../../../model/health.js'
+import { type Scoped, scopeOf } from '../../../model/scope.js'
+import type { NetworkBridge } from '../container-names.js'
+import type { Assigned } from '../driver.js'
+import { label, namespaceLabels } from './labels.js'
+
+/** A network of the engine that a container joins. */
+export interface Attachment {
+  /** The engine's id of the network. */
+  readonly id: string
+  readonly name: string
+  readonly aliases: readonly string[]
+  /** Absent for a network that skein did not create. */
+  readonly bridge?: NetworkBridge | undefined
+}
+
+/** What the driver has prepared for a container. */
+export interface ContainerSetting {
+  readonly node: string
+  readonly image: string
+  readonly mounts: readonly Dockerode.MountSettings[]
+  readonly binds?: readonly string[]
+  readonly tmpfs?: Readonly<Record<string, string>>
+  /** API 1.41 takes one network at creation. The others are connected before the start. */
+  readonly network: Attachment | undefined
+  /** The peer cannot reach container addresses, so the engine forwards every port from loopback. */
+  readonly forwardsPorts: boolean
+  /** These replace the task's own DNS settings. */
+  readonly dnsServers?: readonly string[] | undefined
+  readonly dnsOptions?: readonly string[] | undefined
+  readonly cpus: number
+  /** With `isLeftToEngine`, the engine's own bounds apply. */
+  readonly log: {
+    readonly driver: string
+    readonly bytesMax: number
+    readonly filesMax: number
+    readonly isLeftToEngine?: boolean
+  }
+}
+
+/** The kernel's smallest quota is 1 ms in each period of 100 ms. */
+const cpuNanosMin = 1e7
+
+/** What a task, or a build, needs in order to join networks. */
+export interface NetworkUser extends Pick<Assigned, 'id' | 'service' | 'serviceName'> {
+  readonly spec: Scoped & Pick<Assigned['spec'], 'networks' | 'container'>
+}
+
+/** SERVICE.SLOT.TASK, as in Swarm, after the namespace's scope. */
+export function containerName({ id, service, serviceName = service, slot, spec }: Assigned): string {
+  return `${scopeOf(spec)}${serviceName}.${slot}.${id}`.replace(/[^-\w.]/g, '_')
+}
+
+/** The names under which other containers on a network find the task's service. */
+export function aliasesOf({ service, serviceName = service, spec }: NetworkUser, network: string): readonly string[] {
+  const { aliases = {} } = spec.container ?? {}
+  const names = new Set([serviceName, ...((Object.hasOwn(aliases, network) && aliases[network]) || [])])
+  return [...names].flatMap((name) => [name, `tasks.${name}`])
+}
+
+export function endpointOf({ id, aliases }: Attachment): Dockerode.EndpointSettings {
+  return { NetworkID: id, Aliases: [...aliases] }
+}
+
+export function createBody(task: Assigned, around: ContainerSetting) {
+  const { id, service, serviceName = service, slot, spec } = task
+  const { container = {} } = spec
+  const { network } = around
+  const env = { ...spec.env, SKEIN_TASK: id, SKEIN_SERVICE: service, SKEIN_SLOT: slot }
+  return {
+    Image: around.image,
+    // The engine clears the image's entrypoint for one empty word.
+    Entrypoint: container.entrypoint?.length === 0 ? [''] : container.entrypoint,
+    Cmd: spec.command.length === 0 ? undefined : spec.command,
+    Env: Object.entries(env).map(([name, value]) => `${name}=${value}`),
+    User: container.user,
+    WorkingDir: spec.workingDir,
+    Hostname: container.hostname,
+    Tty: container.tty,
+    OpenStdin: container.openStdin,
+    StopSignal: spec.usesImageStopSignal ? undefined : spec.stopSignal,
+    StopTimeout: Math.ceil(spec.stopGraceMs / 1000),
+    // The agent runs health checks, including the image's.
+    Healthcheck: { Test: ['NONE'] },
+    Labels: {
+      ...container.labels,
+      ...namespaceLabels(spec),
+      [label.node]: around.node,
+      [label.service]: service,
+      [label.serviceName]: serviceName,
+      [label.task]: id,
+      [label.taskName]: `${serviceName}.${slot}`,
+      [label.container]: containerName(task),
+    },
+    ExposedPorts: Object.fromEntries(Object.keys(portBindings(spec, around)).map((port) => [port, {}])),
+    HostConfig: hostConfig(task, around),
+    NetworkingConfig: network && { EndpointsConfig: { [network.name]: endpointOf(network) } },
+  }
+}
+
+function hostConfig({ spec, genericIds }: Assigned, around: ContainerSetting) {
+  const { container = {}, limit } = spec
+  return {
+    NetworkMode: container.networkMode ?? around.network?.name,
+    PidMode: container.pidMode,
+    IpcMode: container.ipcMode,
+    PortBindings: portBindings(spec, around),
+    Mounts: around.mounts,
+    Binds: around.binds,
+    Tmpfs: around.tmpfs,
+    Init: container.init,
+    ReadonlyRootfs: container.readOnly,
+    Privileged: container.privileged,
+    GroupAdd: container.groups,
+    CapAdd: container.capAdd,
+    CapDrop: container.capDrop,
+    ...securityOf(container.securityOptions),
+    Sysctls: container.sysctls,
+    Ulimits: Object.entries(container.ulimits ?? {}).map(([Name, { soft, hard }]) => ({ Name, Soft: soft, Hard: hard })),
+    ExtraHosts: container.hosts,
+    Dns: around.dnsServers ?? container.dns?.servers,
+    DnsSearch: container.dns?.search,
+    DnsOptions: around.dnsOptions ?? container.dns?.options,
+    Devices: container.devices?.map(deviceOf),
+    DeviceRequests: deviceRequests(container.cdiDevices, genericIds?.[gpuKind]),
+    ShmSize: container.shmBytes,
+    OomScoreAdj: container.oomScoreAdj,
+    // The engine refuses a limit above its processor count, although such a limit holds trivially.
+    NanoCpus: limit.cpuNanos && Math.min(Math.max(limit.cpuNanos, cpuNanosMin), around.cpus * 1e9),
+    Memory: limit.memoryBytes,
+    // Without this the container could use as much again in swap.
+    MemorySwap: limit.memoryBytes,
+    PidsLimit: limit.pids,
+    LogConfig: logConfig(container.logging?.driver ?? around.log.driver, container.logging?.options, around.log),
+  }
+}
+
+/** A GPU is requested as by `docker run --gpus device=ID`, unless its id is a CDI name. */
+function deviceRequests(cdiDevices: readonly string[] = [], gpus: readonly string[] = []) {
+  const named = [...cdiDevices, ...gpus.filter((id) => id.includes('='))]
+  const plain = gpus.filter((id) => !id.includes('='))
+  const requests = [
+    ...(named.length > 0 ? [{ Driver: 'cdi', DeviceIDs: named }] : []),
+    ...(plain.length > 0 ? [{ Driver: '', DeviceIDs: plain, Capabilities: [['gpu']] }] : []),
+  ]
+  return requests.length > 0 ? requests : undefined
+}
+
+/** A task's port has `published` only in host mode. The peer itself listens on the other published ports. */
+function portBindings({ ports = [], container }: Assigned['spec'], { forwardsPorts }: ContainerSetting) {
+  const bindings: Record<string, { HostIp: string; HostPort: string }[]> = {}
+  for (const { target, protocol, published, address = '' } of container?.networkMode === undefined ? ports : []) {
+    const key = `${target}/${protocol}`
+    if (forwardsPorts) bindings[key] ??= [{ HostIp: '127.0.0.1', HostPort: '' }]
+    if (published !== undefined) bindings[key] = [...(bindings[key] ?? []), { HostIp: address, HostPort: String(published) }]
+  }
+  return bindings
+}
+
+/** The engine does not know the option `systempaths`. It takes empty lists of protected paths instead. */
+function securityOf(options: readonly string[] | undefined) {
+  const SecurityOpt = options?.filter((option) => !/^systempaths[=:]unconfined$/.test(option))
+  return { SecurityOpt, ...(SecurityOpt?.length !== options?.length && { MaskedPaths: [], ReadonlyPaths: [] }) }
+}
+
+function deviceOf(device: string): Dockerode.DeviceMapping {
+  const [host = '', ...rest] = device.split(':')
+  return {
+    PathOnHost: host,
+    PathInContainer: rest.find((part) => part.startsWith('/')) ?? host,
+    CgroupPermissions: rest.find((part) => !part.startsWith('/')) ?? 'rwm',
+  }
+}
+
+/** Bounds `json-file`, which by default grows until the disk is full. */
+function logConfig(driver: string, options: object | undefined, { bytesMax, filesMax, isLeftToEngine }: ContainerSetting['log']) {
+  const bounds = driver === 'json-file' && !isLeftToEngine && { 'max-size': String(bytesMax), 'max-file': String(filesMax) }
+  return { Type: driver, Config: { ...bounds, ...options } }
+}
+
+export interface ImageConfig {
+  readonly Healthcheck?: Dockerode.HealthConfig & { readonly StartInterval?: number }
+  readonly Shell?: readonly string[]
+}
+
+/** Converts an image's HEALTHCHECK. Its times are in nanoseconds, and 0 stands for the default. */
+export function imageHealthOf({ Healthcheck: check = {}, Shell }: ImageConfig): HealthCheck | undefined {
+  const [kind, ...words] = check.Test ?? []
+  if (kind !== 'CMD' && kind !== 'CMD-SHELL') return undefined
+  const ms = (nanos: number): number => Math.ceil(nanos / 1e6)
+  return {
+    command: kind === 'CMD' ? words : [...(Shell ?? ['/bin/sh', '-c']), ...words],
+    ...(check.Interval ? { intervalMs: ms(check.Interval) } : {}),
+    ...(check.Timeout ? { timeoutMs: ms(check.Timeout) } : {}),
+    ...(check.Retries ? { retries: check.Retries } : {}),
+    ...(check.StartPeriod ? { startPeriodMs: ms(check.StartPeriod) } : {}),
+    ...(check.StartInterval ? { startIntervalMs: ms(check.StartInterval) } : {}),
+  }
+}

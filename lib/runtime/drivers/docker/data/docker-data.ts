@@ -1,0 +1,142 @@
+/** Answers the leader's calls about moving and copying data. Loaded on first use. */
+
+import { copyVolumeOf, noteVolumeOf } from '../../../../model/copy-volume.js'
+import { isWithin } from '../../../../model/transfer.js'
+import { isPath } from '../../../../model/volume.js'
+import { changesIn, Refusal } from '../../../files/mirror/changes.js'
+import type { RootLook } from '../../../files/mirror/commands.js'
+import { reserveOf } from '../../../files/mirror/disk.js'
+import type { DataCalls, DataPlace, DataSurvey } from '../../engine-data.js'
+import { freeBytesMin } from '../engine-watch.js'
+import { label, volumeLabel } from '../labels.js'
+import { removeVolume } from '../volume-mounts.js'
+import { Incoming } from './incoming.js'
+import { Outgoing } from './outgoing.js'
+import { containersAt, findVolume, nameOf, requireVolumes, volumeAt } from './places.js'
+import { Session, type SessionWorld } from './session.js'
+import { Upload } from './upload.js'
+
+type Calls = {
+  readonly [M in Exclude<keyof DataCalls, 'fetchImage'>]: (
+    params: DataCalls[M][0],
+    signal: AbortSignal,
+  ) => Promise<DataCalls[M][1]>
+}
+
+export class DockerData {
+  readonly #world: SessionWorld
+  /** By id and role. */
+  readonly #sessions = new Map<string, Session>()
+
+  readonly calls: Calls = {
+    lookAtData: ({ places }, signal) => this.#look(places, signal),
+    surveyData: ({ places }, signal) => this.#survey(places, signal),
+    checkCopy: ({ places }, signal) => this.#check(places, signal),
+    offerPass: async ({ id, places, pass, stillness }) => {
+      const session = this.#session(`${id} out`, () => new Outgoing(this.#world, places))
+      session.allow(pass, stillness)
+      return session.offer
+    },
+    startPass: async (order) => {
+      this.#session(`${order.id} in`, () => new Incoming(this.#world, order.id, order.places)).start(order)
+      return null
+    },
+    readPass: async ({ id, pass }) => {
+      const session = this.#sessions.get(`${id} in`)
+      if (session instanceof Incoming) return await session.read(pass)
+      throw new Error('the peer has restarted')
+    },
+    offerUpload: async (order) => this.#session(`${order.id} up`, () => new Upload(this.#world, order)).offer,
+    endData: ({ id }) => this.close(`${id} `),
+    discardData: (order, signal) => this.#discard(order, signal),
+  }
+
+  constructor(world: SessionWorld) {
+    this.#world = world
+  }
+
+  /** Ends the sessions whose keys have the prefix. */
+  async close(prefix = ''): Promise<null> {
+    const ending = [...this.#sessions].filter(([key]) => key.startsWith(prefix))
+    await Promise.all(ending.map(([, session]) => session.close()))
+    for (const [key, session] of ending) if (this.#sessions.get(key) === session) this.#sessions.delete(key)
+    return null
+  }
+
+  #session<Kind extends Session>(key: string, make: () => Kind): Kind {
+    const known = this.#sessions.get(key)
+    const session = known === undefined || known.ended.aborted ? make() : (known as Kind)
+    this.#sessions.set(key, session)
+    session.touch()
+    return session
+  }
+
+  async #look(places: readonly DataPlace[], signal: AbortSignal): Promise<readonly RootLook[]> {
+    const own = places.find(({ source }) => isWithin(this.#world.dir ?? '', source))
+    if (own !== undefined) throw new Error(`${own.source} holds the peer's own directory, and cannot be moved or replaced`)
+    const isThere = await Promise.all(places.map(async ({ source }) => isPath(source) || findVolume(this.#world.engine, source)))
+    const opened = places.filter(({ source, folder }, index) => isThere[index] && (isPath(source) || folder !== undefined))
+    const answer = opened.length === 0 ? undefined : await this.#once('look', opened, signal)
+    const looks = JSON.parse(answer?.toString() ?? '[]') as readonly RootLook[]
+    return places.map(
+      (place, index) => looks[opened.indexOf(place)] ?? { state: isThere[index] ? 'data' : 'missing', identity: '' },
+    )
+  }
+
+  async #survey(places: readonly DataPlace[], signal: AbortSignal): Promise<DataSurvey> {
+    const { engine, node } = this.#world
+    await requireVolumes(engine, places)
+    const found = JSON.parse(String(await this.#once('survey', places, signal))) as DataSurvey
+    const stranger = (await containersAt(engine, places, 'any')).find(({ Labels }) => Labels?.[label.node] !== node)
+    // The engine's volumes may have a disk of their own.
+    const engineDisk = found.places[places.findIndex(({ source }) => volumeAt(source))]?.disk ?? found.engineDisk
+    const startBytes = engineDisk.sizeBytes === found.engineDisk.sizeBytes ? freeBytesMin - reserveOf(engineDisk.sizeBytes) : 0
+    return { ...found, engineDisk, startBytes, ...(stranger && { stranger: nameOf(stranger) }) }
+  }
+
+  async #check(places: readonly DataPlace[], signal: AbortSignal): Promise<string | null> {
+    try {
+      await requireVolumes(this.#world.engine, places)
+      await this.#once('check', places, signal)
+      return null
+    } catch (error) {
+      if (error instanceof Refusal) return error.message
+      throw error
+    }
+  }
+
+  async #discard({ id, places, onlyOwn }: DataCalls['discardData'][0], signal: AbortSignal): Promise<null> {
+    const { engine, host } = this.#world
+    await this.close(`${id} `)
+    if (!(await host.confirm(id, undefined, signal))) throw new Error('the deletion is no longer wanted')
+    const [user] = await containersAt(engine, places, 'any')
+    if (user !== undefined) throw new Error(`the container ${nameOf(user)} uses it`)
+    const paths = places.filter(({ source }) => volumeAt(source) === undefined)
+    // A copy that is half deleted must not pass for a complete one.
+    if (places.some(({ source }) => source === copyVolumeOf(id))) await removeVolume(engine, noteVolumeOf(id), signal)
+    if (paths.length > 0) await this.#once('clear', paths, signal)
+    for (const name of new Set(places.flatMap(({ source }) => volumeAt(source) ?? [])))
+      if (!onlyOwn || (await findVolume(engine, name))?.Labels?.[volumeLabel.id] === id) await removeVolume(engine, name, signal)
+    return null
+  }
+
+  async #once(
+    type: 'look' | 'survey' | 'check' | 'clear',
+    places: readonly DataPlace[],
+    signal: AbortSignal,
+  ): Promise<Buffer | undefined> {
+    const session = new Session(
+      this.#world,
+      places,
+      type === 'survey' || type === 'check' ? 'read' : 'write',
+      async () => undefined,
+    )
+    try {
+      let answer: Buffer | undefined
+      for await (const change of changesIn(session.run({ type }, signal))) if (change.type === 'data') answer = change.bytes
+      return answer
+    } finally {
+      await session.close()
+    }
+  }
+}

@@ -1,0 +1,74 @@
+/** The receiving end of a transfer. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { messageOf } from '../../../../base/errors.js'
+import { changesIn, Refusal } from '../../../files/mirror/changes.js'
+import type { DataCalls, DataPlace, PassReport } from '../../engine-data.js'
+import { containersAt, createVolumes, nameOf } from './places.js'
+import { Session, type SessionWorld } from './session.js'
+
+type Order = DataCalls['startPass'][0]
+
+export class Incoming extends Session {
+  readonly #passes = new Map<number, PassReport>()
+  #turn: Promise<void> = Promise.resolve()
+  #current: PassReport = { doneBytes: 0, totalBytes: 0 }
+  /** The ticket of the sender that knows what is here. */
+  #taught: string | undefined
+
+  constructor(world: SessionWorld, id: string, places: readonly DataPlace[]) {
+    super(world, places, 'write', () => createVolumes(world.engine, world.cluster, id, places))
+  }
+
+  /** A pass that an earlier leader began goes on, and the new one then has little to do. */
+  start(order: Order): void {
+    this.#turn = this.#turn.then(async () => {
+      const outcome = await this.#pass(order).catch(async (error: unknown) => {
+        await this.close()
+        const isFinal = error instanceof Refusal || /no space left/.test(messageOf(error))
+        return {
+          failure: {
+            why: /^[-\w.]+: /.test(messageOf(error)) ? messageOf(error) : `${this.world.nodeName()}: ${messageOf(error)}`,
+            isFinal,
+          },
+        }
+      })
+      this.#passes.clear()
+      this.#passes.set(order.pass, { ...this.#current, ...outcome })
+    })
+  }
+
+  async read(pass: number): Promise<PassReport> {
+    this.touch()
+    await Promise.race([this.#turn, sleep(1_000, undefined, { ref: false })])
+    return this.#passes.get(pass) ?? this.#current
+  }
+
+  async #pass({ id, pass, from, bytesMax, seals }: Order): Promise<Partial<PassReport>> {
+    const { host, engine } = this.world
+    if (!(await host.confirm(id, pass, this.ended))) return { failure: { why: 'the pass is no longer wanted', isFinal: false } }
+    const [user] = (await containersAt(engine, this.places, 'any')).filter((each) => !nameOf(each).startsWith('skein-mover-'))
+    if (user !== undefined)
+      throw new Refusal(`the container ${nameOf(user)} uses the data's place on ${this.world.nodeName()}; stop it first`)
+    await this.mover()
+    if (this.#taught !== from.ticket) {
+      const refusal = await host.write(from, null, this.run({ type: 'list' }), this.ended)
+      if (typeof refusal === 'string') throw new Refusal(refusal)
+      this.#taught = from.ticket
+    }
+    const outcome: { changedBytes: number; warning?: string } = { changedBytes: 0 }
+    for await (const change of changesIn(
+      this.run({ type: 'receive', bytesMax }, this.ended, host.read(from, { pass }, this.ended)),
+    )) {
+      // Only the first pass is worth watching.
+      if (change.type === 'progress' && this.#passes.size === 0)
+        this.#current = { doneBytes: change.doneBytes, totalBytes: Math.max(change.doneBytes, change.totalBytes) }
+      if (change.type === 'warning') outcome.warning = change.text
+      if (change.type !== 'end') continue
+      this.#current = { doneBytes: change.totalBytes, totalBytes: change.totalBytes }
+      outcome.changedBytes = change.changedBytes
+    }
+    // The sender has resumed its tasks by now.
+    if (seals) for await (const _ of changesIn(this.run({ type: 'seal' })));
+    return outcome
+  }
+}

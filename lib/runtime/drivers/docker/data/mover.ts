@@ -1,0 +1,176 @@
+/**
+ * A container that reads or writes data as root, for a peer that may not. Its image is empty, and it runs the peer's own Node. The
+ * bytes pass through a Unix socket, because the engine's streams are several times slower.
+ */
+import { randomUUID } from 'node:crypto'
+import { once } from 'node:events'
+import { existsSync } from 'node:fs'
+import { connect, type Socket } from 'node:net'
+import { posix } from 'node:path'
+import { addAbortSignal, Readable } from 'node:stream'
+import { text } from 'node:stream/consumers'
+import { pipeline } from 'node:stream/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { messageOf } from '../../../../base/errors.js'
+import { Refusal } from '../../../files/mirror/changes.js'
+import { commandBytes, type MoverCommand, moverProgram } from '../../../files/mirror/commands.js'
+import type { DataPlace } from '../../engine-data.js'
+import { type Engine, ignoring } from '../engine.js'
+import { pathsOfNode } from '../host/probe.js'
+import { eventsOf, inspectImage } from '../image-requests.js'
+import { label, moverService } from '../labels.js'
+import { innerVolumesOf } from './inner-volumes.js'
+import { volumeAt } from './places.js'
+
+export interface MoverWorld {
+  readonly engine: Engine
+  readonly node: string
+  readonly cluster: string
+  /** A private directory that the engine sees. Until the release, the driver leaves it and the container of this task alone. */
+  reserve(task: string): Promise<{ readonly dir: string; release(): Promise<void> }>
+}
+
+const image = 'skein.invalid/mover:empty'
+const startWithinMs = 60_000
+/** Node cannot sync a file system, create a named pipe or read an ACL. */
+const tools = ['sync', 'mkfifo', 'tar']
+
+export class Mover {
+  readonly #socket: string
+  readonly close: () => Promise<void>
+
+  private constructor(socket: string, close: () => Promise<void>) {
+    this.#socket = socket
+    this.close = close
+  }
+
+  /** The volumes must exist. @throws {Refusal} if the engine's disk is full, or the engine cannot see the peer's files */
+  static async start(
+    { engine, node, cluster, reserve }: MoverWorld,
+    places: readonly DataPlace[],
+    access: 'read' | 'write',
+  ): Promise<Mover> {
+    const name = `${moverService}-${randomUUID().slice(0, 13)}`
+    const { dir, release } = await reserve(name)
+    let held: Socket | undefined
+    let closed: Promise<void> | undefined
+    const close = (): Promise<void> => {
+      held?.destroy()
+      const removal = (): Promise<unknown> => engine.call('DELETE', `/containers/${name}`, { query: { force: true } })
+      // The driver's next sweep removes what the engine refuses now.
+      closed ??= removal().then(release, release)
+      return closed
+    }
+    try {
+      const signal = AbortSignal.timeout(startWithinMs)
+      if ((await inspectImage(engine, image, signal)) === undefined) {
+        const file = Readable.from([Buffer.alloc(1_024)])
+        for await (const _ of eventsOf(engine, '/images/create', { query: { fromSrc: '-', repo: image }, file, signal }));
+      }
+      const inner = await innerVolumesOf({ engine, node, cluster }, places, access, signal)
+      const Labels = { [label.node]: node, [label.task]: name, [label.container]: name, [label.serviceName]: moverService }
+      await engine.call('POST', '/containers/create', {
+        query: { name },
+        body: { ...(await bodyOf(places, inner, access, dir)), Labels },
+      })
+      await engine.call('POST', `/containers/${name}/start`)
+      held = await firstConnection(engine, name, `${dir}/s`)
+      held.write(lineOf({ type: 'hold' }))
+      return new Mover(`${dir}/s`, close)
+    } catch (error) {
+      await close()
+      if (/no space left|disk quota/i.test(messageOf(error))) throw new Refusal('the disk is full; free some space there')
+      throw /bind source path does not exist/.test(messageOf(error)) ? new Refusal(messageOf(error)) : error
+    }
+  }
+
+  /** Yields the frames of the answer. A failure of the input ends the answer with that error. */
+  async *run(
+    command: MoverCommand,
+    signal: AbortSignal,
+    input: AsyncIterable<Uint8Array> | Iterable<Uint8Array> = [],
+  ): AsyncGenerator<Buffer> {
+    const socket = addAbortSignal(signal, connect({ path: this.#socket, allowHalfOpen: true }))
+    socket.on('error', () => {}) // the loop below sees the error
+    socket.write(lineOf(command))
+    pipeline(Readable.from(input, { highWaterMark: 2 }), socket).catch((error: Error) => socket.destroy(error))
+    try {
+      yield* socket
+    } finally {
+      socket.destroy()
+    }
+  }
+}
+
+function lineOf(command: MoverCommand): string {
+  return JSON.stringify(command).padEnd(commandBytes)
+}
+
+async function firstConnection(engine: Engine, name: string, path: string): Promise<Socket> {
+  for (let [tries, endMs] = [1, performance.now() + startWithinMs]; performance.now() < endMs; tries++) {
+    const socket = connect(path).on('error', () => {})
+    if (await once(socket, 'connect').then(Boolean, () => false)) return socket.unref()
+    await sleep(10)
+    if (tries % 100 > 0) continue
+    const found = await engine.read<{ State: { Running: boolean } }>(`/containers/${name}/json`).catch(ignoring(404))
+    if (found?.State.Running) continue
+    const log = await text(await engine.stream('GET', `/containers/${name}/logs`, { query: { stderr: true, tail: 20 } }))
+    throw new Refusal(`the peer's Node does not run in a container: ${/\w*[Ee]rror.*/.exec(log)?.[0] ?? 'it has ended'}`)
+  }
+  throw new Error('the container that copies the data does not start')
+}
+
+/** A path is reached through its parent, so that it can be missing, be a file, or be deleted. */
+async function bodyOf(
+  places: readonly DataPlace[],
+  inner: ReadonlyMap<string, string>,
+  access: 'read' | 'write',
+  dir: string,
+): Promise<object> {
+  const program = moverProgram()
+  if (!existsSync(program)) throw new Refusal('skein is bundled without skein-mover.js, which copies the data')
+  const bind = (Source: string, Target = Source, ReadOnly = true) => ({ Type: 'bind', Source, Target, ReadOnly })
+  const isRead = access === 'read'
+  const sources = [...new Set([...places.map(({ source }) => source), ...inner.values()])]
+  const targetOf = (source: string): string => `/skein/data/${sources.indexOf(source)}`
+  const paths = sources.filter((source) => volumeAt(source) === undefined)
+  const roots = places.map(
+    ({ source, part, folder }) =>
+      `${targetOf(source)}/${paths.includes(source) ? posix.basename(source) : (part ?? folder ?? '')}`,
+  )
+  // A mount inside a volume would follow the links that tasks have made there.
+  const grafts = [...inner].map(([path, source]) => [path, targetOf(source)])
+  const Mounts = [
+    ...(await pathsOfNode()).map((path) => bind(path)),
+    ...tools.flatMap((tool) =>
+      [`/usr/bin/${tool}`, `/bin/${tool}`]
+        .filter(existsSync)
+        .slice(0, 1)
+        .map((path) => bind(path, `/skein/bin/${tool}`)),
+    ),
+    bind(posix.dirname(program), '/skein/program'),
+    bind(dir, '/skein/socket', false),
+    ...(isRead ? paths.map((path) => bind(posix.dirname(path), targetOf(path))) : []),
+    ...sources.flatMap((source) => {
+      const Source = volumeAt(source)
+      return Source ? { Type: 'volume', Source, Target: targetOf(source), ReadOnly: isRead, VolumeOptions: { NoCopy: true } } : []
+    }),
+  ]
+  return {
+    Image: image,
+    Cmd: [process.execPath, '/skein/program/skein-mover.js', '/skein/socket/s', ...roots.map((root) => root.replace(/\/$/, ''))],
+    Env: ['PATH=/skein/bin', 'UV_THREADPOOL_SIZE=16', `GRAFTS=${JSON.stringify(grafts)}`],
+    StopSignal: 'SIGKILL',
+    HostConfig: {
+      Mounts,
+      // Only this form creates a missing parent.
+      Binds: isRead ? [] : paths.map((path) => `${posix.dirname(path)}:${targetOf(path)}:rw`),
+      NetworkMode: 'none',
+      ReadonlyRootfs: true,
+      CapDrop: ['ALL'],
+      CapAdd: isRead ? ['DAC_OVERRIDE'] : ['DAC_OVERRIDE', 'CHOWN', 'FOWNER', 'FSETID'],
+      SecurityOpt: ['label=disable', 'no-new-privileges'],
+      LogConfig: { Type: 'json-file' },
+    },
+  }
+}

@@ -1,0 +1,105 @@
+/** The sending end of a transfer or an export. */
+import { messageOf } from '../../../../base/errors.js'
+import { type Change, changesIn, frameOf, framesOf, Refusal } from '../../../files/mirror/changes.js'
+import { tarOf } from '../../../files/mirror-to-tar.js'
+import type { DataPlace, Stillness } from '../../engine-data.js'
+import { ignoring } from '../engine.js'
+import { label } from '../labels.js'
+import { containersAt, nameOf, requireVolumes } from './places.js'
+import { Session, type SessionWorld } from './session.js'
+
+/** A copy is given up before it keeps a task from its work for longer. */
+const pausedMaxMs = 60_000
+
+export class Outgoing extends Session {
+  readonly offer
+  /** The leader decides this, because the reader may be a worker. */
+  readonly #stillness = new Map<number, Stillness>()
+
+  constructor(world: SessionWorld, places: readonly DataPlace[]) {
+    super(world, places, 'read', () => requireVolumes(world.engine, places))
+    this.offer = this.offered({
+      read: (params, signal) => this.#read(params, signal),
+      write: (_params, inventory, signal) => this.#learn(inventory, signal),
+    })
+  }
+
+  allow(pass: number, stillness: Stillness): void {
+    this.#stillness.set(pass, stillness)
+    // The container starts while the receiver's does.
+    this.mover().catch(() => undefined)
+  }
+
+  /** Resolves with the reason of a refusal, or with null. */
+  async #learn(inventory: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<string | null> {
+    try {
+      for await (const _ of changesIn(this.run({ type: 'learn' }, signal, inventory)));
+      return null
+    } catch (error) {
+      if (error instanceof Refusal) return `${this.world.nodeName()}: ${error.message}`
+      throw this.broken(error)
+    }
+  }
+
+  /** With `have`, the pass is an export. */
+  async *#read(params: unknown, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    const { pass = -1, have } = (params ?? {}) as { readonly pass?: number; readonly have?: unknown }
+    const stillness = this.#stillness.get(pass)
+    if (stillness === undefined) throw this.broken(new Error('the pass is not offered'))
+    this.#stillness.delete(pass)
+    const isExport = have instanceof Uint8Array
+    const paused: string[] = []
+    const resume = async (): Promise<void> => {
+      for (const id of paused.splice(0)) await this.world.setPaused(id, false).catch(() => undefined) // it has ended
+    }
+    let isOverdue = false
+    let timer: NodeJS.Timeout | undefined
+    // A reader that hangs never ends this generator.
+    this.ended.addEventListener('abort', resume)
+    try {
+      await this.mover()
+      timer = setTimeout(() => {
+        isOverdue = paused.length > 0
+        void resume()
+      }, pausedMaxMs).unref()
+      for (const { Id } of stillness === 'paused' ? await this.#ownWriters() : []) {
+        paused.push(Id)
+        await this.world.setPaused(Id, true).catch(ignoring(404, 409))
+      }
+      await this.#checkStill(stillness)
+      const frames = this.run(
+        { type: 'send', node: this.world.nodeName(), isEarly: stillness === 'running' && !isExport, withExtents: isExport },
+        signal,
+      )
+      yield* isExport ? framesOf(tarOf(this.#stillToTheEnd(frames, stillness), have)) : frames
+      if (isOverdue) throw new Refusal(`the last pass took longer than the ${pausedMaxMs / 1000} s for which a task is paused`)
+      if (!isExport) await this.#checkStill(stillness)
+    } catch (error) {
+      if (!(error instanceof Refusal)) throw this.broken(error)
+      yield frameOf({ type: 'refusal', why: `${this.world.nodeName()}: ${messageOf(error)}` })
+    } finally {
+      clearTimeout(timer)
+      this.ended.removeEventListener('abort', resume)
+      await resume()
+    }
+  }
+
+  /** An export fails before its checksum is written, because a pipe's reader may keep the archive despite the failure. */
+  async *#stillToTheEnd(frames: AsyncIterable<Uint8Array>, stillness: Stillness): AsyncGenerator<Change> {
+    yield* changesIn(frames)
+    await this.#checkStill(stillness)
+  }
+
+  async #ownWriters() {
+    const writers = await containersAt(this.world.engine, this.places, 'write')
+    return writers.filter(({ Labels, State }) => Labels?.[label.node] === this.world.node && State === 'running')
+  }
+
+  /** The tables may not know of every container. */
+  async #checkStill(stillness: Stillness): Promise<void> {
+    if (stillness === 'paused' && (await this.#ownWriters()).length > 0)
+      throw new Error('a task has started during the last pass')
+    const [writer] = stillness === 'stopped' ? await containersAt(this.world.engine, this.places, 'write') : []
+    if (writer !== undefined) throw new Refusal(`the container ${nameOf(writer)} may still write the data; stop it first`)
+  }
+}

@@ -1,0 +1,49 @@
+/** The volumes and containers at the places of a transfer. */
+import { posix } from 'node:path'
+import type Dockerode from 'dockerode'
+import { isWithin } from '../../../../model/transfer.js'
+import { dataWords, isPath } from '../../../../model/volume.js'
+import { Refusal } from '../../../files/mirror/changes.js'
+import type { DataPlace } from '../../engine-data.js'
+import { type Engine, ignoring } from '../engine.js'
+import { volumeLabel } from '../labels.js'
+import type { ListedVolume } from '../volume-mounts.js'
+
+/** The engine's volume that holds a source. Undefined for a path of the host. */
+export function volumeAt(source: string): string | undefined {
+  return isPath(source) ? undefined : source
+}
+
+export async function findVolume(engine: Engine, name: string): Promise<ListedVolume | undefined> {
+  return await engine.read<ListedVolume>(`/volumes/${encodeURIComponent(name)}`).catch(ignoring(404))
+}
+
+/** The engine would create a missing volume for the mover, and its emptiness would be copied. @throws {Refusal} */
+export async function requireVolumes(engine: Engine, places: readonly DataPlace[]): Promise<void> {
+  for (const name of new Set(places.flatMap(({ source }) => volumeAt(source) ?? [])))
+    if ((await findVolume(engine, name)) === undefined) throw new Refusal(`the ${dataWords(name)} is missing`)
+}
+
+/** The volumes get the id as a label, by which a later pass and the deletion know them. @throws {Refusal} */
+export async function createVolumes(engine: Engine, cluster: string, id: string, places: readonly DataPlace[]): Promise<void> {
+  for (const { source, labels, overwrites } of places) {
+    const Name = volumeAt(source)
+    if (Name === undefined) continue
+    const body = { Name, Labels: { ...labels, [volumeLabel.cluster]: cluster, [volumeLabel.id]: id } }
+    const volume = (await findVolume(engine, Name)) ?? (await engine.call<ListedVolume>('POST', '/volumes/create', { body }))
+    if (!overwrites && volume.Labels?.[volumeLabel.id] !== id)
+      throw new Refusal(`it already has a ${dataWords(Name)}; remove it there, or choose another node`)
+  }
+}
+
+/** The running and paused containers that mount one of the places, or something in it. */
+export async function containersAt(engine: Engine, places: readonly DataPlace[], access: 'any' | 'write') {
+  const isThere = ({ Name, Source, RW }: Dockerode.ContainerInfo['Mounts'][number]): boolean =>
+    (RW || access === 'any') &&
+    places.some(({ source }) => (volumeAt(source) ? Name === volumeAt(source) : isWithin(posix.resolve('/', Source), source)))
+  return (await engine.read<Dockerode.ContainerInfo[]>('/containers/json')).filter(({ Mounts }) => Mounts?.some(isThere))
+}
+
+export function nameOf({ Names, Id }: Dockerode.ContainerInfo): string {
+  return Names[0]?.slice(1) ?? Id
+}

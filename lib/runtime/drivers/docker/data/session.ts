@@ -1,0 +1,85 @@
+/** One end of a transfer on this node. It keeps its mover between passes, and ends when nobody has used it for a while. */
+import { messageOf, SkeinError } from '../../../../base/errors.js'
+import type { MoverCommand } from '../../../files/mirror/commands.js'
+import type { DataHost, DataOffer, DataPlace } from '../../engine-data.js'
+import { Mover, type MoverWorld } from './mover.js'
+
+export interface SessionWorld extends MoverWorld {
+  readonly host: DataHost
+  /** The peer's own directory, which must never be moved. */
+  readonly dir: string | undefined
+  nodeName(): string
+  setPaused(container: string, isPaused: boolean): Promise<void>
+}
+
+/** Long enough for a task's stop and an election. After it, the next pass has to read the target's files again. */
+const idleMs = 300_000
+
+export class Session {
+  readonly world: SessionWorld
+  readonly places: readonly DataPlace[]
+  readonly #ending = new AbortController()
+  readonly #start: () => Promise<Mover>
+  readonly #idle = setTimeout(() => (this.#commands > 0 ? this.touch() : void this.close()), idleMs).unref()
+  #mover: Promise<Mover> | undefined
+  #offer: Disposable | undefined
+  #commands = 0
+
+  constructor(world: SessionWorld, places: readonly DataPlace[], access: 'read' | 'write', prepare: () => Promise<void>) {
+    this.world = world
+    this.places = places
+    this.#start = async () => {
+      await prepare()
+      return await Mover.start(world, places, access)
+    }
+  }
+
+  get ended(): AbortSignal {
+    return this.#ending.signal
+  }
+
+  touch(): void {
+    if (!this.ended.aborted) this.#idle.refresh()
+  }
+
+  /** Resolves when the mover can no longer write. Never rejects. */
+  async close(): Promise<void> {
+    this.#ending.abort()
+    clearTimeout(this.#idle)
+    this.#offer?.[Symbol.dispose]()
+    await (await this.#mover?.catch(() => undefined))?.close()
+  }
+
+  async mover(): Promise<Mover> {
+    this.ended.throwIfAborted()
+    this.#mover ??= this.#start()
+    return await this.#mover
+  }
+
+  async *run(command: MoverCommand, signal = this.ended, input?: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
+    this.#commands++
+    try {
+      yield* (await this.mover()).run(command, AbortSignal.any([signal, this.ended]), input)
+    } finally {
+      this.#commands--
+      this.touch()
+    }
+  }
+
+  offered(served: Parameters<DataHost['offer']>[0]): DataOffer {
+    const offer = this.world.host.offer(served)
+    this.#offer = offer
+    return { node: offer.node, address: offer.address, ticket: offer.ticket }
+  }
+
+  /** Ends the session, because its mover may be gone. Returns the error for the other end. */
+  broken(cause: unknown): SkeinError {
+    void this.close()
+    return new SkeinError(
+      'ERR_SKEIN_PRECONDITION',
+      `${this.world.nodeName()}: ${messageOf(cause)}`,
+      { what: 'transfer' },
+      { cause },
+    )
+  }
+}

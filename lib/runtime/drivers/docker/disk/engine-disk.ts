@@ -1,0 +1,102 @@
+/** The disk of one engine: measures its data for the leader, and guards it against tenants. */
+
+import { messageOf } from '../../../../base/errors.js'
+import { noteLabel, noteVolumeOf } from '../../../../model/copy-volume.js'
+import { ownerOf } from '../../../../model/scope.js'
+import type { Assigned } from '../../driver.js'
+import type { EngineStore } from '../../engine-store.js'
+import type { Engine } from '../engine.js'
+import { volumeLabel } from '../labels.js'
+import { Bystanders } from './bystanders.js'
+import { byteGauge, inodeGauge } from './gauges.js'
+import { DiskGuard, type GuardWorld } from './guard.js'
+import { Meter } from './meter.js'
+import { Reserve } from './reserve.js'
+import { type WatchedUnit, type Writer, writerOf } from './writers.js'
+
+interface DiskWorld extends Pick<GuardWorld, 'logger' | 'root'> {
+  readonly engine: Engine
+  /** On the disk of the peer's log. */
+  readonly dir: string | undefined
+  cluster(): string
+}
+
+export class EngineDisk {
+  readonly #world: DiskWorld
+  readonly #closing = new AbortController()
+  readonly #meter: Meter
+  readonly #guards: readonly DiskGuard[]
+  readonly #bystanders = new Bystanders()
+  readonly #reserve: Reserve | undefined
+  /** By task. */
+  readonly #writers = new Map<string, Writer>()
+
+  readonly calls: ReturnType<NonNullable<EngineStore['disk']>> = {
+    measureData: async (question) => {
+      const writers = new Map<string, Writer[]>()
+      for (const writer of this.#writers.values())
+        for (const { source } of writer.trees) if (!writers.get(source)?.push(writer)) writers.set(source, [writer])
+      // A size may be minutes old, and the page cache forgets sooner.
+      for (const sharers of writers.values()) if (sharers.length > 1) for (const each of sharers) each.writtenBytes()
+      const written = [...writers.keys()].filter((source) => ownerOf(source).namespace !== undefined)
+      const sizes = await this.#meter.read({ ...question, sources: [...new Set([...question.sources, ...written])].sort() })
+      this.#bystanders.update(new Map(Array.from(sizes, ([source, bytes = 0]) => [source, bytes])), [...this.#writers.values()])
+      const data = Array.from(sizes, ([source, sizeBytes]) => ({
+        source,
+        ...(sizeBytes !== undefined && { sizeBytes }),
+        writers: [...new Set(writers.get(source)?.map(({ task }) => task.service))],
+        idleTasks: writers.get(source)?.flatMap((each) => (this.#bystanders.has(source, each) ? each.task.id : [])) ?? [],
+      }))
+      return { data, fillers: this.#guards.flatMap(({ fillers }) => fillers) }
+    },
+    noteCopy: async ({ id, note }, signal) => {
+      const body = { Name: noteVolumeOf(id), Labels: { [volumeLabel.cluster]: this.#world.cluster(), [noteLabel]: note } }
+      await this.#world.engine.call('POST', '/volumes/create', { body, signal })
+      return null
+    },
+  }
+
+  constructor(world: DiskWorld) {
+    const { signal: closing } = this.#closing
+    this.#world = world
+    this.#reserve = world.dir === undefined ? undefined : new Reserve(world.dir)
+    this.#meter = new Meter(world.engine, closing)
+    this.#guards = [
+      new DiskGuard({ ...world, closing, gauge: byteGauge(world.engine, closing), reserve: this.#reserve }),
+      ...(process.getuid?.() === 0 ? [new DiskGuard({ ...world, closing, gauge: inodeGauge(closing) })] : []),
+    ]
+  }
+
+  async awaitRoom(task: Assigned, signal: AbortSignal): Promise<void> {
+    if (task.spec.namespace !== undefined) for (const guard of this.#guards) await guard.awaitRoom(task, signal)
+  }
+
+  /** Tasks of `default` are the admin's own, and are never stopped. Never rejects. */
+  async watch(task: Assigned, container: string, state: 'new' | 'running', unit: WatchedUnit): Promise<void> {
+    if (task.spec.namespace === undefined) return
+    try {
+      const writer = await writerOf(this.#world.engine, this.#world.root() ?? '', task, container, unit)
+      this.#writers.set(task.id, writer)
+      await Promise.all(this.#guards.map((guard) => guard.watch(writer, state)))
+    } catch (error) {
+      this.#world.logger.warn({ task: task.id, why: messageOf(error) }, "could not watch a task's use of the disk")
+    }
+  }
+
+  release(task: string): void {
+    const writer = this.#writers.get(task)
+    if (writer === undefined) return
+    writer.hasEnded = true
+    this.#writers.delete(task)
+    this.#bystanders.ended(writer)
+    // The task may have cleaned up, and others may wait for the new size.
+    this.#meter.expire(writer.trees.map(({ source }) => source))
+  }
+
+  /** The next start may need the reserve's room. */
+  async close(): Promise<void> {
+    this.#closing.abort()
+    for (const guard of this.#guards) await guard.ended
+    await this.#reserve?.release()
+  }
+}

@@ -1,0 +1,65 @@
+/** The two things of which a disk can run out. The guard has the same rules for both. */
+import { statfs } from 'node:fs/promises'
+import { limited } from '../../../../base/limited.js'
+import { isPath } from '../../../../model/volume.js'
+import type { Engine } from '../engine.js'
+import { roomAt } from './reserve.js'
+import type { Room } from './rules.js'
+import { canWalk, deletedBytesOf, type Sizes, sizeOfLayer, sizeOfTree, sizesByEngine, type Tree } from './sizes.js'
+import type { Writer } from './writers.js'
+
+export interface Gauge {
+  /** Undefined if the peer cannot tell. */
+  roomAt(path: string): Promise<Room | undefined>
+  /** Measures the trees, and what the containers hold outside their mounts, whatever it costs. Never rejects. */
+  measure(trees: readonly Tree[], containers: readonly Writer[]): Promise<Sizes>
+}
+
+const walksAtOnceMax = 4
+/** An inode counts as the room for which ext4 makes one. */
+const inodeBytes = 16 * 1_024
+
+export function byteGauge(engine: Engine, signal: AbortSignal): Gauge {
+  const ofContainer = async ({ container, logDir, pids }: Writer): Promise<Sizes> => {
+    const layerBytes = await sizeOfLayer(engine, container, signal)
+    if (layerBytes === undefined) return new Map()
+    const logs = { source: container, path: logDir }
+    if (!(await canWalk(logs))) return new Map([[container, layerBytes]])
+    const logBytes = (await sizeOfTree(logs, signal)).get(container) ?? 0
+    return new Map([[container, layerBytes + logBytes + (await deletedBytesOf(pids(), logDir))]])
+  }
+  return {
+    roomAt,
+    measure(trees, containers) {
+      const inTurn = limited(walksAtOnceMax)
+      let byEngine: Promise<Sizes> | undefined
+      const ofTree = async (tree: Tree): Promise<Sizes> => {
+        if (isPath(tree.source) || (await canWalk(tree))) return await inTurn(() => sizeOfTree(tree, signal))
+        byEngine ??= sizesByEngine(engine, signal)
+        const sizeBytes = (await byEngine).get(tree.source)
+        return new Map(sizeBytes === undefined ? [] : [[tree.source, sizeBytes]])
+      }
+      return merged([...trees.map(ofTree), ...containers.map((each) => inTurn(() => ofContainer(each)))])
+    },
+  }
+}
+
+/** The engine counts no files, so only root has this gauge. */
+export function inodeGauge(signal: AbortSignal): Gauge {
+  return {
+    async roomAt(path) {
+      const disk = await statfs(path).catch(() => undefined)
+      return disk?.files ? { freeBytes: disk.ffree * inodeBytes, totalBytes: disk.files * inodeBytes } : undefined
+    },
+    measure(trees, containers) {
+      const inTurn = limited(walksAtOnceMax)
+      const layers = containers.flatMap(({ container, layerDir }) => (layerDir ? { source: container, path: layerDir } : []))
+      const unit = { flag: '--inodes', bytes: inodeBytes }
+      return merged([...trees, ...layers].map((tree) => inTurn(() => sizeOfTree(tree, signal, unit))))
+    },
+  }
+}
+
+async function merged(parts: readonly Promise<Sizes>[]): Promise<Sizes> {
+  return new Map((await Promise.all(parts)).flatMap((sizes) => [...sizes]))
+}

@@ -1,0 +1,153 @@
+/** Stops the tenant's task that fills the engine's disk, and lets its successors wait for room. It needs no leader. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Logger } from '../../../../base/logger.js'
+import { Bystanders } from './bystanders.js'
+import type { Gauge } from './gauges.js'
+import type { Reserve } from './reserve.js'
+import { blameAmong, isRoomy, isSampleDue, type Room, resumeBytesAfter, type Sample } from './rules.js'
+import type { Sizes } from './sizes.js'
+import type { Writer } from './writers.js'
+
+export interface GuardWorld {
+  readonly gauge: Gauge
+  readonly logger: Logger
+  readonly closing: AbortSignal
+  readonly reserve?: Reserve | undefined
+  /** The engine's directory. Undefined while the engine does not answer. */
+  root(): string | undefined
+}
+
+/** A look is one `statfs`. */
+const lookMs = { roomy: 1_000, low: 200 }
+/** A task starts after this time, even if its volumes have not been measured yet. */
+const baselineWithinMs = 2_000
+
+export class DiskGuard {
+  readonly #world: GuardWorld
+  /** An ended writer stays for one look, because a task that fills the disk often exits over that. Later growth may be a restore. */
+  readonly #writers = new Set<Writer>()
+  /** By service. */
+  readonly #holds = new Map<string, { readonly program: string; resumeBytes: number }>()
+  #last: (Sample & { readonly sizes: Map<string, number> }) | undefined
+  readonly #bystanders = new Bystanders()
+  #taken: Sizes = new Map()
+  #loop: Promise<void> | undefined
+
+  constructor(world: GuardWorld) {
+    this.#world = world
+  }
+
+  get fillers(): readonly string[] {
+    return [...this.#holds.keys()]
+  }
+
+  /** Resolves after `closing` has aborted. */
+  get ended(): Promise<void> | undefined {
+    return this.#loop
+  }
+
+  /** Another image, command or set of mounts may be the cure, so such a task gets its chance. */
+  async awaitRoom(task: Writer['task'], signal: AbortSignal): Promise<void> {
+    const unwanted = AbortSignal.any([signal, this.#world.closing])
+    while (this.#holds.get(task.service)?.program === programOf(task)) await sleep(lookMs.low, undefined, { signal: unwanted })
+    this.#holds.delete(task.service)
+  }
+
+  /** Resolves when the writer's growth can be told from what was there before. */
+  async watch(writer: Writer, state: 'new' | 'running'): Promise<void> {
+    for (const old of this.#writers) if (old.hasEnded && old.task.service === writer.task.service) this.#forget(old)
+    this.#writers.add(writer)
+    this.#loop ??= this.#run()
+    const baseline = this.#takeBaseline(writer, state)
+    if (state === 'new') await Promise.race([baseline, sleep(baselineWithinMs, undefined, { ref: false })])
+  }
+
+  async #takeBaseline(writer: Writer, state: 'new' | 'running'): Promise<void> {
+    const { gauge, reserve } = this.#world
+    const room = await this.#room()
+    if (room === undefined || isRoomy(room)) return
+    this.#last ??= { ...room, atMs: performance.now(), sizes: new Map() }
+    const { sizes } = this.#last
+    if (state === 'new') sizes.set(writer.container, 0)
+    const unknown = writer.guarded.filter(({ source }) => !sizes.has(source))
+    for (const [source, sizeBytes] of await gauge.measure(unknown, state === 'new' ? [] : [writer])) sizes.set(source, sizeBytes)
+    await reserve?.take()
+  }
+
+  async #run(): Promise<void> {
+    const { closing: signal } = this.#world
+    while (!signal.aborted) {
+      const pauseMs = this.#last === undefined ? lookMs.roomy : lookMs.low
+      await sleep(pauseMs, undefined, { signal, ref: false }).catch(() => undefined) // aborted
+      const ended = [...this.#writers].filter(({ hasEnded }) => hasEnded)
+      const room = signal.aborted ? undefined : await this.#room()
+      if (room !== undefined)
+        for (const [service, { resumeBytes }] of this.#holds) if (room.freeBytes >= resumeBytes) this.#holds.delete(service)
+      if (room === undefined || isRoomy(room)) {
+        this.#last = undefined
+        this.#taken = new Map()
+      } else if (this.#last === undefined || isSampleDue(this.#last, room)) await this.#judge(room)
+      for (const writer of ended) this.#forget(writer)
+    }
+  }
+
+  async #judge(before: Room): Promise<void> {
+    const { gauge, reserve } = this.#world
+    const writers = [...this.#writers]
+    const trees = new Map(writers.flatMap(({ guarded }) => guarded.map((tree) => [tree.source, tree])))
+    const running = writers.filter(({ hasEnded }) => !hasEnded)
+    const sizes = await gauge.measure([...trees.values()], running)
+    const now = { ...((await this.#room()) ?? before), atMs: performance.now(), sizes }
+    const fillers = this.#fillersAmong(writers, now)
+    await Promise.all(fillers.map((writer) => this.#stop(writer, now)))
+    await reserve?.releaseIfNeeded()
+    const after = (await this.#room()) ?? now
+    for (const { task } of fillers)
+      this.#holds.set(task.service, { program: programOf(task), resumeBytes: resumeBytesAfter(after) })
+    // What was written during the walks may be missing from `sizes`, so the next sample must count it as lost too.
+    this.#remember({ ...now, freeBytes: Math.max(before.freeBytes, after.freeBytes) })
+    await reserve?.take()
+  }
+
+  #fillersAmong(writers: readonly Writer[], now: Sample): readonly Writer[] {
+    this.#bystanders.update(now.sizes, writers)
+    const active = writers.map((each) => ({
+      ...each,
+      sources: each.sources.filter((source) => !this.#bystanders.has(source, each)),
+    }))
+    const { fillers, taken } = blameAmong(active, this.#last ?? now, now, this.#taken)
+    this.#taken = taken
+    return fillers
+  }
+
+  async #stop({ task, kill }: Writer, room: Room): Promise<void> {
+    const facts = { task: task.id, namespace: task.spec.namespace, freeBytes: room.freeBytes }
+    this.#holds.set(task.service, { program: programOf(task), resumeBytes: resumeBytesAfter(room) })
+    await kill().catch(() => undefined) // the next sample finds it again
+    this.#world.logger.warn(facts, 'killed a task that was filling the disk')
+  }
+
+  /** Keeps the baselines of writers that came during the sample, and of sources that it could not measure. */
+  #remember(sample: Sample): void {
+    const sizes = this.#last?.sizes ?? new Map<string, number>()
+    const watched = new Set([...this.#writers].flatMap(({ sources }) => sources))
+    for (const [source, sizeBytes] of sample.sizes) sizes.set(source, sizeBytes)
+    for (const source of sizes.keys()) if (!watched.has(source)) sizes.delete(source)
+    this.#last = { ...sample, sizes }
+  }
+
+  #forget(writer: Writer): void {
+    this.#writers.delete(writer)
+    this.#bystanders.ended(writer)
+    this.#last?.sizes.delete(writer.container)
+  }
+
+  async #room(): Promise<Room | undefined> {
+    const root = this.#world.root()
+    return root === undefined ? undefined : await this.#world.gauge.roomAt(root)
+  }
+}
+
+function programOf({ spec: { image, localImage, command, mounts = [] } }: Writer['task']): string {
+  return JSON.stringify([image, localImage, command, mounts.map(({ target, readOnly }) => [target, readOnly])])
+}

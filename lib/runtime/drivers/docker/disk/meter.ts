@@ -1,0 +1,106 @@
+/** Answers the leader's question about sizes from the latest measurements, and renews those that are due. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { holdsCopy } from '../../../../model/copy-volume.js'
+import { isOnNodeDisk, isPath } from '../../../../model/volume.js'
+import type { DiskCalls } from '../../engine-disk.js'
+import type { Engine } from '../engine.js'
+import { volumeLabel } from '../labels.js'
+import { readVolumes } from '../volume-mounts.js'
+import { pausesAfter } from './rules.js'
+import { canWalk, type Sizes, sizeOfTree, sizesByEngine, type Tree } from './sizes.js'
+
+type Question = DiskCalls['measureData'][0]
+
+interface Job {
+  readonly measure: () => Promise<Sizes>
+  sizes: Sizes
+  costMs: number
+  endedAtMs: number
+  isRunning: boolean
+}
+
+/** No volume or path has this name. */
+const engineJob = ''
+const answerWithinMs = 1_000
+/** The pause between two lists of volumes is a multiple of the list's duration. A new unbound volume is unseen that long. */
+const listing = { factor: 500, pauseMaxMs: 60_000 }
+/** With one lane, a huge volume would hold up all others. */
+const lanesMax = 2
+
+export class Meter {
+  readonly #engine: Engine
+  readonly #closing: AbortSignal
+  #jobs = new Map<string, Job>()
+  #listed = { question: '', untilMs: 0, sources: [] as readonly string[] }
+  #lanes = 0
+  #isAwaited = false
+
+  constructor(engine: Engine, closing: AbortSignal) {
+    this.#engine = engine
+    this.#closing = closing
+  }
+
+  /** By source. A size is undefined until it has been measured. Rejects if the engine does not list its volumes. */
+  async read(question: Question): Promise<ReadonlyMap<string, number | undefined>> {
+    this.#isAwaited = question.isAwaited
+    if (JSON.stringify(question) !== this.#listed.question || performance.now() >= this.#listed.untilMs)
+      await this.#list(question)
+    if (this.#lanes < lanesMax) await Promise.race([this.#work(), sleep(answerWithinMs, undefined, { ref: false })])
+    const sizeOf = (source: string) => (this.#jobs.get(source) ?? this.#jobs.get(engineJob))?.sizes.get(source)
+    return new Map(this.#listed.sources.map((source) => [source, sizeOf(source)]))
+  }
+
+  /** Lets the next question measure these sources out of turn, if their sizes are awaited. */
+  expire(sources: readonly string[]): void {
+    for (const source of this.#isAwaited ? sources : []) {
+      const job = this.#jobs.get(source) ?? this.#jobs.get(engineJob)
+      if (job !== undefined) job.endedAtMs = Number.NEGATIVE_INFINITY
+    }
+  }
+
+  async #list(question: Question): Promise<void> {
+    const startMs = performance.now()
+    const trees = await treesOf(this.#engine, question, this.#closing)
+    const untilMs = startMs + Math.min(listing.pauseMaxMs, listing.factor * (performance.now() - startMs))
+    const jobs = new Map<string, Job>()
+    for (const tree of trees) {
+      const key = this.#jobs.has(tree.source) || isPath(tree.source) || (await canWalk(tree)) ? tree.source : engineJob
+      const measure = () => (key === engineJob ? sizesByEngine(this.#engine, this.#closing) : sizeOfTree(tree, this.#closing))
+      jobs.set(key, this.#jobs.get(key) ?? { measure, sizes: new Map(), costMs: 0, endedAtMs: 0, isRunning: false })
+    }
+    this.#jobs = jobs
+    this.#listed = { question: JSON.stringify(question), untilMs, sources: trees.map(({ source }) => source) }
+  }
+
+  async #work(): Promise<void> {
+    const [jobs, nowMs] = [[...this.#jobs.values()], performance.now()]
+    const pausesMs = pausesAfter(jobs.map(({ costMs }) => costMs))
+    this.#lanes++
+    for (const [index, job] of jobs.entries()) {
+      if (job.isRunning || this.#closing.aborted || nowMs < job.endedAtMs + (pausesMs[index] ?? 0)) continue
+      const startMs = performance.now()
+      job.isRunning = true
+      job.sizes = await job.measure()
+      job.isRunning = false
+      job.endedAtMs = performance.now()
+      // A busy host or a cold cache lengthens a single walk, which must not make the size old for long.
+      job.costMs = Math.min(job.endedAtMs - startMs, job.costMs === 0 ? (job.endedAtMs - startMs) / 4 : 2 * job.costMs)
+    }
+    this.#lanes--
+  }
+}
+
+/** Copies and read-only sent files have quotas of their own. */
+async function treesOf(engine: Engine, { sources, clusters }: Question, signal: AbortSignal): Promise<readonly Tree[]> {
+  const named = new Set(sources)
+  const volumes = (await readVolumes(engine, [], signal)).filter(({ Name, Labels, Driver, Options }) => {
+    // No command removes the volume of an earlier cluster's slot, so it counts only while a task names it.
+    const owners = Labels?.[volumeLabel.slot] === undefined ? clusters : clusters.slice(0, 1)
+    const isOurs = owners.includes(Labels?.[volumeLabel.cluster] ?? '') && !holdsCopy(Name) && !Labels[volumeLabel.files]
+    return (isOurs || named.has(Name)) && isOnNodeDisk({ driver: Driver, driverOptions: Options ?? {} })
+  })
+  return [
+    ...volumes.map(({ Name, Mountpoint }) => ({ source: Name, path: Mountpoint })),
+    ...[...named].filter(isPath).map((path) => ({ source: path, path })),
+  ]
+}

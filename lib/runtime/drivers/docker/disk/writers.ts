@@ -1,0 +1,84 @@
+/** The containers of tenants on this node, and the places that each may write. */
+import { join } from 'node:path'
+import type Dockerode from 'dockerode'
+import { filledDiskMessage } from '../../../../model/disk.js'
+import { isOnNodeDisk } from '../../../../model/volume.js'
+import type { Assigned } from '../../driver.js'
+import { processesOf, writtenBytesOf } from '../container-usage.js'
+import type { Engine } from '../engine.js'
+import { liesElsewhere, type Tree } from './sizes.js'
+
+export interface WatchedUnit {
+  /** Undefined until the container has started. */
+  readonly pid: number | undefined
+  evict(why: string): Promise<void>
+}
+
+export interface Writer {
+  readonly task: Pick<Assigned, 'id' | 'service' | 'spec'>
+  readonly container: string
+  readonly trees: readonly Tree[]
+  /** The trees that may lie on the engine's disk. */
+  readonly guarded: readonly Tree[]
+  readonly logDir: string
+  /** Undefined if the engine does not name it, as with containerd's image store. */
+  readonly layerDir: string | undefined
+  /** The container's id, which stands for its own layer, and the sources of `trees`. */
+  readonly sources: readonly string[]
+  /** Undefined if the peer cannot tell, as after the container's end. */
+  writtenBytes(): number | undefined
+  pids(): readonly string[]
+  /** Kills the container, and gives the reason to its task. */
+  kill(): Promise<void>
+  hasEnded: boolean
+}
+
+/** @param root The engine's directory. */
+export async function writerOf(
+  engine: Engine,
+  root: string,
+  given: Assigned,
+  container: string,
+  unit: WatchedUnit,
+): Promise<Writer> {
+  const { id, service, spec } = given
+  const { Mounts, GraphDriver } = await engine.read<Dockerode.ContainerInspectInfo>(`/containers/${container}/json`)
+  // Any other path of the host may be huge, and have other writers.
+  const isCreated = (target: string) =>
+    spec.mounts?.some((each) => each.type === 'bind' && each.createSource && each.target === target)
+  const isRemote = (target: string) =>
+    spec.mounts?.some((each) => each.type === 'volume' && each.target === target && !isOnNodeDisk(each))
+  const trees = Mounts.filter(({ Destination }) => !isRemote(Destination)).flatMap(
+    ({ RW, Name, Source: path, Destination }): Tree[] => {
+      // Older engines mount a directory of a volume by its path.
+      const [, top = path, volume = Name] = /^(.*\/volumes\/([^/]+)\/_data)\//.exec(path) ?? []
+      return RW && (volume || isCreated(Destination)) ? [{ source: volume || path, path: top }] : []
+    },
+  )
+  const elsewhere = await Promise.all(trees.map(({ path }) => liesElsewhere(path, root)))
+  return {
+    task: { id, service, spec },
+    container,
+    trees,
+    guarded: trees.filter((_, at) => !elsewhere[at]),
+    logDir: join(root, 'containers', container),
+    layerDir: (GraphDriver as { Data?: { UpperDir?: string } } | undefined)?.Data?.UpperDir,
+    sources: [container, ...trees.map(({ source }) => source)],
+    writtenBytes: sumOfRises(() => (unit.pid === undefined ? 0 : writtenBytesOf(container, unit.pid))),
+    pids: () => (unit.pid === undefined ? [] : processesOf(container, unit.pid)),
+    kill: () => unit.evict(filledDiskMessage),
+    hasEnded: false,
+  }
+}
+
+/** The figure falls when the kernel frees the page cache, which must not hide the writes that were seen before. */
+function sumOfRises(read: () => number | undefined): () => number | undefined {
+  let [last, sum] = [0, 0]
+  return () => {
+    const now = read()
+    if (now === undefined) return undefined
+    sum += Math.max(0, now - last)
+    last = now
+    return sum
+  }
+}

@@ -1,0 +1,554 @@
+import { randomUUID } from 'node:crypto'
+import { mkdir, rm } from 'node:fs/promises'
+import type Dockerode from 'dockerode'
+import { abortable } from '../../../base/abort.js'
+import { messageOf, SkeinError } from '../../../base/errors.js'
+import { limited } from '../../../base/limited.js'
+import { silentLogger } from '../../../base/logger.js'
+import type { HealthCheck } from '../../../model/health.js'
+import type { HostProblem } from '../../../model/host-problem.js'
+import type { DriverStatus } from '../../../model/node.js'
+import { type Scoped, withoutScopes } from '../../../model/scope.js'
+import { engineLostMessage } from '../../../model/task.js'
+import type { Assigned, DriverDescription, DriverHost, KeptLog, RuntimeDriver, Unit } from '../driver.js'
+import { LogShelf } from '../log-shelf.js'
+import { ContainerGuard } from './container-guard.js'
+import { ContainerLog } from './container-log.js'
+import { ContainerUnit } from './container-unit.js'
+import {
+  type Attachment,
+  type ContainerSetting,
+  containerName,
+  createBody,
+  endpointOf,
+  type ImageConfig,
+  imageHealthOf,
+  type NetworkUser,
+} from './create-body.js'
+import type { DockerData } from './data/docker-data.js'
+import { DefaultBridge, defaultBridgeName } from './default-bridge.js'
+import { EngineDisk } from './disk/engine-disk.js'
+import { Engine, ignoring, statusOf } from './engine.js'
+import { answerWithinMs, type EngineInfo, EngineWatch, hidesBridges } from './engine-watch.js'
+import { HostCheck } from './host/host-check.js'
+import { isProbe } from './host/probe.js'
+import { isMark } from './image-marks.js'
+import { DockerStore } from './image-store.js'
+import { label, ofNode } from './labels.js'
+import { LogBounds } from './log-bounds.js'
+import { Names, type Naming } from './names.js'
+import { Networks } from './networks.js'
+import { type DockerDriverOptions, type DockerSettings, resolveDockerOptions } from './options.js'
+import { Pauses } from './pauses.js'
+import { PayloadFiles } from './payload-files.js'
+import { SentFiles } from './sent-files.js'
+import { TaskData } from './task-data.js'
+
+/**
+ * Runs each task as a container of the Docker engine on this host. Containers survive a crash of the peer, and its next start
+ * takes them over. See docs/guides/containers.md.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
+ * @example
+ * import { createPeer, dockerDriver, processDriver } from 'skein'
+ *
+ * const peer = await createPeer({ dir: '.skein', drivers: [dockerDriver(), processDriver()] })
+ */
+export function dockerDriver(options: DockerDriverOptions = {}): RuntimeDriver {
+  const settings = resolveDockerOptions(options)
+  let driver: DockerDriver | undefined
+  let isAttached = false
+  const store = new DockerStore(() => attached(), settings.credentialHelpers)
+  // Without a peer, as in the contract suite, the driver owns its containers under a random id.
+  const attached = (): DockerDriver => {
+    driver ??= new DockerDriver(settings, store, { node: randomUUID(), dir: undefined, logger: silentLogger, statusChanged() {} })
+    return driver
+  }
+  return {
+    name: 'docker',
+    abilities: ['images', 'mounts', 'networks', 'limits', 'exec', 'stats', 'recover'],
+    store,
+    attach(host) {
+      if (isAttached)
+        throw new SkeinError(
+          'ERR_SKEIN_INVALID_OPTION',
+          'drivers: another peer uses this docker driver; call dockerDriver() for each peer',
+          { option: 'drivers' },
+        )
+      isAttached = true
+      void driver?.close()
+      driver = new DockerDriver(settings, store, host)
+    },
+    status: () => attached().status(),
+    describe: () => attached().describe(),
+    prepare: (task, signal) => attached().prepare(task, signal),
+    recover: (tasks) => attached().recover(tasks),
+    kept: () => attached().kept(),
+    async close() {
+      isAttached = false
+      await store.close()
+      await driver?.close()
+    },
+  }
+}
+
+/** More requests at once only queue inside the engine, where they run into their deadlines. Fewer leave processors idle. */
+const requestsAtOnceMax = 8
+
+/** The driver for one start of one peer. */
+class DockerDriver {
+  readonly disk: EngineDisk
+  readonly #settings: DockerSettings
+  readonly #host: DriverHost
+  readonly #engine: Engine
+  readonly #store: DockerStore
+  readonly #watch: EngineWatch
+  readonly #networks: Networks
+  readonly #defaultBridge: DefaultBridge
+  readonly #names: Names
+  readonly #files: PayloadFiles
+  readonly #guard: ContainerGuard
+  readonly #hostCheck: HostCheck
+  readonly #dir: string | undefined
+  readonly #shelf: LogShelf
+  readonly #data: TaskData
+  readonly #sent: SentFiles
+  readonly #logBounds: LogBounds
+  /** By task, the logs that are still in the engine because it was away when their tasks ended. */
+  readonly #uncopied = new Map<string, ContainerLog>()
+  readonly #unadopted = new Map<string, KeptLog>()
+  readonly #inTurn = limited(requestsAtOnceMax)
+  /** The tasks whose containers are wanted. Any other container of this node is a leftover. */
+  readonly #tasks = new Set<string>()
+  /** Preparations and sweeps under way. `close` waits for them, because they may still have something to remove. */
+  readonly #pending = new Set<Promise<unknown>>()
+  #hasLeftovers = false
+  readonly #pauses: Pauses
+  #transfers: Promise<DockerData> | undefined
+
+  constructor(settings: DockerSettings, store: DockerStore, host: DriverHost) {
+    this.#store = store
+    this.#settings = settings
+    this.#host = host
+    this.#engine = new Engine(settings.socket)
+    this.#watch = new EngineWatch(this.#engine, (hasChanged) => this.#checked(hasChanged))
+    this.#networks = new Networks(this.#engine, host.node, settings.pools)
+    this.#defaultBridge = new DefaultBridge(this.#engine, host.node)
+    this.#names = new Names(host)
+    this.#files = new PayloadFiles(settings.secretsDir, host.node)
+    this.#guard = new ContainerGuard(settings.socket, host.dir)
+    this.#pauses = new Pauses(this.#guard)
+    this.#hostCheck = new HostCheck({
+      ...host,
+      engine: this.#engine,
+      statusChanged: () => host.statusChanged(),
+      prepare: (task, signal) => this.prepare(task, signal),
+      ready: () => this.#ready(),
+      namesObstacle: () => this.#names.obstacle,
+    })
+    this.#logBounds = new LogBounds(this.#engine)
+    this.#data = new TaskData({
+      engine: this.#engine,
+      node: host.node,
+      logger: host.logger,
+      host: () => store.host,
+      isWanted: (task) => this.#tasks.has(task),
+    })
+    this.#sent = new SentFiles({ ...host, engine: this.#engine, cluster: () => store.host.cluster })
+    const root = () => this.#watch.info?.DockerRootDir
+    this.disk = new EngineDisk({ ...host, engine: this.#engine, root, cluster: () => store.host.cluster })
+    this.#dir = settings.dir ?? host.dir
+    const endedBytesMax = this.#dir === undefined ? 64 * 1024 ** 2 : 1024 ** 3
+    this.#shelf = new LogShelf({
+      dir: this.#dir,
+      bytesMax: settings.endedLogBytesMax,
+      filesMax: settings.logFilesMax,
+      endedBytesMax,
+    })
+  }
+
+  get engine(): Engine {
+    return this.#engine
+  }
+
+  get dir(): string | undefined {
+    return this.#dir
+  }
+
+  transfers(): Promise<DockerData> {
+    const { node, dir } = this.#host
+    const { data: host, cluster, nodeName = () => node } = this.#store.host
+    if (host === undefined) return Promise.reject(new Error('the peer is still starting'))
+    const reserve = async (task: string) => {
+      this.#tasks.add(task)
+      const dir = await this.#files.scratch(task)
+      const release = async (): Promise<void> => {
+        this.#tasks.delete(task)
+        this.#hasLeftovers = true
+        await rm(dir, { recursive: true, force: true })
+      }
+      return { dir, release }
+    }
+    const setPaused = (container: string, isPaused: boolean) => this.#pauses.set(this.#engine, container, isPaused)
+    const world = { engine: this.#engine, node, dir, host, cluster, nodeName, reserve, setPaused }
+    this.#transfers ??= import('./data/docker-data.js').then(({ DockerData }) => new DockerData(world))
+    return this.#transfers
+  }
+
+  checkHost(): Promise<readonly HostProblem[]> {
+    return this.#hostCheck.check()
+  }
+
+  /** The builds of a namespace share a network. No network of a user has a dot in its name. */
+  async withBuildNetwork(owner: Scoped, build: string, work: (network: string) => Promise<void>): Promise<void> {
+    const networks = [{ id: `${owner.namespaceId}.builds`, name: 'skein.builds' }]
+    const user = { id: build, service: 'build', spec: { ...owner, networks } }
+    try {
+      const joined = await this.#names.join(user, await this.#networks.join(user), await this.#ready())
+      await work((joined.networks[0] as Attachment).name)
+    } finally {
+      await this.#tracked(this.#leave(user))
+    }
+  }
+
+  status(): DriverStatus {
+    const obstacle = this.#names.obstacle ?? this.#hostCheck.obstacle
+    return {
+      ...this.#watch.status,
+      allowsPrivileged: this.#settings.allowPrivileged,
+      ...(obstacle && { namesObstacle: obstacle }),
+    }
+  }
+
+  async describe(): Promise<DriverDescription> {
+    const { NCPU, MemTotal, MemoryLimit, CpuCfsQuota } = await this.#ready()
+    return { cpus: NCPU, memoryBytes: MemTotal, limits: MemoryLimit && CpuCfsQuota ? 'enforced' : 'ignored' }
+  }
+
+  prepare(task: Assigned, signal: AbortSignal): Promise<Unit> {
+    return this.#tracked(this.#prepare(task, signal))
+  }
+
+  /** Never rejects: a node whose engine is down still runs processes. Containers that cannot be adopted are removed later. */
+  async recover(tasks: readonly Assigned[]): Promise<ReadonlyMap<string, Unit>> {
+    const units = new Map<string, Unit>()
+    await this.#watch.check()
+    try {
+      for (const task of this.#watch.info === undefined ? [] : tasks) {
+        const found = await this.#ownContainer(task)
+        if (found === undefined || found.State.Status === 'created') continue
+        // The last peer died while it took a copy. Its guard may be resuming the container too.
+        if (found.State.Paused) await this.#pauses.set(this.#engine, found.Id, false).catch(ignoring(409, 500))
+        const imageHealth = await this.#imageHealth(found.Image).catch(ignoring(404))
+        await this.#data.adopt(task, found)
+        this.#sent.adopt(task, found.Image, found.Id)
+        this.#tasks.add(task.id)
+        if (task.spec.selfFenceAfterMs !== undefined)
+          this.#guard.watch(task.id, { container: found.Id, networks: [], dir: undefined })
+        await this.#rejoin(task, found)
+        const unit = this.#unit(task, found.Id, imageHealth)
+        await this.disk.watch(task, found.Id, 'running', unit)
+        units.set(task.id, unit.adopt(found))
+      }
+    } catch (error) {
+      this.#host.logger.warn({ why: messageOf(error) }, 'could not take over the containers of the last start')
+    }
+    for (const task of tasks.filter(({ id }) => !units.has(id))) {
+      const log = new ContainerLog(this.#engine, containerName(task), task, this.#shelf)
+      log.close()
+      this.#uncopied.set(task.id, log)
+      this.#unadopted.set(task.id, { logs: (options) => log.read(options), remove: () => log.remove() })
+    }
+    void this.#tracked(this.#sweep())
+    return units
+  }
+
+  async kept(): Promise<ReadonlyMap<string, KeptLog>> {
+    if (this.#dir !== undefined) await mkdir(this.#dir, { recursive: true, mode: 0o700 })
+    // A log that an earlier peer has copied already takes precedence.
+    return new Map([...this.#unadopted, ...(await this.#shelf.kept())])
+  }
+
+  /** Containers that were not stopped keep running, unless the guard removes them. */
+  async close(): Promise<void> {
+    const timer = setTimeout(() => this.#engine.close(), answerWithinMs)
+    this.#sent.close()
+    await this.disk.close()
+    await this.#hostCheck.close()
+    await (await this.#transfers)?.close()
+    await Promise.allSettled(this.#pending)
+    if (this.#hasLeftovers) await this.#sweep()
+    if (this.#host.dir === undefined) await this.#data.removeAll().catch((error: unknown) => this.#sweepLater(error))
+    clearTimeout(timer)
+    this.#engine.close()
+    this.#watch.stop()
+    this.#defaultBridge.close()
+    await this.#guard.close()
+  }
+
+  async #prepare(task: Assigned, signal: AbortSignal): Promise<Unit> {
+    const { node, dir } = this.#host
+    let id: string | undefined
+    this.#tasks.add(task.id)
+    try {
+      await this.disk.awaitRoom(task, signal)
+      const info = await this.#ready()
+      admit(task, info, this.#settings)
+      const { name: image, info: imageInfo } = await this.#store.ensureImage(task, signal)
+      const imageHealth = imageHealthOf((imageInfo.Config as ImageConfig | null) ?? {})
+      const { Mounts, Binds, Tmpfs } = await this.#data.mountsOf(task, imageInfo.Config?.Volumes, signal)
+      const sent = await this.#sent.mountsOf(task, image, signal)
+      const { networks, dnsServers, dnsOptions } = await this.#join(task, info, this.#names.obstacle === undefined)
+      if (dnsServers !== undefined && !isProbe(task)) await abortable(this.#hostCheck.watch(), signal, 'prepare')
+      const files = await this.#files.write(task)
+      const log = { driver: info.LoggingDriver, bytesMax: this.#settings.logBytesMax, filesMax: this.#settings.logFilesMax }
+      const around = {
+        node,
+        image,
+        mounts: [...Mounts, ...sent.Mounts, ...files.mounts],
+        binds: [...Binds, ...sent.Binds],
+        tmpfs: Tmpfs,
+        network: networks[0],
+        dnsServers,
+        dnsOptions,
+        forwardsPorts: hidesBridges(info),
+        cpus: info.NCPU,
+        log,
+      }
+      id = await this.#inTurn(() => this.#createBounded(task, around, signal))
+      if (dir === undefined || task.spec.selfFenceAfterMs !== undefined) {
+        const own = dir === undefined ? networks.filter(({ bridge }) => bridge !== undefined && !bridge.isShared) : []
+        this.#guard.watch(task.id, { container: id, networks: own.map((network) => network.id), dir: files.dir })
+      }
+      for (const network of networks.slice(1))
+        await this.#engine.call('POST', `/networks/${network.id}/connect`, {
+          body: { Container: id, EndpointConfig: endpointOf(network) },
+        })
+      const unit = this.#unit(task, id, imageHealth)
+      await this.disk.watch(task, id, 'new', unit)
+      signal.throwIfAborted()
+      return unit
+    } catch (cause) {
+      await this.#release(task, id)
+      if (!signal.aborted) this.#failed()
+      const isGone = !signal.aborted && (await this.#engine.isGone(cause))
+      const why = isGone ? `${engineLostMessage}: ${messageOf(cause)}` : messageOf(cause)
+      throw new SkeinError(
+        'ERR_SKEIN_TASK_REJECTED',
+        task.spec.namespace === undefined ? why : withoutScopes(why),
+        { task: task.id },
+        { cause },
+      )
+    } finally {
+      for (const data of task.secrets.values()) data.fill(0)
+    }
+  }
+
+  /** The default bridge has no aliases, so it is used only if the node serves names there. */
+  async #join(task: Assigned, info: EngineInfo, mayShare: boolean): Promise<Naming> {
+    const shared = mayShare && !hidesBridges(info) ? await this.#defaultBridge.attachmentOf(task) : undefined
+    const naming = shared && (await this.#names.join(task, [shared], info))
+    return naming?.dnsServers === undefined ? await this.#names.join(task, await this.#networks.join(task), info) : naming
+  }
+
+  /** A container that has outlived the peer is adopted even if its names cannot be served. */
+  async #rejoin(task: Assigned, { HostConfig }: Dockerode.ContainerInspectInfo): Promise<void> {
+    try {
+      const info = this.#watch.info ?? (await this.#ready())
+      const { dnsServers } = await this.#join(task, info, HostConfig.NetworkMode === defaultBridgeName)
+      if (dnsServers !== undefined) this.#hostCheck.watchLater()
+    } catch (error) {
+      this.#host.logger.warn({ task: task.id, why: messageOf(error) }, 'a running container may not find services by name')
+    }
+  }
+
+  /** @throws {SkeinError} ERR_SKEIN_PRECONDITION with the engine's trouble */
+  async #ready(): Promise<EngineInfo> {
+    if (this.#watch.info === undefined || this.#watch.status.trouble !== undefined) await this.#watch.check()
+    const { info, status } = this.#watch
+    if (info !== undefined && status.trouble === undefined) return info
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', status.trouble ?? 'the docker driver is closed', { what: 'engine' })
+  }
+
+  async #imageHealth(image: string): Promise<HealthCheck | undefined> {
+    return imageHealthOf((await this.#engine.read<{ Config: ImageConfig | null }>(`/images/${image}/json`)).Config ?? {})
+  }
+
+  async #createBounded(task: Assigned, around: ContainerSetting, signal: AbortSignal): Promise<string> {
+    const { driver = around.log.driver, options } = task.spec.container?.logging ?? {}
+    if (driver !== 'json-file' || around.log.driver !== driver) return await this.#create(task, around, signal)
+    // With a size of its own, a task would show that size and not the engine's.
+    if (options?.['max-size'] !== undefined) return await this.#create(task, around, signal)
+    return await this.#logBounds.create(
+      (bounds) => this.#create(task, { ...around, log: { ...around.log, isLeftToEngine: bounds === 'engine' } }, signal),
+      (id) => this.#remove(id, task.id),
+    )
+  }
+
+  async #create(task: Assigned, around: ContainerSetting, signal: AbortSignal): Promise<string> {
+    signal.throwIfAborted()
+    const name = containerName(task)
+    // A variant was chosen for its platform already.
+    const platform = isMark(around.image) ? undefined : task.spec.container?.platform
+    const request = { query: { name, platform }, body: createBody(task, around) }
+    const create = async (): Promise<string> =>
+      (await this.#engine.call<{ Id: string }>('POST', '/containers/create', request)).Id
+    try {
+      return await create()
+    } catch (cause) {
+      if (statusOf(cause) !== 409) throw cause
+      // An earlier start of this peer may have prepared the same task.
+      const own = await this.#ownContainer(task)
+      if (own === undefined)
+        throw new Error(
+          `the name ${name} is taken by a container that this node did not create; rename or remove that container`,
+          { cause },
+        )
+      await this.#remove(own.Id, task.id)
+      return await create()
+    }
+  }
+
+  async #ownContainer(task: Assigned): Promise<Dockerode.ContainerInspectInfo | undefined> {
+    const path = `/containers/${containerName(task)}/json`
+    const found = await this.#engine
+      .read<Dockerode.ContainerInspectInfo>(path, { timeoutMs: answerWithinMs })
+      .catch(ignoring(404))
+    return found?.Config.Labels?.[label.node] === this.#host.node ? found : undefined
+  }
+
+  #unit(task: Assigned, id: string, imageHealth: HealthCheck | undefined): ContainerUnit {
+    return new ContainerUnit({
+      engine: this.#engine,
+      id,
+      task,
+      imageHealth,
+      forwardsPorts: this.#watch.info !== undefined && hidesBridges(this.#watch.info),
+      shelf: this.#shelf,
+      logger: this.#host.logger,
+      inTurn: this.#inTurn,
+      wasPausedWithin: (ms) => this.#pauses.wasWithin(id, ms),
+      failed: () => this.#failed(),
+      entered: (phase) => this.#names.entered(task.id, phase),
+      awaitPredecessors: async (signal) => {
+        await this.disk.awaitRoom(task, signal)
+        await this.#data.awaitPredecessors(task, signal)
+        await this.#sent.beforeStart(task, id, signal)
+      },
+      release: () => this.#tracked(this.#release(task, id)),
+      abandon: async (log) => {
+        this.#uncopied.set(task.id, log)
+        await this.#tracked(this.#release(task, undefined))
+        this.#failed()
+      },
+    })
+  }
+
+  async #release(task: Assigned, container: string | undefined): Promise<void> {
+    const later = (error: unknown): void => this.#sweepLater(error)
+    this.disk.release(task.id)
+    await this.#files.remove(task).catch(later)
+    await this.#sent.release(task, container, async () => {
+      if (container !== undefined) await this.#inTurn(() => this.#dispose(container, task.id)).catch(later)
+      else if (!this.#uncopied.has(task.id)) this.#data.forget(task.id)
+    })
+    this.#tasks.delete(task.id)
+    await this.#leave(task)
+  }
+
+  async #leave(user: NetworkUser): Promise<void> {
+    await this.#names.leave(user.id)
+    if (this.#networks.leave(user)) await this.#networks.prune().catch((error: unknown) => this.#sweepLater(error))
+  }
+
+  async #dispose(container: string, task: string): Promise<void> {
+    await this.#remove(container, task)
+    this.#guard.forget(task)
+    await this.#data.release(task)
+  }
+
+  /** Removes anonymous volumes too, except those that belong to the slot. */
+  async #remove(container: string, task: string): Promise<void> {
+    try {
+      await this.#engine
+        .call('DELETE', `/containers/${container}`, { query: { force: true, v: !this.#data.hasAnonymous(task) } })
+        .catch(ignoring(404))
+    } catch (error) {
+      if (!messageOf(error).includes('already in progress')) throw error
+      await this.#engine.call('POST', `/containers/${container}/wait`, { query: { condition: 'removed' } }).catch(ignoring(404))
+    }
+  }
+
+  /** After a failed request the engine's state is unknown: it may have created what was asked for, or lost a network. */
+  #failed(): void {
+    this.#hasLeftovers = true
+    this.#networks.forget()
+    this.#logBounds.forget()
+    this.#defaultBridge.forget()
+    void this.#watch.check()
+  }
+
+  #checked(hasChanged: boolean): void {
+    const { trouble } = this.#watch.status
+    if (hasChanged && trouble !== undefined) this.#host.logger.warn({}, `this node takes no containers: ${trouble}`)
+    if (hasChanged) this.#defaultBridge.forget()
+    if (hasChanged) this.#logBounds.forget()
+    if (hasChanged) this.#host.statusChanged()
+    if (this.#hasLeftovers && this.#watch.info !== undefined) void this.#tracked(this.#sweep())
+  }
+
+  /** Removes this node's containers, files and networks that no task needs. Never rejects. */
+  async #sweep(): Promise<void> {
+    const later = (error: unknown): void => this.#sweepLater(error)
+    this.#hasLeftovers = false
+    try {
+      await this.#files.keepOnly(this.#tasks).catch(later)
+      if (this.#watch.info === undefined) return later(this.#watch.status.trouble)
+      const query = { all: true, filters: ofNode(this.#host.node) }
+      const listed = await this.#engine.read<Dockerode.ContainerInfo[]>('/containers/json', { query })
+      const own = listed.filter(({ Names, Labels }) => Names.includes(`/${Labels[label.container]}`))
+      const left = own.filter(({ Labels }) => !this.#tasks.has(Labels[label.task] ?? ''))
+      await Promise.all(left.map((container) => this.#retire(container).catch(later)))
+      await this.#networks.prune()
+      await this.#sent.sweep()
+    } catch (error) {
+      later(error)
+    }
+  }
+
+  /** A leftover that still runs gets its stop signal and grace period, which the engine has stored. */
+  async #retire({ Id, State, Labels }: Dockerode.ContainerInfo): Promise<void> {
+    if (State === 'running') await this.#engine.call('POST', `/containers/${Id}/stop`).catch(ignoring(404))
+    const task = Labels[label.task] ?? ''
+    const log = this.#uncopied.get(task)
+    this.#uncopied.delete(task)
+    await log
+      ?.copy()
+      .catch((error: unknown) => this.#host.logger.warn({ task, why: messageOf(error) }, "could not keep a container's log"))
+    await this.#dispose(Id, task)
+  }
+
+  #sweepLater(error: unknown): void {
+    this.#hasLeftovers = true
+    this.#host.logger.debug({ why: messageOf(error) }, 'cleaning up on the engine is postponed')
+  }
+
+  #tracked<T>(work: Promise<T>): Promise<T> {
+    this.#pending.add(work)
+    return work.finally(() => this.#pending.delete(work))
+  }
+}
+
+/** Throws unless this node may run the task. An engine would drop a limit that it cannot enforce with only a warning. */
+function admit({ spec: { image, container, limit } }: Assigned, info: EngineInfo, { allowPrivileged }: DockerSettings): void {
+  if (image === undefined) throw new Error('the docker driver needs an image; set task.image')
+  if (container?.privileged && !allowPrivileged)
+    throw new Error('this node does not allow privileged containers; start its peer with --allow-privileged')
+  const controller =
+    (limit.memoryBytes && !info.MemoryLimit && 'memory') ||
+    (limit.cpuNanos && !info.CpuCfsQuota && 'cpu') ||
+    (limit.pids && !info.PidsLimit && 'pids')
+  if (controller)
+    throw new Error(
+      `the engine cannot enforce the ${controller} limit; enable the cgroup controller ${controller}, or remove the limit`,
+    )
+}

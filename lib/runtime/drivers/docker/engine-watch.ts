@@ -1,0 +1,108 @@
+/** Finds out whether the engine can take containers: it answers in time, is recent enough, and has disk space. */
+import { statfs } from 'node:fs/promises'
+import { messageOf } from '../../../base/errors.js'
+import type { DriverStatus } from '../../../model/node.js'
+import type { Engine } from './engine.js'
+
+export interface EngineInfo {
+  readonly NCPU: number
+  readonly MemTotal: number
+  readonly DockerRootDir: string
+  readonly LoggingDriver: string
+  readonly MemoryLimit: boolean
+  readonly CpuCfsQuota: boolean
+  readonly PidsLimit: boolean
+  readonly OperatingSystem: string
+  readonly SecurityOptions?: readonly string[] | null
+  readonly isPodman?: boolean
+}
+
+/** Why the peer cannot use the engine's bridges, or undefined if it can. */
+export function whyBridgesHide({ OperatingSystem, SecurityOptions, isPodman }: EngineInfo): string | undefined {
+  if (isPodman) return 'Podman has a network stack of its own, on which skein serves no names'
+  const isApart =
+    process.platform !== 'linux' || OperatingSystem === 'Docker Desktop' || SecurityOptions?.includes('name=rootless')
+  return isApart ? 'the bridges of Docker Desktop and of a rootless engine are out of reach' : undefined
+}
+
+export function hidesBridges(info: EngineInfo): boolean {
+  return whyBridgesHide(info) !== undefined
+}
+
+/** Running containers notice a lost engine at once, so this period matters only for idle nodes, hangs and disks. */
+const healthyPeriodMs = 5_000
+const troubledPeriodMs = 1_000
+/** With a shorter deadline, an engine that starts many containers on a small host would count as slow. */
+export const answerWithinMs = 10_000
+/** Below this, containers fail in obscure ways. A larger reserve would shut out nodes that can still run small images. */
+export const freeBytesMin = 32 * 1024 ** 2
+
+export class EngineWatch {
+  readonly #engine: Engine
+  readonly #checked: (hasChanged: boolean) => void
+  #status: DriverStatus = {}
+  #info: EngineInfo | undefined
+  #checking: Promise<void> | undefined
+  #timer: NodeJS.Timeout | undefined
+
+  /** @param checked Called after each check. */
+  constructor(engine: Engine, checked: (hasChanged: boolean) => void) {
+    this.#engine = engine
+    this.#checked = checked
+  }
+
+  get status(): DriverStatus {
+    return this.#status
+  }
+
+  /** Undefined while the engine does not answer. */
+  get info(): EngineInfo | undefined {
+    return this.#info
+  }
+
+  /** Checks now, and periodically from then on. Never rejects. */
+  check(): Promise<void> {
+    this.#checking ??= this.#probe().then((status) => {
+      this.#checking = undefined
+      this.stop()
+      if (this.#engine.isClosed) return
+      const hasChanged = status.trouble !== this.#status.trouble || status.runtime !== this.#status.runtime
+      this.#status = status
+      this.#timer = setTimeout(() => void this.check(), status.trouble === undefined ? healthyPeriodMs : troubledPeriodMs).unref()
+      this.#checked(hasChanged)
+    })
+    return this.#checking
+  }
+
+  stop(): void {
+    clearTimeout(this.#timer)
+  }
+
+  async #probe(): Promise<DriverStatus> {
+    const timeoutMs = answerWithinMs
+    let { runtime = '' } = this.#status
+    try {
+      // The engine spawns processes to answer /version and /info. The periodic check asks for something cheaper.
+      if (this.#info !== undefined) await this.#engine.read('/containers/json', { query: { limit: 1 }, timeoutMs })
+      else {
+        runtime = await this.#engine.greet(timeoutMs)
+        this.#info = { ...(await this.#engine.read<EngineInfo>('/info', { timeoutMs })), isPodman: runtime.startsWith('Podman') }
+      }
+    } catch (error) {
+      this.#info = undefined
+      return { trouble: messageOf(error) }
+    }
+    const trouble = await diskTrouble(this.#info.DockerRootDir)
+    return { runtime, ...(trouble !== undefined && { trouble }) }
+  }
+}
+
+async function diskTrouble(dir: string): Promise<string | undefined> {
+  // The directory is not visible if the engine runs in a virtual machine, or the peer in a container.
+  const disk = await statfs(dir).catch(() => undefined)
+  if (disk === undefined) return undefined
+  const hasInodes = disk.files === 0 || disk.ffree > 0
+  if (hasInodes && disk.bavail * disk.bsize >= freeBytesMin) return undefined
+  const left = hasInodes ? `less than ${freeBytesMin / 1024 ** 2} MiB` : 'no inodes'
+  return `the disk of the Docker engine is full: ${dir} has ${left} left; free some space`
+}

@@ -1,0 +1,137 @@
+/** Runs a command in a running container. */
+import { randomUUID } from 'node:crypto'
+import { addAbortSignal, type Duplex } from 'node:stream'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type Dockerode from 'dockerode'
+import type { ExecOptions, TerminalSize } from '../../../model/task-io.js'
+import { endProbe, probeVariable } from './end-probe.js'
+import type { Engine } from './engine.js'
+import { frames } from './output.js'
+
+/** The engine may record the exit code a moment after the output ends. */
+const exitPollMs = 50
+/** Most probes end before the first look at their start. A probe that times out before that look has no result. */
+const startPollMs = 100
+/** The engine writes its own failure to start a command to that command's output, and gives it the exit code 126. */
+const containerdTrouble = /^(?!OCI runtime).*(?:containerd|ttrpc|transport|connection error|: unavailable).*/
+
+/** An abort closes the command's input and output. Only a probe is killed too. */
+export async function execIn(
+  engine: Engine,
+  container: string,
+  command: readonly string[],
+  options: ExecOptions,
+): Promise<number> {
+  const { signal, input, terminal, isProbe, env = {}, workingDir, user } = options
+  const marks = isProbe ? [`${probeVariable}=${randomUUID()}`] : []
+  const body = {
+    ...screenOf(terminal),
+    Cmd: command,
+    Env: [...Object.entries(env).map(([name, value]) => `${name}=${value}`), ...marks],
+    WorkingDir: workingDir,
+    User: user,
+    AttachStdin: input !== undefined,
+    AttachStdout: true,
+    AttachStderr: true,
+  }
+  options.onDelay?.('the Docker engine does not answer in time')
+  const { Id } = await engine.call<{ Id: string }>('POST', `/containers/${container}/exec`, { body, signal })
+  try {
+    return await (isProbe ? attendProbe : attend)(engine, Id, options)
+  } catch (error) {
+    // If this fails, the container or its engine has ended, and the probe with it.
+    for (const setting of marks) await endProbe(engine, container, Id, setting).catch(() => undefined)
+    throw error
+  }
+}
+
+function screenOf(terminal: TerminalSize | undefined) {
+  return { Tty: terminal !== undefined, ConsoleSize: terminal && [terminal.rows, terminal.columns] }
+}
+
+/** The engine accepts a start before it asks containerd. So only output, an exit or a process id shows that the task was reached. */
+async function attendProbe(engine: Engine, Id: string, options: ExecOptions): Promise<number> {
+  const over = new AbortController()
+  const signal = AbortSignal.any([options.signal, over.signal])
+  const hasProcess = async () => (await engine.read<Dockerode.ExecInspectInfo>(`/exec/${Id}/json`, { signal })).Pid !== 0
+  let firstOutput: string | undefined
+  const watchStart = async (): Promise<void> => {
+    let looks = 0
+    do await sleep(++looks * startPollMs, undefined, { signal })
+    while (!(await hasProcess()))
+    options.onDelay?.(undefined)
+  }
+  watchStart().catch(() => {}) // `attend` meets the same abort or outage
+  try {
+    const code = await attend(engine, Id, {
+      ...options,
+      onOutput(stream, data) {
+        firstOutput ??= Buffer.from(data.subarray(0, 255)).toString()
+        options.onDelay?.(undefined)
+        return options.onOutput?.(stream, data)
+      },
+    })
+    const trouble = code === 126 ? containerdTrouble.exec(firstOutput ?? '')?.[0] : undefined
+    options.onDelay?.(trouble === undefined || (await hasProcess()) ? undefined : trouble)
+    return code
+  } finally {
+    over.abort()
+  }
+}
+
+async function attend(engine: Engine, Id: string, { signal, onOutput, input, terminal }: ExecOptions): Promise<number> {
+  const socket = await engine.hijack(`/exec/${Id}/start`, { body: screenOf(terminal), signal })
+  socket.on('error', () => {}) // the loops below see the error
+  ignoreWriteErrors(socket)
+  addAbortSignal(signal, socket)
+  // Resizing fails once the command has ended, and then it no longer matters.
+  const resize = ({ rows, columns }: TerminalSize): Promise<unknown> =>
+    engine.call('POST', `/exec/${Id}/resize`, { query: { h: rows, w: columns }, signal }).catch(() => {})
+  // Engines before API 1.42 ignore ConsoleSize.
+  void Promise.resolve(terminal && resize(terminal))
+    .then(() => input && feed(socket, input, resize, terminal))
+    .catch((error: Error) => socket.destroy(error))
+  try {
+    if (terminal === undefined) for await (const { stream, data } of frames(outputOf(socket))) await onOutput?.(stream, data)
+    else for await (const data of outputOf(socket)) await onOutput?.('stdout', data)
+  } finally {
+    socket.destroy()
+  }
+  for (;;) {
+    const { Running, ExitCode } = await engine.read<Dockerode.ExecInspectInfo>(`/exec/${Id}/json`, { signal })
+    if (!Running && ExitCode !== null) return ExitCode
+    await sleep(exitPollMs, undefined, { signal })
+  }
+}
+
+/** A command may end without reading all its input. A failed write would close the socket before the output has been read. */
+function ignoreWriteErrors(socket: Duplex): void {
+  const write = socket._write.bind(socket)
+  socket._write = (chunk, encoding, done) => write(chunk, encoding, () => done())
+}
+
+/** Unread input makes the connection end with a reset. The output that arrived before the reset is complete. */
+async function* outputOf(socket: Duplex): AsyncGenerator<Buffer, void> {
+  try {
+    yield* socket
+  } catch (error) {
+    if (!['EPIPE', 'ECONNRESET'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error
+    for (let rest = socket.read(); rest !== null; rest = socket.read()) yield rest
+  }
+}
+
+async function feed(
+  socket: Duplex,
+  input: NonNullable<ExecOptions['input']>,
+  resize: (size: TerminalSize) => Promise<unknown>,
+  terminal: TerminalSize | undefined,
+): Promise<void> {
+  for await (const item of input) {
+    if (!socket.writable) return
+    if (item instanceof Uint8Array) await new Promise((resolve) => socket.write(item, resolve))
+    else await resize(item)
+  }
+  // The engine drops a terminal's output when its input closes, so a terminal gets Ctrl-D instead.
+  if (terminal === undefined) socket.end()
+  else if (socket.writable) socket.write('\x04')
+}

@@ -1,0 +1,183 @@
+/**
+ * One volume of sent files, read and written through the engine's archive calls. The peer needs no rights on the volume, and need
+ * not share a file system with the engine. Beside the files, the volume records what skein has last put there.
+ */
+import { createHash } from 'node:crypto'
+import { Readable } from 'node:stream'
+import { buffer } from 'node:stream/consumers'
+import { filesLimits } from '../../../model/files.js'
+import { isSame, type Listing, pathsToLookAt, planMerge, type Shape } from '../../files/merge.js'
+import { parentOf, readSent, rootName, shownPath, stateFile } from '../../files/sent-archive.js'
+import { archiveEnd, headerOf, paddingOf } from '../../files/tar.js'
+import { type ReadEntry, readTar } from '../../files/tar-reader.js'
+import { type Engine, ignoring } from './engine.js'
+
+/** A container that has the volume at `at`. It need not run. */
+export interface CopyPlace {
+  readonly engine: Engine
+  readonly container: string
+  readonly at: string
+  readonly signal?: AbortSignal
+}
+
+export interface CopyState {
+  /** Counts the writes. They alternate between two files, so that a full disk or a crash leaves the earlier state. */
+  readonly serial: number
+  /** Absent while a merge is under way. */
+  readonly digest?: string
+  readonly base: readonly (readonly [string, Shape])[]
+  readonly pending: readonly string[]
+}
+
+const noState: CopyState = { serial: 0, base: [], pending: [] }
+/** A copy that tasks have made larger than this is not read as a whole. */
+const listingLimit = { bytes: 2 * filesLimits.mount.bytesMax, entries: 2 * filesLimits.mount.entriesMax }
+
+export async function stateOf(place: CopyPlace): Promise<CopyState> {
+  let newest = noState
+  for (const serial of [0, 1]) {
+    for await (const { content } of entriesAt(place, stateFile(serial))) {
+      const state = parseState(String(await buffer(content)))
+      if (state !== undefined && state.serial > newest.serial) newest = state
+    }
+  }
+  return newest
+}
+
+/**
+ * Brings the copy to a version, and returns the paths that stay as tasks have left them.
+ * @param archive Is read twice.
+ */
+export async function mergeInto(
+  place: CopyPlace,
+  state: CopyState,
+  version: { readonly name: string; readonly digest: string; readonly archive: () => AsyncIterable<Uint8Array> },
+): Promise<readonly string[]> {
+  const entries = () => readSent(version.archive(), version.name, filesLimits.mount)
+  const next = new Map<string, Shape>()
+  for await (const entry of entries()) next.set(entry.path, await shapeOf(entry))
+  const [base, pending] = [new Map(state.base), new Set(state.pending)]
+  const merge = planMerge({ base, next, pending, ...(await listCopy(place, base, next, pending)) })
+  const touched = [...merge.write.keys(), ...merge.remove]
+  await writeState(place, { serial: state.serial + 1, base: state.base, pending: [...new Set([...pending, ...touched])] })
+  const modifiedMs = Date.now()
+  async function* written(): AsyncGenerator<Uint8Array> {
+    for await (const { path, type, link, sizeBytes, content } of entries()) {
+      const shape = merge.write.get(path)
+      if (shape === undefined) continue
+      yield headerOf({ ...shape, path, type, link, sizeBytes, modifiedMs })
+      yield* content
+      yield paddingOf(sizeBytes)
+    }
+  }
+  if (merge.write.size > 0) await put(place, written())
+  for (const path of merge.remove) await remove(place, path)
+  await writeState(place, { serial: state.serial + 2, digest: version.digest, base: [...merge.base], pending: [] })
+  return merge.kept.map(shownPath)
+}
+
+/** Whether the copy holds exactly what skein has put there. Stops at the first difference. */
+export async function isUnchanged(place: CopyPlace, state?: CopyState): Promise<boolean> {
+  const { digest, base: listed } = state ?? (await stateOf(place))
+  const base = new Map(listed)
+  let count = 0
+  for await (const entry of entriesAt(place, rootName)) {
+    if (!isSame(await shapeOf(entry, [base]), base.get(entry.path))) return false
+    count++
+  }
+  return digest !== undefined && count === base.size
+}
+
+export async function rootTypeOf(place: CopyPlace): Promise<Shape['type'] | undefined> {
+  for await (const { type } of entriesAt(place, rootName)) return type
+  return undefined
+}
+
+async function listCopy(
+  place: CopyPlace,
+  base: Listing,
+  next: Listing,
+  pending: ReadonlySet<string>,
+): Promise<{ readonly now: Listing; readonly isComplete: boolean }> {
+  const seen = new Map<string, Shape>()
+  let [bytes, isComplete] = [0, true]
+  for await (const entry of entriesAt(place, rootName)) {
+    seen.set(entry.path, await shapeOf(entry, [base, next]))
+    bytes += entry.sizeBytes
+    isComplete = bytes <= listingLimit.bytes && seen.size <= listingLimit.entries
+    if (!isComplete) break
+  }
+  if (isComplete) return { now: seen, isComplete }
+  // A path that the new version does not touch may count as unchanged.
+  const now = new Map([...base, ...seen])
+  for (const path of pathsToLookAt(base, next, pending).filter((each) => !seen.has(each))) {
+    now.delete(path)
+    if (path !== rootName && now.get(parentOf(path))?.type !== 'directory') continue
+    for await (const entry of entriesAt(place, path)) {
+      now.set(path, await shapeOf({ ...entry, path }, [base, next]))
+      break
+    }
+  }
+  return { now, isComplete }
+}
+
+/** @param known A file is read only if it has the size that one of these listings expects. */
+async function shapeOf(entry: ReadEntry, known?: readonly Listing[]): Promise<Shape> {
+  const { path, type, mode, uid, gid, link, sizeBytes, content } = entry
+  if (type !== 'file') return { type, content: link, mode, uid, gid }
+  const hash = createHash('sha256')
+  if (known?.some((listing) => listing.get(path)?.content.startsWith(`${sizeBytes}:`)) ?? true)
+    for await (const chunk of content) hash.update(chunk)
+  return { type, content: `${sizeBytes}:${hash.digest('base64url')}`, mode, uid, gid }
+}
+
+/** The entry at a path and those below it. Nothing if the path does not exist. */
+async function* entriesAt({ engine, container, at, signal }: CopyPlace, path: string): AsyncGenerator<ReadEntry, void> {
+  const query = { path: `${at}/${Buffer.from(path, 'latin1').toString()}` }
+  const response = await engine.stream('GET', `/containers/${container}/archive`, { query, signal }).catch(ignoring(404))
+  if (response === undefined) return
+  try {
+    yield* readTar(response)
+  } finally {
+    response.destroy()
+  }
+}
+
+async function put({ engine, container, at, signal }: CopyPlace, entries: AsyncIterable<Uint8Array> | Iterable<Uint8Array>) {
+  async function* archive(): AsyncGenerator<Uint8Array> {
+    yield* entries
+    yield archiveEnd
+  }
+  const file = Readable.from(archive(), { objectMode: false })
+  try {
+    await engine.call('PUT', `/containers/${container}/archive`, { query: { path: at }, file, signal, timeoutMs: 600_000 })
+  } finally {
+    file.destroy()
+  }
+}
+
+/**
+ * The engine has no call that deletes a file, and the image may have no `rm`. But the engine clears a path before it unpacks an
+ * entry there, and a hard link to nothing then creates nothing. The request fails, so the result is checked instead.
+ */
+async function remove(place: CopyPlace, path: string): Promise<void> {
+  const entry = { path, type: 'hard-link', link: 'nothing', mode: 0, sizeBytes: 0, modifiedMs: 0 } as const
+  await put(place, [headerOf(entry)]).catch(ignoring(404, 500))
+  for await (const _entry of entriesAt(place, path)) throw new Error(`the engine did not remove ${shownPath(path)}`)
+}
+
+async function writeState(place: CopyPlace, state: CopyState): Promise<void> {
+  const data = Buffer.from(JSON.stringify(state))
+  const header = headerOf({ path: stateFile(state.serial), type: 'file', mode: 0o600, sizeBytes: data.length, modifiedMs: 0 })
+  await put(place, [header, data, paddingOf(data.length)])
+}
+
+/** Undefined for a file whose write was cut off. */
+function parseState(text: string): CopyState | undefined {
+  try {
+    const state = JSON.parse(text) as CopyState
+    return Number.isSafeInteger(state.serial) && Array.isArray(state.base) && Array.isArray(state.pending) ? state : undefined
+  } catch {
+    return undefined
+  }
+}

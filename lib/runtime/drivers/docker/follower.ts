@@ -1,0 +1,78 @@
+/**
+ * Follows a container's log through bursts. An engine that has finished a rotated file goes on with the newest file, and silently
+ * skips those in between. A new request reads all files, so the follower asks again wherever a file may have been skipped.
+ */
+import { deferred } from '../../../base/deferred.js'
+import { missingText } from '../log-book.js'
+import type { StampedLines } from './output.js'
+
+export interface FollowerWorld {
+  /** The first request has no `since`. */
+  open(since: Date | undefined): AsyncIterable<StampedLines>
+  /** False once the container is being removed. */
+  canOpen(): boolean
+  /** The engine's clock. */
+  wallMs(): number
+}
+
+/** An engine takes longer than this to fill a file. A smaller value causes more needless requests. */
+const fillMs = 50
+/** An engine falls behind when its socket is full, which takes more than this. */
+const backlogBytes = 64 * 1024
+/** The header and time stamp of a frame. */
+const frameBytes = 39
+
+export class Follower {
+  readonly #world: FollowerWorld
+  readonly #ended = deferred()
+  /** The bytes received since a line last arrived on time. */
+  #lateBytes = 0
+
+  constructor(world: FollowerWorld) {
+    this.#world = world
+  }
+
+  get isBehind(): boolean {
+    return this.#lateBytes >= backlogBytes
+  }
+
+  get ended(): Promise<void> {
+    return this.#ended.promise
+  }
+
+  async *read(): AsyncGenerator<StampedLines, void> {
+    try {
+      let reached = yield* this.#request(undefined)
+      while (reached !== undefined) reached = yield* this.#request(reached)
+    } finally {
+      this.#ended.resolve()
+    }
+  }
+
+  /** Yields the lines after `since`. Returns the time from which to ask again, or undefined at the end of the log. */
+  async *#request(since: Date | undefined): AsyncGenerator<StampedLines, Date | undefined> {
+    const { open, canOpen, wallMs } = this.#world
+    const openedMs = wallMs()
+    let last: { readonly at: Date; readonly receivedMs: number } | undefined
+    let isJoined = since === undefined
+    for await (const some of open(since)) {
+      if (some.lines.length === 0) continue
+      const [atMs, receivedMs] = [some.at.getTime(), wallMs()]
+      const isRepeat = since !== undefined && last === undefined && some.at <= since
+      isJoined ||= isRepeat
+      if (isRepeat) continue
+      // A file is skipped only if its successor began before the previous lines had arrived.
+      if (last && this.isBehind && atMs > openedMs && atMs - last.at.getTime() >= fillMs && atMs <= last.receivedMs) {
+        if (canOpen()) return last.at
+        isJoined = false
+      }
+      if (!isJoined) yield { stream: 'stderr', at: some.at, lines: [Buffer.from(`${missingText}\n`)] }
+      isJoined = true
+      last = { at: some.at, receivedMs }
+      const isLate = receivedMs - atMs >= fillMs
+      this.#lateBytes = isLate ? some.lines.reduce((sum, line) => sum + line.length + frameBytes, this.#lateBytes) : 0
+      yield some
+    }
+    return undefined
+  }
+}

@@ -1,0 +1,198 @@
+/** Checks whether containers work on this host: on request, and by itself where the host has a firewall of its own. */
+import { execFile } from 'node:child_process'
+import { Resolver } from 'node:dns/promises'
+import { readFile } from 'node:fs/promises'
+import { promisify } from 'node:util'
+import { messageOf } from '../../../../base/errors.js'
+import { limited } from '../../../../base/limited.js'
+import { closedSocketWords, firewallWords } from '../../../../model/driver-status.js'
+import { type HostProblem, uncheckedHost } from '../../../../model/host-problem.js'
+import { capabilitiesIn, capabilityNumbers } from '../../capabilities.js'
+import type { DriverHost } from '../../driver.js'
+import { type EngineInfo, whyBridgesHide } from '../engine-watch.js'
+import { findSuspects, forwardRemedy, inputRemedy, type Suspects } from './nftables.js'
+import { outsideName, type ProbeResult, type ProbeWorld, probe } from './probe.js'
+
+export interface HostWorld extends ProbeWorld, Pick<DriverHost, 'logger' | 'statusChanged'> {
+  /** Rejects with the engine's trouble. */
+  ready(): Promise<EngineInfo>
+  /** Why the node could not set up names for its last container. */
+  namesObstacle(): string | undefined
+}
+
+/** Each look at the firewall runs a program, so containers that start together share one look. */
+const lookMs = { periodic: 10_000, fresh: 2_000 }
+/** Covers the start of the proxy and of two containers on a busy host. */
+const probeMs = 40_000
+
+export class HostCheck {
+  /** Names the firewall and the rule to add, while that firewall blocks containers. */
+  obstacle: string | undefined
+  readonly #world: HostWorld
+  readonly #inTurn = limited(1)
+  readonly #closing = new AbortController()
+  /** The rules that were last probed. */
+  #rules = ''
+  #look: { readonly atMs: number; readonly done: Promise<void> } | undefined
+  #checking: Promise<readonly HostProblem[]> | undefined
+  #timer: NodeJS.Timeout | undefined
+
+  constructor(world: HostWorld) {
+    this.#world = world
+  }
+
+  /** Call this when a container has got names. Waits for the probe of a new firewall, so that a deploy can report it. Never rejects. */
+  async watch(): Promise<void> {
+    this.watchLater()
+    const done = this.#lookAgain()
+    if (this.#rules === '') await done
+  }
+
+  watchLater(): void {
+    if (!this.#closing.signal.aborted) this.#timer ??= setInterval(() => void this.#lookAgain(), lookMs.periodic).unref()
+  }
+
+  /** Callers share a check that is under way. Never rejects. */
+  check(): Promise<readonly HostProblem[]> {
+    this.#checking ??= this.#inTurn(() => this.#check()).finally(() => {
+      this.#checking = undefined
+    })
+    return this.#checking
+  }
+
+  async close(): Promise<void> {
+    clearInterval(this.#timer)
+    this.#closing.abort()
+    await this.#inTurn(async () => undefined)
+  }
+
+  #lookAgain(): Promise<void> {
+    if (this.#look !== undefined && performance.now() - this.#look.atMs < lookMs.fresh) return this.#look.done
+    const done = this.#inTurn(async () => {
+      if (this.#closing.signal.aborted) return
+      const suspects = findSuspects(await ruleset(), 'input')
+      if (suspects.rules === this.#rules) return
+      try {
+        this.#note(suspects, suspects.chains.length === 0 ? 'fine' : await this.#probe({ asksOutside: false }))
+      } finally {
+        // A probe that cannot run is not repeated for the same rules.
+        this.#rules = suspects.rules
+      }
+    }).catch((error: unknown) => this.#world.logger.debug({ why: messageOf(error) }, 'could not probe the firewall'))
+    this.#look = { atMs: performance.now(), done }
+    return done
+  }
+
+  #note(suspects: Suspects, result: ProbeResult): void {
+    const isBlocked = suspects.chains.length > 0 && (result === 'no-answer' || result === 'no-connection')
+    const obstacle = isBlocked ? `${firewallWords}; run: ${inputRemedy(suspects)}` : undefined
+    if (obstacle === this.obstacle) return
+    this.obstacle = obstacle
+    if (obstacle !== undefined) this.#world.logger.warn({}, obstacle)
+    this.#world.statusChanged()
+  }
+
+  #probe(options: { readonly asksOutside: boolean }): Promise<ProbeResult> {
+    const overdue = new AbortController()
+    const timer = setTimeout(() => overdue.abort(), probeMs)
+    return probe(this.#world, options, AbortSignal.any([this.#closing.signal, overdue.signal])).finally(() => clearTimeout(timer))
+  }
+
+  async #check(): Promise<readonly HostProblem[]> {
+    const rights = await missingRights()
+    let info: EngineInfo
+    try {
+      info = await this.#world.ready()
+    } catch (error) {
+      const [text = '', ...remedy] = messageOf(error).split('; ')
+      const unit = messageOf(error).endsWith(closedSocketWords) ? ', or add `SupplementaryGroups=docker` to the unit' : ''
+      return [
+        { check: 'rights', text, remedy: `${remedy.join('; ') || 'see the log of the engine'}${unit}` },
+        ...rights,
+        ...unchecked('no container can start'),
+      ]
+    }
+    const hidden = whyBridgesHide(info)
+    if (hidden !== undefined) return [...rights, ...onlyLocalNames(hidden, 'use Docker Engine, run by root on Linux')]
+    try {
+      const asksOutside = await isOutsideAnswered()
+      const result = await this.#probe({ asksOutside })
+      const obstacle = this.#world.namesObstacle()
+      if (obstacle === undefined) return [...rights, ...(await this.#problemsOf(result))]
+      const [why = '', remedy = 'see the log of the peer'] = obstacle.split('; ')
+      return [...rights, ...onlyLocalNames(why, remedy)]
+    } catch (error) {
+      return [...rights, ...unchecked(messageOf(error))]
+    }
+  }
+
+  async #problemsOf(result: ProbeResult): Promise<readonly HostProblem[]> {
+    const rules = await ruleset()
+    const suspects = findSuspects(rules, 'input')
+    this.#rules = suspects.rules
+    this.#note(suspects, result)
+    if (result === 'fine') return []
+    if (result === 'no-outside') {
+      const commands = forwardRemedy(findSuspects(rules, 'forward'))
+      const remedy = commands
+        ? `run: ${commands}`
+        : 'add `"dns": ["ADDRESS"]` to /etc/docker/daemon.json, with a server that containers reach'
+      return [{ check: 'names', text: 'the host resolves outside names, but its containers do not', remedy }]
+    }
+    const remedy = `add this to its saved rules, and run: ${inputRemedy(suspects)}`
+    const lost =
+      result === 'no-answer' ? 'containers resolve no name of a service' : 'containers resolve names, but cannot connect'
+    return [
+      { check: 'firewall', text: firewallWords, remedy },
+      { check: 'names', text: lost, remedy: 'open the firewall' },
+    ]
+  }
+}
+
+/** The probe of the firewall asks the node for a name. */
+function onlyLocalNames(why: string, remedy: string): readonly HostProblem[] {
+  return [
+    { check: 'names', text: `containers find each other by name only on this node: ${why}`, remedy },
+    ...unchecked('the node serves no names').filter(({ check }) => check === 'firewall'),
+  ]
+}
+
+function unchecked(why: string): readonly HostProblem[] {
+  return uncheckedHost(why, 'mend that, and ask again').filter(({ check }) => check !== 'rights')
+}
+
+async function missingRights(): Promise<readonly HostProblem[]> {
+  if (process.platform !== 'linux') return []
+  // Old kernels lack the setting.
+  const firstFree = Number(await readFile('/proc/sys/net/ipv4/ip_unprivileged_port_start', 'utf8').catch(() => 1_024))
+  const held = capabilitiesIn('Eff')
+  const missing = [
+    ...(held.includes(capabilityNumbers.CAP_NET_ADMIN) ? [] : ['serve names to containers']),
+    ...(held.includes(capabilityNumbers.CAP_NET_BIND_SERVICE) || firstFree <= 80 ? [] : ['open port 80']),
+  ]
+  const remedy = 'add `AmbientCapabilities=CAP_NET_ADMIN CAP_NET_BIND_SERVICE` to the unit'
+  return missing.length === 0 ? [] : [{ check: 'rights', text: `the peer may not ${missing.join(' or ')}`, remedy }]
+}
+
+/** A host without working DNS is not faulted for containers that have none either. */
+async function isOutsideAnswered(): Promise<boolean> {
+  const resolver = new Resolver({ tries: 1 })
+  const timer = setTimeout(() => resolver.cancel(), 1_000)
+  return await resolver
+    .resolve4(outsideName)
+    .then(Boolean, ({ code }: NodeJS.ErrnoException) => code === 'ENOTFOUND' || code === 'ENODATA')
+    .finally(() => clearTimeout(timer))
+}
+
+/** Without counters and the elements of sets, which change all the time. Empty if `nft` is missing or may not be used. */
+async function ruleset(): Promise<string> {
+  const options = {
+    env: { PATH: `${process.env.PATH ?? '/usr/bin:/bin'}:/usr/sbin:/sbin` },
+    timeout: 10_000,
+    maxBuffer: 64 * 1024 ** 2,
+  }
+  return await promisify(execFile)('nft', ['--stateless', '--terse', 'list', 'ruleset'], options).then(
+    ({ stdout }) => stdout,
+    () => '',
+  )
+}

@@ -1,0 +1,132 @@
+/** Looks at names from inside real containers. Their image is empty and runs the peer's own Node, so no registry is needed. */
+import { existsSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import { Readable } from 'node:stream'
+import { abortable } from '../../../../base/abort.js'
+import { defaultNetwork, type NetworkRef } from '../../../../model/network.js'
+import { probeName } from '../../container-names.js'
+import type { Assigned, Unit } from '../../driver.js'
+import type { Engine } from '../engine.js'
+import { eventsOf } from '../image-requests.js'
+
+/** The first step that failed in some container. */
+export type ProbeResult = 'fine' | 'no-answer' | 'no-connection' | 'no-outside'
+
+export interface ProbeWorld {
+  readonly engine: Engine
+  readonly node: string
+  /** Prepares a task as any other. */
+  prepare(task: Assigned, signal: AbortSignal): Promise<Unit>
+}
+
+/** RFC 2606 reserves the name. Any answer counts, also "no such name". */
+export const outsideName = 'example.com'
+/** Apart from the codes of a Node that fails. */
+const exitCodes = { 'no-answer': 71, 'no-connection': 72, 'no-outside': 73, fine: 70 } as const satisfies Record<
+  ProbeResult,
+  number
+>
+/** The two kinds of bridge have other names, and a firewall may admit only one. */
+const networks: readonly NetworkRef[] = [defaultNetwork, { id: 'check', name: 'skein_check' }]
+
+/** A query gets three times 2 s, because the node may need 3.5 s to recognise a new container. */
+const script = `
+const ask = async (name, isAnswer) => {
+  for (let tries = 0; tries < 3; tries++) {
+    const resolver = new (require('node:dns').promises.Resolver)({ tries: 1 })
+    setTimeout(() => resolver.cancel(), 2000)
+    const found = await resolver.resolve4(name).catch((error) => isAnswer(error) && [])
+    if (found) return found
+  }
+}
+const [own, outside] = process.argv.slice(1)
+ask(own, () => false).then(async (found) => {
+  if (!found) process.exit(${exitCodes['no-answer']})
+  const refused = () => process.exit(${exitCodes['no-connection']})
+  const timer = setTimeout(refused, 4000)
+  await new Promise((connected) => require('node:net').connect(53, found[0], connected).on('error', refused))
+  clearTimeout(timer)
+  const isFine = !outside || (await ask(outside, ({ code }) => code === 'ENOTFOUND' || code === 'ENODATA'))
+  process.exit(isFine ? ${exitCodes.fine} : ${exitCodes['no-outside']})
+})`
+
+/** Calls must not overlap. @throws {Error} if the containers cannot run */
+export async function probe(
+  world: ProbeWorld,
+  { asksOutside }: { readonly asksOutside: boolean },
+  signal: AbortSignal,
+): Promise<ProbeResult> {
+  const { engine, node } = world
+  const image = `skein.invalid/check:${node}`
+  const emptyArchive = Readable.from([Buffer.alloc(1_024)])
+  for await (const _ of eventsOf(engine, '/images/create', { query: { fromSrc: '-', repo: image }, file: emptyArchive, signal }));
+  const command = [process.execPath, '-e', script, probeName, ...(asksOutside ? [outsideName] : [])]
+  const paths = await pathsOfNode()
+  const ends = await Promise.allSettled(
+    networks.map((network) => run(world, taskOf(node, network, image, command, paths), signal)),
+  )
+  await engine.call('DELETE', `/images/${image}`, { query: { force: true } })
+  const codes = ends.map((end) => {
+    if (end.status === 'rejected') throw end.reason
+    return end.value
+  })
+  const known = Object.entries(exitCodes) as [ProbeResult, number][]
+  const odd = codes.find((code) => !known.some(([, each]) => each === code))
+  if (odd !== undefined) throw new Error(`the peer's Node ended with code ${odd} in a container`)
+  return known.find(([, code]) => codes.includes(code))?.[0] ?? 'fine'
+}
+
+export function isProbe({ service }: Assigned): boolean {
+  return service === probeName
+}
+
+async function run(world: ProbeWorld, task: Assigned, signal: AbortSignal): Promise<number> {
+  const unit = await world.prepare(task, signal)
+  try {
+    await unit.start(signal)
+    return (await abortable(unit.wait(), signal, 'probe')).code
+  } finally {
+    await unit.stop(0)
+    await unit.remove()
+  }
+}
+
+function taskOf(
+  node: string,
+  network: NetworkRef,
+  image: string,
+  command: readonly string[],
+  paths: readonly string[],
+): Assigned {
+  const spec: Assigned['spec'] = {
+    driver: 'docker',
+    image,
+    localImage: { name: image, ids: {} },
+    container: { readOnly: true, capDrop: ['ALL'] },
+    mounts: paths.map((path) => ({ type: 'bind', source: path, target: path, readOnly: true })),
+    command,
+    env: {},
+    workingDir: undefined,
+    stopSignal: 'SIGKILL',
+    stopGraceMs: 0,
+    selfFenceAfterMs: undefined,
+    reserve: { cpuNanos: 0, memoryBytes: 0 },
+    limit: { cpuNanos: undefined, memoryBytes: undefined },
+    options: undefined,
+    secrets: [],
+    configs: [],
+    networks: [{ id: network.id, name: network.name }],
+  }
+  return { id: `${node}-${network.id}`, service: probeName, slot: '1', spec, secrets: new Map(), configs: new Map() }
+}
+
+/** The program, the directories of its libraries, and what the loader needs to find them. */
+export async function pathsOfNode(): Promise<readonly string[]> {
+  const libraries = (await readFile('/proc/self/maps', 'utf8')).match(/\/\S+\.so(?:\.[.\d]+)?$/gm) ?? []
+  const usual = ['/lib', '/lib64', '/usr/lib', '/usr/lib64', '/usr/share/nodejs', '/etc/ld.so.cache']
+  const all = [...new Set([process.execPath, ...usual, ...libraries.map((path) => dirname(path))])].filter((path) =>
+    existsSync(path),
+  )
+  return all.filter((path) => !all.some((other) => path.startsWith(`${other}/`)))
+}

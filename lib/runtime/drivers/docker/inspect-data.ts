@@ -1,0 +1,112 @@
+/** Looks at what an engine's host has under the name of a volume, or at a path. */
+import { createHash } from 'node:crypto'
+import type { BigIntStats } from 'node:fs'
+import { opendir, stat } from 'node:fs/promises'
+import { posix } from 'node:path'
+import type Dockerode from 'dockerode'
+import { isOnNodeDisk, isPath } from '../../../model/volume.js'
+import type { DataFinding, EngineStoreHost } from '../engine-store.js'
+import { type Engine, type EngineVersion, ignoring } from './engine.js'
+import { label, volumeLabel } from './labels.js'
+
+type Inspected = Dockerode.VolumeInspectInfo & { readonly CreatedAt?: string }
+type Look = Omit<DataFinding, 'writers'>
+
+const missing: Look = { state: 'missing', mark: '', isEmpty: true, isOurs: false }
+const unknown: Look = { ...missing, state: 'unknown' }
+/** A checkout or a new file system brings these into a directory that has no data. */
+const placeholders = new Set(['.gitkeep', '.gitignore', '.keep', 'lost+found'])
+
+export async function inspectData(
+  engine: Engine,
+  { cluster, node }: Pick<EngineStoreHost, 'cluster' | 'node'>,
+  sources: readonly string[],
+  signal: AbortSignal,
+): Promise<readonly DataFinding[]> {
+  const running = await engine.read<Dockerode.ContainerInfo[]>('/containers/json', { signal })
+  const foreign = running.filter(({ Labels }) => Labels?.[label.node] !== node)
+  const findings = sources.map(async (source) => {
+    const look = await (isPath(source) ? lookAtPath(engine, source, signal) : lookAtVolume(engine, source, cluster, signal))
+    const writes = ({ RW, Name, Source }: Dockerode.ContainerInfo['Mounts'][number]): boolean =>
+      RW && (isPath(source) ? posix.resolve('/', Source) === source : Name === source)
+    return {
+      ...look,
+      writers: foreign.filter(({ Mounts }) => Mounts?.some(writes)).map(({ Names, Id }) => Names[0]?.slice(1) ?? Id),
+    }
+  })
+  return await Promise.all(findings)
+}
+
+async function lookAtVolume(engine: Engine, name: string, cluster: string, signal: AbortSignal): Promise<Look> {
+  const volume = await engine.read<Inspected>(`/volumes/${encodeURIComponent(name)}`, { signal }).catch(ignoring(404))
+  if (volume === undefined) return missing
+  if (!isOnNodeDisk({ driver: volume.Driver, driverOptions: volume.Options ?? {} })) return unknown
+  // Only root may look into the engine's directory.
+  const directory = await stat(posix.dirname(volume.Mountpoint), { bigint: true }).then(inodeMark, () => undefined)
+  const mark = markOf(volume, await engine.version(signal), directory)
+  return { state: 'present', mark, isEmpty: false, isOurs: volume.Labels?.[volumeLabel.cluster] === cluster }
+}
+
+/**
+ * A label can only be set at creation, so a volume without skein's id is also known by its time. Older engines report the time
+ * of the last write instead, and there the volume's directory serves. Pure.
+ */
+export function markOf(
+  { Labels, CreatedAt = '' }: Pick<Inspected, 'Labels' | 'CreatedAt'>,
+  { Version }: Pick<EngineVersion, 'Version'>,
+  directory: string | undefined,
+): string {
+  const pairs = Object.entries(Labels ?? {}).map(([key, value]) => `${key}=${value}`)
+  const labels = `labels:${createHash('sha256').update(pairs.sort().join('\n')).digest('hex').slice(0, 16)}`
+  if (Labels?.[volumeLabel.id] !== undefined) return labels
+  const seconds = Math.floor(Date.parse(CreatedAt) / 1000)
+  const birth = Number.isNaN(seconds) || /^2[0-3]\./.test(Version) ? directory : `created:${seconds}`
+  return birth === undefined ? labels : `${labels} ${birth}`
+}
+
+/** File systems reuse the numbers of inodes at once. */
+function inodeMark({ ino, birthtimeNs }: BigIntStats): string {
+  return `inode:${ino}-${birthtimeNs}`
+}
+
+async function lookAtPath(engine: Engine, path: string, signal: AbortSignal): Promise<Look> {
+  try {
+    const found = await stat(path, { bigint: true })
+    const isEmpty = found.isDirectory() && (await isEmptyDirectory(path))
+    return { state: 'present', mark: inodeMark(found), isEmpty, isOurs: false }
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'ENOENT' && (await seesEngineFiles(engine, signal)) ? missing : unknown
+  }
+}
+
+async function isEmptyDirectory(path: string): Promise<boolean> {
+  try {
+    for await (const { name } of await opendir(path)) if (!placeholders.has(name)) return false
+    return true
+  } catch {
+    return false // a database closes its directory to other users, and a directory that the engine has just made is open
+  }
+}
+
+/** False if the peer runs in a container, or the engine in a virtual machine. */
+async function seesEngineFiles(engine: Engine, signal: AbortSignal): Promise<boolean> {
+  const { DockerRootDir } = await factsOf(engine, signal)
+  return await stat(DockerRootDir).then(
+    () => true,
+    ({ code }: NodeJS.ErrnoException) => code !== 'ENOENT',
+  )
+}
+
+interface EngineFacts {
+  readonly ID?: string
+  readonly DockerRootDir: string
+}
+
+const facts = new WeakMap<Engine, EngineFacts>()
+
+/** Cached, because the engine spawns processes to answer. */
+export async function factsOf(engine: Engine, signal: AbortSignal): Promise<EngineFacts> {
+  const found = facts.get(engine) ?? (await engine.read<EngineFacts>('/info', { signal }))
+  facts.set(engine, found)
+  return found
+}

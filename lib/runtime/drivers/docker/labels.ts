@@ -1,0 +1,41 @@
+import type { InNamespace } from '../../../model/namespace.js'
+import { clusterLabel } from '../../../model/volume.js'
+
+/** The labels by which a peer recognises its containers and networks. It touches nothing that lacks its node's id. */
+export const label = {
+  node: 'skein.node.id',
+  service: 'skein.service.id',
+  serviceName: 'skein.service.name',
+  task: 'skein.task.id',
+  taskName: 'skein.task.name',
+  /** The container's own name. A container made from a committed image inherits all labels, but has another name. */
+  container: 'skein.container.name',
+  network: 'skein.network.id',
+  /** On the containers, networks and volumes of a namespace other than `default`. */
+  namespace: 'skein.namespace',
+} as const
+
+export function namespaceLabels({ namespace }: InNamespace): Readonly<Record<string, string>> {
+  return namespace === undefined ? {} : { [label.namespace]: namespace }
+}
+
+/** The `filters` parameter that lists one node's objects. */
+export function ofNode(node: string): string {
+  return JSON.stringify({ label: [`${label.node}=${node}`] })
+}
+
+export const volumeLabel = {
+  cluster: clusterLabel,
+  /** Tells a volume from a later one of the same name. */
+  id: 'skein.volume.id',
+  /** `SERVICE.SLOT`, on a volume that holds an image's own VOLUME. */
+  slot: 'skein.slot',
+  path: 'skein.slot.path',
+  /** The digest, on a volume that holds a read-only version of sent files. */
+  files: 'skein.files',
+  /** The anonymous volume that has the data. Containers of release 0.4.0 have such volumes, and no label can be added to them. */
+  standsFor: 'skein.slot.volume',
+} as const
+
+/** Stands for the service's name on the containers that copy data. */
+export const moverService = 'skein-mover'

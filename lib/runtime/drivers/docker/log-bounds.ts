@@ -1,0 +1,41 @@
+/** Bounds a container's log only if the engine has no bound of its own. An engine shows its default only on a created container. */
+import type Dockerode from 'dockerode'
+import { limited } from '../../../base/limited.js'
+import type { Engine } from './engine.js'
+
+export class LogBounds {
+  readonly #engine: Engine
+  readonly #oneByOne = limited(1)
+  /** Undefined until a container has shown the engine's default. */
+  #isEngineBounded: boolean | undefined
+
+  constructor(engine: Engine) {
+    this.#engine = engine
+  }
+
+  /** The engine may have restarted with other settings. */
+  forget(): void {
+    this.#isEngineBounded = undefined
+  }
+
+  /** Creates a container whose spec leaves the size of its `json-file` log open. Resolves with its id. */
+  async create(create: (bounds: 'own' | 'engine') => Promise<string>, remove: (id: string) => Promise<void>): Promise<string> {
+    const attempt = async (): Promise<string | undefined> => {
+      const id = await create('engine')
+      const { HostConfig } = await this.#engine.read<Dockerode.ContainerInspectInfo>(`/containers/${id}/json`)
+      this.#isEngineBounded = isBounded(HostConfig.LogConfig?.Config)
+      if (this.#isEngineBounded) return id
+      await remove(id)
+      return undefined
+    }
+    // Containers wait for the first answer, so that only one of them is created twice.
+    const first = await (this.#isEngineBounded === undefined
+      ? this.#oneByOne(async () => (this.#isEngineBounded === undefined ? await attempt() : undefined))
+      : undefined)
+    return first ?? (this.#isEngineBounded ? await attempt() : undefined) ?? (await create('own'))
+  }
+}
+
+function isBounded(options: Readonly<Record<string, string>> | null | undefined): boolean {
+  return Number.parseFloat(options?.['max-size'] ?? '') > 0
+}

@@ -1,0 +1,286 @@
+/**
+ * The sent files of one node's containers. Each read-only version has a volume, which goes with its last task. Each copy that tasks
+ * may write has a volume too, which stays. A container mounts the file or directory inside the volume by its path on the host.
+ */
+import { randomUUID } from 'node:crypto'
+import { createReadStream } from 'node:fs'
+import { posix } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type Dockerode from 'dockerode'
+import { messageOf } from '../../../base/errors.js'
+import { limited } from '../../../base/limited.js'
+import { copyPathOf, type FilesReport, filesVolumeOf, isFilesVolume, reportedPathsMax } from '../../../model/files.js'
+import type { FilesMount } from '../../../model/mount.js'
+import { rootName } from '../../files/sent-archive.js'
+import type { Assigned, DriverHost } from '../driver.js'
+import type { WatchedCopy } from './copy-watch.js'
+import { type Engine, ignoring, statusOf } from './engine.js'
+import type { CopyPlace } from './files-copy.js'
+import { label, volumeLabel } from './labels.js'
+import { type EngineMounts, readVolumes } from './volume-mounts.js'
+
+export interface SentFilesParts extends Pick<DriverHost, 'node' | 'logger' | 'blobs' | 'reportFiles'> {
+  readonly engine: Engine
+  cluster(): string
+}
+
+/** One task's use of one volume. */
+interface Use {
+  readonly task: Assigned
+  readonly image: string
+  readonly mount: FilesMount
+  readonly volume: string
+  /** Where the task's container has the whole volume. That keeps `docker volume prune` away from it. */
+  readonly at: string | undefined
+  /** Set when the task starts. */
+  container?: string
+}
+
+interface Volume {
+  readonly inTurn: ReturnType<typeof limited>
+  readonly uses: Set<Use>
+  /** The version that the volume was last seen to have. */
+  digest?: string | undefined
+  /** Ends the checks of a copy. */
+  watch?: AbortController
+}
+
+const volumesAt = '/.skein-files'
+/** Peers that share an engine take turns. A container that is older than this was left by a peer that died. */
+const othersTurn = { pollMs: 200, maxMs: 600_000 }
+
+export class SentFiles {
+  readonly #parts: SentFilesParts
+  readonly #volumes = new Map<string, Volume>()
+  readonly #inOrder = limited(1)
+  readonly #uses = new Map<string, readonly Use[]>()
+
+  constructor(parts: SentFilesParts) {
+    this.#parts = parts
+  }
+
+  /** Fills the volumes that are new. A copy that exists changes only in `beforeStart`, because its last task may still write it. */
+  async mountsOf(task: Assigned, image: string, signal: AbortSignal): Promise<Pick<EngineMounts, 'Mounts' | 'Binds'>> {
+    const own = task.spec.mounts?.find((mount) => mount.type === 'volume' && isFilesVolume(mount.source ?? ''))
+    if (own !== undefined) throw new Error(`the volume at ${own.target} holds sent files, and cannot be mounted by its name`)
+    const mounts = { Mounts: [] as Dockerode.MountSettings[], Binds: [] as string[] }
+    for (const use of this.#register(task, image)) {
+      const { mount, volume, at } = use
+      await this.#update(use, 'if-new', signal)
+      const { Mountpoint } = await this.#parts.engine.read<Dockerode.VolumeInspectInfo>(`/volumes/${volume}`, { signal })
+      const [Source, ReadOnly] = [posix.join(Mountpoint, rootName, mount.subpath ?? ''), mount.readOnly === true]
+      // Only the short form creates a missing path.
+      if (at === undefined) mounts.Binds.push(`${Source}:${mount.target}:${ReadOnly ? 'ro' : 'rw'}`)
+      else
+        mounts.Mounts.push(
+          { Type: 'bind', Source, Target: mount.target, ReadOnly },
+          { ...this.#mountOf(use, at), ReadOnly: true },
+        )
+    }
+    return mounts
+  }
+
+  adopt(task: Assigned, image: string, container: string): void {
+    for (const use of this.#register(task, image)) this.#started(use, container)
+  }
+
+  /** Called once the task's predecessors have stopped. */
+  async beforeStart(task: Assigned, container: string, signal: AbortSignal): Promise<void> {
+    for (const use of this.#uses.get(task.id) ?? []) {
+      await this.#update(use, 'always', signal)
+      this.#started(use, container)
+      if (use.at === undefined || use.mount.copy === undefined) continue
+      // An import can put anything into the volume, and the engine would follow a link on the host.
+      const { rootTypeOf } = await import('./files-copy.js')
+      const type = await rootTypeOf({ engine: this.#parts.engine, container, at: use.at, signal })
+      if (type !== 'file' && type !== 'directory')
+        throw new Error(`the copy of ${use.mount.source} has no ${rootName} at its top`)
+    }
+  }
+
+  /** Calls `dispose`, which removes the task's container, and gives up the task's volumes. */
+  async release(task: Assigned, container: string | undefined, dispose: () => Promise<void>): Promise<void> {
+    const uses = this.#uses.get(task.id) ?? []
+    this.#uses.delete(task.id)
+    const later = (error: unknown): void => this.#parts.logger.warn({ why: messageOf(error) }, 'could not tidy up sent files')
+    for (const use of uses) this.#volume(use).uses.delete(use)
+    const reports = new Map<string, FilesReport>()
+    for (const use of uses.filter(isStarted)) {
+      this.#watch(use)
+      const report = container === undefined ? undefined : await this.#lastCheck(use, container).catch(later)
+      if (report) reports.set(use.volume, report)
+    }
+    await dispose()
+    for (const report of reports.values()) void this.#report(task, report)
+    for (const use of uses) await (use.mount.copy === undefined ? this.#drop(use.volume) : this.#revert(use)).catch(later)
+  }
+
+  /** Removes the read-only versions that an earlier peer has left. */
+  async sweep(): Promise<void> {
+    const { engine, node } = this.#parts
+    for (const { Name } of await readVolumes(engine, [volumeLabel.files, `${label.node}=${node}`])) await this.#drop(Name)
+  }
+
+  close(): void {
+    for (const { watch } of this.#volumes.values()) watch?.abort()
+  }
+
+  /** One after the other, so that an older check never overwrites a newer one. */
+  #report(task: Assigned, report: FilesReport): Promise<boolean> {
+    return this.#inOrder(async () => (await this.#parts.reportFiles?.(task.id, report)) ?? false)
+  }
+
+  #started(use: Use, container: string): void {
+    use.container = container
+    this.#watch(use)
+  }
+
+  /** Begins the checks of a copy anew, through a task that may write it. */
+  #watch(changed: Use): void {
+    const volume = this.#volume(changed)
+    volume.watch?.abort()
+    const use = [...volume.uses].findLast((each) => isStarted(each) && !each.mount.readOnly)
+    const { engine, reportFiles } = this.#parts
+    if (use?.mount.copy === undefined || reportFiles === undefined) return
+    const { task, at, container = '' } = use
+    const { source, copy } = use.mount
+    volume.watch = new AbortController()
+    const { signal } = volume.watch
+    // To read from a container, the engine repeats all its mounts. With shared mounts of the host, some engines leak those.
+    const isReadable = at !== undefined && !task.spec.mounts?.some(({ type }) => type === 'bind')
+    const copyToWatch: WatchedCopy = {
+      source,
+      open: (work) =>
+        volume.inTurn(() => (isReadable ? work({ engine, container, at, signal }) : this.#opened(use, work, signal))),
+      report: (isData) => this.#report(task, { type: 'checked', copy, isData }),
+    }
+    void import('./copy-watch.js').then(({ watchCopy }) => watchCopy(copyToWatch, signal))
+  }
+
+  #register(task: Assigned, image: string): readonly Use[] {
+    const mounts = task.spec.mounts?.filter((mount) => mount.type === 'files') ?? []
+    const uses = mounts.map((mount, index) => {
+      const volume = filesVolumeOf(task.spec, copyPathOf(mount.copy ?? `${this.#parts.node} ${mount.digest}`))
+      return {
+        task,
+        image,
+        mount,
+        volume,
+        at: mount.subpath === undefined ? `${volumesAt}/${index}` : undefined,
+      }
+    })
+    if (uses.length > 0) this.#uses.set(task.id, uses)
+    for (const use of uses) this.#volume(use).uses.add(use)
+    return uses
+  }
+
+  #volume({ volume: name }: Pick<Use, 'volume'>): Volume {
+    const volume = this.#volumes.get(name) ?? { inTurn: limited(1), uses: new Set() }
+    this.#volumes.set(name, volume)
+    return volume
+  }
+
+  async #update(use: Use, when: 'if-new' | 'always', signal?: AbortSignal): Promise<void> {
+    const { task, mount } = use
+    const { source, digest, copy } = mount
+    const volume = this.#volume(use)
+    const isHeld = (): boolean => when === 'always' || [...volume.uses].some(isStarted)
+    const merge = async (place: CopyPlace): Promise<void> => {
+      const { stateOf, mergeInto } = await import('./files-copy.js')
+      const state = await stateOf(place)
+      volume.digest = state.digest
+      if (digest === undefined || state.digest === digest) return
+      if (when === 'if-new' && copy !== undefined && state.base.length > 0) return
+      volume.digest = undefined
+      const { blobs } = this.#parts
+      if (blobs === undefined) throw new Error('this driver has no peer from which to get files')
+      const file = await blobs.file(task.id, digest, signal ?? AbortSignal.timeout(othersTurn.maxMs))
+      try {
+        const kept = await mergeInto(place, state, { name: source, digest, archive: () => createReadStream(file.path) })
+        volume.digest = digest
+        const report = { type: 'kept', source, paths: kept.slice(0, reportedPathsMax), count: kept.length } as const
+        if (kept.length > 0) void this.#parts.reportFiles?.(task.id, report)
+      } finally {
+        await file[Symbol.asyncDispose]()
+      }
+    }
+    try {
+      await volume.inTurn(async () => {
+        // What this peer remembers holds only while a container keeps the volume from being removed or replaced.
+        if (!(isHeld() && volume.digest === (digest ?? volume.digest))) await this.#opened(use, merge, signal)
+      })
+    } catch (cause) {
+      if (signal?.aborted) throw cause
+      throw new Error(`the files ${source} for ${mount.target}: ${messageOf(cause)}`, { cause })
+    }
+  }
+
+  /** Runs `work` with a container that has the volume and never starts. Its name keeps other peers of this engine out. */
+  async #opened(use: Use, work: (place: CopyPlace) => Promise<void>, signal?: AbortSignal): Promise<void> {
+    const { engine, node } = this.#parts
+    const name = `${use.volume}-open`
+    const body = {
+      Image: use.image,
+      Entrypoint: ['none'],
+      Labels: { [label.node]: node, [label.task]: use.task.id, [label.container]: name },
+      HostConfig: { NetworkMode: 'none', Mounts: [this.#mountOf(use, volumesAt)] },
+    }
+    const remove = (id: string) => engine.call('DELETE', `/containers/${id}`, { query: { v: true } }).catch(ignoring(404, 409))
+    for (;;) {
+      signal?.throwIfAborted()
+      const created = await engine
+        .call<{ Id: string }>('POST', '/containers/create', { query: { name }, body })
+        .catch((error) => {
+          if (statusOf(error) !== 409) throw error
+        })
+      if (created !== undefined)
+        return await work({ engine, container: created.Id, at: volumesAt, ...(signal && { signal }) }).finally(() =>
+          remove(created.Id),
+        )
+      const other = await engine.read<Dockerode.ContainerInspectInfo>(`/containers/${name}/json`).catch(ignoring(404))
+      if (other && (other.Config.Labels[label.node] === node || Date.now() - Date.parse(other.Created) > othersTurn.maxMs))
+        await remove(other.Id)
+      await sleep(othersTurn.pollMs)
+    }
+  }
+
+  #mountOf({ mount, volume }: Use, at: string): Dockerode.MountSettings {
+    const Labels =
+      mount.copy === undefined
+        ? { [label.node]: this.#parts.node, [volumeLabel.files]: mount.digest ?? '' }
+        : { [volumeLabel.cluster]: this.#parts.cluster(), [volumeLabel.id]: randomUUID() }
+    const VolumeOptions = { NoCopy: true, Labels, DriverConfig: { Name: 'local', Options: {} } }
+    return { Type: 'volume', Source: volume, Target: at, VolumeOptions }
+  }
+
+  /** Undefined unless the last task that uses a copy has ended. */
+  async #lastCheck(use: Use, container: string): Promise<FilesReport | undefined> {
+    const [{ uses }, { copy }] = [this.#volume(use), use.mount]
+    if (copy === undefined || uses.size > 0) return undefined
+    const { isUnchanged } = await import('./files-copy.js')
+    if (use.at !== undefined && (await isUnchanged({ engine: this.#parts.engine, container, at: use.at })))
+      return uses.size === 0 ? { type: 'unchanged', copy } : undefined
+    return { type: 'checked', copy, isData: true }
+  }
+
+  /** A failed start-first update leaves its old task running. That task gets its own version back. */
+  async #revert(use: Use): Promise<void> {
+    const { uses, digest } = this.#volume(use)
+    const [first] = [...uses].filter(isStarted)
+    if (first !== undefined && ![...uses].some(({ mount }) => mount.digest === digest)) await this.#update(first, 'always')
+    if (uses.size === 0) this.#volumes.delete(use.volume)
+  }
+
+  async #drop(name: string): Promise<void> {
+    const volume = this.#volume({ volume: name })
+    await volume.inTurn(async () => {
+      if (volume.uses.size > 0) return
+      await this.#parts.engine.call('DELETE', `/volumes/${name}`).catch(ignoring(404, 409))
+      if (volume.uses.size === 0) this.#volumes.delete(name)
+    })
+  }
+}
+
+function isStarted({ container }: Use): boolean {
+  return container !== undefined
+}

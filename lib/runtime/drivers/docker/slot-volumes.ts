@@ -1,0 +1,126 @@
+/**
+ * An image's own VOLUME belongs to the slot, and passes to the slot's next container on this engine. The volumes are found by
+ * their labels, so they outlast the peer. The leader removes them with the slot.
+ */
+
+import { createHash } from 'node:crypto'
+import type Dockerode from 'dockerode'
+import { type Scoped, scopeOf } from '../../../model/scope.js'
+import type { Assigned } from '../driver.js'
+import type { SlotVolume } from '../engine-store.js'
+import type { Engine } from './engine.js'
+import { label, moverService, namespaceLabels, volumeLabel } from './labels.js'
+import { isAnonymous, type ListedVolume, readVolumes, removeVolume } from './volume-mounts.js'
+
+/** A volume of a container, at one of its image's VOLUME paths. */
+export interface HeldVolume {
+  readonly path: string
+  /** The volume that has the labels. */
+  readonly name: string
+  /** The volume that has the data. */
+  readonly source: string
+  readonly labels: Readonly<Record<string, string>>
+}
+
+export interface SlotOwner extends Scoped {
+  readonly cluster: string
+  readonly node: string
+  /** `SERVICE.SLOT`. A global service has slot 0, because its slots are numbered anew when a node returns. */
+  readonly slot: string
+}
+
+type Running = Pick<Dockerode.ContainerInfo, 'Mounts'>
+
+/**
+ * Picks the slot's volume for each path, or names a new one. A task that starts beside its predecessor gets new volumes. Pure.
+ * @param running The containers that are meant to run.
+ */
+export function chooseVolumes(
+  task: Pick<Assigned, 'id' | 'isHeld'>,
+  owner: SlotOwner,
+  paths: readonly string[],
+  ofSlot: readonly Pick<ListedVolume, 'Name' | 'Labels' | 'CreatedAt'>[],
+  running: readonly Running[],
+): readonly HeldVolume[] {
+  const newestFirst = [...ofSlot].sort((a, b) => Date.parse(b.CreatedAt ?? '') - Date.parse(a.CreatedAt ?? '')).map(heldOf)
+  return paths.map((path) => {
+    const known = newestFirst.filter((each) => each.path === path && each.name.startsWith(scopeOf(owner)))
+    const busy = known.find(({ source }) => isMountedIn(running, source))
+    const taken = busy === undefined ? known[0] : task.isHeld === true ? busy : undefined
+    return taken ?? newVolume(task.id, owner, path)
+  })
+}
+
+function heldOf({ Name, Labels }: Pick<ListedVolume, 'Name' | 'Labels'>): HeldVolume {
+  return { path: Labels[volumeLabel.path] ?? '', name: Name, source: Labels[volumeLabel.standsFor] ?? Name, labels: Labels }
+}
+
+function newVolume(task: string, { cluster, node, slot, ...owner }: SlotOwner, path: string): HeldVolume {
+  const name = `${scopeOf(owner)}skein-${task.replace(/[^-\w.]/g, '_')}-${createHash('sha256').update(path).digest('hex').slice(0, 8)}`
+  const labels = { [volumeLabel.cluster]: cluster, [label.node]: node, [volumeLabel.slot]: slot, [volumeLabel.path]: path }
+  return { path, name, source: name, labels: { ...labels, ...namespaceLabels(owner) } }
+}
+
+/** The running containers, without the movers. A mover that copies a slot's volume does not take it from the slot's next task. */
+export async function possibleUsers(engine: Engine, signal?: AbortSignal): Promise<readonly Dockerode.ContainerInfo[]> {
+  const running = await engine.read<Dockerode.ContainerInfo[]>('/containers/json', { signal })
+  return running.filter(({ Labels }) => !Labels?.[label.task]?.startsWith(moverService))
+}
+
+export function isMountedIn(containers: readonly Running[], volume: string): boolean {
+  return containers.some(({ Mounts }) => Mounts?.some(({ Name }) => Name === volume))
+}
+
+export function mountOf({ path, source, labels }: HeldVolume): Dockerode.MountSettings {
+  const VolumeOptions = { NoCopy: false, Labels: labels, DriverConfig: { Name: '', Options: {} } }
+  return { Type: 'volume', Source: source, Target: path, VolumeOptions }
+}
+
+/** A global service takes the volumes of any slot number. A peer learns only from a current leader that a service is global. */
+export async function volumesOfSlot(engine: Engine, { slot }: SlotOwner, signal: AbortSignal): Promise<readonly ListedVolume[]> {
+  if (!slot.endsWith('.0')) return await readVolumes(engine, [`${volumeLabel.slot}=${slot}`], signal)
+  const all = await readVolumes(engine, [volumeLabel.slot], signal)
+  return all.filter(({ Labels }) => Labels[volumeLabel.slot]?.startsWith(slot.slice(0, -1)))
+}
+
+/** The slot volumes of a container that an earlier peer started. Its anonymous volumes at these paths become the slot's. */
+export async function adoptVolumes(
+  engine: Engine,
+  task: Assigned,
+  owner: SlotOwner,
+  paths: readonly string[],
+  { Mounts }: Dockerode.ContainerInspectInfo,
+): Promise<readonly HeldVolume[]> {
+  const known = (await readVolumes(engine, [volumeLabel.slot])).map(heldOf)
+  const held: HeldVolume[] = []
+  for (const { Name = '', Destination } of Mounts.filter((mount) => paths.includes(mount.Destination))) {
+    const found = known.find(({ source }) => source === Name)
+    if (found !== undefined) held.push(found)
+    else if (isAnonymous(Name)) {
+      const fresh = newVolume(task.id, owner, Destination)
+      const Labels = { ...fresh.labels, [volumeLabel.standsFor]: Name }
+      await engine.call('POST', '/volumes/create', { body: { Name: fresh.name, Labels } })
+      held.push({ ...fresh, source: Name, labels: Labels })
+    }
+  }
+  return held
+}
+
+/** After a start-first exchange, the slot keeps the volumes of the container that still runs. */
+export async function dropSuperseded(engine: Engine, held: readonly HeldVolume[]): Promise<void> {
+  const running = await possibleUsers(engine)
+  const all = (await readVolumes(engine, [volumeLabel.slot])).map(heldOf)
+  for (const { name, source, path, labels } of held) {
+    const others = all.filter((other) => other.path === path && other.labels[volumeLabel.slot] === labels[volumeLabel.slot])
+    const isSuperseded = others.some((other) => isMountedIn(running, other.source))
+    if (isSuperseded && !isMountedIn(running, source)) await removeVolume(engine, name)
+  }
+}
+
+export async function listSlotVolumes(engine: Engine, cluster: string, signal: AbortSignal): Promise<readonly SlotVolume[]> {
+  const volumes = await readVolumes(engine, [volumeLabel.slot, `${volumeLabel.cluster}=${cluster}`], signal)
+  return volumes.flatMap(({ Name, Labels }) => {
+    const [, service, slot] = /^(\w+)\.(\d+)$/.exec(Labels[volumeLabel.slot] ?? '') ?? []
+    return service === undefined ? [] : [{ name: Name, service, slot: Number(slot), path: Labels[volumeLabel.path] ?? '' }]
+  })
+}

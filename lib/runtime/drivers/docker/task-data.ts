@@ -1,0 +1,155 @@
+/** The volumes and paths of one node's containers: waits until the leader admits them, and keeps two containers off one volume. */
+
+import { randomUUID } from 'node:crypto'
+import { posix } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type Dockerode from 'dockerode'
+import { messageOf } from '../../../base/errors.js'
+import type { Logger } from '../../../base/logger.js'
+import type { Mount } from '../../../model/mount.js'
+import { scopedOf } from '../../../model/scope.js'
+import type { Admission } from '../../../model/volume.js'
+import { imagePathsOf } from '../../../model/volume.js'
+import type { Assigned } from '../driver.js'
+import type { EngineStoreHost } from '../engine-store.js'
+import type { Engine } from './engine.js'
+import { label, volumeLabel } from './labels.js'
+import {
+  adoptVolumes,
+  chooseVolumes,
+  dropSuperseded,
+  type HeldVolume,
+  isMountedIn,
+  mountOf,
+  possibleUsers,
+  type SlotOwner,
+  volumesOfSlot,
+} from './slot-volumes.js'
+import { type EngineMounts, engineMounts, readVolumes, removeVolume } from './volume-mounts.js'
+
+export interface TaskDataParts {
+  readonly engine: Engine
+  readonly node: string
+  readonly logger: Logger
+  host(): EngineStoreHost
+  /** False for the task of a leftover, which is about to be stopped. */
+  isWanted(task: string): boolean
+}
+
+/** A waiting task asks again after a pause that doubles. A longer limit delays the start after the remedy. */
+const askAgain = { firstMs: 250, maxMs: 2_000 }
+const predecessorPollMs = 250
+
+export class TaskData {
+  readonly #parts: TaskDataParts
+  /** The image volumes of each task's container. */
+  readonly #held = new Map<string, readonly HeldVolume[]>()
+  readonly #withAnonymous = new Set<string>()
+  #hasHeld = false
+
+  constructor(parts: TaskDataParts) {
+    this.#parts = parts
+  }
+
+  /** Resolves once the task may mount its data. @param declared The image's `Config.Volumes`. */
+  async mountsOf(task: Assigned, declared: object | null | undefined, signal: AbortSignal): Promise<EngineMounts> {
+    const { engine, host } = this.#parts
+    const { mounts = [] } = task.spec
+    const paths = imagePathsOf(Object.keys(declared ?? {}), mounts)
+    const { existing = [], isGlobal = false } =
+      paths.length > 0 || mounts.some(mayBeBound) ? await this.#admitted(task, paths, signal) : {}
+    const others = mounts.filter(({ target }) => !paths.includes(posix.resolve(target)))
+    const given = engineMounts(others, { ...scopedOf(task.spec), cluster: host().cluster, volumeId: randomUUID(), existing })
+    if (paths.length === 0) return given
+    const owner = this.#ownerOf(task, { isGlobal })
+    const [ofSlot, running] = await Promise.all([volumesOfSlot(engine, owner, signal), this.#running(signal)])
+    const wanted = running.filter((container) => !this.#isLeftover(container))
+    const held = chooseVolumes(task, owner, paths, ofSlot, wanted)
+    this.#held.set(task.id, held)
+    this.#hasHeld = true
+    return { ...given, Mounts: [...given.Mounts, ...held.map(mountOf)] }
+  }
+
+  async adopt(task: Assigned, container: Dockerode.ContainerInspectInfo): Promise<void> {
+    const paths = imagePathsOf(Object.keys(container.Config.Volumes ?? {}), task.spec.mounts)
+    if (paths.length === 0) return
+    const held = await adoptVolumes(this.#parts.engine, task, this.#ownerOf(task, { isGlobal: false }), paths, container)
+    this.#held.set(task.id, held)
+    const named = new Set(container.HostConfig.Mounts?.map(({ Source }) => Source))
+    if (held.some(({ source }) => !named.has(source))) this.#withAnonymous.add(task.id)
+  }
+
+  /** Waits until no container runs with the task's image volumes, and no leftover of its service still writes. */
+  async awaitPredecessors(task: Assigned, signal: AbortSignal): Promise<void> {
+    const held = this.#held.get(task.id) ?? []
+    if (held.length === 0 && !task.spec.mounts?.some(mayBeBound)) return
+    const isInTheWay = (container: Dockerode.ContainerInfo): boolean =>
+      held.some(({ source }) => isMountedIn([container], source)) ||
+      (this.#isLeftover(container) && container.Labels[label.service] === task.service)
+    while ((await this.#running(signal)).some(isInTheWay)) await sleep(predecessorPollMs, undefined, { signal })
+  }
+
+  /** True if a slot's data is in an anonymous volume, which the engine would remove together with this task's container. */
+  hasAnonymous(task: string): boolean {
+    return this.#withAnonymous.has(task)
+  }
+
+  forget(task: string): void {
+    this.#withAnonymous.delete(task)
+    this.#held.delete(task)
+  }
+
+  /** Called after the task's container was removed. */
+  async release(task: string): Promise<void> {
+    const held = this.#held.get(task)
+    this.forget(task)
+    if (held !== undefined) await dropSuperseded(this.#parts.engine, held)
+  }
+
+  /** For a peer without a directory, whose node never returns. */
+  async removeAll(): Promise<void> {
+    const { engine, node } = this.#parts
+    if (!this.#hasHeld) return
+    for (const { Name } of await readVolumes(engine, [volumeLabel.slot, `${label.node}=${node}`]))
+      await removeVolume(engine, Name)
+  }
+
+  async #admitted(task: Assigned, paths: readonly string[], signal: AbortSignal): Promise<Extract<Admission, { type: 'go' }>> {
+    const { engine, host, logger } = this.#parts
+    for (let pauseMs = askAgain.firstMs; ; pauseMs = Math.min(2 * pauseMs, askAgain.maxMs)) {
+      try {
+        const admission = await host().admit(task.id, paths, signal)
+        if (admission.type === 'go') return admission
+      } catch (error) {
+        logger.debug({ task: task.id, why: messageOf(error) }, "the leader could not check a task's data")
+        // A missing leader is waited for. A lost engine throws here, so that the task can go to another node.
+        await this.#running(signal)
+      }
+      if (engine.isClosed) throw new Error('the docker driver is closed')
+      await sleep(pauseMs, undefined, { signal })
+    }
+  }
+
+  #ownerOf({ service, slot, spec }: Assigned, { isGlobal }: { readonly isGlobal: boolean }): SlotOwner {
+    return {
+      ...scopedOf(spec),
+      cluster: this.#parts.host().cluster,
+      node: this.#parts.node,
+      slot: `${service}.${isGlobal ? 0 : slot}`,
+    }
+  }
+
+  #running(signal: AbortSignal): Promise<readonly Dockerode.ContainerInfo[]> {
+    return possibleUsers(this.#parts.engine, signal)
+  }
+
+  #isLeftover({ Names, Labels }: Dockerode.ContainerInfo): boolean {
+    const isOwn = Labels?.[label.node] === this.#parts.node && Names.includes(`/${Labels[label.container]}`)
+    return isOwn && !this.#parts.isWanted(Labels[label.task] ?? '')
+  }
+}
+
+function mayBeBound(mount: Mount): boolean {
+  if (mount.type === 'files') return mount.copy !== undefined
+  return mount.type === 'volume' ? mount.source !== undefined : mount.type === 'bind' && mount.createSource === true
+}

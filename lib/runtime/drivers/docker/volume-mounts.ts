@@ -1,0 +1,122 @@
+/** Translates a task's mounts for the engine, and lists and removes the engine's volumes. */
+
+import { posix } from 'node:path'
+import type Dockerode from 'dockerode'
+import { SkeinError } from '../../../base/errors.js'
+import type { BindMount, FilesMount, Mount, TmpfsMount } from '../../../model/mount.js'
+import type { Scoped } from '../../../model/scope.js'
+import { isOnNodeDisk } from '../../../model/volume.js'
+import type { EngineVolume } from '../engine-store.js'
+import { type Engine, ignoring } from './engine.js'
+import { failureOf } from './image-requests.js'
+import { factsOf } from './inspect-data.js'
+import { namespaceLabels, volumeLabel } from './labels.js'
+
+export interface EngineMounts {
+  readonly Mounts: Dockerode.MountSettings[]
+  /** The short form, the only one for which every engine creates a missing source. */
+  readonly Binds: string[]
+  /** The only form of a tmpfs that takes every option. */
+  readonly Tmpfs: Readonly<Record<string, string>>
+}
+
+export interface MountFacts extends Scoped {
+  readonly cluster: string
+  /** Marks the volumes that this container creates. */
+  readonly volumeId: string
+  /** Paths that have data. If one has vanished since the check, the engine must fail rather than create it. */
+  readonly existing: readonly string[]
+}
+
+/** The engine creates missing volumes together with the container. Pure. */
+export function engineMounts(all: readonly Mount[], facts: MountFacts): EngineMounts {
+  const mounts = all.filter((mount) => mount.type !== 'files')
+  const createsSource = (mount: Mount): mount is BindMount =>
+    mount.type === 'bind' && mount.createSource === true && !facts.existing.includes(posix.resolve(mount.source))
+  const hasOptions = (mount: Mount): mount is TmpfsMount => mount.type === 'tmpfs' && mount.options !== undefined
+  return {
+    Mounts: mounts.filter((mount): boolean => !createsSource(mount) && !hasOptions(mount)).map((mount) => longForm(mount, facts)),
+    Binds: mounts.filter(createsSource).map(shortForm),
+    Tmpfs: Object.fromEntries(mounts.filter(hasOptions).map((mount) => [mount.target, tmpfsOptions(mount)])),
+  }
+}
+
+function tmpfsOptions({ readOnly, sizeBytes, mode, options = [] }: TmpfsMount): string {
+  const own = [readOnly && 'ro', sizeBytes && `size=${sizeBytes}`, mode !== undefined && `mode=${mode.toString(8)}`]
+  return [...own.filter(Boolean), ...options].join(',')
+}
+
+function shortForm({ source, target, readOnly, propagation }: BindMount): string {
+  return `${source}:${target}:${readOnly === true ? 'ro' : 'rw'}${propagation === undefined ? '' : `,${propagation}`}`
+}
+
+function longForm(mount: Exclude<Mount, FilesMount>, { cluster, volumeId, ...owner }: MountFacts): Dockerode.MountSettings {
+  const common = { Type: mount.type, Source: '', Target: mount.target, ReadOnly: mount.readOnly ?? false }
+  switch (mount.type) {
+    case 'bind':
+      return { ...common, Source: mount.source, ...(mount.propagation && { BindOptions: { Propagation: mount.propagation } }) }
+    case 'tmpfs':
+      return { ...common, TmpfsOptions: { SizeBytes: mount.sizeBytes ?? 0, Mode: mount.mode ?? 0 } }
+    case 'volume': {
+      const { source = '', noCopy = false, labels, driver = '', driverOptions = {} } = mount
+      // With skein's own labels, a tenant's volume could pass for the slot volume of another service.
+      const given = Object.entries(labels ?? {}).filter(([key]) => owner.namespace === undefined || !key.startsWith('skein.'))
+      const Labels = {
+        ...Object.fromEntries(given),
+        ...namespaceLabels(mount.external ? {} : owner),
+        ...(source !== '' && { [volumeLabel.cluster]: cluster, [volumeLabel.id]: volumeId }),
+      }
+      return {
+        ...common,
+        Source: source,
+        VolumeOptions: { NoCopy: noCopy, Labels, DriverConfig: { Name: driver, Options: driverOptions } },
+      }
+    }
+  }
+}
+
+/** Leaves out anonymous volumes, those of images, and driver options, which may hold passwords. */
+export async function listVolumes(engine: Engine, cluster: string, signal: AbortSignal): Promise<readonly EngineVolume[]> {
+  const [volumes, { ID }] = await Promise.all([readVolumes(engine, [], signal), factsOf(engine, signal)])
+  return volumes
+    .filter(({ Name, Labels }) => !isAnonymous(Name) && Labels?.[volumeLabel.slot] === undefined)
+    .map(({ Name, Driver, Mountpoint, Labels, Options, CreatedAt }) => ({
+      name: Name,
+      driver: Driver,
+      mountpoint: Mountpoint,
+      labels: Labels ?? {},
+      isOnNodeDisk: isOnNodeDisk({ driver: Driver, driverOptions: Options ?? {} }),
+      isOurs: Labels?.[volumeLabel.cluster] === cluster,
+      ...(ID && { identity: `${ID} ${Mountpoint} ${CreatedAt}` }),
+    }))
+}
+
+export function isAnonymous(name: string): boolean {
+  return /^[0-9a-f]{64}$/.test(name)
+}
+
+export type ListedVolume = Dockerode.VolumeInspectInfo & { readonly CreatedAt?: string }
+
+/** @param labels Each is `KEY` or `KEY=VALUE`. */
+export async function readVolumes(
+  engine: Engine,
+  labels: readonly string[],
+  signal?: AbortSignal,
+): Promise<readonly ListedVolume[]> {
+  const query = { filters: labels.length === 0 ? undefined : JSON.stringify({ label: labels }) }
+  return (await engine.read<{ Volumes: readonly ListedVolume[] | null }>('/volumes', { query, signal })).Volumes ?? []
+}
+
+/** @throws {SkeinError} ERR_SKEIN_PRECONDITION, for example while a container uses the volume */
+export async function removeVolume(engine: Engine, name: string, signal?: AbortSignal): Promise<null> {
+  const pathOf = (volume: string): string => `/volumes/${encodeURIComponent(volume)}`
+  try {
+    const found = await engine.read<ListedVolume>(pathOf(name), { signal }).catch(ignoring(404))
+    const other = found?.Labels?.[volumeLabel.standsFor] ?? ''
+    for (const each of isAnonymous(other) ? [other, name] : [name])
+      await engine.call('DELETE', pathOf(each), { signal }).catch(ignoring(404))
+    return null
+  } catch (error) {
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', failureOf(error).why, { what: 'volume' })
+  }
+}

@@ -1,0 +1,155 @@
+import type { Logger } from '../../base/logger.js'
+import type { DriverAbility } from '../../model/driver-abilities.js'
+import type { FilesReport } from '../../model/files.js'
+import type { HealthCheck } from '../../model/health.js'
+import type { DriverStatus } from '../../model/node.js'
+import type { ResolvedServiceSpec } from '../../model/service.js'
+import type { ExecOptions, LogOptions, UnitLogLine, UnitStats } from '../../model/task-io.js'
+import type { ContainerNames } from './container-names.js'
+import type { EngineStore } from './engine-store.js'
+import type { TaskBlobs } from './task-blobs.js'
+
+/** Runs tasks, for example as functions, child processes or containers. The agent makes all decisions. */
+export interface RuntimeDriver {
+  /** What a spec gives as `task.driver` to choose this driver. */
+  readonly name: string
+  /**
+   * What this driver can do. A task that needs more is not placed on this node. Without the list, the driver gets every task that
+   * names it, and rejects in `prepare` what it cannot run. See docs/guides/write-a-driver.md.
+   */
+  readonly abilities?: readonly DriverAbility[]
+  /** The images and volumes of the engine. The leader uses the store of the first driver of a peer that has one. */
+  readonly store?: EngineStore
+  /** Called once, before `recover` and `prepare`. */
+  attach?(host: DriverHost): void
+  /** The driver's present condition, which becomes part of the node's description. Needs `attach`. */
+  status?(): DriverStatus
+  /** What this driver can offer on this host. */
+  describe(): Promise<DriverDescription>
+  /** Does everything except starting: looks up the command, creates directories. An error makes the task `rejected`. */
+  prepare(task: Assigned, signal: AbortSignal): Promise<Unit>
+  /** Returns the units that survived a restart of the agent, by task id. Tasks without a unit are replaced. */
+  recover?(tasks: readonly Assigned[]): Promise<ReadonlyMap<string, Unit>>
+  /**
+   * Returns the logs of tasks that ended before this agent started, by task id. Called once, after `recover`. The agent removes a
+   * log when the cluster no longer lists its task. Without this method, logs do not outlive the agent.
+   */
+  kept?(): Promise<ReadonlyMap<string, KeptLog>>
+  /** Takes the `minRunning` of all this driver's services by their ids, for a system that evicts tasks by itself. @internal */
+  setBudgets?(minRunning: ReadonlyMap<string, number>): void
+  /** Releases the driver's own resources, such as helpers and watchers. The agent stops the units first. */
+  close?(): Promise<void>
+}
+
+/** The peer that a driver works for. */
+export interface DriverHost {
+  /** The node's id. */
+  readonly node: string
+  /** A path in the peer's data directory that this driver may create and use. Undefined if the peer has no directory. */
+  readonly dir: string | undefined
+  /** The peer's logger. */
+  readonly logger: Logger
+  /** Serves the names of services on the bridges of containers. */
+  readonly names?: ContainerNames | undefined
+  /** The files and layers that the specs of this node's tasks name. */
+  readonly blobs?: TaskBlobs | undefined
+  /** Tells the leader what became of a task's sent files. Never rejects. */
+  readonly reportFiles?: ((task: string, report: FilesReport) => Promise<boolean>) | undefined
+  /** Reports that `status` now returns something else. */
+  statusChanged(): void
+}
+
+/** The processors, memory and platform that a driver offers to the scheduler. */
+export interface DriverDescription {
+  readonly cpus: number
+  readonly memoryBytes: number
+  readonly platform?: string
+  /** Whether the driver enforces `resources.limit`. Absent if unknown. */
+  readonly limits?: 'enforced' | 'ignored'
+}
+
+/** One task as a driver sees it. */
+export interface Assigned {
+  /** The task's id. Each attempt has a new one. */
+  readonly id: string
+  readonly service: string
+  /** The service's name. `service` is its id. */
+  readonly serviceName?: string
+  readonly slot: string
+  /** The task is prepared early, and starts only after its predecessor has stopped. */
+  readonly isHeld?: boolean
+  /** The ids of the generic resources that the task has reserved, by kind. `spec.env` has them too. */
+  readonly genericIds?: Readonly<Record<string, readonly string[]>>
+  /** What to run, with the defaults filled in. */
+  readonly spec: ResolvedServiceSpec['task']
+  /** The task's own copies, by target. A driver must not store them beyond the task's life, and must zero them after use. */
+  readonly secrets: ReadonlyMap<string, Uint8Array>
+  /** The task's own copies, by target. A target is a path that cannot escape its directory. */
+  readonly configs: ReadonlyMap<string, Uint8Array>
+}
+
+/** One prepared task. Calls come in order prepare → start → wait/stop → remove; stop and remove any number of times. */
+export interface Unit {
+  /**
+   * Resolves when the task runs. An error makes the task `failed`.
+   * @param onDelay Takes the reason why the task does not run yet, for `skein task why`. Each new reason is written to the cluster.
+   */
+  start(signal: AbortSignal, onDelay?: (reason: string) => void): Promise<void>
+  /** Resolves when the task has ended for any reason. Never rejects. */
+  wait(): Promise<UnitEnd>
+  /** Resolves when the task's program has exited, for a driver that cleans up before `wait` resolves. Never rejects. */
+  readonly programExited?: Promise<void>
+  /** Asks the task to stop, and forces it after `graceMs`. Resolves when the task and everything it started have ended. */
+  stop(graceMs: number): Promise<void>
+  /** The IP address at which the peer reaches the task's ports. Read after `start` and `recover`. Default 127.0.0.1. */
+  readonly host?: string | undefined
+  /** Ports of 127.0.0.1 by target, such as '80/tcp', for a task whose own address the peer cannot reach. */
+  readonly forwardedPorts?: Readonly<Record<string, number>> | undefined
+  /** The id of a container's first process on this host. While the peer is away, its proxy serves the container until that process ends. */
+  readonly pid?: number | undefined
+  /** Removes the task's files. */
+  remove(): Promise<void>
+  /** Yields the task's output, oldest first. */
+  logs(options: LogOptions): AsyncIterable<UnitLogLine>
+  /** Hands all output to the sink as it is written, so that the node need not read `logs` to keep it. @internal */
+  copyOutput?(sink: RecordSink): void
+  /** What the task has written since the last line break of each stream. @internal */
+  unfinishedLines?(): readonly UnitLogLine[]
+  /** Runs a command in the running task's environment. Resolves with the exit code after all output; rejects on abort. */
+  exec?(command: readonly string[], options: ExecOptions): Promise<number>
+  /** Measures what the running task uses. */
+  stats?(signal: AbortSignal): Promise<UnitStats>
+  /**
+   * Reads the running task's counters, for `cluster.usage` and autoscaling. It is called every two seconds, so it must be cheap. No
+   * call begins before the previous one has ended.
+   */
+  usage?(): Promise<UnitUsage | undefined>
+  /** Takes whether the task runs and passes its checks, and so counts towards `minRunning`. @internal */
+  setServing?(isServing: boolean): void
+  /** True if the driver has paused the task during the last `ms`. A probe that failed in that time is not counted. */
+  wasPausedWithin?(ms: number): boolean
+  /** The health check that the task's image declares. The agent runs it. */
+  readonly imageHealth?: HealthCheck | undefined
+}
+
+/** Takes whole records in the format of `LogBook`. The caller awaits a returned promise before it writes more. @internal */
+export type RecordSink = (records: Uint8Array) => Promise<void> | undefined
+
+/** A figure that the driver cannot measure is left out. */
+export interface UnitUsage {
+  /** The processor time that the task has used so far. */
+  readonly cpuSeconds?: number
+  /** The memory that the task uses now. */
+  readonly memoryBytes?: number
+}
+
+/** The log of a task that an earlier agent ran. */
+export type KeptLog = Pick<Unit, 'logs' | 'remove'>
+
+/** How a task ended, as its driver reports it. */
+export interface UnitEnd {
+  /** Exit code; 128 + signal number when a signal ended it. */
+  readonly code: number
+  /** The cause of the end, for a person to read. */
+  readonly why?: string
+}

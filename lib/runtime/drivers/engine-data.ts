@@ -1,0 +1,116 @@
+/** What the leader may ask of a node to move and copy the data in its engine. */
+
+import type { Scoped } from '../../model/scope.js'
+import type { ResolvedServiceSpec } from '../../model/service.js'
+import type { RootLook } from '../files/mirror/commands.js'
+
+/** A volume or a path. In a volume that holds a spare copy, `part` numbers the volumes and paths that were copied. */
+export interface DataPlace {
+  readonly source: string
+  readonly part?: number
+  /** Only this folder of the volume is meant. */
+  readonly folder?: string
+  readonly inner?: readonly InnerVolume[]
+  /** For a volume that has to be created. */
+  readonly labels?: Readonly<Record<string, string>> | undefined
+  /** The data that is there already may be written over. */
+  readonly overwrites?: boolean | undefined
+}
+
+/** An image's own VOLUME that a slot sees inside a place. Its data is read and written as a part of that place. */
+export interface InnerVolume extends Scoped {
+  /** `SERVICE.SLOT` */
+  readonly slot: string
+  /** In the container. */
+  readonly path: string
+  /** Relative to the place. */
+  readonly below: string
+}
+
+/** Leads to bytes on a node. Whoever has it may read them. */
+export interface DataOffer {
+  readonly node: string
+  readonly address: string
+  readonly ticket: string
+}
+
+/** What a pass demands of the containers that write the data: nothing, that none runs, or that they are paused meanwhile. */
+export type Stillness = 'running' | 'stopped' | 'paused'
+
+export interface PassReport {
+  readonly doneBytes: number
+  readonly totalBytes: number
+  /** Set once the pass is on the disk. */
+  readonly changedBytes?: number
+  /** What the pass has left out. */
+  readonly warning?: string
+  /** `isFinal`: another attempt would meet the same. */
+  readonly failure?: { readonly why: string; readonly isFinal: boolean }
+}
+
+/** A file system. Two with the same size count as the same. */
+export interface DiskRoom {
+  readonly sizeBytes: number
+  /** What a transfer may still write. Negative if the disk's reserve is in use. */
+  readonly freeBytes: number
+}
+
+/** What a restore has to know of a node before it begins. */
+export interface DataSurvey {
+  /** For each place, the space that it takes. Null if it is missing. */
+  readonly places: readonly ({ readonly usedBytes: number; readonly disk: DiskRoom } | null)[]
+  /** The disk of new volumes. */
+  readonly engineDisk: DiskRoom
+  /** The node starts no task unless `engineDisk` has this much of `freeBytes`. */
+  readonly startBytes?: number
+  /** A running container that mounts a place, and is not a task of this node. */
+  readonly stranger?: string
+}
+
+interface Work {
+  /** The id of a transfer or of a spare copy. */
+  readonly id: string
+  readonly places: readonly DataPlace[]
+}
+
+/** method → [parameters, result]. */
+export interface DataCalls {
+  /** Also sees what the peer's user cannot. An existing volume counts as `data`, unless a `folder` of it is named. */
+  lookAtData: [Pick<Work, 'places'>, readonly RootLook[]]
+  /** Gets the image of a task that is about to come. With `withVolumes`, a node of level 6 answers with its VOLUME paths. */
+  fetchImage: [
+    { readonly task: string; readonly spec: ResolvedServiceSpec['task']; readonly withVolumes?: true },
+    readonly string[] | null,
+  ]
+  /** Walks all files of the places. From level 6. */
+  surveyData: [Pick<Work, 'places'>, DataSurvey]
+  /** Reads all of a copy, and answers why it does not match its checksum, or null. From level 6. */
+  checkCopy: [Pick<Work, 'places'>, string | null]
+  /** Lets the holder of the offer read this pass. */
+  offerPass: [Work & { readonly pass: number; readonly stillness: Stillness }, DataOffer]
+  /** Begins the pass when the earlier ones have ended, if the leader then confirms it. `seals` adds a checksum to a copy. */
+  startPass: [
+    Work & { readonly pass: number; readonly from: DataOffer; readonly bytesMax?: number | undefined; readonly seals?: boolean },
+    null,
+  ]
+  /** Waits up to a second for the end of the pass. */
+  readPass: [{ readonly id: string; readonly pass: number }, PassReport]
+  /** Reading the offer gives the inventory, and writing it takes the changes. */
+  offerUpload: [Work & { readonly bytesMax?: number | undefined }, DataOffer]
+  /** Ends the passes and offers of this id. */
+  endData: [{ readonly id: string }, null]
+  /** Deletes a spare copy, if the leader confirms it. With `onlyOwn`, a volume must have been created under this id. */
+  discardData: [Work & { readonly onlyOwn: boolean }, null]
+}
+
+/** What a node that copies data needs from its peer. */
+export interface DataHost {
+  offer(served: {
+    read(params: unknown, signal: AbortSignal): AsyncIterable<Uint8Array>
+    write(params: unknown, chunks: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<unknown>
+  }): DataOffer & Disposable
+  read(offer: DataOffer, params: unknown, signal: AbortSignal): AsyncIterable<Uint8Array>
+  write(offer: DataOffer, params: unknown, chunks: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<unknown>
+  /** Asks whether this pass, or without one the deletion, is still wanted. An order may come from a deposed leader. */
+  confirm(id: string, pass: number | undefined, signal: AbortSignal): Promise<boolean>
+}

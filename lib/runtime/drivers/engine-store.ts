@@ -1,0 +1,148 @@
+/** What the leader may ask of the images and volumes in a node's container engine. */
+
+import type { HostProblem } from '../../model/host-problem.js'
+import type { Credentials } from '../../model/image.js'
+import type { BuildOutput, BuildSettings, SavedBuild } from '../../model/image-build.js'
+import type { Scoped } from '../../model/scope.js'
+import type { Admission } from '../../model/volume.js'
+import type { DataCalls, DataHost } from './engine-data.js'
+import type { DiskCalls } from './engine-disk.js'
+import type { TaskBlobs } from './task-blobs.js'
+
+/** What a registry said about a tag or a login. */
+export type RegistryAnswer =
+  | { readonly type: 'found'; readonly digest: string }
+  | { readonly type: 'missing' | 'denied' | 'unreachable'; readonly why: string }
+
+export interface EngineVolume {
+  readonly name: string
+  readonly driver: string
+  readonly mountpoint: string
+  readonly labels: Readonly<Record<string, string>>
+  readonly isOnNodeDisk: boolean
+  /** A task of this cluster created the volume. */
+  readonly isOurs: boolean
+  /** Equal for peers that share an engine. Releases before 0.5.0 send none. */
+  readonly identity?: string
+}
+
+/** What a node has under the name of a volume, or at a path. */
+export interface DataFinding {
+  /** `unknown`: network storage, or a path that the peer cannot look at. */
+  readonly state: 'present' | 'missing' | 'unknown'
+  /** Words of the form `KIND:VALUE`. A later volume of the same name differs in one of them. */
+  readonly mark: string
+  /** Known for directories only. */
+  readonly isEmpty: boolean
+  /** A task of this cluster created the volume. */
+  readonly isOurs: boolean
+  /** The names of the running containers of other tools that mount it writable. */
+  readonly writers: readonly string[]
+}
+
+/** A volume that holds an image's own VOLUME for one slot. A global service has slot 0. */
+export interface SlotVolume {
+  readonly name: string
+  readonly service: string
+  readonly slot: number
+  /** The image's VOLUME. Nodes below level 6 do not say it. */
+  readonly path?: string
+}
+
+/** method → [parameters, result]. */
+export interface EngineCalls extends DataCalls, DiskCalls {
+  /**
+   * Looks in the engine only. `digest` is set if the image was pulled from its repository or pushed there. Some engines give a
+   * built image a digest too: containerd's store, where it equals the id, and Podman, which sets `isUnproven`.
+   * `volumes` are the image's VOLUME paths.
+   */
+  findImage: [
+    Scoped & { readonly image: string },
+    {
+      readonly id?: string
+      readonly digest?: string
+      readonly isUnproven?: boolean
+      readonly createdAtMs?: number
+      readonly volumes?: readonly string[]
+    },
+  ]
+  /** Starts two containers for a few seconds. */
+  checkHost: [Record<never, never>, readonly HostProblem[]]
+  /** Null if the registry accepts the login. */
+  checkLogin: [
+    { readonly registry: string; readonly credentials: Credentials },
+    { readonly type: 'denied' | 'unreachable'; readonly why: string } | null,
+  ]
+  /** With `isHelped`, the node may ask its credential helpers. */
+  askRegistry: [{ readonly image: string; readonly credentials?: Credentials; readonly isHelped?: boolean }, RegistryAnswer]
+  /** Whether the engine's operator allows this registry without verified TLS. */
+  isInsecure: [{ readonly registry: string }, boolean]
+  /** Removes the images that this cluster or those of its backups brought, except those with the listed references or ids, and the tags of namespaces that are not listed. */
+  pruneImages: [
+    { readonly keep: readonly string[]; readonly namespaces?: readonly string[]; readonly restoredFrom?: readonly string[] },
+    { readonly isDone: boolean },
+  ]
+  startBuild: [
+    Scoped & {
+      readonly build: string
+      readonly settings: BuildSettings
+      readonly push: boolean
+      /** The cluster stores the result. `last` is what it has under the name. */
+      readonly store?: { readonly last?: SavedBuild }
+      /** The registries for which the node may ask its credential helpers. */
+      readonly helped?: readonly string[]
+      readonly logins: Readonly<Record<string, Credentials>>
+    },
+    null,
+  ]
+  /** Appends to the context's tar archive. Empty data ends the archive. Returns false if the build has ended. */
+  feedBuild: [{ readonly build: string; readonly offset: number; readonly data: Uint8Array }, boolean]
+  /** Waits a few seconds if there is no new output. */
+  readBuild: [{ readonly build: string; readonly from: number }, BuildOutput]
+  /** Reads from a blob of `saved`. */
+  readBuilt: [{ readonly build: string; readonly digest: string; readonly offset: number; readonly length: number }, Uint8Array]
+  /** Forgets a build, and cancels it if it still runs. */
+  endBuild: [{ readonly build: string }, null]
+  listVolumes: [Record<never, never>, readonly EngineVolume[]]
+  /** One finding for each volume's name or absolute path. */
+  inspectData: [{ readonly sources: readonly string[] }, readonly DataFinding[]]
+  listSlotVolumes: [Record<never, never>, readonly SlotVolume[]]
+  removeVolume: [{ readonly name: string }, null]
+}
+
+export type EngineMethod = keyof EngineCalls
+
+type Answering<Methods extends EngineMethod> = {
+  readonly [M in Methods]: (params: EngineCalls[M][0], signal: AbortSignal) => Promise<EngineCalls[M][1]>
+}
+
+export interface EngineStore {
+  /** Without the calls about data, the node's volumes cannot be moved or copied. */
+  readonly data?: () => Promise<Answering<keyof DataCalls>>
+  /** Without these calls, the node's volumes have no sizes, and a restored cluster does not find its copies. */
+  readonly disk?: () => Answering<keyof DiskCalls>
+  readonly calls: Answering<Exclude<EngineMethod, keyof DataCalls | keyof DiskCalls>>
+  /** Called before the first task is prepared. */
+  connect(host: EngineStoreHost): void
+}
+
+/** What a node that pulls needs from its peer. */
+export interface EngineStoreHost {
+  /** Carries the data of volumes between nodes. */
+  readonly data?: DataHost
+  /** The cluster's id. It marks the images and volumes that the cluster brings. */
+  readonly cluster: string
+  /** The node's present name. */
+  nodeName?(): string
+  readonly node: string
+  /** The layers of stored images. */
+  readonly blobs?: TaskBlobs
+  /** A directory on the peer's disk for large temporary files. Default: the system's. */
+  scratchDir?(): Promise<string>
+  /** The login of the task's namespace, which is absent in `default`. */
+  credentials(image: string, signal: AbortSignal, namespace?: string): Promise<Credentials | undefined>
+  /** Asks whether the task's data is what the cluster expects. @param imagePaths The image's VOLUME paths that no mount covers. */
+  admit(task: string, imagePaths: readonly string[], signal: AbortSignal): Promise<Admission>
+  /** Reports that a pull has advanced. Never throws. */
+  progress(image: string, words: string, namespace?: string): void
+}

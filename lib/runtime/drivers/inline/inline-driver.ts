@@ -1,0 +1,183 @@
+import { assert } from '../../../base/assert.js'
+import { deferred } from '../../../base/deferred.js'
+import { messageOf, SkeinError } from '../../../base/errors.js'
+import { real } from '../../../base/timers.js'
+import { refuseUnknown } from '../../../model/options.js'
+import type { LogOptions, UnitLogLine } from '../../../model/task-io.js'
+import type { Assigned, RecordSink, RuntimeDriver, Unit, UnitEnd } from '../driver.js'
+import { hostShare } from '../host-share.js'
+import { LineSplitter } from '../line-splitter.js'
+import type { LogBook } from '../log-book.js'
+import { LogShelf } from '../log-shelf.js'
+
+/** What a task's function is given. */
+export interface InlineContext {
+  /** Fires when the task must stop. The function is abandoned after the grace period. */
+  readonly signal: AbortSignal
+  /** Only the task's own variables. The peer's are in `process.env`. */
+  readonly env: Readonly<Record<string, string>>
+  /** The task's secrets by target: its own copies, overwritten when the function has ended. */
+  readonly secrets: ReadonlyMap<string, Uint8Array>
+  /** The task's configs by target: its own copies. */
+  readonly configs: ReadonlyMap<string, Uint8Array>
+  /** The command after the function's name. */
+  readonly args: readonly string[]
+  /** Which task this is. */
+  readonly task: Pick<Assigned, 'id' | 'service' | 'slot'>
+  /** Adds to the task's stdout. */
+  log(line: string): void
+  /** Adds to the task's stderr. */
+  error(line: string): void
+}
+
+/** A task as a function. It returns the exit code, or nothing for 0. A throw is exit code 1. */
+export type InlineFunction = (context: InlineContext) => Promise<number | undefined> | Promise<void>
+
+/** The functions that tasks may run inside the peer's own process, by name. */
+export interface InlineDriverOptions {
+  /** The available functions. A task selects one by its `command[0]`. */
+  readonly functions: Readonly<Record<string, InlineFunction>>
+}
+
+const logBounds = { dir: undefined, bytesMax: 256 * 1024, filesMax: 2, endedBytesMax: 64 * 1024 * 1024 }
+/** The exit code of a process killed by SIGKILL. */
+const abandonedCode = 137
+
+/**
+ * Runs each task as a function of the host process: no isolation, no limits, and nothing that can be killed. A function that ignores
+ * its signal is abandoned after the grace (exit code 137): the task counts as ended, whatever the function does later is ignored.
+ * The driver holds 512 KiB of each task's lines in memory, and 64 MiB of all that have ended. The node keeps more: see docs/guides/logs.md.
+ * @example
+ * import { once } from 'node:events'
+ * import { createPeer, inlineDriver } from 'skein'
+ *
+ * const inline = inlineDriver({
+ *   functions: {
+ *     async greet({ args, log, signal }) {
+ *       log(`hello, ${args[0]}`)
+ *       await once(signal, 'abort')
+ *     },
+ *   },
+ * })
+ * const peer = await createPeer({ drivers: [inline] })
+ * await peer.services.create({ name: 'greeter', task: { driver: 'inline', command: ['greet', 'world'] } })
+ */
+export function inlineDriver(options: InlineDriverOptions): RuntimeDriver {
+  refuseUnknown('inlineDriver', options, ['functions'])
+  const { functions } = options
+  const logs = new LogShelf(logBounds)
+  return {
+    name: 'inline',
+    abilities: [],
+    async describe() {
+      const { cpus, memoryBytes } = hostShare()
+      return {
+        cpus,
+        memoryBytes,
+        platform: `${process.platform}/${process.arch}`,
+        limits: 'ignored',
+      }
+    },
+    async prepare(task) {
+      const [name] = task.spec.command
+      if (name !== undefined && Object.hasOwn(functions, name))
+        return new InlineUnit(task, functions[name] as InlineFunction, logs, await logs.open(task.id))
+      const known = Object.keys(functions).sort()
+      const offer = known.length === 0 ? 'this node has none' : `this node has: ${known.join(', ')}`
+      throw new SkeinError('ERR_SKEIN_TASK_REJECTED', `no function "${name ?? ''}"; ${offer}`, { task: task.id })
+    },
+  }
+}
+
+class InlineUnit implements Unit {
+  readonly #task: Assigned
+  readonly #work: InlineFunction
+  readonly #logs: LogShelf
+  readonly #log: LogBook
+  readonly #stopping = new AbortController()
+  readonly #ended = deferred<UnitEnd>()
+  #state: 'prepared' | 'started' | 'ended' = 'prepared'
+
+  constructor(task: Assigned, work: InlineFunction, logs: LogShelf, log: LogBook) {
+    this.#task = task
+    this.#work = work
+    this.#logs = logs
+    this.#log = log
+  }
+
+  async start(signal: AbortSignal): Promise<void> {
+    if (signal.aborted || this.#state === 'ended') {
+      throw new SkeinError('ERR_SKEIN_ABORTED', 'stopped before it started', { what: 'start' })
+    }
+    assert(this.#state === 'prepared', 'a unit is started once')
+    this.#state = 'started'
+    // Not awaited: the function may run for months. A rejection is handled even after the task was abandoned.
+    void this.#run().then(
+      (code) => this.#end(endOf(code)),
+      (error: unknown) => this.#end({ code: 1, why: messageOf(error) }),
+    )
+  }
+
+  wait(): Promise<UnitEnd> {
+    return this.#ended.promise
+  }
+
+  async stop(graceMs: number): Promise<void> {
+    if (this.#state === 'prepared') this.#end({ code: abandonedCode, why: 'stopped before it started' })
+    if (this.#state === 'ended') return void (await this.#ended.promise)
+    this.#stopping.abort(new SkeinError('ERR_SKEIN_ABORTED', 'the task was asked to stop', { what: this.#task.id }))
+    const timer = real.setTimeout(() => this.#end({ code: abandonedCode, why: 'did not stop within its grace' }), graceMs)
+    await this.#ended.promise
+    real.clearTimeout(timer)
+  }
+
+  async remove(): Promise<void> {
+    await this.stop(0)
+    await this.#log.remove()
+    await this.#logs.remove(this.#task.id)
+  }
+
+  logs(options: LogOptions): AsyncIterable<UnitLogLine> {
+    return this.#log.read(options)
+  }
+
+  copyOutput(sink: RecordSink): void {
+    this.#log.copy = sink
+  }
+
+  async #run(): Promise<unknown> {
+    const { id, service, slot, spec, secrets, configs } = this.#task
+    return await this.#work({
+      signal: this.#stopping.signal,
+      env: spec.env,
+      secrets,
+      configs,
+      args: spec.command.slice(1),
+      task: { id, service, slot },
+      log: (line) => this.#write('stdout', line),
+      error: (line) => this.#write('stderr', line),
+    })
+  }
+
+  #write(stream: UnitLogLine['stream'], text: string): void {
+    const splitter = new LineSplitter()
+    // A function cannot be made to wait. The log is in memory, and has the line at once.
+    void this.#log.append(stream, splitter.push(Buffer.from(`${text}\n`)))
+  }
+
+  #end(end: UnitEnd): void {
+    if (this.#state === 'ended') return
+    this.#state = 'ended'
+    for (const data of this.#task.secrets.values()) data.fill(0)
+    void this.#log.close().then(() => {
+      this.#logs.ended(this.#task.id, this.#log)
+      this.#ended.resolve(end)
+    })
+  }
+}
+
+function endOf(code: unknown): UnitEnd {
+  if (code === undefined) return { code: 0 }
+  if (typeof code === 'number' && Number.isInteger(code) && code >= 0 && code <= 255) return { code }
+  return { code: 1, why: `the function returned ${String(code)}; expected a whole number from 0 to 255, or nothing` }
+}

@@ -1,0 +1,192 @@
+/** A client of the Kubernetes API, for one namespace and with a pod's account. */
+import { once, setMaxListeners } from 'node:events'
+import { readFileSync } from 'node:fs'
+import type { IncomingMessage } from 'node:http'
+import { Agent, request } from 'node:https'
+import { join } from 'node:path'
+import { json } from 'node:stream/consumers'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { WebSocket } from 'ws'
+import { whenAborted } from '../../../base/abort.js'
+import { backoffMs } from '../../../base/backoff.js'
+import { messageOf } from '../../../base/errors.js'
+import { limited } from '../../../base/limited.js'
+import { readStreamAtMost } from '../../../base/read-stream.js'
+import type { KubernetesSettings } from './options.js'
+import { explainDenial } from './refusals.js'
+
+export interface Call {
+  readonly query?: Readonly<Record<string, string>> | [string, string][]
+  readonly body?: unknown
+  /** Default: JSON. A patch names its kind here. */
+  readonly contentType?: string
+  /** The path of the API group. Default: the core group. */
+  readonly group?: string
+  readonly signal?: AbortSignal | undefined
+}
+
+/** A refusal by the API server, or with status 0 the lack of an answer. */
+export class ApiError extends Error {
+  readonly status: number
+  readonly retryAfterMs: number
+
+  constructor(status: number, message: string, retryAfterMs = 0) {
+    super(message)
+    this.status = status
+    this.retryAfterMs = retryAfterMs
+  }
+}
+
+export function statusOf(error: unknown): number | undefined {
+  return error instanceof ApiError ? error.status : undefined
+}
+
+/** Whether the same request may succeed later. That includes 401, because the kubelet renews the token's file. */
+export function isPassing(error: unknown): boolean {
+  // Pods that are created together conflict over the counters of a quota, with 409.
+  return [0, 401, 409, 429, 500, 502, 503, 504].includes(statusOf(error) ?? -1) && !isDuplicate(error)
+}
+
+export function isDuplicate(error: unknown): boolean {
+  return statusOf(error) === 409 && messageOf(error).endsWith('already exists')
+}
+
+/** The pause before a retry. The bound is how long the driver may overlook that an outage has ended. */
+export function retryMs(attempt: number, error: unknown): number {
+  const askedMs = error instanceof ApiError ? Math.min(error.retryAfterMs, 60_000) : 0
+  return askedMs + backoffMs(attempt, { firstMs: 200, maxMs: 5_000 }, Math.random)
+}
+
+/** Admission webhooks may take 30 s. */
+const answerMs = 35_000
+/** More requests at once each cost a TLS handshake, and only queue in the API server. */
+const callsAtOnceMax = 8
+/** A server that has just started denies every right until it has read the Roles. For this long, a denial counts as passing. */
+const startingMs = 30_000
+
+export class Api {
+  readonly #settings: KubernetesSettings
+  readonly #agent = new Agent({ keepAlive: true })
+  readonly #closing = new AbortController()
+  readonly #inTurn = limited(callsAtOnceMax)
+  readonly closed: AbortSignal = this.#closing.signal
+  #awayAtMs = Number.NEGATIVE_INFINITY
+
+  constructor(settings: KubernetesSettings) {
+    this.#settings = settings
+    setMaxListeners(0, this.closed)
+  }
+
+  /** One attempt. @throws {ApiError} */
+  call<T>(method: string, path: string, call: Call = {}): Promise<T> {
+    return this.#inTurn(async () => {
+      const response = await this.open(method, path, call)
+      const timer = setTimeout(() => response.destroy(), answerMs)
+      try {
+        return (await json(response)) as T
+      } catch (error) {
+        throw this.unreachable(error)
+      } finally {
+        clearTimeout(timer)
+      }
+    })
+  }
+
+  /** Repeats a call while its failure may pass. After an abort it throws the last failure, but first awaits a call under way. */
+  async insist<T>(method: string, path: string, { signal, ...call }: Call, onRetry: (why: string) => void): Promise<T> {
+    for (let attempt = 0; ; attempt++) {
+      try {
+        return await this.call<T>(method, path, call)
+      } catch (error) {
+        if (!isPassing(error)) throw error
+        onRetry(messageOf(error))
+        if (!(await this.pause(retryMs(attempt, error), signal))) throw error
+      }
+    }
+  }
+
+  /** Resolves with the body of a successful response. @throws {ApiError} */
+  async open(method: string, path: string, call: Call): Promise<IncomingMessage> {
+    if (this.closed.aborted) throw this.unreachable('the driver is closed')
+    const { url, options } = this.#target(path, call)
+    const sent = request(url, { ...options, method, agent: this.#agent })
+    sent.on('error', () => {}) // the reader of the response sees later errors
+    for (const signal of [this.closed, call.signal])
+      sent.once(
+        'close',
+        whenAborted(signal, () => sent.destroy()),
+      )
+    const body = JSON.stringify(call.body) ?? ''
+    const timer = setTimeout(() => sent.destroy(new Error(`no answer within ${answerMs / 1_000} s`)), answerMs)
+    try {
+      // Node announces no length for the body of a DELETE.
+      sent.setHeader('content-length', Buffer.byteLength(body)).end(body)
+      const [response] = (await once(sent, 'response')) as [IncomingMessage]
+      if ((response.statusCode ?? 0) < 300) return response
+      throw await this.refusalOf(response)
+    } catch (error) {
+      if (error instanceof ApiError) throw error
+      this.#awayAtMs = performance.now()
+      throw this.unreachable(error)
+    } finally {
+      clearTimeout(timer)
+    }
+  }
+
+  /** A WebSocket that is still connecting. */
+  socket(path: string, protocols: string[], call: Call): WebSocket {
+    const { url, options } = this.#target(path, call)
+    return new WebSocket(url, protocols, { ...options, handshakeTimeout: answerMs })
+  }
+
+  /** Resolves with false if the signal or `close` ends the pause. */
+  async pause(ms: number, signal?: AbortSignal): Promise<boolean> {
+    const over = new AbortController()
+    const releases = [this.closed, signal].map((each) => whenAborted(each, () => over.abort()))
+    const isWhole = await sleep(ms, true, { signal: over.signal }).catch(() => false)
+    for (const release of releases) release()
+    return isWhole
+  }
+
+  async refusalOf(response: IncomingMessage): Promise<ApiError> {
+    const { statusCode: status = 0, headers } = response
+    const body = (await readStreamAtMost(response, 16 * 1024).catch(() => '')).toString()
+    let reason = body.trim()
+    try {
+      reason = String(JSON.parse(body).message ?? reason)
+    } catch {
+      // A proxy, or the API server's limit on requests, answers in plain text.
+    }
+    if (status === 403 && performance.now() - this.#awayAtMs < startingMs)
+      return new ApiError(503, `Kubernetes answers 403, just after an outage: ${reason}`)
+    if (status === 401)
+      reason = "the token of the peer's account has expired or was revoked; restart the peer's pod if this lasts"
+    if (status === 403) reason = explainDenial(reason)
+    return new ApiError(status, `Kubernetes answers ${status}: ${reason}`, Number(headers['retry-after']) * 1_000 || 0)
+  }
+
+  unreachable(error: unknown): ApiError {
+    return new ApiError(0, `the Kubernetes API server at ${this.#settings.server} does not answer: ${messageOf(error)}`)
+  }
+
+  close(): void {
+    this.#closing.abort()
+    this.#agent.destroy()
+  }
+
+  /** Reads the account's files for every request, because the kubelet replaces the token before it expires. */
+  #target(path: string, { query, group = 'api/v1', contentType = 'application/json' }: Call) {
+    const { server, namespace = this.#read('namespace') } = this.#settings
+    const headers = { authorization: `Bearer ${this.#read('token')}`, 'content-type': contentType, 'user-agent': 'skein' }
+    const url = `${server}/${group}/namespaces/${namespace}/${path}?${new URLSearchParams(query).toString()}`
+    return { url, options: { ca: this.#read('ca.crt'), headers } }
+  }
+
+  #read(file: string): string {
+    try {
+      return readFileSync(join(this.#settings.accountDir, file), 'utf8').trim()
+    } catch (error) {
+      throw new ApiError(401, `the peer's pod has no account; set automountServiceAccountToken: true (${messageOf(error)})`)
+    }
+  }
+}

@@ -1,0 +1,266 @@
+import { randomUUID } from 'node:crypto'
+import { mkdir } from 'node:fs/promises'
+import { abortable } from '../../../base/abort.js'
+import { deferred } from '../../../base/deferred.js'
+import { messageOf, SkeinError } from '../../../base/errors.js'
+import { silentLogger } from '../../../base/logger.js'
+import { kubernetesAbilities, kubernetesDriverName } from '../../../model/driver-abilities.js'
+import type { DriverStatus } from '../../../model/node.js'
+import type { Assigned, DriverHost, KeptLog, RuntimeDriver, Unit } from '../driver.js'
+import { LogShelf } from '../log-shelf.js'
+import { Api, isDuplicate, isPassing, retryMs, statusOf } from './api.js'
+import { Budgets } from './budgets.js'
+import { type LivePod, stateOf } from './live-pod.js'
+import { type KubernetesDriverOptions, type KubernetesSettings, resolveKubernetesOptions } from './options.js'
+import { podGapsOf } from './pod-gaps.js'
+import { containerOf, payloadsOf, podOf, secretOf } from './task-objects.js'
+import { PodUnit } from './unit.js'
+import { PodMeter } from './usage.js'
+import { peerLabel, watchPods } from './watch.js'
+
+/**
+ * Runs tasks as pods, which Kubernetes places on its own nodes. The peer must run as a pod, and uses that pod's account. See
+ * docs/guides/kubernetes-driver.md.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
+ * @example
+ * import { createPeer } from 'skein'
+ * import { kubernetesDriver } from 'skein/kubernetes'
+ *
+ * await createPeer({ drivers: [kubernetesDriver({ cpus: 8, memoryBytes: 16 * 1024 ** 3 })] })
+ */
+export function kubernetesDriver(options: KubernetesDriverOptions): RuntimeDriver {
+  const settings = resolveKubernetesOptions(options)
+  let pods: Pods | undefined
+  // The contract suite uses a driver without a peer.
+  const attached = (): Pods =>
+    (pods ??= new Pods(settings, { node: randomUUID(), dir: undefined, logger: silentLogger, statusChanged() {} }))
+  return {
+    name: kubernetesDriverName,
+    abilities: kubernetesAbilities,
+    attach(host) {
+      pods?.close()
+      pods = new Pods(settings, host)
+    },
+    status: () => ({ runtime: 'Kubernetes', allowsPrivileged: settings.allowPrivileged, ...pods?.status() }),
+    describe: async () => ({ cpus: settings.cpus, memoryBytes: settings.memoryBytes, limits: 'enforced' }),
+    prepare: (task) => attached().prepare(task),
+    recover: (tasks) => attached().recover(tasks),
+    kept: () => attached().kept(),
+    setBudgets: (minRunning) => attached().budgets.set(minRunning),
+    close: async () => pods?.close(),
+  }
+}
+
+/** A peer that starts during an outage of the API server waits this long. Then its tasks are replaced, and their pods deleted later. */
+const recoverMs = 20_000
+/** Without these settings a pod would have more rights than its spec asks for. Other gaps get a warning. */
+const rejections: Readonly<Record<string, string>> = {
+  'task.container.user': 'Kubernetes takes no names; write the user as uid or uid:gid',
+  'task.container.networkMode': 'every pod has a network; leave out the mode, and deny the traffic with a NetworkPolicy',
+}
+const strict = { fieldValidation: 'Strict' }
+
+type Concern = 'watch' | 'delete' | 'budgets'
+
+/** The pods of one start of one peer. */
+class Pods {
+  readonly budgets: Budgets
+  readonly #settings: KubernetesSettings
+  readonly #host: DriverHost
+  readonly #api: Api
+  readonly #shelf: LogShelf
+  readonly #meter: PodMeter
+  /** The uid of the peer's pod. */
+  readonly #owner = deferred<string>()
+  /** The units that have not ended, by the names of their pods. */
+  readonly #units = new Map<string, PodUnit>()
+  /** The pods that have no unit. They are deleted, once `recover` has taken its own. */
+  readonly #strays = new Map<string, LivePod>()
+  readonly #sweeping = new Set<string>()
+  readonly #firstList = deferred()
+  readonly #troubles = new Map<Concern, string | undefined>()
+  readonly #warned = new Set<string>()
+  #watching: Promise<void> | undefined
+  #isRecovered = false
+
+  constructor(settings: KubernetesSettings, host: DriverHost) {
+    this.#settings = settings
+    this.#host = host
+    this.#api = new Api(settings)
+    this.#meter = new PodMeter(this.#api, this.#owner.promise)
+    const peer = this.#owner.promise.then((uid) => ({ name: settings.pod, uid }))
+    this.budgets = new Budgets(this.#api, peer, (why) => this.#troubled('budgets', why))
+    const endedBytesMax = host.dir === undefined ? 64 * 1024 ** 2 : 1024 ** 3
+    this.#shelf = new LogShelf({ dir: host.dir, bytesMax: settings.logBytesMax, filesMax: 2, endedBytesMax })
+  }
+
+  status(): DriverStatus {
+    const trouble = this.#troubles.get('watch') ?? this.#troubles.get('delete')
+    const warning = this.#troubles.get('budgets')
+    return { ...(trouble && { trouble }), ...(warning && { warning }) }
+  }
+
+  async prepare(task: Assigned): Promise<Unit> {
+    const payloads = payloadsOf(task)
+    for (const data of task.secrets.values()) data.fill(0)
+    if (task.spec.container?.privileged && !this.#settings.allowPrivileged) {
+      const why = 'privileged containers are not allowed; start the peer with --allow-privileged'
+      throw new SkeinError('ERR_SKEIN_TASK_REJECTED', why, { task: task.id })
+    }
+    for (const { path, why } of podGapsOf(task.spec)) {
+      if (path in rejections) throw new SkeinError('ERR_SKEIN_TASK_REJECTED', `${path}: ${rejections[path]}`, { task: task.id })
+      if (this.#warned.has(`${task.service} ${path}`)) continue
+      this.#warned.add(`${task.service} ${path}`)
+      this.#host.logger.warn({ service: task.serviceName, path, why }, 'a pod lacks a setting of its task')
+    }
+    this.#watch()
+    return await this.#unit(task, payloads)
+  }
+
+  async recover(tasks: readonly Assigned[]): Promise<ReadonlyMap<string, Unit>> {
+    this.#watch()
+    const done = new AbortController()
+    if (tasks.length > 0) await Promise.race([this.#firstList.promise, this.#api.pause(recoverMs, done.signal)])
+    done.abort()
+    const units = new Map<string, Unit>()
+    for (const task of tasks) {
+      const { pod, container } = containerOf(task, this.#host.node)
+      const found = this.#strays.get(pod)
+      // The agent takes a recovered unit as started.
+      if (found === undefined || stateOf(found, container).is === 'waiting') continue
+      const unit = await this.#unit(task, undefined)
+      units.set(task.id, unit)
+      // The watch went on while the log was opened.
+      const latest = this.#strays.get(pod)
+      this.#strays.delete(pod)
+      if (latest === undefined) unit.gone()
+      else unit.see(latest)
+    }
+    this.#isRecovered = true
+    for (const pod of this.#strays.values()) this.#sweep(pod)
+    return units
+  }
+
+  async kept(): Promise<ReadonlyMap<string, KeptLog>> {
+    if (this.#host.dir !== undefined) await mkdir(this.#host.dir, { recursive: true, mode: 0o700 })
+    return await this.#shelf.kept()
+  }
+
+  /** Pods that were not stopped keep running, for as long as the peer's pod exists. */
+  close(): void {
+    this.#api.close()
+  }
+
+  #watch(): void {
+    this.#watching ??= watchPods(this.#api, this.#settings.pod, {
+      foundOwner: this.#owner.resolve,
+      troubled: (why) => this.#troubled('watch', why),
+      changed: (pod, isGone) => this.#changed(pod, isGone),
+      listing: () => {
+        const missing = new Map([...this.#units].filter(([, unit]) => unit.isCreated))
+        return (pods) => {
+          this.#strays.clear()
+          for (const pod of pods) {
+            missing.delete(pod.metadata.name)
+            this.#changed(pod, false)
+          }
+          for (const unit of missing.values()) unit.gone()
+          this.#firstList.resolve()
+        }
+      },
+    })
+  }
+
+  #changed(pod: LivePod, isGone: boolean): void {
+    const { name } = pod.metadata
+    const unit = this.#units.get(name)
+    unit?.see(pod)
+    if (isGone) {
+      unit?.gone()
+      this.#strays.delete(name)
+    } else if (unit === undefined) {
+      this.#strays.set(name, pod)
+      if (this.#isRecovered) this.#sweep(pod)
+    }
+  }
+
+  #sweep({ metadata: { name, deletionTimestamp } }: LivePod): void {
+    if (deletionTimestamp !== undefined || this.#sweeping.has(name)) return
+    this.#sweeping.add(name)
+    void this.#delete(name, undefined).then(() => this.#sweeping.delete(name))
+  }
+
+  async #unit(task: Assigned, payloads: ReturnType<typeof payloadsOf>): Promise<PodUnit> {
+    const where = containerOf(task, this.#host.node)
+    const book = await this.#shelf.open(task.id)
+    const unit = new PodUnit({
+      api: this.#api,
+      where,
+      book,
+      startTimeoutMs: this.#settings.startTimeoutMs,
+      usage: (exited) => this.#meter.of(where, exited),
+      create: async (signal, onRetry) => {
+        const trouble = this.#troubles.get('watch')
+        if (trouble !== undefined) onRetry(trouble)
+        const peer = { name: this.#settings.pod, uid: await abortable(this.#owner.promise, signal, 'start') }
+        const pod = await this.#createPod(where.pod, podOf(task, where, peer), peer.uid, signal, onRetry)
+        if (payloads !== undefined) {
+          const call = { query: strict, body: secretOf(payloads, pod.metadata), signal }
+          await this.#api.insist('POST', 'secrets', call, onRetry).catch((error: unknown) => {
+            if (!isDuplicate(error)) throw error
+          })
+        }
+        return pod
+      },
+      delete: (graceSeconds) => this.#delete(where.pod, graceSeconds),
+      setServing: (isServing) => this.budgets.setServing(where.pod, { service: task.service, isServing }),
+      ended: () => {
+        this.budgets.forget(where.pod)
+        payloads = undefined
+        this.#units.delete(where.pod)
+        this.#shelf.ended(task.id, book)
+      },
+      removeLog: () => book.remove().then(() => this.#shelf.remove(task.id)),
+    })
+    this.#units.set(where.pod, unit)
+    return unit
+  }
+
+  async #createPod(name: string, body: object, owner: string, signal: AbortSignal, onRetry: (why: string) => void) {
+    try {
+      return await this.#api.insist<LivePod>('POST', 'pods', { query: strict, body, signal }, onRetry)
+    } catch (error) {
+      if (!isDuplicate(error)) throw error
+      // The answer to an earlier attempt was lost.
+      const pod = await this.#api.insist<LivePod>('GET', `pods/${name}`, { signal }, onRetry)
+      if (pod.metadata.labels?.[peerLabel] === owner) return pod
+      throw error
+    }
+  }
+
+  /** Even a refused deletion is repeated, because the pod runs until an operator grants the right. */
+  async #delete(name: string, gracePeriodSeconds: number | undefined): Promise<boolean> {
+    for (let attempt = 0; ; attempt++) {
+      try {
+        await this.#api.call('DELETE', `pods/${name}`, { body: { gracePeriodSeconds } })
+        this.#troubled('delete', undefined)
+        return true
+      } catch (error) {
+        if (statusOf(error) === 404) {
+          this.#troubled('delete', undefined)
+          return false
+        }
+        if (!isPassing(error)) this.#troubled('delete', messageOf(error))
+        if (!(await this.#api.pause(retryMs(attempt, error)))) return false
+      }
+    }
+  }
+
+  #troubled(what: Concern, why: string | undefined): void {
+    if (this.#troubles.get(what) === why) return
+    this.#troubles.set(what, why)
+    if (why !== undefined)
+      this.#host.logger.warn({ why }, `the kubernetes driver ${what === 'budgets' ? 'keeps no budgets' : 'takes no new tasks'}`)
+    this.#host.statusChanged()
+  }
+}

@@ -1,0 +1,167 @@
+/**
+ * The one mapping from a task to a pod, which the driver and the export share. Pure. `pod-gaps` names what the pod lacks. Mounts,
+ * probes and the restart policy are left to the caller.
+ */
+
+import { isIP } from 'node:net'
+import { posix } from 'node:path'
+import type { ContainerSettings } from '../../../model/container.js'
+import { gpuKind, ofKind } from '../../../model/generic.js'
+import type { PayloadKind, PayloadRef } from '../../../model/payload.js'
+import type { ResolvedTask } from '../../../model/service.js'
+import { bytesQuantity, cpuQuantity, isDnsLabel, isDnsName, literal, plainName, seconds, unlessEmpty } from './pod-names.js'
+import { containerSecurity, podSecurity } from './pod-security.js'
+import type { Container, EnvVar, PodSpec, Volume, VolumeMount } from './pod-types.js'
+
+/** The key of a Secret or a ConfigMap that holds a payload. */
+export interface PayloadPlace {
+  readonly kind: 'Secret' | 'ConfigMap'
+  readonly name: string
+  readonly key: string
+}
+
+export interface PodSetting {
+  /** The container's name, a DNS label. */
+  readonly name: string
+  /** `index` counts within the task's list of that kind. */
+  placeOf(kind: PayloadKind, ref: PayloadRef, index: number): PayloadPlace
+}
+
+export const variableNameForm = /^[ -<>-~]+$/
+/** Where Docker puts a relative target. */
+const bases = { secret: '/run/secrets', config: '/' } as const
+
+export function podSpecOf(task: ResolvedTask, setting: PodSetting): PodSpec {
+  const { container = {} } = task
+  const { volumes, mounts } = filesOf(task, setting)
+  const hostNetwork = container.networkMode === 'host' || undefined
+  const [os, arch] = container.platform?.split('/') ?? []
+  return {
+    containers: [containerOf(task, setting.name, mounts)],
+    volumes: unlessEmpty(volumes),
+    // The token's mount point lies below /run/secrets in most images, and a task has no use for the token.
+    automountServiceAccountToken: false,
+    // Otherwise a Service `web` sets WEB_PORT=tcp://… in every pod, which programs take for their own setting.
+    enableServiceLinks: false,
+    terminationGracePeriodSeconds: seconds(task.stopGraceMs),
+    hostname: container.hostname !== undefined && isDnsLabel(container.hostname) ? container.hostname : undefined,
+    hostNetwork,
+    hostPID: container.pidMode === 'host' || undefined,
+    hostIPC: container.ipcMode === 'host' || undefined,
+    // The sandbox's process is then process 1, and reaps orphans.
+    shareProcessNamespace: (container.init && container.pidMode === undefined) || undefined,
+    hostAliases: unlessEmpty((container.hosts ?? []).flatMap((entry) => hostAliasOf(entry) ?? [])),
+    dnsPolicy: hostNetwork && 'ClusterFirstWithHostNet',
+    dnsConfig: dnsConfigOf(container),
+    nodeSelector: os === undefined ? undefined : { 'kubernetes.io/os': os, ...(arch && { 'kubernetes.io/arch': arch }) },
+    securityContext: podSecurity(container),
+  }
+}
+
+function containerOf(task: ResolvedTask, name: string, mounts: readonly VolumeMount[]): Container {
+  const { entrypoint, openStdin, tty } = task.container ?? {}
+  // Kubernetes cannot clear an image's entrypoint, but the command can take its place.
+  const [command, args] = entrypoint?.join('') === '' ? [task.command, []] : [entrypoint ?? [], task.command]
+  const env = { ...task.env, ...(task.payload !== undefined && { SKEIN_PAYLOAD: task.payload }) }
+  return {
+    name,
+    image: task.image,
+    command: unlessEmpty(command.map(literal)),
+    args: unlessEmpty(args.map(literal)),
+    workingDir: task.workingDir,
+    env: unlessEmpty(
+      Object.entries(env).flatMap(([name, value]): EnvVar[] =>
+        variableNameForm.test(name) ? [{ name, value: literal(value) }] : [],
+      ),
+    ),
+    ports: unlessEmpty(portsOf(task)),
+    resources: resourcesOf(task),
+    volumeMounts: unlessEmpty(mounts),
+    securityContext: containerSecurity(task.container ?? {}),
+    stdin: openStdin || undefined,
+    tty: tty || undefined,
+  }
+}
+
+/** A task's port has `published` only in host mode. */
+function portsOf({ ports = [], container }: ResolvedTask): readonly object[] {
+  const found = new Map<string, object>()
+  for (const { target, protocol, published, address } of ports) {
+    if (target === undefined) continue
+    const hostPort = (container?.networkMode === undefined && published) || undefined
+    const port = {
+      containerPort: target,
+      protocol: protocol === 'udp' ? 'UDP' : undefined,
+      hostPort,
+      hostIP: hostPort && address,
+    }
+    found.set(JSON.stringify(port), port)
+  }
+  return [...found.values()]
+}
+
+function resourcesOf({ reserve, limit }: ResolvedTask): object | undefined {
+  const gpus = ofKind(reserve.generic, gpuKind)
+  // Kubernetes reserves the whole limit unless there is a request, so a request of 0 is written out.
+  const requests = {
+    cpu: reserve.cpuNanos || limit.cpuNanos ? cpuQuantity(reserve.cpuNanos) : undefined,
+    memory: reserve.memoryBytes || limit.memoryBytes ? bytesQuantity(reserve.memoryBytes) : undefined,
+  }
+  const limits = {
+    cpu: limit.cpuNanos && cpuQuantity(limit.cpuNanos),
+    memory: limit.memoryBytes && bytesQuantity(limit.memoryBytes),
+    'nvidia.com/gpu': gpus && String(gpus === 'all' ? 1 : gpus),
+  }
+  return unlessEmpty({ requests: unlessEmpty(requests), limits: unlessEmpty(limits) })
+}
+
+/** Each payload is mounted as a single file, so that it hides nothing else in its directory. */
+function filesOf(task: ResolvedTask, setting: PodSetting): { volumes: Volume[]; mounts: VolumeMount[] } {
+  const volumes = new Map<string, Volume>()
+  const names = new Set<string>()
+  const mounts: VolumeMount[] = []
+  for (const kind of ['secret', 'config'] as const) {
+    for (const [index, ref] of task[`${kind}s`].entries()) {
+      const place = setting.placeOf(kind, ref, index)
+      const defaultMode = modeOf(ref)
+      const source =
+        place.kind === 'Secret'
+          ? { secret: { secretName: place.name, defaultMode } }
+          : { configMap: { name: place.name, defaultMode } }
+      const near = plainName(`${kind}-${place.name}`, 58)
+      const volume = volumes.get(JSON.stringify(source)) ?? {
+        name: names.has(near) ? `${near}-${mounts.length}` : near,
+        ...source,
+      }
+      volumes.set(JSON.stringify(source), volume)
+      names.add(volume.name)
+      mounts.push({ name: volume.name, mountPath: posix.resolve(bases[kind], ref.target), subPath: place.key, readOnly: true })
+    }
+  }
+  const shmBytes = task.container?.shmBytes
+  if (shmBytes !== undefined && !task.mounts?.some(({ target }) => target === '/dev/shm')) {
+    volumes.set('shm', { name: 'shm', emptyDir: { medium: 'Memory', sizeLimit: bytesQuantity(shmBytes) } })
+    mounts.push({ name: 'shm', mountPath: '/dev/shm' })
+  }
+  return { volumes: [...volumes.values()], mounts }
+}
+
+/** The file belongs to root. A file that was meant for another owner must therefore be readable by all users of the pod. */
+function modeOf({ mode, uid, gid }: PayloadRef): number | undefined {
+  return mode !== undefined && (uid || gid) ? mode | 0o444 : mode
+}
+
+/** Undefined for an entry that Kubernetes refuses, such as one with Docker's `host-gateway`. */
+export function hostAliasOf(entry: string): object | undefined {
+  const at = entry.indexOf(':')
+  const [name, ip] = [entry.slice(0, at).toLowerCase(), entry.slice(at + 1)]
+  return isIP(ip) !== 0 && isDnsName(name) ? { ip, hostnames: [name] } : undefined
+}
+
+function dnsConfigOf({ dns = {} }: ContainerSettings): object | undefined {
+  const options = (dns.options ?? []).map((option) => option.split(':')).filter(([name]) => name !== 'ndots')
+  return unlessEmpty({
+    searches: unlessEmpty(dns.search?.map((domain) => domain.toLowerCase()).filter(isDnsName)),
+    options: unlessEmpty(options.map(([name, value]) => ({ name, value }))),
+  })
+}

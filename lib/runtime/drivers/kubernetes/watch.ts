@@ -1,0 +1,72 @@
+/** The one watch on all pods of a peer. */
+import { createInterface } from 'node:readline'
+import { messageOf } from '../../../base/errors.js'
+import { type Api, retryMs, statusOf } from './api.js'
+import type { LivePod } from './live-pod.js'
+
+/** Its value is the uid of the peer's pod. */
+export const peerLabel = 'skein.peer'
+
+export interface Watcher {
+  foundOwner(uid: string): void
+  /** Called before a list is requested. The result is called with the list. */
+  listing(): (pods: readonly LivePod[]) => void
+  changed(pod: LivePod, isGone: boolean): void
+  /** Called with undefined when the watch works. */
+  troubled(why: string | undefined): void
+}
+
+/** The server ends a watch after this time. A connection that has died silently goes unnoticed for a little longer. */
+const watchSeconds = 45
+
+/** Runs until the client closes. Never rejects. */
+export async function watchPods(api: Api, ownPod: string, watcher: Watcher): Promise<void> {
+  let owner: string | undefined
+  let version: string | undefined
+  for (let failures = 0; !api.closed.aborted; ) {
+    try {
+      owner ??= (await api.call<LivePod>('GET', `pods/${ownPod}`)).metadata.uid
+      watcher.foundOwner(owner)
+      const labelSelector = `${peerLabel}=${owner}`
+      if (version === undefined) {
+        const listed = watcher.listing()
+        const list = await api.call<LivePod & { items: LivePod[] }>('GET', 'pods', { query: { labelSelector } })
+        listed(list.items)
+        version = list.metadata.resourceVersion
+      }
+      const beganMs = performance.now()
+      version = await follow(api, labelSelector, version, watcher)
+      // A server or proxy that ends every watch at once must not cause a busy loop.
+      if (performance.now() - beganMs < 1_000) await api.pause(retryMs(failures++, undefined))
+      else failures = 0
+    } catch (error) {
+      if (api.closed.aborted) return
+      version = undefined
+      const advice = owner === undefined && statusOf(error) === 404 ? "; give the driver the name of the peer's own pod" : ''
+      if (statusOf(error) !== 410) watcher.troubled(messageOf(error) + advice)
+      await api.pause(retryMs(failures++, error))
+    }
+  }
+}
+
+/** Resolves with the version at which the next watch goes on, or with undefined if the pods must be listed again. */
+async function follow(api: Api, labelSelector: string, from: string, watcher: Watcher): Promise<string | undefined> {
+  const query = { labelSelector, resourceVersion: from, watch: '1', allowWatchBookmarks: '1', timeoutSeconds: `${watchSeconds}` }
+  const response = await api.open('GET', 'pods', { query, signal: AbortSignal.timeout((watchSeconds + 10) * 1_000) })
+  watcher.troubled(undefined)
+  let version = from
+  try {
+    for await (const line of createInterface({ input: response })) {
+      const { type, object } = JSON.parse(line) as { type: string; object: LivePod }
+      // Such as 410: the server has forgotten the version.
+      if (type === 'ERROR') return undefined
+      version = object.metadata.resourceVersion
+      if (type !== 'BOOKMARK') watcher.changed(object, type === 'DELETED')
+    }
+    return version
+  } catch {
+    return undefined // the connection broke; the next request shows whether the server is away
+  } finally {
+    response.destroy()
+  }
+}

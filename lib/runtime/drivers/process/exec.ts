@@ -1,0 +1,69 @@
+/** Runs a command beside a task's process, with the task's environment and working directory. */
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { constants } from 'node:os'
+import type { Readable } from 'node:stream'
+import { pipeline } from 'node:stream/promises'
+import { abortable } from '../../../base/abort.js'
+import { messageOf, SkeinError } from '../../../base/errors.js'
+import type { ExecOptions, TerminalSize } from '../../../model/task-io.js'
+import { withoutCapabilities } from './drop-capabilities.js'
+import { offersTerminals, onTerminal, resizerOf } from './terminal.js'
+
+/**
+ * Resolves with the exit code. The command gets a process group of its own, which is killed when the command exits or is aborted.
+ * `env` carries the task's mark, so the command also ends with the task or its peer.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION, ERR_SKEIN_ABORTED
+ */
+export async function execBeside(
+  { cwd, env }: { readonly cwd: string; readonly env: Readonly<Record<string, string>> },
+  command: readonly string[],
+  { signal, onOutput, input, terminal, user, workingDir = cwd, env: added }: ExecOptions,
+): Promise<number> {
+  if (terminal !== undefined && !offersTerminals())
+    throw execRefusal('a terminal for a process needs Linux and the program script on its node; run the command without one')
+  if (user !== undefined) throw execRefusal('only a container offers another user; run the command without one')
+  const [file = '', ...args] = terminal === undefined ? command : onTerminal(command, terminal)
+  const wrapped = withoutCapabilities([file, ...args])
+  const child = spawn(wrapped?.file ?? file, wrapped?.args ?? args, {
+    cwd: workingDir,
+    env: { ...(terminal && { TERM: 'xterm' }), ...env, ...added },
+    detached: true,
+    stdio: terminal ? ['pipe', 'pipe', 'pipe', 'pipe'] : 'pipe',
+  }) as ChildProcessWithoutNullStreams
+  await once(child, 'spawn').catch((error: unknown) => {
+    throw execRefusal(`cannot run ${file}: ${messageOf(error)}`, { cause: error })
+  })
+  const exited = once(child, 'exit').then(() => killGroup(child.pid as number))
+  const copy = async (stream: 'stdout' | 'stderr'): Promise<void> => {
+    for await (const data of child[stream]) await onOutput?.(stream, data as Uint8Array)
+  }
+  const resize = terminal && resizerOf(child.stdio[3] as Readable)
+  pipeline(bytesOf(input, resize), child.stdin).catch(() => {}) // a command need not read its input
+  try {
+    await abortable(Promise.all([exited, copy('stdout'), copy('stderr')]), signal, 'exec')
+    return child.exitCode ?? 128 + constants.signals[child.signalCode ?? 'SIGKILL']
+  } finally {
+    if (child.exitCode === null && child.signalCode === null) killGroup(child.pid as number)
+    for (const pipe of child.stdio) pipe?.destroy()
+  }
+}
+
+export function execRefusal(words: string, options?: ErrorOptions): SkeinError<'ERR_SKEIN_PRECONDITION'> {
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'exec' }, options)
+}
+
+async function* bytesOf(input: ExecOptions['input'], resize?: (size: TerminalSize) => Promise<void>): AsyncGenerator<Uint8Array> {
+  for await (const item of input ?? []) {
+    if (item instanceof Uint8Array) yield item
+    else await resize?.(item)
+  }
+}
+
+function killGroup(group: number): void {
+  try {
+    process.kill(-group, 'SIGKILL')
+  } catch {
+    // The group is already empty.
+  }
+}

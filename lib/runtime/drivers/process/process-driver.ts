@@ -1,0 +1,364 @@
+import { randomUUID } from 'node:crypto'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { mkdir, readdir, readFile, rm, rmdir, stat, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { messageOf, SkeinError } from '../../../base/errors.js'
+import { refuseUnknown } from '../../../model/options.js'
+import type { Assigned, DriverDescription, KeptLog, RuntimeDriver, Unit } from '../driver.js'
+import { hostShare } from '../host-share.js'
+import { lineBytesMax } from '../line-splitter.js'
+import { LogShelf, unitPrefix } from '../log-shelf.js'
+import { readyCommand } from './command.js'
+import { Guardian, markVariable } from './guardian.js'
+import { processesHere } from './life-sign.js'
+import { OutputPipes, openPipes, type PipePaths } from './output-pipes.js'
+import { findMarked, isRunning, startTimeOf } from './proc-table.js'
+import { ProcessTrees } from './process-trees.js'
+import { ProcessUnit, settleMs } from './process-unit.js'
+import { forsaken, type Layout, removeOwnFiles, removeSharedFiles, TaskFiles } from './task-files.js'
+
+/** Where `processDriver` keeps the files of tasks, and how much of their output. */
+export interface ProcessDriverOptions {
+  /** The directory for logs and process records, used by one peer at a time. Default: logs in memory, no records. */
+  readonly dir?: string | undefined
+  /** Bytes of one log file of a task, from 32 KiB. Default 1 MiB. */
+  readonly logBytesMax?: number | undefined
+  /** Log files kept per task: at most logBytesMax × logFilesMax bytes. Default 2. */
+  readonly logFilesMax?: number | undefined
+  /** Size limit for the logs of all ended tasks together; the oldest are dropped first. Default 1 GiB, in memory 64 MiB. */
+  readonly endedLogsBytesMax?: number | undefined
+}
+
+/**
+ * Runs each task as a child process in its own process group.
+ *
+ * Environment: the peer's PATH, HOME, LANG and TMPDIR, then the task's variables, then SKEIN_TASK, SKEIN_SERVICE, SKEIN_SLOT and
+ * SKEIN_GUARD (used to find leftover processes). The working directory defaults to the peer's.
+ *
+ * Secrets are files of mode 0400 in $SKEIN_SECRETS, on tmpfs if /dev/shm is a tmpfs. Configs are files of mode 0444 under
+ * $SKEIN_CONFIGS: the target /etc/app.conf becomes $SKEIN_CONFIGS/etc/app.conf. Both exist from the start of the process until
+ * its whole group has ended, or until the peer exits for any reason.
+ *
+ * The stop signal goes to the whole group, followed by SIGKILL after the grace period. When the first process ends, the rest of
+ * its group is killed. If process 1 is Node and Perl is installed, a helper reaps the task's orphans: see `reaper`.
+ *
+ * Output is kept in bounded, rotating files until the task is no longer listed. A task that floods its output blocks on the pipe.
+ * On Linux a task may open its output by path (`/dev/stdout`).
+ *
+ * No task outlives its peer: see `Guardian`. If the guardian is killed too, the next start on the same `dir` kills the leftovers,
+ * even after `dir` was moved. A start on a copy of `dir` leaves a running peer's tasks alone. If /dev/shm is a tmpfs or there was
+ * no `dir`, the next start of any peer of this user kills the leftovers that it can see. Processes that left their group are
+ * found only on Linux and only if they kept their environment, so commands should stay in the foreground.
+ *
+ * `resources.limit` is NOT enforced. `resources.reserve` counts for placement only.
+ *
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
+ */
+export function processDriver(options: ProcessDriverOptions = {}): RuntimeDriver {
+  refuseUnknown('processDriver', options, ['dir', 'logBytesMax', 'logFilesMax', 'endedLogsBytesMax'])
+  const { dir, logBytesMax = 1024 * 1024, logFilesMax = 2 } = options
+  const { endedLogsBytesMax = dir === undefined ? 64 * 1024 * 1024 : 1024 ** 3 } = options
+  requireWhole('logBytesMax', logBytesMax, 2 * lineBytesMax)
+  requireWhole('logFilesMax', logFilesMax, 1)
+  requireWhole('endedLogsBytesMax', endedLogsBytesMax, 0)
+  const shelf = new LogShelf({ dir, bytesMax: logBytesMax, filesMax: logFilesMax, endedBytesMax: endedLogsBytesMax })
+  return new ProcessDriver(dir, shelf)
+}
+
+/** The on-disk record of a running unit. The start time guards against pid reuse. */
+interface ProcessRecord {
+  readonly pid: number
+  readonly startedAt: string | undefined
+}
+
+/** The environment variables that point to a task's secrets and configs. */
+const dirVariables = { secrets: 'SKEIN_SECRETS', configs: 'SKEIN_CONFIGS' } as const satisfies Record<keyof Layout, string>
+/** Identifies the directory's owner in three lines: the mark of the last start, the directory's inode, the peer's process. */
+const markFile = 'guard'
+const recordFile = 'process.json'
+/** Other users must not read task output. */
+const privateMode = 0o700
+/** The maximum number of scans per sweep. One is not enough, because a process may fork during a scan. */
+const sweepRoundsMax = 8
+/** The time limit for one sweep, including the kills. */
+const sweepMaxMs = 15_000
+/** The interval for polling whether killed processes have ended. */
+const endPollMs = 5
+
+class ProcessDriver implements RuntimeDriver {
+  readonly name = 'process'
+  readonly abilities = ['exec', 'stats'] as const
+  readonly #dir: string | undefined
+  readonly #logs: LogShelf
+  readonly #mark = randomUUID()
+  readonly #trees = new ProcessTrees()
+  readonly #files: TaskFiles
+  readonly #guardian: Guardian
+  readonly #pipes: OutputPipes
+  /** Ids of tasks whose processes run now. */
+  readonly #running = new Set<string>()
+  #opened: Promise<void> | undefined
+  #sweepUnderWay: Promise<void> | undefined
+  #sweepNext: Promise<void> | undefined
+
+  constructor(dir: string | undefined, logs: LogShelf) {
+    this.#dir = dir
+    this.#logs = logs
+    this.#files = new TaskFiles(this.#mark, dir)
+    this.#guardian = new Guardian(this.#mark, this.#files.root)
+    this.#pipes = new OutputPipes(this.#files.root)
+  }
+
+  async describe(): Promise<DriverDescription> {
+    const { cpus, memoryBytes } = hostShare()
+    return {
+      cpus,
+      memoryBytes,
+      platform: `${process.platform}/${process.arch}`,
+      limits: 'ignored',
+    }
+  }
+
+  async prepare(task: Assigned, signal: AbortSignal): Promise<Unit> {
+    if (process.platform === 'win32') {
+      throw new SkeinError('ERR_SKEIN_TASK_REJECTED', 'the process driver needs a POSIX system', { task: task.id })
+    }
+    const command = await readyCommand(task, process.env)
+    await this.#open()
+    const log = await this.#logs.open(task.id)
+    const dir = this.#logs.dirOf(task.id)
+    if (signal.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', 'stopped while it was prepared', { what: 'prepare' })
+    const { id, secrets, configs } = task
+    let pipes: PipePaths | undefined
+    const wipe = (): void => {
+      for (const data of secrets.values()) data.fill(0)
+    }
+    return new ProcessUnit(command, { ...command.env, ...this.#dirsOf(task), [markVariable]: this.#mark }, log, {
+      trees: this.#trees,
+      preparePipes: async () => {
+        this.#files.claim()
+        pipes = await this.#pipes.reserve()
+      },
+      openPipes: () => {
+        const opened = pipes && openPipes(pipes)
+        pipes = undefined
+        return opened
+      },
+      beforeSpawn: () => {
+        // Create the directory first, because the guardian's arguments reveal its name to every user of this host.
+        this.#files.claim()
+        this.#guardian.ensure()
+        if (secrets.size === 0 && configs.size === 0) return
+        this.#files.write(id, task)
+        wipe()
+      },
+      notSpawned: () => {
+        wipe()
+        if (pipes !== undefined) this.#pipes.giveBack(pipes)
+        pipes = undefined
+        return this.#files.remove(id)
+      },
+      spawned: (group) => {
+        this.#guardian.watch(group)
+        this.#running.add(task.id)
+        if (dir !== undefined) recordProcess(dir, group)
+      },
+      ended: async (group) => {
+        this.#running.delete(task.id)
+        try {
+          await this.#files.remove(id)
+          if (dir !== undefined) await rm(join(dir, recordFile), { force: true })
+        } finally {
+          await this.#sweep()
+          this.#guardian.forget(group)
+        }
+      },
+      closed: () => this.#logs.ended(id, log),
+      removed: () => this.#logs.remove(id),
+    })
+  }
+
+  /** Adopts nothing, because a process is useless once its pipes are gone. Leftover processes are killed and then replaced. */
+  async recover(): Promise<ReadonlyMap<string, Unit>> {
+    await this.#open()
+    return new Map()
+  }
+
+  async kept(): Promise<ReadonlyMap<string, KeptLog>> {
+    await this.#open()
+    return await this.#logs.kept()
+  }
+
+  async close(): Promise<void> {
+    await this.#opened
+    await this.#guardian.close()
+    await this.#files.close()
+  }
+
+  /** `SKEIN_SECRETS` and `SKEIN_CONFIGS`, each only if the task has any. */
+  #dirsOf(task: Assigned): Readonly<Record<string, string>> {
+    const kinds = (['secrets', 'configs'] as const).filter((kind) => task[kind].size > 0)
+    return Object.fromEntries(kinds.map((kind) => [dirVariables[kind], this.#files.dirOf(task.id, kind)]))
+  }
+
+  #open(): Promise<void> {
+    this.#opened ??= this.#takeOver().catch((error: unknown) => {
+      this.#opened = undefined
+      throw error
+    })
+    return this.#opened
+  }
+
+  /**
+   * Cleans up after dead peers, then claims the directory. Kills the processes of an earlier start, keeps only their logs, and
+   * writes this start's mark.
+   */
+  async #takeOver(): Promise<void> {
+    const dir = this.#dir
+    await cleanUpDeadPeers()
+    if (dir === undefined) return
+    try {
+      // An existing directory keeps its mode, because it may be shared or a volume. The task directories in it are private.
+      await mkdir(dir, { recursive: true, mode: privateMode })
+      const units = (await readdir(dir)).filter((name) => name.startsWith(unitPrefix)).map((name) => join(dir, name))
+      const place = await placeOf(dir)
+      const [mark = '', markedPlace, owner = ''] = (await readText(join(dir, markFile)))?.split('\n') ?? []
+      // In a copy of a running peer's directory, the records refer to that peer's live tasks.
+      const isOthers = markedPlace !== place && mayRun(owner)
+      if (mark !== '' && !isOthers) {
+        for (const unit of units) await killRecorded(unit)
+        await killMarked(mark, () => true)
+        await removeSharedFiles(mark)
+      }
+      await removeOwnFiles(mark, dir)
+      for (const unit of units) {
+        await rm(join(unit, recordFile), { force: true })
+        await rmdir(unit).catch(() => {}) // not empty: its task has printed something
+      }
+      // The mark reveals the path of the secrets. Remove the old file, because overwriting would keep its mode.
+      await rm(join(dir, markFile), { force: true })
+      await writeFile(join(dir, markFile), [this.#mark, place, ownerHere()].join('\n'), { mode: 0o600 })
+    } catch (error) {
+      throw new SkeinError(
+        'ERR_SKEIN_DIR_UNUSABLE',
+        `process driver: cannot use ${dir}: ${messageOf(error)}`,
+        { dir },
+        { cause: error },
+      )
+    }
+  }
+
+  /** Kills processes that left the group of an ended task. One sweep serves all calls made before it began. */
+  #sweep(): Promise<void> {
+    this.#sweepNext ??= (this.#sweepUnderWay ?? Promise.resolve()).then(() => {
+      this.#sweepUnderWay = this.#sweepNext
+      this.#sweepNext = undefined
+      const swept = killMarked(this.#mark, (task) => task === undefined || !this.#running.has(task))
+      // Reading /proc can block on a hung process. That must not hold up the end of other tasks.
+      return Promise.race([swept, sleep(sweepMaxMs, undefined, { ref: false })])
+    })
+    return this.#sweepNext
+  }
+}
+
+/** Removes the tasks and files of peers that died together with their guardians, and may never start again. */
+async function cleanUpDeadPeers(): Promise<void> {
+  for (const { mark, isSeenHere } of await forsaken()) {
+    // Another container's tasks cannot be killed from here. Keep its liveness socket for a peer that can see them.
+    if (isSeenHere) await killMarked(mark, () => true)
+    await removeSharedFiles(mark, isSeenHere ? 'all' : 'tasks')
+  }
+}
+
+/** Identifies a directory by device and inode. A move keeps both, and a copy gets a new inode. */
+async function placeOf(dir: string): Promise<string> {
+  const { dev, ino } = await stat(dir, { bigint: true }) // inode numbers can exceed 2^53
+  return `${dev}:${ino}`
+}
+
+/** Identifies this process by pid, start time and pid namespace. */
+function ownerHere(): string {
+  const { pid } = process
+  return [pid, startTimeOf(pid) ?? '', processesHere()].join(' ')
+}
+
+/** Whether the owner may still run. An owner in another pid namespace cannot be checked, so it counts as running. */
+function mayRun(owner: string): boolean {
+  const [pid = '', startedAt = '', processes = ''] = owner.split(' ')
+  if (processes !== processesHere()) return true
+  return startedAt !== '' && startTimeOf(Number(pid)) === startedAt && isRunning(Number(pid))
+}
+
+/** Best effort: without the record, the mark in the environment still finds the process. */
+function recordProcess(dir: string, pid: number): void {
+  const record: ProcessRecord = { pid, startedAt: startTimeOf(pid) }
+  try {
+    mkdirSync(dir, { recursive: true, mode: privateMode })
+    writeFileSync(join(dir, recordFile), JSON.stringify(record), { mode: 0o600 })
+  } catch {
+    // A full disk must not keep a task from running.
+  }
+}
+
+async function killRecorded(unitDir: string): Promise<void> {
+  const record = parseRecord(await readText(join(unitDir, recordFile)))
+  if (record?.startedAt === undefined || startTimeOf(record.pid) !== record.startedAt) return
+  kill(-record.pid)
+}
+
+async function killMarked(mark: string, isLeftover: (task: string | undefined) => boolean): Promise<void> {
+  const killed = new Set<number>()
+  for (let round = 0; round < sweepRoundsMax; round++) {
+    const left = (await findMarked(markVariable, mark)).filter(({ task }) => isLeftover(task))
+    if (left.length === 0) break
+    for (const { pid } of left) {
+      kill(pid)
+      killed.add(pid)
+    }
+  }
+  // A killed process loses its environment, and so its mark, before it releases its files and ports. Wait for its exit.
+  const untilMs = performance.now() + settleMs
+  while ([...killed].some(isRunning) && performance.now() < untilMs) await sleep(endPollMs)
+}
+
+function kill(pid: number): void {
+  try {
+    process.kill(pid, 'SIGKILL')
+  } catch {
+    // The process has already ended, or now belongs to another user.
+  }
+}
+
+async function readText(file: string): Promise<string | undefined> {
+  try {
+    return await readFile(file, 'utf8')
+  } catch {
+    return undefined // not there: nothing was left behind
+  }
+}
+
+/** Returns undefined for a torn or foreign file. */
+function parseRecord(text: string | undefined): ProcessRecord | undefined {
+  try {
+    const value: unknown = JSON.parse(text ?? 'null')
+    if (typeof value !== 'object' || value === null || !('pid' in value) || !('startedAt' in value)) return undefined
+    const { pid, startedAt } = value
+    if (!Number.isSafeInteger(pid) || (pid as number) <= 1 || typeof startedAt !== 'string') return undefined
+    return { pid: pid as number, startedAt }
+  } catch {
+    return undefined
+  }
+}
+
+function requireWhole(option: string, got: number, least: number): void {
+  if (Number.isSafeInteger(got) && got >= least) return
+  throw new SkeinError(
+    'ERR_SKEIN_INVALID_OPTION',
+    `processDriver: ${option}: expected a whole number from ${least}, got ${got}`,
+    {
+      option,
+      got,
+    },
+  )
+}

@@ -1,0 +1,277 @@
+import { constants as osConstants } from 'node:os'
+import type { Readable } from 'node:stream'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { assert } from '../../../base/assert.js'
+import { type Deferred, deferred } from '../../../base/deferred.js'
+import { messageOf, SkeinError } from '../../../base/errors.js'
+import { real } from '../../../base/timers.js'
+import type { ExecOptions, LogOptions, UnitLogLine, UnitStats } from '../../../model/task-io.js'
+import type { RecordSink, Unit, UnitEnd, UnitUsage } from '../driver.js'
+import { LineSplitter } from '../line-splitter.js'
+import type { LogBook } from '../log-book.js'
+import type { ReadyCommand } from './command.js'
+import { execBeside, execRefusal } from './exec.js'
+import { markVariable } from './guardian.js'
+import { GroupWatch } from './proc-table.js'
+import type { ProcessTrees } from './process-trees.js'
+import { explained } from './spawn-failure.js'
+import { type Exit, signalName, startProcess, type TaskProcess, type TaskStart } from './task-process.js'
+
+/** The callbacks from a unit to its driver. */
+export interface UnitHost {
+  readonly trees: ProcessTrees
+  /** Reserves pipes for stdout and stderr. Called before the last check that the task is still wanted. */
+  preparePipes(): Promise<void>
+  openPipes(): TaskStart['pipes']
+  /** Ensures that the guardian runs, and writes the task's secrets and configs. */
+  beforeSpawn(): void
+  /** Called if no process was spawned. Removes the files and zeroes the secrets, because the unit may be kept much longer. */
+  notSpawned(): Promise<void>
+  /** Called synchronously as soon as the group id is known. */
+  spawned(group: number): void
+  /** Called when the group is empty. Unregisters it and kills any process that left it. */
+  ended(group: number): Promise<void>
+  /** Called when the log is closed. */
+  closed(): void
+  /** Frees the task's directory. */
+  removed(): Promise<void>
+}
+
+/** Limits each stream to about 10 MiB/s, so that a flood of output cannot delay heartbeats. */
+const pace = { bytes: 1024 * 1024, perMs: 100 }
+const groupPollMs = 25
+/** How long to wait after SIGKILL for processes to end and for their pipes to close. */
+export const settleMs = 2_000
+
+/** One task as a process group of its own. Made by the process driver. */
+export class ProcessUnit implements Unit {
+  readonly #command: ReadyCommand
+  readonly #env: Readonly<Record<string, string>>
+  readonly #rests = new Map<UnitLogLine['stream'], { readonly at: Date; readonly rest: Uint8Array }>()
+  readonly #log: LogBook
+  readonly #host: UnitHost
+  readonly #ended = deferred<UnitEnd>()
+  readonly #exited = deferred()
+  #state: 'prepared' | 'started' | 'ended' = 'prepared'
+  #group: number | undefined
+  #hasExited = false
+  #stop: { readonly atMs: number; readonly graceMs: number; readonly timer: NodeJS.Timeout } | undefined
+  /** Rejects if the process group cannot be stopped. */
+  #refused = refusal()
+  #forced = false
+  #isGroupEmpty = false
+
+  constructor(command: ReadyCommand, env: Readonly<Record<string, string>>, log: LogBook, host: UnitHost) {
+    this.#command = command
+    this.#env = env
+    this.#log = log
+    this.#host = host
+  }
+
+  /** Process id of the group's leader, once started. */
+  get pid(): number | undefined {
+    return this.#group
+  }
+
+  async start(signal: AbortSignal): Promise<void> {
+    await this.#host.preparePipes()
+    if (signal.aborted || this.#state === 'ended') {
+      throw new SkeinError('ERR_SKEIN_ABORTED', 'stopped before it started', { what: 'start' })
+    }
+    assert(this.#state === 'prepared', 'a unit is started once')
+    this.#state = 'started'
+    let started: TaskProcess
+    try {
+      this.#host.beforeSpawn()
+      started = await startProcess({
+        command: this.#command,
+        env: this.#env,
+        markVariable,
+        pipes: this.#host.openPipes(),
+        spawned: (group) => this.#spawned(group),
+      })
+    } catch (error) {
+      await this.#host.notSpawned()
+      const why = explained(error, this.#command, this.#env)
+      this.#end({ code: 127, why: messageOf(why) })
+      throw why
+    }
+    void this.#watch(started)
+  }
+
+  /** Records the group, and delivers a stop that was requested before the group id was known. */
+  #spawned(group: number): void {
+    this.#group = group
+    this.#host.trees.add(group)
+    this.#host.spawned(group)
+    if (this.#stop !== undefined) this.#signal(this.#forced ? 'SIGKILL' : this.#command.stopSignal)
+  }
+
+  get programExited(): Promise<void> {
+    return this.#exited.promise
+  }
+
+  wait(): Promise<UnitEnd> {
+    return this.#ended.promise
+  }
+
+  async stop(graceMs: number): Promise<void> {
+    if (this.#state === 'prepared') {
+      this.#end({ code: 128 + osConstants.signals.SIGTERM, why: 'stopped before it started' })
+      await this.#host.notSpawned()
+    }
+    // Never signal an empty group, because its id may have been reused.
+    if (this.#state === 'started' && !this.#isGroupEmpty) this.#askToStop(graceMs)
+    await Promise.race([this.#ended.promise, this.#refused.promise])
+  }
+
+  async remove(): Promise<void> {
+    await this.stop(0)
+    await this.#log.remove()
+    await this.#host.removed()
+  }
+
+  logs(options: LogOptions): AsyncIterable<UnitLogLine> {
+    return this.#log.read(options)
+  }
+
+  copyOutput(sink: RecordSink): void {
+    this.#log.copy = sink
+  }
+
+  unfinishedLines(): readonly UnitLogLine[] {
+    return [...this.#rests].flatMap(([stream, { at, rest }]) =>
+      rest.length > 0 ? { stream, at, text: Buffer.from(rest).toString() } : [],
+    )
+  }
+
+  async exec(command: readonly string[], options: ExecOptions): Promise<number> {
+    if (this.#state !== 'started' || this.#hasExited) throw execRefusal('the task does not run')
+    return await execBeside({ cwd: this.#command.workingDir, env: this.#env }, command, options)
+  }
+
+  stats(signal: AbortSignal): Promise<UnitStats> {
+    return this.#host.trees.stats(this.#group ?? 0, signal)
+  }
+
+  async usage(): Promise<UnitUsage | undefined> {
+    return this.#host.trees.usage(this.#group ?? 0)
+  }
+
+  /** A second call may only shorten the grace. */
+  #askToStop(graceMs: number): void {
+    const forceAtMs = performance.now() + graceMs
+    if (this.#stop === undefined) this.#signal(this.#command.stopSignal)
+    else if (this.#stop.atMs <= forceAtMs) return
+    real.clearTimeout(this.#stop?.timer)
+    const timer = real.setTimeout(() => this.#force(), graceMs)
+    this.#stop = { atMs: forceAtMs, graceMs, timer }
+  }
+
+  #force(): void {
+    this.#forced = true
+    if (this.#signal('SIGKILL')) return
+    const { reject } = this.#refused
+    // Let the next `stop` try again. An operator may have fixed the permissions by then.
+    this.#refused = refusal()
+    this.#stop = undefined
+    reject(new Error('its processes run as another user, who alone can end them; or give the peer the right to'))
+  }
+
+  /** Signals the whole group. Returns false if this user may signal none of its processes. */
+  #signal(signal: NodeJS.Signals): boolean {
+    const group = this.#group
+    if (group === undefined) return true // not spawned yet, or the spawn failed and `start` will throw
+    assert(group > 1, 'a group of its own, never all processes')
+    try {
+      process.kill(-group, signal)
+      return true
+    } catch (error) {
+      return (error as NodeJS.ErrnoException).code !== 'EPERM' // any other error means that the group is empty
+    }
+  }
+
+  async #watch({ stdout, stderr, exited }: TaskProcess): Promise<void> {
+    const group = this.#group
+    assert(group !== undefined, 'what has started has a group')
+    const pumped = Promise.all([this.#pump(stdout, 'stdout'), this.#pump(stderr, 'stderr')])
+    const exit = await exited
+    this.#hasExited = true
+    this.#exited.resolve()
+    await this.#emptyGroup(group)
+    this.#isGroupEmpty = true
+    this.#host.trees.delete(group)
+    real.clearTimeout(this.#stop?.timer)
+    try {
+      await this.#host.ended(group)
+    } catch {
+      // A disk error may leave a file behind, but must not keep the task from ending.
+    }
+    // A process that left the group and dropped its mark may still hold the pipes.
+    await Promise.race([pumped, sleep(settleMs, undefined, { ref: false })])
+    stdout?.destroy()
+    stderr?.destroy()
+    await pumped
+    await this.#log.close().catch(() => undefined) // a disk error may lose lines, but must not fail the task
+    this.#host.closed()
+    this.#end(this.#endOf(exit))
+  }
+
+  /** Ends the rest of the group after its leader has exited: at once, or within the grace period if a stop was requested. */
+  async #emptyGroup(group: number): Promise<void> {
+    if (this.#stop === undefined) this.#signal('SIGKILL')
+    const isForced = (): boolean => this.#forced || this.#stop === undefined
+    let forcedAtMs = isForced() ? performance.now() : undefined
+    const watch = new GroupWatch(group)
+    while (await watch.isAlive()) {
+      if (isForced()) forcedAtMs ??= performance.now()
+      if (forcedAtMs !== undefined && performance.now() - forcedAtMs > settleMs) return
+      await sleep(groupPollMs)
+    }
+  }
+
+  /** Copies output to the log with backpressure, so a task that floods its output blocks on its own pipe. */
+  async #pump(source: Readable | null, stream: UnitLogLine['stream']): Promise<void> {
+    if (source === null) return
+    const splitter = new LineSplitter()
+    let windowAtMs = performance.now()
+    let windowBytes = 0
+    try {
+      for await (const chunk of source as AsyncIterable<Uint8Array>) {
+        const [at, lines] = [new Date(), splitter.push(chunk)]
+        this.#rests.set(stream, { at, rest: splitter.rest })
+        await this.#log.append(stream, lines, at)
+        windowBytes += chunk.length
+        if (windowBytes < pace.bytes) continue
+        const leftMs = windowAtMs + pace.perMs - performance.now()
+        if (leftMs > 0 && !this.#hasExited) await sleep(leftMs)
+        windowAtMs = performance.now()
+        windowBytes = 0
+      }
+    } catch {
+      // The pipe was destroyed when the task ended. Keep what was read.
+    }
+    this.#rests.delete(stream)
+    await this.#log.append(stream, splitter.end())
+  }
+
+  #endOf({ code, signal }: Exit): UnitEnd {
+    if (signal === 0) return { code }
+    const killed = `killed by ${signalName(signal)}`
+    const why = this.#forced
+      ? `${killed}: did not stop within ${this.#stop?.graceMs ?? 0} ms of ${this.#command.stopSignal}`
+      : killed
+    return { code: 128 + signal, why }
+  }
+
+  #end(end: UnitEnd): void {
+    this.#state = 'ended'
+    this.#ended.resolve(end)
+  }
+}
+
+function refusal(): Deferred<never> {
+  const made = deferred<never>()
+  made.promise.catch(() => undefined) // there may be no caller waiting
+  return made
+}

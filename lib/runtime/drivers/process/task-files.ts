@@ -1,0 +1,214 @@
+/** Keeps a task's secrets and configs as files in a private directory while the task runs, on tmpfs if available. */
+import { accessSync, constants, lstatSync, mkdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
+import { readdir, rm, stat, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { codeOf, isError, messageOf } from '../../../base/errors.js'
+import type { Assigned } from '../driver.js'
+import { isForsaken, LifeSign, seesProcessesOf } from './life-sign.js'
+
+/** The standard tmpfs mount on Linux. */
+export const sharedMemory = '/dev/shm'
+/** `f_type` of Linux's tmpfs (statfs(2)). */
+const tmpfsType = 0x01021994
+/** Marks are read from files and used in paths, so they are validated against path traversal. */
+const markForm = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/
+
+const sharedPrefix = 'skein-'
+
+/** A task's files, by target. The targets of configs may include directories. */
+export type Layout = Pick<Assigned, 'secrets' | 'configs'>
+
+/** The files of one start of a driver, all under one directory, so that one removal is enough. */
+export class TaskFiles {
+  readonly root: string
+  readonly #isShared: boolean
+  readonly #sign = new LifeSign()
+  #made = false
+
+  /**
+   * @param mark Unique for this start.
+   * @param dir The driver's directory, used if there is no tmpfs. Without either, the system's temporary directory is used.
+   * @param memory Where to look for a tmpfs.
+   */
+  constructor(mark: string, dir: string | undefined, memory = sharedMemory) {
+    const own = isTmpfs(memory) ? undefined : dir
+    this.#isShared = own === undefined
+    this.root = own === undefined ? inShared(mark, memory) : inOwn(mark, own)
+  }
+
+  /** The directory for a task's secrets or configs. */
+  dirOf(task: string, kind: keyof Layout): string {
+    return join(this.#dirOf(task), kind)
+  }
+
+  /**
+   * Creates the directory before its name becomes visible, so that no other user can create it first. Best effort: a task without
+   * files needs no directory, and `write` reports the error.
+   */
+  claim(): void {
+    try {
+      this.#make()
+    } catch {
+      // `write` tries again.
+    }
+  }
+
+  /**
+   * Writes a task's files. Synchronous, so that no stop can come between the last abort check and the spawn.
+   * @throws the file system's error
+   */
+  write(task: string, { secrets, configs }: Layout): void {
+    this.#make()
+    rmSync(this.#dirOf(task), { recursive: true, force: true })
+    try {
+      writeEach(this.dirOf(task, 'secrets'), secrets, 0o400)
+      writeEach(this.dirOf(task, 'configs'), configs, 0o444)
+    } catch (error) {
+      rmSync(this.#dirOf(task), { recursive: true, force: true })
+      throw isFull(error) ? new Error(noRoom(this.root, [...secrets.values(), ...configs.values()]), { cause: error }) : error
+    }
+  }
+
+  /** Best effort: `close` removes anything that remains. */
+  async remove(task: string): Promise<void> {
+    if (this.#made) await rm(this.#dirOf(task), { recursive: true, force: true }).catch(() => {})
+  }
+
+  async close(): Promise<void> {
+    if (this.#made) await rm(this.root, { recursive: true, force: true })
+    this.#sign.hide()
+  }
+
+  #make(): void {
+    const isNew = makePrivate(this.root)
+    this.#made = true
+    if (isNew && this.#isShared) this.#sign.show(this.root)
+  }
+
+  #dirOf(task: string): string {
+    return join(this.root, encodeURIComponent(task).replaceAll('.', '%2E'))
+  }
+}
+
+function isFull(error: unknown): boolean {
+  return isError(error) && 'code' in error && (error.code === 'ENOSPC' || error.code === 'EDQUOT')
+}
+
+function noRoom(root: string, files: readonly Uint8Array[]): string {
+  const place = dirname(root)
+  const { bavail, bsize } = statfsSync(place)
+  const inMiB = (bytes: number): string => `${(bytes / 1024 ** 2).toFixed(1)} MiB`
+  const neededBytes = files.reduce((sum, { length }) => sum + length, 0)
+  const advice = place === sharedMemory ? '; a container gets more by docker run --shm-size, or shm_size in a stack file' : ''
+  return `secrets and configs of the task take ${inMiB(neededBytes)}, and ${place} has room for ${inMiB(bavail * bsize)}${advice}`
+}
+
+function writeEach(dir: string, files: ReadonlyMap<string, Uint8Array>, mode: number): void {
+  for (const [name, data] of files) {
+    const file = join(dir, name)
+    mkdirSync(dirname(file), { recursive: true, mode: 0o700 })
+    writeFileSync(file, data, { mode, flag: 'wx' })
+  }
+}
+
+/**
+ * Creates a private directory and returns whether it is new. Refuses an existing directory that is not ours: another user may
+ * have seen the name and recreated the directory after a removal.
+ */
+function makePrivate(dir: string): boolean {
+  try {
+    mkdirSync(dir, { mode: 0o700 })
+    return true
+  } catch (error) {
+    if (!isOurs(dir)) {
+      const advice = isReadOnly(error) ? '; give the container a tmpfs there (docker run --tmpfs /tmp)' : ''
+      const words = `${dir}: no private directory could be made there for secrets and configs: ${messageOf(error)}${advice}`
+      throw new Error(words, { cause: error })
+    }
+    return false
+  }
+}
+
+function isReadOnly(error: unknown): boolean {
+  return codeOf(error) === 'EROFS'
+}
+
+function isOurs(dir: string): boolean {
+  const found = lstatSync(dir, { throwIfNoEntry: false })
+  return found?.isDirectory() === true && found.uid === process.getuid?.() && (found.mode & 0o077) === 0
+}
+
+/** How long the liveness socket of another container's dead peer is kept for a peer that can kill its tasks. */
+const awaitedMs = 86_400_000
+
+/** Removes a dead peer's files from the shared directory. With `tasks`, its liveness socket stays for `awaitedMs`. */
+export async function removeSharedFiles(mark: string, what: 'all' | 'tasks' = 'all'): Promise<void> {
+  if (!markForm.test(mark)) return
+  const dir = inShared(mark)
+  try {
+    // No task's directory begins with a dot.
+    const tasks = what === 'tasks' ? (await readdir(dir)).filter((name) => !name.startsWith('.')) : []
+    for (const task of tasks) await rm(join(dir, task), { recursive: true, force: true })
+    if (what === 'all' || (await foundForMs(dir)) > awaitedMs) await rm(dir, { recursive: true, force: true })
+  } catch {
+    // Another peer may be removing the same files, or they belong to another user.
+  }
+}
+
+/** Milliseconds since the first call for this directory, by any process. */
+async function foundForMs(dir: string): Promise<number> {
+  const file = join(dir, '.found')
+  await writeFile(file, '', { flag: 'wx' }).catch(() => {}) // the file already exists
+  return Date.now() - (await stat(file)).mtimeMs
+}
+
+export interface Forsaken {
+  readonly mark: string
+  /** Whether the dead peer ran in this pid namespace, so that its remaining tasks are visible here. */
+  readonly isSeenHere: boolean
+}
+
+/**
+ * Finds this user's peers that died together with their guardians and left files in the shared directory. Other peers must clean
+ * up for them: a pod's tmpfs outlives its containers, and a peer without a data directory has no next start.
+ */
+export async function forsaken(memory = sharedMemory): Promise<Forsaken[]> {
+  const found: Forsaken[] = []
+  const shared = sharedDir(memory)
+  for (const name of await readdir(shared).catch(() => [])) {
+    const mark = name.slice(sharedPrefix.length)
+    const dir = join(shared, name)
+    if (name.startsWith(sharedPrefix) && markForm.test(mark) && isOurs(dir) && (await isForsaken(dir)))
+      found.push({ mark, isSeenHere: seesProcessesOf(dir) })
+  }
+  return found
+}
+
+/** Removes what an earlier start left in the driver's directory, or what was copied with it. */
+export async function removeOwnFiles(mark: string, dir: string): Promise<void> {
+  if (markForm.test(mark)) await rm(inOwn(mark, dir), { recursive: true, force: true })
+}
+
+/** The directory that every starting peer searches for the files of dead peers. */
+function sharedDir(memory: string): string {
+  return isTmpfs(memory) ? memory : tmpdir()
+}
+
+function inShared(mark: string, memory = sharedMemory): string {
+  return join(sharedDir(memory), `${sharedPrefix}${mark}`)
+}
+
+function inOwn(mark: string, dir: string): string {
+  return join(dir, `secrets-${mark}`)
+}
+
+/** Whether `dir` is a tmpfs that this user may write to. */
+export function isTmpfs(dir: string): boolean {
+  try {
+    accessSync(dir, constants.W_OK | constants.X_OK)
+    return statfsSync(dir).type === tmpfsType
+  } catch {
+    return false // the directory is missing or not writable
+  }
+}

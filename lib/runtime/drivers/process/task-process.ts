@@ -1,0 +1,126 @@
+/** Starts a task's first process, directly or under the reaper helper. */
+import { type ChildProcess, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { closeSync } from 'node:fs'
+import { constants as osConstants } from 'node:os'
+import { createInterface } from 'node:readline'
+import type { Readable } from 'node:stream'
+import { deferred } from '../../../base/deferred.js'
+import type { ReadyCommand } from './command.js'
+import { withoutCapabilities } from './drop-capabilities.js'
+import type { OutputPipe } from './output-pipes.js'
+import { exitStatusOf } from './proc-table.js'
+import { underReaper } from './reaper.js'
+
+/** The bits of a wait status that hold the signal number: wait(2). */
+const signalBits = 0x7f
+
+/** How a process ended. */
+export interface Exit {
+  readonly code: number
+  /** The number of the signal that ended the process, or 0. */
+  readonly signal: number
+}
+
+export interface TaskProcess {
+  readonly stdout: Readable | null
+  readonly stderr: Readable | null
+  /** Never rejects. */
+  readonly exited: Promise<Exit>
+}
+
+export interface TaskStart {
+  readonly command: ReadyCommand
+  readonly env: Readonly<Record<string, string>>
+  /** The variable by which leftovers of the task are found. */
+  readonly markVariable: string
+  /** The FIFOs for stdout and stderr. Sockets are used if undefined. */
+  readonly pipes: readonly [OutputPipe, OutputPipe] | undefined
+  /** Called synchronously as soon as the group id is known. */
+  readonly spawned: (group: number) => void
+}
+
+/** @throws the system's error, with its `code` */
+export async function startProcess(start: TaskStart): Promise<TaskProcess> {
+  const { command, env, markVariable, pipes } = start
+  const { [markVariable]: mark = '', ...unmarked } = env
+  const reaped = underReaper(command, `${markVariable}=${mark}`)
+  const outputs = pipes?.map(({ taskEnd }) => taskEnd) ?? (['pipe', 'pipe'] as const)
+  try {
+    // setpriv looks a name up as `readyCommand` has done, and keeps it as argv[0].
+    const wrapped = withoutCapabilities(reaped ? [reaped.file, ...reaped.args] : [command.name, ...command.args]) ?? reaped
+    const child = spawn(wrapped?.file ?? command.file, wrapped?.args ?? command.args, {
+      ...(wrapped === undefined && { argv0: command.name }),
+      cwd: command.workingDir,
+      env: reaped === undefined ? env : unmarked,
+      detached: true, // its own session and process group, out of reach of the terminal's Ctrl-C
+      stdio: ['ignore', ...outputs, ...(reaped === undefined ? [] : (['pipe'] as const))],
+    })
+    const { started, exited } = reaped === undefined ? followChild(child, start) : followReaper(child, start)
+    await started
+    // A later error, such as a signal that could not be sent, must not crash the host.
+    child.on('error', () => {})
+    return { stdout: pipes?.[0].source ?? child.stdout, stderr: pipes?.[1].source ?? child.stderr, exited }
+  } catch (error) {
+    for (const { source } of pipes ?? []) source.destroy()
+    throw error
+  } finally {
+    for (const { taskEnd } of pipes ?? []) closeSync(taskEnd)
+  }
+}
+
+interface Followed {
+  readonly started: Promise<unknown>
+  readonly exited: Promise<Exit>
+}
+
+/**
+ * Node reports exit code 0 for a process killed by a real-time signal. The kernel closes a process's files before it reports the
+ * exit, so the true status is read from /proc when an output pipe closes.
+ */
+function followChild(child: ChildProcess, { pipes, spawned }: TaskStart): Followed {
+  // Register the group right after the spawn, so that the guardian kills it if the peer dies.
+  if (child.pid !== undefined) spawned(child.pid)
+  const exited = deferred<Exit>()
+  let unnamed = 0
+  const look = (): void => {
+    if (child.exitCode === null && child.pid !== undefined) unnamed ||= (exitStatusOf(child.pid) ?? 0) & signalBits
+  }
+  for (const { source } of pipes ?? []) source.whenEnded(look)
+  child.once('exit', (code, signal) =>
+    exited.resolve({ code: code ?? 0, signal: signal === null ? unnamed : osConstants.signals[signal] }),
+  )
+  return { started: once(child, 'spawn'), exited: exited.promise }
+}
+
+/** Reads the helper's reports. `reaper.ts` describes their format. */
+function followReaper(child: ChildProcess, { spawned }: TaskStart): Followed {
+  const [started, exited] = [deferred(), deferred<Exit>()]
+  const hear = (line: string): void => {
+    const [verb, text, ...words] = line.split(' ')
+    const number = Number(text)
+    if (verb === 'started') {
+      spawned(number)
+      started.resolve()
+    } else if (verb === 'failed') started.reject(Object.assign(new Error(words.join(' ')), { code: errorName(number) }))
+    else if (verb === 'ended') exited.resolve({ code: number >> 8, signal: number & signalBits })
+  }
+  const report = child.stdio[3] as Readable | null | undefined // missing if the spawn failed
+  if (report) createInterface({ input: report }).on('line', hear)
+  child.once('error', (error) => started.reject(error))
+  child.once('close', () => {
+    started.reject(new Error('the helper that waits for what a task leaves behind has ended'))
+    exited.resolve({ code: 0, signal: osConstants.signals.SIGKILL })
+  })
+  return { started: started.promise, exited: exited.promise }
+}
+
+function errorName(errno: number): string | undefined {
+  return Object.entries(osConstants.errno).find(([, number]) => number === errno)?.[0]
+}
+
+/** The signal's name, such as SIGTERM, or its number if it has no name. */
+export function signalName(signal: number): string {
+  const [name] = Object.entries(osConstants.signals).find(([, number]) => number === signal) ?? []
+  return name ?? `real-time signal ${signal}`
+}

@@ -1,0 +1,32 @@
+/** Gives a command a terminal. Node cannot open one, so the command runs under `script` of util-linux. */
+import { execFile } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import type { Readable } from 'node:stream'
+import { commandText } from '../../../base/command-text.js'
+import type { TerminalSize } from '../../../model/task-io.js'
+
+const script = '/usr/bin/script'
+
+/** The scripts of other systems take other flags. */
+export function offersTerminals(): boolean {
+  return process.platform === 'linux' && existsSync(script)
+}
+
+/** The result writes the terminal's path to descriptor 3. `script` starts `$SHELL`, which may be `nologin`, so that is set too. */
+export function onTerminal(command: readonly string[], { rows, columns }: TerminalSize): readonly string[] {
+  const line = `stty rows ${rows} cols ${columns}; tty >&3; exec 3>&-; exec ${commandText(command)}`
+  return ['env', 'SHELL=/bin/sh', script, '-qefc', line, '/dev/null']
+}
+
+/** The returned function never rejects, because the command may have ended. @param report The other end of descriptor 3. */
+export function resizerOf(report: Readable): (size: TerminalSize) => Promise<void> {
+  const path = new Promise<string>((resolve) => {
+    report.once('data', (data) => resolve(String(data).trim())).once('close', () => resolve(''))
+    report.on('error', () => undefined)
+  })
+  return async ({ rows, columns }) => {
+    const device = await path
+    if (!/^\/dev\/pts\/\d+$/.test(device)) return
+    await new Promise((resolve) => execFile('stty', ['-F', device, 'rows', String(rows), 'cols', String(columns)], resolve))
+  }
+}

@@ -1,0 +1,144 @@
+/** Lists what is sent of a file or a directory. Reads no content, so that a folder over the limit is refused quickly. */
+import { createReadStream, type Stats } from 'node:fs'
+import { lstat, readdir, readFile, readlink, realpath, stat } from 'node:fs/promises'
+import { join, relative } from 'node:path'
+import { type FilesLimit, filesLimits } from '../../model/files.js'
+import { IgnoreRules } from './ignore-rules.js'
+import { ArchiveRules, parentOf, rootName, type SentType, safeMode, shownPath } from './sent-archive.js'
+import type { TarEntry } from './tar.js'
+
+export interface Folder {
+  readonly name: string
+  /** Parents come first, and the order depends on the names alone. */
+  readonly entries: readonly TarEntry[]
+  read(entry: TarEntry): Promise<Uint8Array> | AsyncIterable<Uint8Array>
+}
+
+export interface FolderOptions {
+  /** What errors call the folder. */
+  readonly name: string
+  /** A mount keeps its owners. Code belongs to the peer's user. */
+  readonly use: keyof typeof filesLimits
+  /** Absolute paths that are not sent. */
+  readonly withheld?: readonly string[]
+}
+
+export const ignoreFile = '.skeinignore'
+/** What a peer keeps in its directory, which may be the sent folder itself. */
+const peerNames = /^(?:(?:identity|keys|control)\.json.*|members.*|db|raft|tasks|blobs)$/
+/** Larger files are streamed. */
+const wholeBytesMax = 256 * 1024
+/** Keeps the thread pool busy, without a long queue for a peer's own writes. */
+export const atOnce = 16
+
+/**
+ * Undefined if nothing is at the path, or a socket or a device. A link at the path itself is followed, as an engine does.
+ * @throws {SkeinError} ERR_SKEIN_TOO_LARGE, ERR_SKEIN_INVALID_SPEC; and the error of a file that cannot be read
+ */
+export async function folderOnDisk(path: string, { name, use, withheld = [] }: FolderOptions): Promise<Folder | undefined> {
+  const top = await stat(path).catch(absent)
+  if (top === undefined || typeOf(top) === undefined) return undefined
+  const root = await realpath(path)
+  const onDisk = (at: string): Buffer => Buffer.concat([Buffer.from(root), Buffer.from(at.slice(rootName.length), 'latin1')])
+  const ignored = top.isDirectory() ? await readFile(join(root, ignoreFile), 'utf8').catch(absent) : undefined
+  const rules = rulesOf(ignored)
+  const skipped = new Set(withheld.map((each) => relative(path, each)))
+  const list = new EntryList(name, filesLimits[use])
+  const visit = async (at: string, stats: Stats, isExcluded: boolean): Promise<void> => {
+    const type = typeOf(stats)
+    if (type === undefined) return
+    const entry = {
+      ...entryOf(at, type, stats.mode, type === 'file' ? stats.size : 0),
+      ...(use === 'mount' && { uid: stats.uid, gid: stats.gid }),
+      ...(type === 'link' && { link: await readlink(onDisk(at), 'latin1') }),
+    }
+    list.add(entry, { isExcluded })
+    if (type !== 'directory') return
+    const names = (await readdir(onDisk(at), 'latin1')).sort()
+    const isPeers = names.includes('identity.json') && names.includes('keys.json')
+    const children = names.flatMap((each) => {
+      const shown = shownPath(`${at}/${each}`)
+      const excluded = rules.excludes(shown)
+      const isLeftOut = skipped.has(shown) || (isPeers && peerNames.test(each)) || (excluded && !rules.mayIncludeBelow(shown))
+      return isLeftOut ? [] : [{ path: `${at}/${each}`, excluded }]
+    })
+    for (let from = 0; from < children.length; from += atOnce) {
+      const some = children.slice(from, from + atOnce)
+      const found = await Promise.all(some.map(async (child) => ({ ...child, stats: await lstat(onDisk(child.path)) })))
+      for (const child of found) await visit(child.path, child.stats, child.excluded)
+    }
+  }
+  await visit(rootName, top, false)
+  const read: Folder['read'] = ({ path: at, sizeBytes }) =>
+    sizeBytes <= wholeBytesMax ? readFile(onDisk(at)) : streamOf(onDisk(at), sizeBytes)
+  return { name, entries: list.end(), read }
+}
+
+/** Files in memory have no modes or owners. Everybody may read them, and a script with `#!` may be run. */
+export function folderInMemory(given: Uint8Array | Readonly<Record<string, Uint8Array>>, { name, use }: FolderOptions): Folder {
+  const files = new Map<string, Uint8Array>()
+  const list = new EntryList(name, filesLimits[use])
+  const addFile = (path: string, data: Uint8Array): void => {
+    files.set(path, data)
+    list.add(entryOf(path, 'file', data[0] === 0x23 && data[1] === 0x21 ? 0o755 : 0o644, data.length), { isExcluded: false })
+  }
+  if (ArrayBuffer.isView(given)) addFile(rootName, given)
+  else {
+    const rules = rulesOf(new TextDecoder().decode(given[ignoreFile]))
+    list.add(entryOf(rootName, 'directory', 0o755, 0), { isExcluded: false })
+    for (const [path, data] of Object.entries(given).sort(([a], [b]) => (a < b ? -1 : 1)))
+      if (!rules.excludes(path)) addFile(`${rootName}/${Buffer.from(path).toString('latin1')}`, data)
+  }
+  return { name, entries: list.end(), read: async ({ path }) => files.get(path) ?? new Uint8Array() }
+}
+
+/** Checks entries as they come. A directory that is excluded or implied is listed once something inside it is. */
+class EntryList {
+  readonly #rules: ArchiveRules
+  readonly #entries = new Map<string, TarEntry>()
+  readonly #excluded = new Map<string, TarEntry>()
+
+  constructor(name: string, limit: FilesLimit) {
+    this.#rules = new ArchiveRules(name, limit)
+  }
+
+  add(entry: TarEntry, { isExcluded }: { readonly isExcluded: boolean }): void {
+    const parent = parentOf(entry.path)
+    if (isExcluded) return void this.#excluded.set(entry.path, entry)
+    if (parent !== '' && !this.#entries.has(parent))
+      this.add(this.#excluded.get(parent) ?? entryOf(parent, 'directory', 0o755, 0), { isExcluded })
+    this.#rules.add(entry)
+    this.#entries.set(entry.path, entry)
+  }
+
+  end(): readonly TarEntry[] {
+    this.#rules.end()
+    return [...this.#entries.values()]
+  }
+}
+
+/** As in `.gitignore`, a pattern without a slash in it matches at any depth. */
+function rulesOf(file = ''): IgnoreRules {
+  const lines = ['.git', '.skein', ...file.split('\n')].map((line) => line.trim().replace(/^(!?)([^#!/][^/]*\/?)$/, '$1**/$2'))
+  return new IgnoreRules(lines.join('\n'), ignoreFile)
+}
+
+/** Times are left out, so that a fresh checkout of the same files is no new version. */
+function entryOf(path: string, type: SentType, mode: number, sizeBytes: number): TarEntry {
+  return { path, type, mode: safeMode(type, mode), sizeBytes, modifiedMs: 0 }
+}
+
+function typeOf(stats: Stats): SentType | undefined {
+  if (stats.isSymbolicLink()) return 'link'
+  return stats.isDirectory() ? 'directory' : stats.isFile() ? 'file' : undefined
+}
+
+/** Reads one byte more than expected, so that the caller notices a file that has grown. */
+async function* streamOf(file: Buffer, sizeBytes: number): AsyncGenerator<Uint8Array> {
+  yield* createReadStream(file, { end: sizeBytes, highWaterMark: wholeBytesMax })
+}
+
+function absent(error: NodeJS.ErrnoException): undefined {
+  if (error.code !== 'ENOENT' && error.code !== 'ENOTDIR') throw error
+  return undefined
+}

@@ -1,0 +1,50 @@
+/** Packs a folder. The same names, modes, owners and contents always give the same bytes. */
+import { createHash } from 'node:crypto'
+import { SkeinError } from '../../base/errors.js'
+import { atOnce, type Folder } from './folder.js'
+import { shownPath } from './sent-archive.js'
+import { archiveEnd, headerOf, paddingOf } from './tar.js'
+
+/** @throws {SkeinError} ERR_SKEIN_PRECONDITION if a file's size has changed since it was listed */
+export async function* pack({ name, entries, read }: Folder): AsyncGenerator<Uint8Array, void> {
+  for (let from = 0; from < entries.length; from += atOnce) {
+    const some = entries.slice(from, from + atOnce)
+    const contents = await Promise.all(some.map(async (entry) => (entry.sizeBytes === 0 ? [] : await read(entry))))
+    let held: Uint8Array[] = []
+    for (const [index, entry] of some.entries()) {
+      const content = contents[index] ?? []
+      let readBytes = 0
+      held.push(headerOf(entry))
+      if (ArrayBuffer.isView(content)) {
+        held.push(content)
+        readBytes = content.length
+      } else if (entry.sizeBytes > 0) {
+        yield Buffer.concat(held)
+        held = []
+        for await (const chunk of content) {
+          readBytes += chunk.length
+          yield chunk
+        }
+      }
+      if (readBytes !== entry.sizeBytes) throw changedMeanwhile(`${name}: ${shownPath(entry.path)}`)
+      held.push(paddingOf(readBytes))
+    }
+    yield Buffer.concat(held)
+  }
+  yield archiveEnd
+}
+
+export async function digestOf(folder: Folder, signal?: AbortSignal, count?: (bytes: number) => void): Promise<string> {
+  const hash = createHash('sha256')
+  for await (const chunk of pack(folder)) {
+    if (signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `reading ${folder.name} was aborted`, { what: 'files' })
+    hash.update(chunk)
+    count?.(chunk.length)
+  }
+  return `sha256:${hash.digest('hex')}`
+}
+
+export function changedMeanwhile(what: string): SkeinError {
+  const words = `${what} changed while it was read; stop the program that writes there, or list the file in .skeinignore`
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'files' })
+}

@@ -1,0 +1,76 @@
+/** Unpacks the code of a process into a directory of this peer, and finds what the process has written there since. */
+import { chmod, lstat, mkdir, open, readdir, rm, rmdir, symlink } from 'node:fs/promises'
+import { join } from 'node:path'
+import { filesLimits } from '../../model/files.js'
+import { atOnce } from './folder.js'
+import { readSent, rootName } from './sent-archive.js'
+
+/** Smaller files are written in the background. */
+const bufferedBytesMax = 256 * 1024
+
+/**
+ * Creates `dir`. The peer's user owns everything, and may enter and empty every directory. The caller removes `dir` after a failure.
+ * @throws {SkeinError} ERR_SKEIN_TOO_LARGE, ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_BAD_MESSAGE; and the errors of the disk
+ */
+export async function unpack(chunks: AsyncIterable<Uint8Array>, dir: string): Promise<void> {
+  const links: { readonly link: Buffer; readonly file: Buffer }[] = []
+  const writes: Promise<void>[] = []
+  try {
+    for await (const { path, type, mode, link, sizeBytes, content } of readSent(chunks, 'task.files', filesLimits.code)) {
+      const file = Buffer.concat([Buffer.from(dir), Buffer.from(path.slice(rootName.length), 'latin1')])
+      if (type === 'link') links.push({ link: Buffer.from(link, 'latin1'), file })
+      else if (type === 'directory') await mkdir(file).then(() => chmod(file, mode | 0o700))
+      else if (sizeBytes > bufferedBytesMax) await write(file, mode, content)
+      else {
+        const parts: Buffer[] = []
+        for await (const part of content) parts.push(part)
+        const written = write(file, mode, parts)
+        written.catch(() => {}) // it is awaited below
+        if (writes.push(written) > atOnce) await writes.shift()
+      }
+    }
+    await Promise.all(writes)
+  } finally {
+    await Promise.allSettled(writes)
+  }
+  // No link exists while files are written, so nothing is written through one, whatever names the file system takes for equal.
+  for (const { link, file } of links) await symlink(link, file)
+}
+
+async function write(file: Buffer, mode: number, parts: AsyncIterable<Buffer> | Iterable<Buffer>): Promise<void> {
+  const handle = await open(file, 'wx', 0o600)
+  try {
+    for await (const part of parts) await handle.writeFile(part)
+    await handle.chmod(mode | 0o400)
+  } finally {
+    await handle.close()
+  }
+}
+
+/** Programs fill these by themselves, and can do so again. */
+const caches = new Set(['__pycache__', '.cache'])
+
+/** The files below `dir` that were created or changed after that time. A process may be changing the directory meanwhile. */
+export async function changedIn(dir: string, sinceMs: number, below = ''): Promise<readonly string[]> {
+  const changed: (readonly string[])[] = []
+  const found = await readdir(join(dir, below), { withFileTypes: true }).catch(() => [])
+  const files = found.filter((each) => each.isFile()).map(({ name }) => join(below, name))
+  for (let from = 0; from < files.length; from += atOnce) {
+    const some = files.slice(from, from + atOnce)
+    const stats = await Promise.all(some.map((path) => lstat(join(dir, path)).catch(() => undefined)))
+    changed.push(some.filter((_path, index) => (stats[index]?.ctimeMs ?? 0) > sinceMs))
+  }
+  for (const { name } of found.filter((each) => each.isDirectory() && !caches.has(each.name)))
+    changed.push(await changedIn(dir, sinceMs, join(below, name)))
+  return changed.flat()
+}
+
+/** Removes everything below `dir` except these files. */
+export async function keepOnly(dir: string, kept: ReadonlySet<string>, below = ''): Promise<void> {
+  for (const each of await readdir(join(dir, below), { withFileTypes: true })) {
+    const path = join(below, each.name)
+    if (each.isDirectory()) await keepOnly(dir, kept, path)
+    else if (!kept.has(path)) await rm(join(dir, path), { force: true })
+  }
+  await rmdir(join(dir, below)).catch(() => {}) // it holds a kept file
+}

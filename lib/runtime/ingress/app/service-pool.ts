@@ -1,0 +1,161 @@
+/** The app's connections to tasks. Each request chooses its task anew, and reuses an idle connection to that task. */
+import { once } from 'node:events'
+import { connect, type Socket } from 'node:net'
+import type { Clock } from '../../../base/clock.js'
+import type { HostPort } from '../../../base/host-port.js'
+import type { Balancer } from '../../discovery/index.js'
+import type { Destination } from '../destination.js'
+import { type Gateway, type GatewayReply, lineOf, readLine } from '../gateway-protocol.js'
+
+export interface PoolWorld {
+  readonly balancer: Balancer
+  readonly clock: Clock
+  openGateway(): Promise<Gateway>
+  /** Reports the requests on kept connections, which the proxy cannot tell apart. */
+  countRequests(byTask: ReadonlyMap<string, number>): void
+}
+
+interface Connection {
+  readonly socket: Socket
+  readonly task: string
+  /** The task and its port. */
+  readonly key: string
+  isBusy: boolean
+  isReusable: boolean
+}
+
+/** Below the keep-alive time of common servers, so that no server closes a connection just as a request is sent. */
+const idleMs = 1_500
+/** A task that has left or refused is passed over for this long. By then the catalog has the change too. */
+const avoidMs = 1_000
+/** After this time the next address is tried. It allows for one lost SYN. */
+const attemptMs = 1_500
+/** Requests are reported to the proxy in batches of this time. */
+const countMs = 100
+
+export class ServicePool {
+  readonly #world: PoolWorld
+  readonly #open = new Set<Connection>()
+  readonly #idle = new Map<string, Set<Connection>>()
+  /** For each connection that is being opened, the tasks that have left meanwhile. */
+  readonly #opening = new Set<Set<string>>()
+  #uncounted = new Map<string, number>()
+  #isStopping = false
+
+  constructor(world: PoolWorld) {
+    this.#world = world
+  }
+
+  /** The socket returns to the pool when it emits `free`, as with Node's own agent. @throws {Error} if no task accepts */
+  async take(to: Destination, wakeMs?: number): Promise<Socket> {
+    const { balancer, clock } = this.#world
+    const preferred = balancer.pick(to, clock.now())?.id
+    const idle = [...(this.#idle.get(keyOf(preferred, to)) ?? [])].findLast(({ socket }) => socket.writable)
+    const connection = idle ?? (await this.#connect(to, preferred, wakeMs))
+    if (idle !== undefined) this.#count(idle.task)
+    this.#unlist(connection)
+    this.#setBusy(connection, 'busy')
+    return connection.socket.setTimeout(0).ref()
+  }
+
+  /** Closes the idle connections to a task at once, and the busy connections after their response. */
+  leave(task: string): void {
+    const { balancer, clock } = this.#world
+    balancer.avoid(task, clock.now() + avoidMs)
+    for (const left of this.#opening) left.add(task)
+    for (const connection of this.#open) if (connection.task === task) retire(connection)
+  }
+
+  stop(): void {
+    this.#isStopping = true
+    for (const connection of this.#open) retire(connection)
+  }
+
+  #count(task: string): void {
+    if (this.#uncounted.size === 0)
+      this.#world.clock.after(countMs, () => {
+        if (!this.#isStopping) this.#world.countRequests(this.#uncounted)
+        this.#uncounted = new Map()
+      })
+    this.#uncounted.set(task, (this.#uncounted.get(task) ?? 0) + 1)
+  }
+
+  async #connect(to: Destination, preferred: string | undefined, wakeMs: number | undefined): Promise<Connection> {
+    const { balancer, clock, openGateway } = this.#world
+    const { port, token } = await openGateway()
+    const socket = connect({ host: '127.0.0.1', port, noDelay: true }).on('error', ignore)
+    const left = new Set<string>()
+    this.#opening.add(left)
+    try {
+      socket.write(lineOf({ token, to, preferred }))
+      const reply = (await readLine(socket, wakeMs)) as GatewayReply
+      if ('why' in reply) throw new Error(reply.why)
+      const { task } = reply
+      if (preferred !== undefined && task !== preferred) balancer.avoid(preferred, clock.now() + avoidMs)
+      return this.#watch({ socket, task, key: keyOf(task, to), isBusy: false, isReusable: !left.has(task) })
+    } catch (error) {
+      socket.destroy()
+      throw error
+    } finally {
+      this.#opening.delete(left)
+    }
+  }
+
+  #watch(connection: Connection): Connection {
+    const { socket, key, task } = connection
+    this.#open.add(connection)
+    socket.on('timeout', () => connection.isBusy || socket.destroy())
+    socket.on('free', () => {
+      this.#setBusy(connection, 'idle')
+      if (this.#isStopping || !connection.isReusable || !socket.writable || !this.#world.balancer.isOffered(task))
+        return retire(connection)
+      this.#idle.set(key, (this.#idle.get(key) ?? new Set<Connection>()).add(connection))
+      socket.setTimeout(idleMs).unref()
+    })
+    socket.on('close', () => {
+      this.#setBusy(connection, 'idle')
+      this.#unlist(connection)
+      this.#open.delete(connection)
+    })
+    return connection
+  }
+
+  #setBusy(connection: Connection, state: 'busy' | 'idle'): void {
+    const isBusy = state === 'busy'
+    if (isBusy !== connection.isBusy) this.#world.balancer.count(connection.task, isBusy ? 1 : -1)
+    connection.isBusy = isBusy
+  }
+
+  #unlist(connection: Connection): void {
+    const idle = this.#idle.get(connection.key)
+    if (idle?.delete(connection) && idle.size === 0) this.#idle.delete(connection.key)
+  }
+}
+
+/** Connects, for one request, to the first address that accepts. For servers that no proxy stands in front of. */
+export async function connectToAny(addresses: readonly HostPort[]): Promise<Socket> {
+  let failure: unknown = new Error('no endpoint is eligible')
+  for (const address of addresses) {
+    const socket = connect({ ...address, noDelay: true }).on('error', ignore)
+    try {
+      await once(socket, 'connect', { signal: AbortSignal.timeout(attemptMs) })
+      return socket.on('free', () => socket.destroy())
+    } catch (error) {
+      socket.destroy()
+      failure = error
+    }
+  }
+  throw failure
+}
+
+function retire(connection: Connection): void {
+  connection.isReusable = false
+  if (!connection.isBusy) connection.socket.destroy()
+}
+
+function keyOf(task: string | undefined, { port }: Destination): string {
+  return `${task} ${port.name} ${port.target}`
+}
+
+/** Every socket error is followed by `close`. */
+function ignore(): void {}

@@ -1,0 +1,33 @@
+/** Where a connection shall go. Apps and proxies both name destinations. */
+import type { Duplex } from 'node:stream'
+import type { CatalogService, ServiceVariable } from '../../model/catalog.js'
+import { type Choice, findPort, type PortRef } from '../discovery/index.js'
+
+/**
+ * What a connection carries. With `http`, the node that took the request closes the connection when it is no longer needed.
+ * `session` is TCP from a task or an app that called the service by name: mostly a pool or a subscription, which reconnects.
+ */
+export type Carries = 'tcp' | 'session' | 'http'
+
+export interface Destination extends Choice {
+  readonly port: PortRef
+  /** Default 'tcp'. */
+  readonly carries?: Carries
+  /** Connect to this task only, by id. */
+  readonly task?: string | undefined
+  /** The request has been dialled and counted before. */
+  readonly isRepeat?: boolean
+  /** Offers an idle connection from an earlier `dial` to the chosen task. */
+  reuse?(task: string): Duplex | undefined
+}
+
+/** A port of 127.0.0.1 that leads to a service. The peer chooses it, and the proxy listens on it. */
+export interface LocalAddress extends Pick<ServiceVariable, 'namespace' | 'service' | 'localPort'> {
+  /** An app may also give the port's number. */
+  readonly portName?: string | number | undefined
+}
+
+/** A port of a service, balanced as the service declares for that port. */
+export function destinationAt({ id, ports }: CatalogService, port: PortRef): Destination {
+  return { service: id, port, balance: findPort(ports, port)?.balance }
+}

@@ -1,0 +1,64 @@
+/** The access logs of the requests that this node has taken, one for each service. The proxy sends their records. */
+import { mkdir, readdir, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { LogOptions, UnitLogLine } from '../../../model/task-io.js'
+import { LogBook } from '../../drivers/log-book.js'
+import type { AccessRecords } from '../proxy/http/request-trace.js'
+
+const onDisk = { bytesMax: 4 * 1024 * 1024, filesMax: 4 }
+const inMemory = { bytesMax: 1024 * 1024, filesMax: 2 }
+
+export class AccessLogs {
+  readonly #dir: string | undefined
+  readonly #books = new Map<string, Promise<LogBook>>()
+
+  /** @param dir Undefined keeps the logs in memory. */
+  constructor(dir: string | undefined) {
+    this.#dir = dir
+  }
+
+  async append(records: AccessRecords): Promise<void> {
+    for (const [service, text] of records) await (await this.#bookOf(service)).appendRecords(Buffer.from(text))
+  }
+
+  async *read(service: string, options: LogOptions): AsyncGenerator<UnitLogLine> {
+    yield* (await this.#bookOf(service)).read(options)
+  }
+
+  /** Deletes the logs of all other services. Never rejects. */
+  async keepOnly(isKept: (service: string) => boolean): Promise<void> {
+    const stored = this.#dir === undefined ? [] : await readdir(this.#dir).catch(() => [])
+    for (const service of new Set([...this.#books.keys(), ...stored])) {
+      if (isKept(service)) continue
+      const book = this.#books.get(service)
+      this.#books.delete(service)
+      try {
+        await (await book)?.remove()
+        if (this.#dir !== undefined) await rm(join(this.#dir, service), { recursive: true, force: true })
+      } catch {
+        // The next call tries again.
+      }
+    }
+  }
+
+  async close(): Promise<void> {
+    await Promise.allSettled([...this.#books.values()].map(async (book) => await (await book).close()))
+  }
+
+  #bookOf(service: string): Promise<LogBook> {
+    const book = this.#books.get(service) ?? this.#open(service)
+    this.#books.set(service, book)
+    return book
+  }
+
+  async #open(service: string): Promise<LogBook> {
+    if (this.#dir === undefined || !/^[-\w]+$/.test(service)) return new LogBook(inMemory)
+    const dir = join(this.#dir, service)
+    try {
+      await mkdir(dir, { recursive: true, mode: 0o700 })
+      return await LogBook.reopen({ ...onDisk, dir })
+    } catch {
+      return new LogBook(inMemory) // a full disk must not end the log
+    }
+  }
+}

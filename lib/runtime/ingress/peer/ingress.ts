@@ -1,0 +1,537 @@
+/** The peer's side of the ingress: holds the catalog and the local tasks, and keeps a proxy running while one is needed. */
+
+import type { Clock } from '../../../base/clock.js'
+import { messageOf, SkeinError } from '../../../base/errors.js'
+import type { Logger } from '../../../base/logger.js'
+import { pause } from '../../../base/pause.js'
+import type { Random } from '../../../base/random.js'
+import { type CatalogService, type CatalogUpdate, isPublic } from '../../../model/catalog.js'
+import { type ClosedPort, everyPort } from '../../../model/closed-port.js'
+import { isContainer } from '../../../model/driver-abilities.js'
+import type { HttpPorts } from '../../../model/http-route.js'
+import { defaultDrainMs, hasOwnAddress, isReachable } from '../../../model/port.js'
+import type { LogOptions, UnitLogLine } from '../../../model/task-io.js'
+import type { LinkPool } from '../../../overlay/transport/index.js'
+import type { ProxyAnswer, ProxyRequest } from '../../../protocol/contract/peers/proxy.js'
+import type { AssignedTask } from '../../../protocol/contract/peers/session.js'
+import type { TaskTraffic } from '../../agent/index.js'
+import { Catalog } from '../../discovery/catalog.js'
+import type { Unit } from '../../drivers/driver.js'
+import type { Call } from '../channel.js'
+import { type FoundProxy, findProxies } from '../find-proxies.js'
+import { type Member, type OtherNodes, otherNodesOf, type Undiallable } from '../other-nodes.js'
+import type { LocalTask } from '../proxy/local-tasks.js'
+import type { NodeProxy, PeerCalls, ProxyIdentity, ProxyMetrics } from '../proxy/node-proxy.js'
+import { SocketDir } from '../socket-dir.js'
+import { buildOf, type StartedProxy, startProxy } from '../start-proxy.js'
+import { type Ticket, Tickets } from '../tickets.js'
+import { AccessLogs } from './access-logs.js'
+import { type NamesWorld, NodeNames } from './node-names.js'
+import { ProxyTraffic } from './proxy-traffic.js'
+import { takeOver } from './take-over.js'
+import { portInUse, TaskPorts } from './task-ports.js'
+import { watchProxy } from './watchdog.js'
+
+export interface IngressWorld extends Pick<NamesWorld, 'listed'> {
+  readonly identity: ProxyIdentity
+  /** The peer's directory. */
+  readonly dir: string | undefined
+  /** Whether the stop that has begun leaves the containers running. */
+  keepsContainers(): boolean
+  /** The host:port that this peer advertises. */
+  address(): string
+  /** Asks the leader to wake a service, by id. */
+  wake(service: string): Promise<void>
+  /** Where the access logs are kept. Undefined: in memory. */
+  readonly accessLogDir?: string | undefined
+  readonly options: {
+    readonly publishAddress: string | undefined
+    readonly httpPorts: HttpPorts
+    readonly trustedProxies: readonly string[]
+    readonly trustedNetwork: boolean
+    readonly keepTasks: boolean
+    readonly logger: Logger
+  }
+  readonly pool: LinkPool
+  readonly membership: { members(): readonly Member[]; observe(changed: () => void): () => void }
+  readonly clock: Clock
+  readonly random: Random
+}
+
+/** A task starts without the check of its published ports if the proxy has not answered within this time. */
+const checkMs = 10_000
+/** The pause before a crashed proxy is started again. It keeps a proxy that cannot start from using a whole core. */
+const restartMs = 500
+/** A proxy that takes longer to answer counts as not serving. Balancers commonly give a check 2 s or more. */
+const servingMs = 1_500
+/** Changes of membership within this time reach the proxy together. */
+const membersMs = 20
+/** Covers the start of a proxy and a wait for the lock of iptables. After this time the old proxy gives up its ports anyway. */
+const takeOverMs = 40_000
+
+export class Ingress implements TaskTraffic {
+  readonly catalog = new Catalog()
+  readonly names: NodeNames
+  readonly traffic = new ProxyTraffic((pid) => [...this.#started].some((proxy) => (proxy.pid ?? process.pid) === pid))
+  readonly #world: IngressWorld
+  readonly #ports: TaskPorts
+  readonly #tickets: Tickets
+  readonly #accessLogs: AccessLogs
+  readonly #tasks = new Map<string, LocalTask>()
+  /** Aborts when a stopping peer may not wait for connections any longer. */
+  readonly #overdue = new AbortController()
+  /** Includes proxies that are no longer needed and only finish their connections. */
+  readonly #started = new Set<StartedProxy>()
+  #proxy: StartedProxy | undefined
+  /** Set if this peer's proxies outlive it. */
+  #kept: { readonly dir: string; readonly build: string } | undefined
+  #metrics: ProxyMetrics = {}
+  #closedPorts: readonly ClosedPort[] | undefined
+  /** Cached until the membership changes. */
+  #silentNodes: ReadonlySet<string> | undefined
+  /** The longest drain time of any service so far. It bounds the waits for a whole proxy. */
+  #longestDrainMs = defaultDrainMs
+  #undiallable: Undiallable | undefined
+  #isStopping = false
+  #areMembersDue = false
+  #unobserve: (() => void) | undefined
+
+  constructor(world: IngressWorld) {
+    this.#world = world
+    this.#accessLogs = new AccessLogs(world.accessLogDir)
+    this.#ports = new TaskPorts(world.identity.name, world.random, world.clock)
+    this.names = new NodeNames({
+      ...world,
+      catalog: this.catalog,
+      ports: this.#ports,
+      call: this.call,
+      atMost: (timeoutMs, answer, signal) => this.#atMost(timeoutMs, answer, signal),
+      silentNodes: () => (this.#silentNodes ??= this.#otherNodes().silentNodes),
+    })
+    this.#tickets = new Tickets({
+      pool: world.pool,
+      clock: world.clock,
+      trustedNetwork: world.options.trustedNetwork,
+      admit: (node, ticket, socket) => void this.call('acceptTunnel', node, ticket, socket).catch(() => socket.destroy()),
+    })
+  }
+
+  /** At least the default drain time. */
+  get longestDrainMs(): number {
+    return this.#longestDrainMs
+  }
+
+  /** Takes charge of the proxies that an earlier peer has left. Call nothing else meanwhile. */
+  async start(): Promise<void> {
+    const { dir, identity, membership, options } = this.#world
+    const build = options.keepTasks ? buildOf(identity) : undefined
+    if (dir !== undefined && build !== undefined) this.#kept = { dir, build }
+    const sockets = dir === undefined ? undefined : SocketDir.open(dir)
+    try {
+      if (sockets !== undefined) await this.#adopt(sockets)
+    } finally {
+      sockets?.close()
+    }
+    this.#unobserve = membership.observe(() => void this.#sendMembersSoon())
+    this.#sendMembers()
+  }
+
+  /** The agent has found the tasks that outlived the previous peer. Whatever else a kept proxy knew of is gone. */
+  recovered(tasks: ReadonlySet<string>): void {
+    for (const id of this.#tasks.keys()) if (!tasks.has(id)) this.close(id)
+    this.names.recovered()
+  }
+
+  /** Calls the proxy, and starts it if none runs. @throws {SkeinError} ERR_SKEIN_STOPPED; an Error if the call fails */
+  readonly call: Call<NodeProxy> = async (method, ...args) => {
+    this.#startProxy()
+    if (this.#proxy === undefined) throw new SkeinError('ERR_SKEIN_STOPPED', 'the peer stops', { what: 'proxy' })
+    return await this.#proxy.call(method, ...args)
+  }
+
+  /** Updates all proxies that run. Errors are only logged, because a new proxy receives the whole state. */
+  readonly #send = <Name extends keyof NodeProxy>(method: Name, ...args: Parameters<NodeProxy[Name]>): void => {
+    for (const proxy of this.#started)
+      proxy.call(method, ...(args as never)).catch((error: unknown) => {
+        this.#world.options.logger.debug({ method, error: messageOf(error) }, 'could not update the proxy')
+      })
+  }
+
+  updateCatalog(update: CatalogUpdate): void {
+    this.catalog.apply(update)
+    this.#send('updateCatalog', update)
+    if (update.isComplete || update.removed.length > 0)
+      void this.#accessLogs.keepOnly((id) => this.catalog.service(id) !== undefined)
+    if (update.services.length > 0) this.#followDrainTimes(update.services)
+    if (update.services.some(isPublic)) this.#startProxy()
+    else this.#retireIfUnused()
+  }
+
+  async reserve(task: AssignedTask, signal: AbortSignal): Promise<readonly number[]> {
+    const numbers = await this.#ports.choose(task)
+    const local = localTaskOf({ ...task, ownPorts: numbers }, {})
+    if (this.#proxy === undefined && local.ports.every(({ isProxied }) => !isProxied)) return numbers
+    const obstacle = await this.#atMost(checkMs, this.call('findObstacle', task.service), signal)
+    // A port that moves from host mode to ingress stays with the old task until that task has ended.
+    if (obstacle !== undefined && !this.#ports.isClaimed(obstacle.port)) throw portInUse(obstacle.why, obstacle.port)
+    return numbers
+  }
+
+  open(task: AssignedTask, unit: Unit): void {
+    this.names.hold(task)
+    if (isContainer(task.spec) && this.#world.dir !== undefined) SocketDir.prepare(this.#world.dir)
+    if (!isReachable(task.spec)) return
+    this.#ports.claim(task)
+    const local = { ...localTaskOf(task, unit), drainMs: this.catalog.service(task.service)?.drainMs }
+    this.#tasks.set(task.id, local)
+    this.#send('setTask', task.id, local)
+    if (this.#needsProxyFor(local)) this.#startProxy()
+  }
+
+  setHealth(id: string, health: 'healthy' | 'unhealthy' | 'unready'): void {
+    const was = this.#tasks.get(id)
+    if (was === undefined) return
+    const local = { ...was, isUnhealthy: health !== 'healthy', isUnready: health === 'unready' }
+    this.#tasks.set(id, local)
+    this.#send('setTask', id, local)
+  }
+
+  drain(task: string, signal: AbortSignal): Promise<void> | undefined {
+    const { drainMs = defaultDrainMs } = this.#tasks.get(task) ?? {}
+    if (!this.#tasks.delete(task) || this.#started.size === 0) return undefined
+    const drains = Promise.allSettled([...this.#started].map((proxy) => proxy.call('drain', task)))
+    return this.#atMost(drainMs, drains, signal).then(() => undefined)
+  }
+
+  close(task: string): void {
+    this.#ports.release(task)
+    this.names.release(task)
+    if (this.#tasks.delete(task)) this.#send('setTask', task, undefined)
+    this.#retireIfUnused()
+  }
+
+  /** While the others cannot dial this node, it opens the tunnels to its tasks itself. Undefined ends that. */
+  openTunnels(undiallable: Undiallable | undefined): void {
+    if (undiallable === this.#undiallable) return
+    this.#undiallable = undiallable
+    if (undiallable !== undefined && this.#tasks.size > 0) this.#startProxy()
+    void this.#sendMembersSoon()
+  }
+
+  /** Lets another node open a tunnel to this node. @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
+  issueTicket(node: string, request: unknown): Ticket {
+    return this.#tickets.issue(node, request)
+  }
+
+  /** Handles `agent.proxy`, which only managers may call. */
+  async answerLeader(request: ProxyRequest): Promise<ProxyAnswer> {
+    // A retired proxy may hold connections too, and a node without a proxy needs none for this answer.
+    if (request.type === 'idle')
+      return leastIdle(request, await Promise.all([...this.#started].map((proxy) => proxy.call('answerLeader', request))))
+    if (this.catalog.services().length === 0) return { problem: 'no service has a route or a port' }
+    if (request.type === 'hold')
+      for (const proxy of this.#started)
+        if (proxy !== this.#proxy) void this.#atMost(checkMs, proxy.call('answerLeader', request))
+    return await this.call('answerLeader', request)
+  }
+
+  /** The lines of the requests for a service that this node has taken. */
+  async *accessLog(service: string, options: LogOptions): AsyncGenerator<UnitLogLine> {
+    if (this.#proxy !== undefined) await this.#atMost(servingMs, this.#proxy.call('flushAccessRecords'))
+    if (this.catalog.service(service) !== undefined) yield* this.#accessLogs.read(service, options)
+  }
+
+  /** Ends the tunnels of nodes that were removed from the cluster. */
+  remove(nodes: readonly string[]): void {
+    for (const node of nodes) this.#tickets.revoke(node)
+    this.#send('dismiss', nodes)
+  }
+
+  /** As the proxy last reported them, at most a second ago. */
+  metrics(): ProxyMetrics {
+    return this.#metrics
+  }
+
+  /** As the proxy last reported them. Undefined if that is not known. */
+  closedPorts(): readonly ClosedPort[] | undefined {
+    return this.#proxy === undefined && !this.catalog.services().some(isPublic) ? [] : this.#closedPorts
+  }
+
+  /** Empty while this node passes clients to the services that it knows. */
+  async whyNotServing(): Promise<readonly string[]> {
+    if (!this.catalog.services().some(isPublic) && this.#proxy === undefined) return []
+    if (this.#proxy === undefined) return ['the proxy is being started again']
+    return (await this.#atMost(servingMs, this.#proxy.call('whyNotServing'))) ?? ['the proxy does not answer']
+  }
+
+  /** Lets the proxy outlive a peer without `keepTasks` that must leave its containers. Call this before `announceStop`. */
+  async keepProxy(): Promise<void> {
+    const [{ dir, identity }, proxy] = [this.#world, this.#proxy]
+    if (this.#kept !== undefined || dir === undefined || proxy === undefined) return
+    const build = buildOf(identity)
+    if (build === undefined || !(await this.#atMost(checkMs, proxy.call('countContainers')))) return
+    this.#kept = { dir, build }
+    await this.#outlive(proxy)
+  }
+
+  /** Closes the published ports, unless the proxy is kept. From now on, all waits for open connections together take at most `timeoutMs`. */
+  announceStop(timeoutMs: number): void {
+    this.#isStopping = true
+    if (this.#started.size === 0) return
+    if (!this.#isKeeping) this.#send('stopListening')
+    void pause(this.#world.clock, Math.min(timeoutMs, this.#longestDrainMs), this.#overdue.signal).then(() =>
+      this.#overdue.abort(),
+    )
+  }
+
+  /** Lets the connections that pass through this node finish, then ends the proxy. A kept proxy goes on instead. */
+  async stop(): Promise<void> {
+    this.#isStopping = true
+    this.#unobserve?.()
+    this.names.clients.pool.stop()
+    const proxy = this.#proxy
+    this.#proxy = undefined
+    // A proxy that does not answer in time decides by itself, once the peer has left.
+    const stays = this.#isKeeping && (proxy === undefined || (await this.#atMost(checkMs, proxy.call('wouldStay'))) !== false)
+    if (stays) for (const each of this.#started) each.leave()
+    else await Promise.all([...this.#started].map((each) => this.#end(each)))
+    await Promise.all([...this.#started].map(({ ended }) => ended))
+    await this.#accessLogs.close()
+    this.#overdue.abort()
+  }
+
+  get #isKeeping(): boolean {
+    return this.#kept !== undefined && this.#world.keepsContainers()
+  }
+
+  async #adopt(sockets: SocketDir): Promise<void> {
+    const { identity } = this.#world
+    let current: FoundProxy | undefined
+    for (const proxy of await findProxies(sockets, (pid) => this.#peerCalls(() => pid === this.#proxy?.pid))) {
+      const { cluster, node, isRetired } = proxy.greeting
+      const isOurs = cluster === identity.cluster && node === identity.node
+      const state = isOurs
+        ? await this.#atMost(
+            checkMs,
+            proxy.call('attach').then(() => proxy.call('state')),
+          )
+        : undefined
+      if (state === undefined) {
+        // It belongs to another node, or ends already. Its ports close at once, and its connections need no peer.
+        await this.#atMost(
+          servingMs,
+          proxy.call('end').then(() => proxy.ended),
+        )
+        proxy.leave()
+        continue
+      }
+      this.#watch(proxy)
+      if (isRetired || current !== undefined) {
+        await this.#atMost(checkMs, proxy.call('retire'))
+        continue
+      }
+      current = proxy
+      this.catalog.apply(state.catalog)
+      for (const [id, task] of state.tasks) this.#tasks.set(id, task)
+      this.#followDrainTimes(state.catalog.services)
+      this.names.adopt(state)
+    }
+    if (current === undefined) return
+    if (current.greeting.build !== this.#kept?.build && (await this.#replace(current, sockets))) return
+    this.#proxy = current
+    this.#sendState()
+  }
+
+  /** Resolves with false if the new proxy cannot start. The old one then stays in charge. */
+  async #replace(old: StartedProxy, sockets: SocketDir): Promise<boolean> {
+    const { logger } = this.#world.options
+    const next = this.#spawn()
+    if ((await this.#atMost(takeOverMs, next.call('isRetired'))) === undefined) {
+      logger.warn({}, 'the proxy of this build does not start, so the earlier proxy goes on')
+      next.kill()
+      return false
+    }
+    this.#proxy = next
+    const outcome = takeOver(old, next, sockets, () => this.#sendState()).then(() => null, messageOf)
+    const failure = await this.#atMost(takeOverMs, outcome)
+    if (failure !== null) {
+      logger.warn({ why: failure ?? 'no answer' }, 'the new proxy could not take over the listeners, and opens them anew')
+      this.#sendState()
+      void this.#atMost(takeOverMs, next.call('tookOver'))
+    }
+    await this.#outlive(next)
+    await this.#atMost(checkMs, old.call('retire'))
+    return true
+  }
+
+  #followDrainTimes(services: readonly CatalogService[]): void {
+    for (const { drainMs = 0 } of services) this.#longestDrainMs = Math.max(this.#longestDrainMs, drainMs)
+    for (const [id, was] of this.#tasks) {
+      const { drainMs } = this.catalog.service(was.service) ?? was
+      if (drainMs === was.drainMs) continue
+      this.#tasks.set(id, { ...was, drainMs })
+      this.#send('setTask', id, { ...was, drainMs })
+    }
+  }
+
+  #needsProxyFor({ ports }: LocalTask): boolean {
+    return this.#world.address() === '' || this.#undiallable !== undefined || ports.some(({ isProxied }) => isProxied)
+  }
+
+  #startProxy(): void {
+    if (this.#proxy !== undefined || this.#isStopping) return
+    const proxy = this.#spawn()
+    this.#metrics = {}
+    this.#proxy = proxy
+    this.#sendState()
+    void this.#outlive(proxy)
+  }
+
+  #spawn(): StartedProxy {
+    const peer = this.#peerCalls(() => proxy === this.#proxy)
+    const proxy: StartedProxy = startProxy(this.#world.identity, peer, { isKept: this.#kept !== undefined })
+    this.#watch(proxy)
+    return proxy
+  }
+
+  /** Call once the proxy has the whole state. Until then the next peer must not find it. */
+  async #outlive(proxy: StartedProxy): Promise<void> {
+    if (this.#kept === undefined) return
+    const kept = proxy.call('outlive', this.#kept.dir, this.#kept.build)
+    const why = await this.#atMost(
+      checkMs,
+      kept.then(() => undefined, messageOf),
+    )
+    // The peer may have ended the proxy as unused meanwhile, which is no failure.
+    if (why !== undefined && proxy === this.#proxy)
+      this.#world.options.logger.warn({ why }, 'the proxy will not outlive this peer')
+  }
+
+  #watch(proxy: StartedProxy): void {
+    this.#started.add(proxy)
+    let frozen: string | undefined
+    void proxy.ended.then((why) => this.#proxyEnded(proxy, frozen ?? why))
+    const kill = (): void => {
+      frozen = 'it no longer answered, so the peer killed it'
+      proxy.kill()
+    }
+    watchProxy(proxy, this.#world.clock, kill, (closed) => {
+      if (proxy === this.#proxy) this.#closedPorts = closed
+    })
+  }
+
+  #sendState(): void {
+    this.#send('setHttpPorts', this.#world.options.httpPorts)
+    this.#send('setTrustedProxies', this.#world.options.trustedProxies)
+    this.#sendMembers()
+    for (const [id, task] of this.#tasks) this.#send('setTask', id, task)
+    this.#send('updateCatalog', this.catalog.snapshot())
+    this.names.resend()
+  }
+
+  #peerCalls(isCurrent: () => boolean): PeerCalls {
+    return {
+      fetchTicket: (node, address) => this.#tickets.fetch(node, address),
+      inherit: async (key, handle) => {
+        const proxy = this.#proxy
+        try {
+          await proxy?.call('inherit', key, handle)
+        } finally {
+          if (proxy === undefined || proxy.pid !== undefined) handle.close() // another process has its own copy
+        }
+      },
+      warn: (fields, message) => this.#world.options.logger.warn(fields, message),
+      taskLeft: (task) => this.names.taskLeft(task),
+      wake: (service) => this.#world.wake(service),
+      storeAccessRecords: (records) => this.#accessLogs.append(records),
+      reportTraffic: (pid, byId) => this.traffic.take(pid, byId, this.#world.clock.now()),
+      report: (metrics) => {
+        if (isCurrent()) this.#metrics = metrics // a retired proxy may still be finishing its connections
+      },
+    }
+  }
+
+  async #proxyEnded(proxy: StartedProxy, why: string): Promise<void> {
+    this.#started.delete(proxy)
+    if (this.#started.size === 0) this.#metrics = {}
+    if (proxy !== this.#proxy) return
+    this.#proxy = undefined
+    this.#closedPorts = [{ name: everyPort, why: "its proxy has ended; the peer's log says why", isIntended: false }]
+    this.#world.options.logger.warn({ why }, 'the proxy ended unexpectedly and is started again')
+    await pause(this.#world.clock, restartMs, this.#overdue.signal)
+    this.#startProxy()
+  }
+
+  #retireIfUnused(): void {
+    if (this.names.needsProxy) return
+    if (this.#proxy === undefined || this.#tasks.size > 0 || this.catalog.services().length > 0) return
+    void this.#end(this.#proxy)
+    this.#proxy = undefined
+  }
+
+  async #end(proxy: StartedProxy): Promise<void> {
+    const finished = proxy.pid === undefined ? proxy.call('finish') : proxy.call('end').then(() => proxy.ended)
+    await this.#atMost<unknown>(this.#longestDrainMs, finished)
+    proxy.kill()
+  }
+
+  async #sendMembersSoon(): Promise<void> {
+    this.#silentNodes = undefined
+    if (this.#proxy === undefined || this.#areMembersDue) return
+    this.#areMembersDue = true
+    await pause(this.#world.clock, membersMs, this.#overdue.signal)
+    this.#areMembersDue = false
+    this.#sendMembers()
+  }
+
+  #sendMembers(): void {
+    this.#send('setOtherNodes', this.#otherNodes())
+  }
+
+  #otherNodes(): OtherNodes {
+    const { identity, address, membership, options } = this.#world
+    const self = { id: identity.node, address: address(), undiallable: this.#undiallable }
+    return otherNodesOf(self, membership.members(), options.publishAddress)
+  }
+
+  /** The proxy's answer. Undefined if the proxy ends, the time is up or the signal aborts: no caller may hang on the proxy. */
+  async #atMost<T>(timeoutMs: number, answer: Promise<T>, signal?: AbortSignal): Promise<T | undefined> {
+    const over = new AbortController()
+    const aborted = AbortSignal.any([over.signal, this.#overdue.signal, ...(signal ? [signal] : [])])
+    try {
+      return await Promise.race([
+        answer.catch(() => undefined),
+        pause(this.#world.clock, timeoutMs, aborted).then(() => undefined),
+      ])
+    } finally {
+      over.abort()
+    }
+  }
+}
+
+function leastIdle({ services }: { readonly services: readonly string[] }, answers: readonly ProxyAnswer[]): ProxyAnswer {
+  return {
+    idleMs: services.map((_, at) => Math.min(Number.MAX_SAFE_INTEGER, ...answers.map((answer) => answer?.idleMs?.[at] ?? 0))),
+  }
+}
+
+function localTaskOf(
+  { service, spec, ownPorts = [] }: AssignedTask,
+  unit: Pick<Unit, 'host' | 'forwardedPorts' | 'pid'>,
+): LocalTask {
+  const isIsolated = hasOwnAddress(spec)
+  const ports = (spec.ports ?? []).map((port, index) => {
+    const own = ownPorts[index] ?? port.target ?? 0
+    const forwarded = unit.forwardedPorts?.[`${own}/${port.protocol}`]
+    const at = { host: forwarded === undefined ? (unit.host ?? '127.0.0.1') : '127.0.0.1', port: forwarded ?? own }
+    return { ...port, at, isProxied: !isIsolated && port.published !== undefined && port.published !== own }
+  })
+  // A container without an address must not be looked for on the node's own ports.
+  const hasAddress = !isIsolated || unit.host !== undefined || unit.forwardedPorts !== undefined
+  return {
+    service,
+    ports: hasAddress ? ports : [],
+    pid: isContainer(spec) && spec.selfFenceAfterMs === undefined ? unit.pid : undefined,
+    ownHost: isIsolated && unit.forwardedPorts === undefined ? unit.host : undefined,
+  }
+}

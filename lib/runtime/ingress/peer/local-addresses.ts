@@ -1,0 +1,141 @@
+/** The peer's side of SKEIN_SVC_: chooses a loopback port for each service that a task of this node may call. */
+
+import type { Clock } from '../../../base/clock.js'
+import { limited } from '../../../base/limited.js'
+import { pause } from '../../../base/pause.js'
+import type { ServiceVariable } from '../../../model/catalog.js'
+import { inNamespace } from '../../../model/namespace.js'
+import { hasOwnAddress } from '../../../model/port.js'
+import type { AssignedTask } from '../../../protocol/contract/peers/session.js'
+import { type Catalog, stackOf, variablesFor } from '../../discovery/index.js'
+import type { LocalAddress } from '../destination.js'
+import type { TaskPorts } from './task-ports.js'
+
+interface Held {
+  readonly address: LocalAddress
+  users: number
+  /** By name. Tasks share these objects, because each task may have hundreds. */
+  readonly variables: Map<string, ServiceVariable>
+}
+
+export interface AddressesWorld {
+  readonly catalog: Catalog
+  readonly ports: Pick<TaskPorts, 'free' | 'release'>
+  readonly clock: Clock
+}
+
+/**
+ * A deploy creates a stack's services one by one, and a task's variables are fixed at its start. So a task waits until its stack
+ * has not grown for `quiet`. With less it would miss services on a slow link; more delays each first deploy.
+ */
+const settleMs = { quiet: 300, most: 5_000 }
+
+export class LocalAddresses {
+  readonly #world: AddressesWorld
+  /** By local port. */
+  readonly #held = new Map<number, Held>()
+  /** The same, by service and port name. */
+  readonly #byName = new Map<string, Held>()
+  /** A user is a task's id, or the app. */
+  readonly #byUser = new Map<string, Held[]>()
+  /** When each service with ports appeared in its stack, by id. */
+  readonly #appeared = new Map<
+    string,
+    { readonly namespace: string | undefined; readonly stack: string; readonly atMs: number }
+  >()
+  readonly #inTurn = limited(1)
+
+  constructor(world: AddressesWorld) {
+    this.#world = world
+    world.catalog.observe(({ services, removed, isComplete }) => {
+      for (const id of removed) this.#appeared.delete(id)
+      // A new session brings all services at once, which is no sign of a deploy.
+      const atMs = isComplete ? Number.NEGATIVE_INFINITY : world.clock.now()
+      for (const { id, namespace, stack, ports } of services)
+        if (stack !== undefined && ports.length > 0 && !this.#appeared.has(id)) this.#appeared.set(id, { namespace, stack, atMs })
+    })
+  }
+
+  all(): readonly LocalAddress[] {
+    return [...this.#held.values()].map(({ address }) => address)
+  }
+
+  /** A container with its own address cannot reach the node's loopback, and uses DNS instead. */
+  async variablesOf({ id, serviceName, spec }: AssignedTask, signal: AbortSignal): Promise<readonly ServiceVariable[]> {
+    if (hasOwnAddress(spec)) return []
+    const { catalog } = this.#world
+    const services = () => catalog.services().filter(({ namespace }) => namespace === spec.namespace)
+    await this.#settled(spec.namespace, stackOf(serviceName, services()), signal)
+    const variables: ServiceVariable[] = []
+    for (const each of variablesFor(serviceName, spec.networks, services())) {
+      const wanted = { ...each, ...inNamespace(spec.namespace) }
+      const localPort = await this.take(id, wanted)
+      const shared = this.#held.get(localPort)?.variables
+      const variable = shared?.get(wanted.variable) ?? { ...wanted, localPort }
+      shared?.set(wanted.variable, variable)
+      variables.push(variable)
+    }
+    return variables
+  }
+
+  /** All users of a service's port share one local port. @throws {SkeinError} ERR_SKEIN_PORT_IN_USE */
+  take(user: string, { namespace, service, portName }: Omit<LocalAddress, 'localPort'>): Promise<number> {
+    return this.#inTurn(async () => {
+      const address = { ...inNamespace(namespace), service, portName }
+      const name = nameOf(address)
+      const localPort = this.#byName.get(name)?.address.localPort ?? (await this.#world.ports.free(name))
+      this.hold(user, [{ ...address, localPort }])
+      return localPort
+    })
+  }
+
+  /** Also takes over the addresses of a task that has outlived the previous peer. Returns whether an address is new. */
+  hold(user: string, addresses: readonly LocalAddress[]): boolean {
+    const before = this.#held.size
+    const own = this.#byUser.get(user) ?? []
+    for (const address of addresses) {
+      const held = this.#held.get(address.localPort) ?? { address, users: 0, variables: new Map() }
+      if (own.includes(held)) continue
+      own.push(held)
+      held.users++
+      this.#byUser.set(user, own)
+      this.#held.set(address.localPort, held)
+      this.#byName.set(nameOf(held.address), held)
+    }
+    return this.#held.size > before
+  }
+
+  /** Returns whether an address has lost its last user. */
+  release(user: string): boolean {
+    const before = this.#held.size
+    for (const held of this.#byUser.get(user) ?? []) {
+      if (--held.users > 0) continue
+      const name = nameOf(held.address)
+      this.#held.delete(held.address.localPort)
+      if (this.#byName.get(name) === held) this.#byName.delete(name)
+      this.#world.ports.release(name)
+    }
+    this.#byUser.delete(user)
+    return this.#held.size < before
+  }
+
+  async #settled(namespace: string | undefined, stack: string | undefined, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#world
+    const untilMs = clock.now() + settleMs.most
+    while (stack !== undefined && !signal.aborted) {
+      const grownMs = Math.max(
+        ...[...this.#appeared.values()].flatMap((each) =>
+          each.stack === stack && each.namespace === namespace ? each.atMs : [],
+        ),
+      )
+      const leftMs = Math.min(grownMs + settleMs.quiet, untilMs) - clock.now()
+      if (leftMs <= 0) return
+      await pause(clock, leftMs, signal)
+    }
+  }
+}
+
+/** A port's name may consist of digits, so a number is written differently. */
+function nameOf({ namespace = '', service, portName = '' }: Omit<LocalAddress, 'localPort'>): string {
+  return `${namespace} ${service}${typeof portName === 'number' ? ':' : '/'}${portName}`
+}

@@ -1,0 +1,114 @@
+/** The peer's side of service names. Holds what a new proxy must receive: the containers and the local addresses. */
+
+import { messageOf } from '../../../base/errors.js'
+import type { ServiceVariable } from '../../../model/catalog.js'
+import type { AssignedTask } from '../../../protocol/contract/peers/session.js'
+import type { TaskNames } from '../../agent/index.js'
+import type { NamedContainer } from '../../drivers/container-names.js'
+import { type ClientsWorld, ServiceClients } from '../app/service-clients.js'
+import type { Call } from '../channel.js'
+import type { NodeProxy, ProxyState } from '../proxy/node-proxy.js'
+import { type AddressesWorld, LocalAddresses } from './local-addresses.js'
+
+export interface NamesWorld extends AddressesWorld, Omit<ClientsWorld, 'openGateway' | 'openAddress' | 'countRequests'> {
+  /** Calls the proxy, and starts it if none runs. */
+  readonly call: Call<NodeProxy>
+  /** Resolves with undefined if the call fails or takes too long. */
+  atMost<T>(timeoutMs: number, answer: Promise<T>, signal?: AbortSignal): Promise<T | undefined>
+}
+
+/** Covers the start of a proxy and a wait for the lock of iptables. */
+const answerMs = 40_000
+/** The user of the addresses that were read back from a kept proxy. */
+const earlierPeer = 'earlier peer'
+
+export class NodeNames implements TaskNames {
+  readonly clients: ServiceClients
+  readonly clientsWorld: ClientsWorld
+  /** Closes the app's connections to a task. A peer in a thread replaces this. */
+  taskLeft = (task: string): void => this.clients.pool.leave(task)
+  readonly #world: NamesWorld
+  readonly #addresses: LocalAddresses
+  readonly #containers = new Map<string, NamedContainer>()
+  /** The containers of a kept proxy that their driver has not reported since. */
+  readonly #unconfirmed = new Set<string>()
+  #hasRunContainers = false
+
+  constructor(world: NamesWorld) {
+    this.#world = world
+    this.#addresses = new LocalAddresses(world)
+    this.clientsWorld = {
+      ...world,
+      openGateway: () => world.call('openGateway'),
+      countRequests: (byTask) => void world.call('countRequests', byTask).catch(() => undefined), // the peer stops
+      openAddress: async (address) => {
+        const port = await this.#addresses.take('app', address)
+        await world.call('setAddresses', this.#addresses.all())
+        return port
+      },
+    }
+    this.clients = new ServiceClients(this.clientsWorld)
+  }
+
+  /** A node that has run containers keeps its proxy. Otherwise each job and each new service would wait for a process to start. */
+  get needsProxy(): boolean {
+    return this.#hasRunContainers || this.#addresses.all().length > 0
+  }
+
+  adopt({ containers, addresses }: ProxyState): void {
+    for (const [task, container] of containers) {
+      this.#containers.set(task, container)
+      this.#unconfirmed.add(task)
+      this.#hasRunContainers = true
+    }
+    this.#addresses.hold(earlierPeer, addresses)
+  }
+
+  /** Drops what was adopted and belongs to no recovered task. */
+  recovered(): void {
+    for (const task of this.#unconfirmed) this.setContainer(task, undefined).catch(() => undefined) // as in `resend`
+    this.release(earlierPeer)
+  }
+
+  async setContainer(task: string, given: NamedContainer | undefined): Promise<void> {
+    // A driver that recovers a container reports its bridges first. The container must keep its addresses meanwhile.
+    const container = given && this.#unconfirmed.has(task) ? { ...this.#containers.get(task), ...given } : given
+    this.#unconfirmed.delete(task)
+    if (container !== undefined) this.#containers.set(task, container)
+    else if (!this.#containers.delete(task)) return
+    const { call, atMost } = this.#world
+    this.#hasRunContainers = true
+    const failure = await atMost(
+      answerMs,
+      call('setContainer', task, container).then(() => null, messageOf),
+    )
+    if (failure !== null) throw new Error(failure ?? 'the proxy of this node did not answer')
+  }
+
+  async variablesOf(task: AssignedTask, signal: AbortSignal): Promise<readonly ServiceVariable[] | undefined> {
+    const variables = await this.#addresses.variablesOf(task, signal)
+    if (variables.length === 0) return undefined
+    await this.#sendAddresses(signal)
+    return variables
+  }
+
+  /** Opens the addresses of a task that has outlived the previous peer. */
+  hold({ id, serviceVariables = [] }: AssignedTask): void {
+    if (this.#addresses.hold(id, serviceVariables)) void this.#sendAddresses()
+  }
+
+  release(task: string): void {
+    if (this.#addresses.release(task)) void this.#sendAddresses()
+  }
+
+  /** Gives a new proxy the whole state. */
+  resend(): void {
+    // The proxy tries again by itself, and warns.
+    for (const [task, container] of this.#containers) this.#world.call('setContainer', task, container).catch(() => undefined)
+    if (this.#addresses.all().length > 0) void this.#sendAddresses()
+  }
+
+  async #sendAddresses(signal?: AbortSignal): Promise<void> {
+    await this.#world.atMost(answerMs, this.#world.call('setAddresses', this.#addresses.all()), signal)
+  }
+}

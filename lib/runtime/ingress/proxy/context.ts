@@ -1,0 +1,48 @@
+/** What the parts of a proxy share. */
+
+import type { CatalogService } from '../../../model/catalog.js'
+import type { Balancer, Catalog } from '../../discovery/index.js'
+import type { Counters } from './counters.js'
+import type { Dialer } from './dialer.js'
+import type { Listeners } from './listeners.js'
+import type { LocalTasks, TaskConnection } from './local-tasks.js'
+import type { OpenConnections } from './open-connections.js'
+import type { Sleepers } from './sleepers.js'
+import type { Sockets } from './sockets.js'
+
+export interface ProxyContext {
+  readonly catalog: Catalog
+  readonly balancer: Balancer
+  readonly dialer: Dialer
+  readonly listeners: Listeners
+  readonly sockets: Sockets
+  readonly local: LocalTasks
+  readonly sleepers: Sleepers
+  readonly passages: OpenConnections<Passage>
+  readonly counters: Counters
+  warn(message: string): void
+  /** Whether the forwarded headers and the PROXY header of a client at this address are believed. */
+  readonly isTrusted: (address: string) => boolean
+  /** The address of ports that name none. Undefined means all addresses. */
+  publishAddress(): string | undefined
+}
+
+/** A request or a connection that passes through this node. A stopping node waits for these, and for no other client. */
+export interface Passage extends TaskConnection {
+  /** As it was at the start, because the service may be removed meanwhile. */
+  readonly service: CatalogService | undefined
+  /** It comes through a tunnel, and the node at the other end counts it as traffic. */
+  readonly isTunnelled?: true
+  /** Set once the task has answered with an upgrade or an event stream. */
+  stream?: { readonly task: string; close(): void } | undefined
+}
+
+/** One way into the cluster, such as the published ports. */
+export interface ProxyPart {
+  /** Called when the catalog, the local tasks or the other nodes have changed. */
+  refresh(): void
+  /** Called when the proxy is about to end. The part closes idle clients, and busy clients once they are served. */
+  finish?(): void
+  /** Called when another proxy has taken over the listeners. The part cuts nothing, but asks its clients to reconnect. */
+  retire?(): void
+}

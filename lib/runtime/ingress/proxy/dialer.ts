@@ -1,0 +1,192 @@
+/** Connects to the tasks of a service, on this node or through a tunnel. Nothing is sent before a task has accepted. */
+
+import { randomUUID } from 'node:crypto'
+import type { Duplex } from 'node:stream'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { messageOf } from '../../../base/errors.js'
+import type { CatalogTask } from '../../../model/catalog.js'
+import { holdMsMax } from '../../../model/http-route.js'
+import { type Balancer, CanaryCounter, type Catalog, TrafficCounter } from '../../discovery/index.js'
+import type { Destination } from '../destination.js'
+import type { Counters } from './counters.js'
+import { Holds } from './holds.js'
+import type { LocalTasks } from './local-tasks.js'
+import type { Sleepers } from './sleepers.js'
+import type { Notice } from './tunnel/tunnel.js'
+import type { Tunnels } from './tunnel/tunnels.js'
+
+export interface Connected {
+  /** Task id. */
+  readonly task: string
+  /** Bytes for TCP, whole datagrams for UDP. The task's drain waits until this stream has closed. */
+  readonly stream: Duplex
+}
+
+export interface DialerWorld {
+  readonly node: string
+  readonly catalog: Catalog
+  readonly balancer: Balancer
+  readonly local: LocalTasks
+  readonly tunnels: Pick<Tunnels, 'to'>
+  readonly counters: Counters
+  readonly sleepers: Sleepers
+}
+
+type Located = Pick<CatalogTask, 'id' | 'node' | 'address'>
+
+/** How long a connection waits for a task. A longer wait hides slower restarts, but reports a broken service later. */
+const holdMs = 5_000
+/** After this time another task is tried. It allows for one lost SYN, which Linux repeats after a second. */
+const attemptMs = 1_500
+/** A task is avoided for this long after a failed attempt, plus twice the time that the attempt has wasted. */
+const avoidMs = 50
+/** Longer than the second between two notices about an unhealthy task. */
+const unhealthyMs = 1_500
+const noneReady = 'no task is ready'
+const pauseMs = { first: 10, most: 200 }
+
+export class Dialer {
+  readonly holds = new Holds()
+  readonly traffic = new TrafficCounter(performance.now())
+  readonly canaries: CanaryCounter
+  readonly #world: DialerWorld
+  readonly #observers = new Set<(task: string) => void>()
+
+  constructor(world: DialerWorld) {
+    this.#world = world
+    this.canaries = new CanaryCounter(world.catalog, randomUUID())
+    world.catalog.observe(({ tasks, removed }) => {
+      for (const id of [...removed, ...tasks.filter(({ state }) => state !== 'ready').map((task) => task.id)]) this.#notify(id)
+    })
+  }
+
+  /**
+   * Tries the ready tasks until one accepts. The connection counts as load on its task until it closes.
+   * @param client Dialling ends early once the client is destroyed.
+   * @throws {Error} with the last reason, if no task accepts within `holdMs`, or the time that the service has to wake
+   */
+  async dial(to: Destination, client?: { readonly destroyed: boolean }): Promise<Connected> {
+    const { catalog, counters, sleepers } = this.#world
+    if (!to.isRepeat) this.traffic.arrived(to.service)
+    if (this.holds.has(to.service)) {
+      counters.add('held')
+      await this.holds.wait(to.service, holdMsMax)
+    }
+    const beganMs = performance.now()
+    const wakeMs = to.task === undefined ? catalog.service(to.service)?.wakeTimeoutMs : undefined
+    if (wakeMs !== undefined) sleepers.noteUse(to.service, beganMs)
+    const untilMs = beganMs + (wakeMs ?? holdMs)
+    let tried: Set<string> | undefined
+    let why = noneReady
+    for (let nowMs = beganMs; nowMs < untilMs && client?.destroyed !== true; nowMs = performance.now()) {
+      const task = wakeMs !== undefined && sleepers.isHeld(to.service) ? undefined : this.#pick(to, nowMs, tried)
+      if (task === undefined) {
+        if (catalog.service(to.service) === undefined) break
+        // The wait hides a restart. A failed ready check may last long, and waiting clients would pile up.
+        if (tried === undefined && catalog.tasksOf(to.service).some(({ isUnready }) => isUnready)) break
+        tried = undefined
+        if (wakeMs !== undefined) await sleepers.wait(to.service, untilMs, client)
+        else await sleep(Math.min(pauseMs.first + (nowMs - beganMs) / 4, pauseMs.most))
+        continue
+      }
+      try {
+        const stream = to.reuse?.(task.id) ?? (await this.#openCounted(task, to))
+        if (!to.isRepeat || task.id !== to.prefer) this.traffic.arrived(task.id)
+        if (to.carries !== 'http') this.traffic.served(to.service)
+        if (wakeMs !== undefined) sleepers.release(to.service)
+        return { task: task.id, stream }
+      } catch (error) {
+        const isFirst = why === noneReady
+        why = messageOf(error)
+        if (isFirst && to.carries === 'http' && why.includes('ECONNREFUSED')) this.canaries.refused(task.id)
+        tried = (tried ?? new Set<string>()).add(task.id)
+        counters.add('retries')
+      }
+    }
+    // The end of a routed request is counted with its status.
+    if (to.carries !== 'http' && client?.destroyed !== true) this.traffic.failed(to.service)
+    counters.add('unserved')
+    throw new Error(
+      wakeMs === undefined || performance.now() < untilMs
+        ? why
+        : `the service did not wake within ${wakeMs} ms: ${sleepers.whyAsleep(to.service) ?? why}`,
+    )
+  }
+
+  /** One attempt at one task. The balancer avoids a task that fails, but does not count this connection as load. */
+  open({ id, node, address }: Located, { service, port, carries = 'tcp' }: Destination): Promise<Duplex> {
+    const { node: self, local, tunnels, balancer, sleepers } = this.#world
+    const beganMs = performance.now()
+    const request = { task: id, port, carries, isLastResort: balancer.isAvoided(id, beganMs) }
+    const attempt = new Promise<Duplex>((resolve, reject) => {
+      let stream: Duplex | undefined
+      let isSettled = false
+      const fail = (error: unknown): void => {
+        if (isSettled) return
+        isSettled = true
+        clearTimeout(timer)
+        stream?.destroy()
+        const nowMs = performance.now()
+        balancer.avoid(id, nowMs + avoidMs + 2 * (nowMs - beganMs))
+        reject(error)
+      }
+      const watch = (opening: Duplex): void => {
+        stream = opening.on('error', fail).on('connect', () => {
+          isSettled = true
+          clearTimeout(timer)
+          resolve(opening)
+        })
+      }
+      const timer = setTimeout(() => fail(new Error(`task ${id} did not answer within ${attemptMs} ms`)), attemptMs)
+      try {
+        if (node === self) watch(local.connect(id, port, carries))
+        else tunnels.to(node, address).then((tunnel) => isSettled || watch(tunnel.open(request)), fail)
+      } catch (error) {
+        fail(error)
+      }
+    })
+    sleepers.noteAttempt(service, attempt)
+    return attempt
+  }
+
+  /**
+   * Calls `observer` when a task must get no more work. A user that keeps idle connections closes them then, and checks
+   * `balancer.isOffered` before it keeps another. Returns an unsubscribe function.
+   */
+  onLeave(observer: (task: string) => void): () => void {
+    this.#observers.add(observer)
+    return () => this.#observers.delete(observer)
+  }
+
+  /** Takes a notice from the task's own node. */
+  notice(task: string, notice: Exclude<Notice, 'closeStreams'>): void {
+    if (notice === 'draining') this.#world.balancer.withdraw(task)
+    else this.#world.balancer.avoid(task, performance.now() + unhealthyMs)
+    this.#notify(task)
+  }
+
+  #pick(to: Destination, nowMs: number, tried: ReadonlySet<string> | undefined): Located | undefined {
+    const { node, catalog, balancer, local } = this.#world
+    if (to.task === undefined) return balancer.pick(to, nowMs, tried)
+    if (tried !== undefined) return undefined
+    return local.all.has(to.task) ? { id: to.task, node, address: '' } : catalog.task(to.task)
+  }
+
+  async #openCounted(task: Located, to: Destination): Promise<Duplex> {
+    const { balancer } = this.#world
+    const uncount = (): void => balancer.count(task.id, -1)
+    balancer.count(task.id, 1)
+    try {
+      const stream = await this.open(task, to)
+      if (stream.destroyed) throw stream.errored
+      return stream.on('close', uncount)
+    } catch (error) {
+      uncount()
+      throw error
+    }
+  }
+
+  #notify(task: string): void {
+    for (const observer of this.#observers) observer(task)
+  }
+}

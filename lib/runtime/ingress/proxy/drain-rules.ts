@@ -1,0 +1,39 @@
+/** Which connections a stopping task or peer waits for. Pure. */
+import { defaultDrainMs } from '../../../model/port.js'
+import type { Carries } from '../destination.js'
+
+export interface Drain {
+  /** The service's own drain time. */
+  readonly drainMs: number | undefined
+  /** New clients are turned away while this drain lasts: no other task can serve, or the peer's ports are closed. */
+  readonly isOutage: boolean
+  readonly elapsedMs: number
+}
+
+export interface Activity {
+  /** The time since a byte passed in either direction. */
+  readonly silentMs: number
+  /** The time in which both ends have begun to send, as for a query and its answer. It keeps growing during a one-way transfer. */
+  readonly exchangeMs: number
+}
+
+/** A shorter time would take a pause between two queries for idleness. A longer time adds to the outage. */
+const silenceMs = 2_000
+/** A busy pool or a subscription never falls silent and never ends. This time lets transactions finish, and adds to the outage. */
+const conversationGraceMs = 3_000
+/** Lets a stream that is nearly complete finish. The time adds to the outage. */
+const streamGraceMs = 1_000
+
+/** Whether the drain goes on because of this connection. */
+export function waitsFor({ drainMs, isOutage, elapsedMs }: Drain, carries: Carries, { silentMs, exchangeMs }: Activity): boolean {
+  if (drainMs !== undefined) return elapsedMs < drainMs
+  if (elapsedMs >= defaultDrainMs) return false
+  if (!isOutage || carries === 'http') return true
+  const isTransfer = carries === 'tcp' && exchangeMs > conversationGraceMs
+  return silentMs < silenceMs && (isTransfer || elapsedMs < conversationGraceMs)
+}
+
+/** Whether upgraded connections and event streams are closed now. They never end by themselves, and their clients reconnect. */
+export function closesStreams({ drainMs, isOutage, elapsedMs }: Drain): boolean {
+  return drainMs === undefined && isOutage && elapsedMs >= streamGraceMs
+}

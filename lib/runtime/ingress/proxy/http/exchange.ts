@@ -1,0 +1,345 @@
+/** Passes one request to a task and its response back. Bodies are streamed with backpressure. */
+import type { Duplex, Readable } from 'node:stream'
+import { messageOf } from '../../../../base/errors.js'
+import type { Destination } from '../../destination.js'
+import type { Passage, ProxyContext } from '../context.js'
+import type { Connected } from '../dialer.js'
+import { splice } from '../splice.js'
+import { BodyCopy, type CopyBudget } from './body-copy.js'
+import type { IdlePool } from './idle-pool.js'
+import {
+  endToEndHeaders,
+  expectsContinue,
+  headerOf,
+  headText,
+  isEventStream,
+  isSafe,
+  requestTrailers,
+  wantsUpgrade,
+} from './messages.js'
+import type { Failure, Receiver, Sender, Sending } from './upstream/sender.js'
+import { sendWithH2c } from './upstream/with-h2c.js'
+import { sendWithNode } from './upstream/with-node.js'
+import { sendWithUndici } from './upstream/with-undici.js'
+import type { Visit } from './visit.js'
+
+export interface ExchangeWorld extends Pick<ProxyContext, 'dialer' | 'balancer' | 'counters' | 'catalog' | 'passages'> {
+  readonly pool: IdlePool
+  readonly copies: CopyBudget
+}
+
+/** What the exchange needs of the request's route. */
+export interface Forwarded {
+  readonly to: Destination
+  readonly bodyBytesMax?: number
+  readonly h2c?: boolean
+}
+
+const failures = {
+  413: ['large_bodies', 'the request body is too large'],
+  502: ['failed_requests', 'the service did not answer the request'],
+  503: ['unserved_requests', 'the service is not available'],
+  504: ['timed_out_requests', 'the service did not answer in time'],
+} as const
+
+const senders = { undici: sendWithUndici, node: sendWithNode, h2c: sendWithH2c } satisfies Record<string, Sender>
+
+/** A task that ignores `Expect` waits for the body. After this time the proxy asks the client for it, as curl would send it. */
+const continueMs = 1_000
+/** Interim responses have no backpressure. Without a bound they would pile up here for a client that does not read. */
+const interimBytesMax = 256 * 1024
+/**
+ * A refusal mostly concerns one connection, so the same task is asked again. That keeps sticky clients and a canary's share.
+ * After `ofTask` refusals the task is avoided for `avoidMs`, and after `inAll` the request fails.
+ */
+const refusals = { ofTask: 3, inAll: 5, avoidMs: 100 }
+
+export class Exchange implements Receiver {
+  readonly #world: ExchangeWorld
+  readonly #visit: Visit
+  readonly #forwarded: Forwarded
+  readonly #passage: Passage
+  /** Runs while the client waits for status 100. */
+  #continueTimer: NodeJS.Timeout | undefined
+  #responseTimer: NodeJS.Timeout | undefined
+  /** Undefined once the pool or a splice owns the connection. */
+  #connected: Connected | undefined
+  /** The pool's name for connections of this sender to this port. */
+  #kind = ''
+  #sending: Sending | undefined
+  /** Only HTTP/2 can refuse a request unread. */
+  readonly #copy: BodyCopy | undefined
+  /** The task of each refusal. */
+  readonly #refusedBy: string[] = []
+  /** Set while a canary has not answered. */
+  #uncount: (() => void) | undefined
+  #hasSent = false
+  #interimBytes = 0
+  #isReused = false
+  #isPaused = false
+  #hasData = false
+  /** The task's response has ended or failed, or the client has gone. */
+  #isOver = false
+
+  constructor(world: ExchangeWorld, visit: Visit, forwarded: Forwarded) {
+    this.#world = world
+    this.#visit = visit
+    this.#forwarded = forwarded
+    this.#copy = forwarded.h2c ? new BodyCopy(world.copies) : undefined
+    this.#passage = { socket: visit.downstream.carrier, carries: 'http', service: world.catalog.service(forwarded.to.service) }
+  }
+
+  start(): void {
+    const { downstream, silenceMs } = this.#visit
+    const { head, body, sink } = downstream
+    const { bodyBytesMax = Number.POSITIVE_INFINITY, h2c } = this.#forwarded
+    if (downstream.carrier.destroyed) return
+    this.#world.passages.add(sink, this.#passage)
+    if (silenceMs !== undefined) downstream.limitSilence(silenceMs)
+    sink.on('timeout', () => this.#fail(504, 'no byte passed for too long')).on('close', () => this.#end())
+    if (Number(head.headers['content-length']) > bodyBytesMax) this.#fail(413, `the body exceeds ${bodyBytesMax} bytes`)
+    else if (wantsUpgrade(head)) void this.#attempt('node', 'pooled')
+    else void this.#attempt(h2c ? 'h2c' : body === undefined && isSafe(head) ? 'undici' : 'node', 'pooled')
+  }
+
+  onInterim(status: number, message: string, headers: readonly string[]): void {
+    const { downstream } = this.#visit
+    if (this.#isOver) return
+    this.#interimBytes += 32 + message.length + headers.join().length
+    if (this.#interimBytes > interimBytesMax) this.#fail(502, 'the task sent too many interim responses')
+    else if (status === 100) this.#continue()
+    else downstream.inform(status, message, endToEndHeaders(headers))
+  }
+
+  onHead(status: number, message: string | undefined, headers: readonly string[]): void {
+    const visit = this.#visit
+    this.#endWait()
+    this.#copy?.drop()
+    if (this.#isOver) return
+    // The proxy offered no other transfer coding. Without its header, the client would take the coded bytes for the content.
+    if (!/^(?:chunked|identity)?$/i.test(headerOf(headers, 'transfer-encoding') ?? '')) {
+      this.#fail(502, 'the response has an unknown transfer coding')
+      return
+    }
+    if (visit.isGrpc || isEventStream(headers)) this.#markAsStream()
+    if (this.#passage.stream !== undefined && !visit.isGrpc) this.#countEarly(status)
+    try {
+      visit.begin({ status, headers: endToEndHeaders(headers), task: visit.task }, message)
+    } catch (error) {
+      this.#fail(502, messageOf(error)) // Node parses some status lines that it refuses to write
+      return
+    }
+    // The head of a stream must not wait for the first event.
+    process.nextTick(() => this.#isOver || this.#hasData || visit.downstream.flush())
+  }
+
+  onData(chunk: Buffer): boolean {
+    this.#hasData = true
+    if (this.#isOver || this.#visit.write(chunk)) return true
+    if (!this.#isPaused) this.#visit.onDrain(() => this.#resume())
+    this.#isPaused = true
+    return false
+  }
+
+  onEnd(trailers: readonly string[]): void {
+    if (this.#isOver) return
+    this.#isOver = true
+    this.#visit.end(trailers)
+  }
+
+  onUpgrade(message: string, rawHeaders: string[], rest: Buffer): void {
+    const visit = this.#visit
+    const { head, carrier } = visit.downstream
+    const { stream } = this.#connected as Connected
+    this.#endWait()
+    if (!wantsUpgrade(head)) {
+      this.#fail(502, 'the task switched protocols without being asked')
+      return
+    }
+    const { headers } = visit.amend({ status: 101, headers: rawHeaders, task: visit.task })
+    visit.status = 101
+    visit.isAnswered = true
+    visit.downstream.limitSilence(0)
+    carrier.write(headText(101, message, headers), 'latin1')
+    carrier.write(rest)
+    this.#countEarly(101)
+    this.#connected = undefined
+    this.#markAsStream()
+    splice(carrier, stream)
+  }
+
+  onIdle(): void {
+    if (this.#connected !== undefined) this.#world.pool.keep(this.#connected, this.#kind)
+    this.#connected = undefined
+    this.#sending = undefined
+  }
+
+  onError(error: Error, kind: Failure): void {
+    const { isAnswered, isGrpc, downstream } = this.#visit
+    const { h2c } = this.#forwarded
+    if (this.#isOver) return
+    const hint = h2c ? (isAnswered ? '' : '; does the task speak h2c?') : isGrpc ? '; gRPC needs a route with h2c' : ''
+    // The task may have closed the kept connection just now. Only a request without effects can be sent again.
+    const isRepeatable = !isAnswered && isSafe(downstream.head) && downstream.body === undefined
+    if (kind === 'refused') this.#onRefusal()
+    else if (isRepeatable && (kind === 'unsupported' || (kind === 'closed' && this.#isReused))) {
+      this.#connected?.stream.destroy()
+      void this.#attempt(h2c && !wantsUpgrade(downstream.head) ? 'h2c' : 'node', 'new')
+    } else this.#fail(502, messageOf(error) + hint)
+  }
+
+  #onRefusal(): void {
+    const { balancer, dialer, counters } = this.#world
+    const visit = this.#visit
+    const { task, stream } = this.#connected as Connected
+    const attempts = this.#refusedBy.push(task)
+    visit.isRefused = true
+    counters.add('refused_streams')
+    // This is as bad as a refused connection. A canary that refuses everything would otherwise pass for a quiet canary.
+    if (this.#refusedBy.filter((each) => each === task).length === refusals.ofTask) {
+      balancer.avoid(task, performance.now() + refusals.avoidMs)
+      dialer.canaries.refused(task)
+    }
+    if (attempts >= refusals.inAll) this.#fail(502, `the request was refused unread ${attempts} times`)
+    else {
+      visit.downstream.body?.unpipe().pause()
+      this.#sending = undefined
+      stream.destroy()
+      void this.#attempt('h2c', 'new')
+    }
+  }
+
+  async #attempt(sender: keyof typeof senders, connection: 'pooled' | 'new'): Promise<void> {
+    const { dialer, pool } = this.#world
+    const { service, port } = this.#forwarded.to
+    const visit = this.#visit
+    const { head, body, carrier } = visit.downstream
+    this.#kind = `${sender} ${port.name}/${port.target}`
+    this.#isReused = false
+    const reuse = (task: string): Duplex | undefined => {
+      const stream = connection === 'pooled' ? pool.take(task, this.#kind) : undefined
+      visit.task = task
+      this.#isReused = stream !== undefined
+      return stream
+    }
+    try {
+      const { client, preferredTask, balance = this.#forwarded.to.balance } = visit
+      const [source, prefer, isRepeat] = [client.address, this.#refusedBy.at(-1) ?? preferredTask, visit.isDialled]
+      visit.isDialled = true
+      this.#connected = await dialer.dial({ service, port, balance, source, prefer, reuse, isRepeat, carries: 'http' }, carrier)
+    } catch (error) {
+      return this.#fail(503, messageOf(error))
+    }
+    if (this.#isOver) return void this.#connected.stream.destroy()
+    if (this.#hasSent && body !== undefined && this.#copy?.bytes === undefined)
+      return this.#fail(502, 'the task refused the request, whose body is too large to send again')
+    visit.isRefused = false
+    try {
+      this.#sending = senders[sender](this.#connected.stream, visit, this)
+    } catch (error) {
+      return this.onError(error as Error, 'closed')
+    }
+    if (this.#sending === undefined) return this.#onRefusal()
+    if (expectsContinue(head) && !this.#hasSent) this.#continueTimer = setTimeout(() => this.#continue(), continueMs)
+    if (body === undefined) this.#awaitResponse()
+    else this.#sendBody(body, this.#sending)
+    this.#hasSent = true
+  }
+
+  #sendBody(body: Readable, sending: Sending): void {
+    if (!this.#hasSent) this.#watchBody(body)
+    else if (this.#copy?.bytes?.length) sending.body?.write(this.#copy.bytes)
+    // An empty body of HTTP/2 ends without a reader, perhaps while the connection to the task was made.
+    if (body.readableEnded) this.#endBody()
+    else if (sending.body !== undefined) body.pipe(sending.body, { end: false })
+  }
+
+  #watchBody(body: Readable): void {
+    const { bodyBytesMax = Number.POSITIVE_INFINITY } = this.#forwarded
+    let sizeBytes = 0
+    body.on('end', () => this.#endBody())
+    body.on('data', (chunk: Buffer) => {
+      sizeBytes += chunk.length
+      this.#copy?.add(chunk)
+      if (sizeBytes > bodyBytesMax) this.#fail(413, `the body exceeds ${bodyBytesMax} bytes`)
+    })
+  }
+
+  #endBody(): void {
+    const { downstream } = this.#visit
+    // Node also ends the body of a stream that was reset. The task must not take that body for complete.
+    if (downstream.carrier.destroyed || this.#isOver) return
+    try {
+      this.#sending?.endBody?.(requestTrailers(downstream.trailers()))
+    } catch (error) {
+      this.#fail(502, messageOf(error)) // HTTP/2 allows trailers that Node refuses to write
+    }
+    this.#awaitResponse()
+  }
+
+  /** A stream may last for days. Neither a canary's verdict nor the end of a problem can wait for that. */
+  #countEarly(status: number): void {
+    this.#visit.isCounted = true
+    if (status < 500) this.#world.dialer.traffic.served(this.#forwarded.to.service)
+    this.#world.dialer.canaries.answered(this.#connected?.task ?? '', { status })
+  }
+
+  #endWait(): void {
+    clearTimeout(this.#responseTimer)
+    this.#uncount?.()
+    this.#uncount = undefined
+  }
+
+  #awaitResponse(): void {
+    const { responseMs, isAnswered } = this.#visit
+    if (isAnswered || this.#isOver) return
+    this.#uncount ??= this.#world.dialer.canaries.sent(this.#connected?.task ?? '')
+    if (!responseMs) return
+    this.#responseTimer ??= setTimeout(() => this.#fail(504, `the task sent no response within ${responseMs} ms`), responseMs)
+  }
+
+  #continue(): void {
+    if (this.#continueTimer === undefined) return
+    clearTimeout(this.#continueTimer)
+    this.#continueTimer = undefined
+    if (!this.#visit.isAnswered) this.#visit.downstream.inform(100, 'Continue', [])
+  }
+
+  #resume(): void {
+    this.#isPaused = false
+    this.#sending?.resume()
+  }
+
+  /** A drain breaks the response off. An orderly end would make a cut stream look complete. */
+  #markAsStream(): void {
+    const close = (): void => {
+      this.#isOver = true
+      this.#connected?.stream.destroy()
+      this.#visit.breakOff(503, 'the task is stopping')
+    }
+    this.#passage.stream = { task: this.#visit.task ?? '', close }
+  }
+
+  #fail(status: keyof typeof failures, cause: string): void {
+    const [counter, words] = failures[status]
+    const visit = this.#visit
+    if (this.#isOver && status !== 504) return
+    this.#isOver = true
+    this.#connected?.stream.destroy()
+    if (visit.downstream.carrier.destroyed) return // the client has left, which is no failure of the service
+    this.#world.counters.add(counter)
+    visit.cause ??= cause
+    visit.isBrokenOff = visit.isAnswered
+    if (visit.isAnswered) visit.breakOff(status, words)
+    else visit.answer(status, { cause, body: `${words}\n`, headers: ['Connection', 'close'] })
+  }
+
+  #end(): void {
+    this.#copy?.drop()
+    clearTimeout(this.#continueTimer)
+    this.#endWait()
+    this.#isOver = true
+    // Node frees a reusable connection a few ticks after the end of the response.
+    if (this.#connected !== undefined) setImmediate(() => this.#connected?.stream.destroy())
+  }
+}

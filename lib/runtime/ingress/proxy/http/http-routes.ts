@@ -1,0 +1,225 @@
+/** Listens for HTTP and HTTPS while any service has routes, and decides what happens to each request. */
+
+import { isIP } from 'node:net'
+import { createSecureContext, type SecureContext } from 'node:tls'
+import { messageOf } from '../../../../base/errors.js'
+import type { CatalogService } from '../../../../model/catalog.js'
+import type { ClosedPort } from '../../../../model/closed-port.js'
+import { type HttpPorts, plainHost, type ResolvedRoute, RouteIndex, withoutPrefix } from '../../../../model/http-route.js'
+import { collide, type PortClaim, type ResolvedPort } from '../../../../model/port.js'
+import { portRefOf } from '../../../discovery/index.js'
+import type { Destination } from '../../destination.js'
+import type { ProxyContext, ProxyPart } from '../context.js'
+import type { Wanted } from '../listeners.js'
+import type { Downstream } from './downstream.js'
+import { Exchange, type ExchangeWorld } from './exchange.js'
+import { believedClient } from './forwarded.js'
+import { Front } from './front.js'
+import { IdlePool } from './idle-pool.js'
+import { mayLeave, type Origin, readTarget, requestHeaders, type Target } from './messages.js'
+import { RateLimits } from './options/rate-limit.js'
+import { stepsOf } from './options/steps.js'
+import type { RequestTrace } from './request-trace.js'
+import { headerOf, type Step, setHeader, Visit } from './visit.js'
+
+type Scheme = keyof HttpPorts
+
+interface Entry extends ResolvedRoute {
+  readonly to: Destination
+  readonly pem: string | undefined
+  /** The route's options. */
+  readonly steps: readonly Step[]
+  /** Made at the first handshake. */
+  context?: SecureContext
+}
+
+const noTarget: Target = { authority: '', host: '', path: '', query: '' }
+const challengePath = '/.well-known/acme-challenge/'
+
+export class HttpRoutes implements ProxyPart {
+  ports: HttpPorts = { http: 0, https: 0 }
+  readonly #context: ProxyContext
+  readonly #exchanges: ExchangeWorld
+  readonly #trace: RequestTrace
+  readonly #rateLimits: RateLimits
+  /** The latest ACME challenge of each host (RFC 8555 §8.3). */
+  readonly #challenges = new Map<string, { readonly path: string; readonly answer: string }>()
+  #services: readonly CatalogService[] = []
+  #index = new RouteIndex<Entry>([])
+  /** The hosts with a certificate that are IP addresses. */
+  #addresses: readonly string[] = []
+  #schemes: readonly Scheme[] = []
+  #front: Front | undefined
+
+  constructor(context: ProxyContext, trace: RequestTrace) {
+    this.#trace = trace
+    this.#context = context
+    this.#rateLimits = new RateLimits(context.counters)
+    this.#exchanges = { ...context, pool: new IdlePool(context), copies: { usedBytes: 0 } }
+  }
+
+  refresh(): void {
+    const services = this.#context.catalog.services().filter(({ routes }) => routes !== undefined)
+    if (services.length !== this.#services.length || services.some((each, at) => each !== this.#services[at]))
+      this.#read(services)
+    const served = this.#schemes.filter((scheme) => this.whyClosed(scheme) === undefined)
+    this.#context.listeners.want(
+      'http',
+      served.map((scheme) => this.#wanted(scheme)),
+    )
+  }
+
+  finish(): void {
+    this.#front?.finish()
+  }
+
+  retire(): void {
+    this.#front?.retire()
+  }
+
+  setChallenge(host: string, token: string, answer: string): void {
+    this.#challenges.set(host, { path: challengePath + token, answer })
+  }
+
+  claimOf(scheme: Scheme): PortClaim {
+    return { port: this.ports[scheme], protocol: 'tcp', address: this.#context.publishAddress() }
+  }
+
+  /** Why this node does not try to listen. A service that takes the port wins, so a stack can bring its own proxy. */
+  whyClosed(scheme: Scheme): string | undefined {
+    const claim = this.claimOf(scheme)
+    if (claim.port === 0) return `its --${scheme}-port is 0`
+    if (!this.#schemes.includes(scheme))
+      return scheme === 'http' ? 'no service has a route' : 'no route has a certificate; set tls'
+    const takes = (port: ResolvedPort): boolean => collide({ ...port, port: port.published ?? 0 }, claim)
+    const holder = this.#context.catalog.services().find(({ ports }) => ports.some(takes))
+    return holder && `port ${claim.port} is published by service ${holder.namespace === undefined ? holder.name : holder.id}`
+  }
+
+  /** The ports that routes need, and that this node does not try to open. */
+  unopened(): readonly ClosedPort[] {
+    return this.#schemes.flatMap((name) => {
+      const why = this.whyClosed(name)
+      return why === undefined ? [] : { name, why, isIntended: true }
+    })
+  }
+
+  /** Why this node has no port for the routes. Undefined if it has one, or if there are no routes. */
+  whyUnserved(): string | undefined {
+    const reasons = this.#schemes.map((scheme) => this.whyClosed(scheme))
+    return reasons.length === 0 || reasons.includes(undefined) ? undefined : `the node serves no HTTP routes: ${reasons[0]}`
+  }
+
+  #read(services: readonly CatalogService[]): void {
+    const entries = services.flatMap((service) => entriesOf(service, stepsOf(service, this.#context, this.#rateLimits)))
+    this.#rateLimits.keepOnly(services)
+    this.#services = services
+    this.#index = new RouteIndex(entries)
+    this.#addresses = entries.filter(({ host, pem }) => pem !== undefined && isIP(host) !== 0).map(({ host }) => host)
+    this.#front?.forgetCertificates()
+    this.#schemes = entries.length === 0 ? [] : entries.some(({ tls }) => tls) ? ['http', 'https'] : ['http']
+  }
+
+  #wanted(scheme: Scheme): Wanted {
+    this.#front ??= new Front({
+      counters: this.#context.counters,
+      certificateFor: (host) => this.#certifiedEntry(plainHost(host))?.context,
+      // Behind address translation, the local address is not the address that the client used.
+      certificateAt: (local) => this.#certifiedEntry(this.#addresses.includes(local) ? local : (this.#addresses[0] ?? '*'))?.pem,
+      isTrusted: this.#context.isTrusted,
+      serve: (downstream, origin) => this.#serve(downstream, origin),
+    })
+    return { ...this.claimOf(scheme), isShared: true, onConnection: (client) => void this.#front?.accept(client, scheme) }
+  }
+
+  #certifiedEntry(host: string): Entry | undefined {
+    const entry = this.#index.ofHost(host).find(({ pem }) => pem !== undefined)
+    try {
+      if (entry !== undefined) entry.context ??= createSecureContext({ cert: entry.pem, key: entry.pem })
+    } catch {
+      this.#context.counters.add('unusable_certificates') // this node's OpenSSL may be stricter than the leader's
+    }
+    return entry?.context && entry
+  }
+
+  #serve(downstream: Downstream, connection: Origin): void {
+    const { counters, isTrusted } = this.#context
+    const origin = believedClient(downstream.head.headers, connection, isTrusted)
+    const target = readTarget(downstream.head)
+    const entry = target && this.#index.find(target.host, target.path)
+    const challenge = target && this.#challenges.get(target.host)
+    const visit = new Visit(downstream, target ?? noTarget, origin, this.#ended)
+    visit.service = entry?.to.service
+    counters.add('requests')
+    if (target === undefined || mayLeave(entry?.path ?? '/', target.path)) {
+      const cause = 'the host or path of the request is malformed'
+      counters.add('malformed_requests')
+      visit.answer(400, { cause, body: `${cause}\n`, headers: ['Connection', 'close'] })
+    } else if (challenge?.path === target.path) {
+      visit.answer(200, { cause: 'an ACME challenge', body: challenge.answer })
+    } else if (entry === undefined) {
+      const cause = 'no route takes this host and path'
+      counters.add('unrouted_requests')
+      // The client has reused another host's connection. After 421 it connects anew, perhaps to another server (RFC 9110 §15.5.20).
+      const isMisdirected = (origin.serverName ?? target.host) !== target.host && this.#index.ofHost(target.host).length === 0
+      visit.answer(isMisdirected ? 421 : 404, { cause, body: `${cause}\n` })
+    } else if (origin.scheme === 'http' && this.#index.redirects(target.host, entry)) {
+      visit.answer(308, { cause: 'the route redirects to HTTPS', headers: ['Location', this.#secureUrl(target)] })
+    } else {
+      const prefix = entry.stripPath && entry.path !== '/' ? entry.path : ''
+      visit.path = withoutPrefix(target.path, prefix) + target.query
+      visit.headers = requestHeaders(downstream.head, target, origin)
+      visit.headers.push('X-Request-Id', visit.id)
+      if (prefix !== '')
+        setHeader(visit.headers, 'X-Forwarded-Prefix', (headerOf(visit.headers, 'x-forwarded-prefix') ?? '') + prefix)
+      void this.#pass(visit, entry)
+    }
+  }
+
+  async #pass(visit: Visit, entry: Entry): Promise<void> {
+    try {
+      for (const step of entry.steps) {
+        await step(visit)
+        if (visit.isAnswered || visit.isClosed) return
+      }
+      new Exchange(this.#exchanges, visit, entry).start()
+    } catch (error) {
+      visit.answer(500, { cause: `an option of the route failed: ${messageOf(error)}`, body: 'the proxy failed\n' })
+    }
+  }
+
+  /** Called once for every request, at its end. */
+  readonly #ended = (visit: Visit): void => {
+    this.#trace.record(visit)
+    const { canaries, traffic } = this.#context.dialer
+    // A redirect or a guard's refusal is no load on the service. A failure of the route's options is an error of the service.
+    if (visit.service === undefined || (!visit.isDialled && visit.status < 500)) return
+    if (!visit.isDialled) traffic.arrived(visit.service)
+    traffic.ended(visit.service, visit)
+    if (visit.task === undefined) return
+    traffic.ended(visit.task, visit)
+    if (!visit.isRefused && (!visit.isCounted || visit.isBrokenOff)) canaries.answered(visit.task, visit)
+  }
+
+  /** A client that named no port came through port 80, so it is sent to port 443 even if a router maps both to other ports. */
+  #secureUrl({ authority, host, path, query }: Target): string {
+    const isUsual = this.ports.https === 443 || (this.ports.http !== 80 && !/:\d+$/.test(authority))
+    return `https://${host}${isUsual ? '' : `:${this.ports.https}`}${path}${query}`
+  }
+}
+
+function entriesOf(
+  { id: service, ports, routes = [], certificates = [] }: CatalogService,
+  steps: readonly (readonly Step[])[],
+): readonly Entry[] {
+  return routes.map((route, index) => {
+    const port = ports[route.portIndex] as ResolvedPort
+    const pem = certificates.find(({ hosts }) => hosts.includes(route.host))?.pem
+    return {
+      ...route,
+      pem,
+      steps: steps[index] as readonly Step[],
+      to: { service, port: portRefOf(port, ports), balance: port.balance },
+    }
+  })
+}

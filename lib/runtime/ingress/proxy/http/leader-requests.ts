@@ -1,0 +1,92 @@
+/** A proxy's answers to the leader: holds, ACME challenges, addresses for tasks, and the checks of `skein why`. */
+import { once } from 'node:events'
+import { networkInterfaces } from 'node:os'
+import { messageOf } from '../../../../base/errors.js'
+import type { ProxyAnswer, ProxyRequest } from '../../../../protocol/contract/peers/proxy.js'
+import { findPort } from '../../../discovery/index.js'
+import type { ProxyContext } from '../context.js'
+import type { DirectConnections } from '../drains.js'
+import { idleMsOf } from '../idle.js'
+import { describeDeafPort, listenersOfContainer } from './container-listeners.js'
+import type { HttpRoutes } from './http-routes.js'
+
+type RequestOf<Type> = Extract<ProxyRequest, { type: Type }>
+
+const probeMs = 1_500
+
+export async function answerLeader(
+  context: ProxyContext,
+  http: HttpRoutes,
+  virtual: DirectConnections & { addressesOf(tasks: readonly string[]): Promise<ProxyAnswer> },
+  request: ProxyRequest,
+): Promise<ProxyAnswer> {
+  switch (request.type) {
+    case 'hold':
+      context.dialer.holds.set(request.service, request.forMs)
+      return {}
+    case 'challenge':
+      http.setChallenge(request.host, request.token, request.answer)
+      return await checkListener(context, http, { type: 'listener', scheme: 'http', port: http.ports.http })
+    case 'listener':
+      return await checkListener(context, http, request)
+    case 'canaries':
+      return { canaries: context.dialer.canaries.reports() }
+    case 'idle':
+      for (const service of request.services) context.sleepers.hold(service, request.holdMs ?? 0)
+      return { idleMs: await idleMsOf(context, virtual, request.services) }
+    case 'addresses':
+      return await virtual.addressesOf(request.tasks)
+    case 'tunnel':
+      return await probeTunnel(context, request)
+    case 'probe':
+      return await probe(context, request)
+  }
+}
+
+async function checkListener(context: ProxyContext, http: HttpRoutes, request: RequestOf<'listener'>): Promise<ProxyAnswer> {
+  const { port, scheme, service } = request
+  const published = context.catalog
+    .service(service ?? '')
+    ?.ports.find((each) => each.published === port && each.protocol === 'tcp')
+  const address = published?.address ?? context.publishAddress()
+  const own = Object.values(networkInterfaces()).flatMap((each = []) => each.map((info) => info.address))
+  const addresses = address === undefined || address === '0.0.0.0' || address === '::' ? own : [address]
+  if (published?.mode === 'host') {
+    const hasTask = [...context.local.all.values()].some((task) => task.service === service)
+    return hasTask ? { addresses } : { addresses, problem: 'the port is in host mode, and no task of the service runs here' }
+  }
+  const status = await context.listeners.status(published ? 'published' : 'http', { port, protocol: 'tcp', address })
+  if (status.state === 'failed') return { addresses, problem: status.why }
+  if (status.state !== 'closed' && (published || http.ports[scheme] === port)) return { addresses }
+  if (published) return { addresses, problem: 'the peer is stopping' }
+  return { addresses, problem: http.whyClosed(scheme) ?? `it serves ${scheme} routes on port ${http.ports[scheme]}` }
+}
+
+async function probeTunnel({ catalog, dialer }: ProxyContext, { task: id, port }: RequestOf<'tunnel'>): Promise<ProxyAnswer> {
+  const task = catalog.task(id)
+  if (task === undefined) throw new Error('it does not know the task yet')
+  const open = () => dialer.open(task, { service: task.service, port })
+  try {
+    // A new tunnel may take longer than one attempt.
+    const stream = await open().catch(open)
+    stream.destroy()
+    return {}
+  } catch (error) {
+    return { problem: messageOf(error) }
+  }
+}
+
+async function probe({ local }: ProxyContext, { task, port }: RequestOf<'probe'>): Promise<ProxyAnswer> {
+  const { ports = [], ownHost } = local.all.get(task) ?? {}
+  const number = findPort(ports, port)?.at.port ?? port.target ?? 0
+  try {
+    const stream = local.connect(task, port, 'tcp')
+    await once(stream, 'connect', { signal: AbortSignal.timeout(probeMs) }).finally(() => stream.destroy())
+    return {}
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException
+    if (code === 'ABORT_ERR') return { problem: `port ${number} accepts no connection within ${probeMs} ms` }
+    if (code !== 'ECONNREFUSED') return { problem: messageOf(error) }
+    return { problem: describeDeafPort(port, number, ownHost === undefined ? [] : await listenersOfContainer(task, ownHost)) }
+  }
+}

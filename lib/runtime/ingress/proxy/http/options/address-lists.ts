@@ -1,0 +1,15 @@
+/** Refuses clients by their address. Behind a trusted proxy, that is the address which the proxy reports. */
+import { isIP } from 'node:net'
+import { addressMatcher } from '../../../../../model/address-ranges.js'
+import type { RouteOptions } from '../../../../../model/route-options.js'
+import type { Step } from '../visit.js'
+
+export function addressLists({ allow, deny }: RouteOptions): Step | undefined {
+  if (allow === undefined && deny === undefined) return undefined
+  const [isAllowed, isDenied] = [allow && addressMatcher(allow), addressMatcher(deny ?? [])]
+  return (visit) => {
+    const address = visit.client.address.replace(/%.*/, '') // a link-local address names its interface
+    if (isIP(address) === 0 || isDenied(address) || isAllowed?.(address) === false)
+      visit.answer(403, { cause: "the route's address lists refuse the client", body: 'this address may not use the route\n' })
+  }
+}

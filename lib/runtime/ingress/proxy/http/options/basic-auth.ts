@@ -1,0 +1,77 @@
+/** Demands a user name and a password (RFC 7617). */
+import { createHmac, randomBytes } from 'node:crypto'
+import { messageOf } from '../../../../../base/errors.js'
+import type { CatalogService } from '../../../../../model/catalog.js'
+import { readUsers, type Users } from '../../../../../model/htpasswd.js'
+import type { RouteOptions } from '../../../../../model/route-options.js'
+import { type Step, setHeader, type Visit } from '../visit.js'
+import { replaceHeader } from './headers.js'
+import { passwordChecks } from './password-checks.js'
+
+/** bcrypt reads 72 bytes of a password, but the time of apr1 grows with its length. */
+const credentialsForm = /^basic +([+/a-z\d]{1,1024}={0,2})$/i
+/** Accepted credentials that a route remembers, so that only a client's first request pays for a slow hash. */
+const rememberedMax = 1_024
+/** Many routes may name one long list. */
+const read = new WeakMap<object, Pick<Users, 'hashes'>>()
+
+export function basicAuth({ basicAuth: given }: RouteOptions, service: CatalogService): Step | undefined {
+  if (given === undefined) return undefined
+  const { secret, realm = 'restricted', userHeader, removeHeader } = given
+  const users = service.users?.find((each) => each.secret === secret) ?? { text: '' }
+  const { hashes } = read.get(users) ?? readUsers(users.text)
+  read.set(users, { hashes })
+  // An unknown user's password is checked too, so that the time of the answer does not tell which users exist.
+  const [decoy] = hashes.values()
+  if (decoy === undefined) return (visit) => unavailable(visit, `secret ${secret} has no user`)
+  const [key, checks] = [randomBytes(32), new Map<string, Promise<boolean>>()]
+
+  const verify = (credentials: Buffer, user: string, password: Buffer, client: string): Promise<boolean> | undefined => {
+    const digest = createHmac('sha256', key).update(credentials).digest('base64')
+    const known = checks.get(digest)
+    if (known !== undefined) return known
+    const check = passwordChecks
+      .check({ owner: service.namespace ?? service.id, client, password, hash: hashes.get(user) ?? decoy })
+      ?.then((isRight) => isRight && hashes.has(user))
+    if (check === undefined) return undefined
+    if (checks.size >= rememberedMax) checks.delete(checks.keys().next().value ?? '')
+    checks.set(digest, check)
+    void check.catch(() => false).then((isRight) => isRight || checks.delete(digest))
+    return check
+  }
+
+  return async (visit) => {
+    const refuse = (cause: string): void =>
+      visit.answer(401, {
+        cause,
+        body: 'a user name and a password are needed\n',
+        headers: ['WWW-Authenticate', `Basic realm="${realm}", charset="UTF-8"`],
+      })
+    const encoded = credentialsForm.exec(visit.header('authorization') ?? '')?.[1] ?? ''
+    const credentials = Buffer.from(encoded, 'base64')
+    const colon = credentials.indexOf(':')
+    if (colon < 0) return refuse('the request has no password')
+    const check = verify(
+      credentials,
+      credentials.toString('utf8', 0, colon),
+      credentials.subarray(colon + 1),
+      visit.client.address,
+    )
+    if (check === undefined) {
+      const cause = 'too many passwords wait for their check'
+      return visit.answer(429, { cause, body: `${cause}\n`, headers: ['Retry-After', '1'] })
+    }
+    try {
+      if (!(await check)) return refuse('the user or the password is wrong')
+    } catch (error) {
+      return unavailable(visit, messageOf(error))
+    }
+    // A second header of that name would reach the task unchecked.
+    setHeader(visit.headers, 'Authorization', removeHeader ? undefined : `Basic ${encoded}`)
+    if (userHeader !== undefined) replaceHeader(visit.headers, userHeader, [credentials.toString('latin1', 0, colon)])
+  }
+}
+
+function unavailable(visit: Visit, why: string): void {
+  visit.answer(503, { cause: `basic auth failed: ${why}`, body: 'the password cannot be checked\n' })
+}

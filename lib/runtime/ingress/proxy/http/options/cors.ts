@@ -1,0 +1,27 @@
+/** Answers preflight requests, and marks the responses that pages of other origins may read (Fetch standard, §3.3). */
+import type { RouteOptions } from '../../../../../model/route-options.js'
+import { type Step, setHeader } from '../visit.js'
+import { addVary } from './headers.js'
+
+export function cors({ cors: given }: RouteOptions): Step | undefined {
+  if (given === undefined) return undefined
+  const { origins, methods = [], headers: names = [], expose = [], credentials, maxAgeMs } = given
+  const preflight = [
+    ...(methods.length > 0 ? ['Access-Control-Allow-Methods', methods.join(', ')] : []),
+    ...(names.length > 0 ? ['Access-Control-Allow-Headers', names.join(', ')] : []),
+    ...(maxAgeMs === undefined ? [] : ['Access-Control-Max-Age', String(Math.floor(maxAgeMs / 1000))]),
+  ]
+  return (visit) => {
+    const origin = visit.header('origin')
+    const allowed = origins.find((each) => each === origin) ?? origins.find((each) => each === '*')
+    visit.onAnswer(({ headers }) => {
+      addVary(headers, 'Origin')
+      setHeader(headers, 'Access-Control-Allow-Origin', allowed)
+      if (allowed === undefined) return
+      if (credentials) setHeader(headers, 'Access-Control-Allow-Credentials', 'true')
+      if (expose.length > 0) setHeader(headers, 'Access-Control-Expose-Headers', expose.join(', '))
+    })
+    if (visit.method === 'OPTIONS' && origin !== undefined && visit.header('access-control-request-method') !== undefined)
+      visit.answer(200, { cause: 'a CORS preflight', headers: preflight })
+  }
+}

@@ -1,0 +1,166 @@
+/** Asks an authentication service about each request. Any answer other than 2xx goes to the client instead. */
+import { once } from 'node:events'
+import { readFile } from 'node:fs/promises'
+import { type IncomingMessage, type OutgoingHttpHeaders, type RequestOptions, request } from 'node:http'
+import type { Socket } from 'node:net'
+import { createSecureContext, rootCertificates, type SecureContext } from 'node:tls'
+import { messageOf } from '../../../../../base/errors.js'
+import { readStreamAtMost } from '../../../../../base/read-stream.js'
+import type { CatalogService } from '../../../../../model/catalog.js'
+import { framingHeader } from '../../../../../model/route-option-fields.js'
+import { type ForwardAuth, isOutside, type RouteOptions } from '../../../../../model/route-options.js'
+import { type Catalog, namesOn, portByNumber } from '../../../../discovery/index.js'
+import { destinationAt } from '../../../destination.js'
+import type { ProxyContext } from '../../context.js'
+import type { Step, Visit } from '../visit.js'
+import { replaceHeader, valuesOf } from './headers.js'
+
+type World = Pick<ProxyContext, 'catalog' | 'dialer'>
+
+interface Verdict {
+  readonly status: number
+  readonly headers: readonly string[]
+  readonly body: Buffer
+}
+
+/** Longer than the 5 s for which a connection waits for a task. */
+const answerMs = 10_000
+/** Enough for a login page. The body is held in memory. */
+const bodyBytesMax = 1024 * 1024
+/** Marks the proxy's own question, which would otherwise circle if its URL leads to the guarded route. */
+const marker = 'x-skein-forward-auth'
+/** Authentication services prefer these to the proxy's headers, so a client could pass for another request. */
+const misleading = /^x[-_](?:original|rewrite)[-_]/i
+const ofProxy = /^(?:x-forwarded-(?:for|proto|host|port|prefix)|x-real-ip|x-request-id|forwarded)$/i
+
+let trusted: ReturnType<typeof extraTrust> | undefined
+
+export function forwardAuth({ forwardAuth: given }: RouteOptions, service: CatalogService, world: World): Step | undefined {
+  if (given === undefined) return undefined
+  const url = new URL(given.url)
+  return async (visit) => {
+    const fail = (why: string): void =>
+      visit.answer(503, { cause: `forward auth failed: ${why}`, body: 'the request cannot be authorized now\n' })
+    if (visit.header(marker) !== undefined) return fail(`${url.host} leads to a route with forward auth; name the service`)
+    for (const name of given.responseHeaders ?? [])
+      if (!ofProxy.test(name)) replaceHeader(visit.headers, name, ownValues(visit, name))
+    const overdue = new AbortController()
+    const abort = (): void => overdue.abort()
+    const timer = setTimeout(abort, answerMs)
+    visit.downstream.sink.on('close', abort)
+    try {
+      const options = { headers: questionOf(visit, given, url) as unknown as OutgoingHttpHeaders, signal: overdue.signal }
+      const { status, headers, body } = isOutside(url)
+        ? await askOutside(url, options, service)
+        : await askService(url, options, service, world)
+      if (status < 200 || status > 299)
+        return visit.answer(status, {
+          cause: `forward auth answered ${status}`,
+          headers: headersExcept(headers, framingHeader),
+          body,
+        })
+      for (const name of given.responseHeaders ?? []) replaceHeader(visit.headers, name, valuesOf(headers, name.toLowerCase()))
+    } catch (error) {
+      fail(overdue.signal.aborted ? `${url.host} did not answer within ${answerMs / 1000} s` : messageOf(error))
+    } finally {
+      clearTimeout(timer)
+      visit.downstream.sink.off('close', abort)
+    }
+  }
+}
+
+/** A client must not name its own user to the authentication service. It may send credentials that the answer replaces. */
+function ownValues({ headers }: Visit, name: string): readonly string[] {
+  return /^(?:authorization|cookie)$/i.test(name) ? valuesOf(headers, name.toLowerCase()) : []
+}
+
+function questionOf({ headers, method, target }: Visit, { requestHeaders }: ForwardAuth, url: URL): readonly string[] {
+  const wanted = requestHeaders?.map((name) => name.toLowerCase())
+  const question = headersExcept(headers, {
+    test: (name) =>
+      framingHeader.test(name) ||
+      misleading.test(name) ||
+      (wanted?.includes(name.toLowerCase()) === false && !ofProxy.test(name)),
+  })
+  // The host and the path are those that chose the route, whatever a proxy in front has passed on.
+  const facts = {
+    'X-Forwarded-Method': method,
+    'X-Forwarded-Host': target.authority,
+    'X-Forwarded-Uri': target.path + target.query,
+  }
+  for (const [name, value] of Object.entries({ Host: url.host, ...facts, [marker]: '1' })) replaceHeader(question, name, [value])
+  return question
+}
+
+function headersExcept(headers: readonly string[], unwanted: Pick<RegExp, 'test'>): string[] {
+  return headers.filter((_text, index) => !unwanted.test(headers[index - (index % 2)] as string))
+}
+
+async function askService(
+  url: URL,
+  options: RequestOptions,
+  asker: CatalogService,
+  { catalog, dialer }: World,
+): Promise<Verdict> {
+  const service = findService(catalog, asker, url.hostname)
+  const to = destinationAt(service, portByNumber(service, 'tcp', Number(url.port || 80)))
+  const client = {
+    get destroyed() {
+      return options.signal?.aborted === true
+    },
+  }
+  const { stream } = await dialer.dial({ ...to, carries: 'http' }, client)
+  try {
+    return await verdictOf(request(url, { ...options, createConnection: () => stream as Socket }))
+  } finally {
+    stream.destroy()
+  }
+}
+
+/** Looks only in the asker's namespace: in its stack, then by full name, then on its networks. */
+export function findService(catalog: Catalog, asker: CatalogService, name: string): CatalogService {
+  const { stack, namespace, networks } = asker
+  const named = (stack === undefined ? undefined : catalog.named(`${stack}_${name}`, namespace)) ?? catalog.named(name, namespace)
+  if (named !== undefined) return named
+  const own = catalog.services().filter((each) => each.namespace === namespace)
+  const [found, second] = new Set(networks.flatMap(({ id }) => namesOn(id, own).get(name) ?? []))
+  if (found === undefined) throw new Error(`no service with a port is called ${name}`)
+  if (second !== undefined) throw new Error(`several services are called ${name}; write SERVICE.STACK`)
+  return found
+}
+
+async function askOutside(url: URL, options: RequestOptions, { namespace }: CatalogService): Promise<Verdict> {
+  if (namespace !== undefined) throw new Error(`${url.host} is not a service of namespace ${namespace}`)
+  const [send, trust] = url.protocol === 'https:' ? [(await import('node:https')).request, await extraTrust()] : [request, {}]
+  const first = send(url, { ...options, ...trust })
+  // The server may have closed the kept connection just now.
+  return await verdictOf(first).catch((error: unknown) => {
+    if (!first.reusedSocket) throw error
+    return verdictOf(send(url, { ...options, ...trust, agent: false }))
+  })
+}
+
+/** Adds the authorities of the peer's `NODE_EXTRA_CA_CERTS`. As in Node, a file that cannot be read adds none. */
+function extraTrust(): Promise<{ readonly secureContext?: SecureContext }> {
+  const file = process.env.SKEIN_PROXY_CA_CERTS
+  trusted ??= file
+    ? readFile(file, 'utf8').then(
+        (extra) => ({ secureContext: createSecureContext({ ca: [...rootCertificates, extra] }) }),
+        () => ({}),
+      )
+    : Promise.resolve({})
+  return trusted
+}
+
+async function verdictOf(outgoing: ReturnType<typeof request>): Promise<Verdict> {
+  // After the head, the response reports the errors.
+  outgoing.on('error', () => undefined).end()
+  outgoing.on('upgrade', (_answer, socket) => {
+    socket.destroy()
+    outgoing.emit('error', new Error('the answer switches protocols'))
+  })
+  const [answer] = (await once(outgoing, 'response')) as [IncomingMessage]
+  const body = await readStreamAtMost(answer, bodyBytesMax + 1)
+  if (body.length > bodyBytesMax) throw new Error(`the answer has more than ${bodyBytesMax} bytes`)
+  return { status: answer.statusCode ?? 502, headers: answer.rawHeaders, body }
+}

@@ -1,0 +1,48 @@
+/** Sets and removes headers of the request and of the response. */
+import type { RouteOptions } from '../../../../../model/route-options.js'
+import { type Step, setHeader } from '../visit.js'
+
+export function requestHeaders({ requestHeaders: given, basicAuth, forwardAuth }: RouteOptions): Step | undefined {
+  if (given === undefined) return undefined
+  // A guard has replaced these headers already, with the user that it found.
+  const ofGuards = [basicAuth?.userHeader ?? [], forwardAuth?.responseHeaders ?? []].flat().map(plainName)
+  const changes = Object.entries(given).filter(([name]) => !ofGuards.includes(plainName(name)))
+  return ({ headers }) => {
+    for (const [name, value] of changes) replaceHeader(headers, name, value === '' ? [] : [value])
+  }
+}
+
+export function responseHeaders({ responseHeaders: given }: RouteOptions): Step | undefined {
+  if (given === undefined) return undefined
+  const changes = Object.entries(given)
+  return (visit) =>
+    visit.onAnswer(({ headers }) => {
+      for (const [name, value] of changes) setHeader(headers, name, value === '' ? undefined : value)
+    })
+}
+
+/** Also removes the spellings that a CGI-style server would take for this header, such as `X_User` for `X-User`. */
+export function replaceHeader(headers: string[], name: string, values: readonly string[]): void {
+  const key = plainName(name)
+  for (let index = headers.length - 2; index >= 0; index -= 2) {
+    const each = headers[index] as string
+    if (each.length === key.length && plainName(each) === key) headers.splice(index, 2)
+  }
+  for (const value of values) headers.push(name, value)
+}
+
+/** All values of a header in a list of names and values. @param name In lower case. */
+export function valuesOf(headers: readonly string[], name: string): readonly string[] {
+  return headers.filter((_value, index) => index % 2 === 1 && headers[index - 1]?.toLowerCase() === name)
+}
+
+/** Tells caches that the response depends on this header of the request. */
+export function addVary(headers: string[], name: string): void {
+  const listed = valuesOf(headers, 'vary').flatMap((value) => value.split(',').map((each) => each.trim()))
+  if (!listed.some((each) => each === '*' || each.toLowerCase() === name.toLowerCase()))
+    setHeader(headers, 'Vary', [...listed, name].join(', '))
+}
+
+function plainName(name: string): string {
+  return name.toLowerCase().replace(/[^a-z\d]/g, '-')
+}

@@ -1,0 +1,56 @@
+/**
+ * Guards a path against its other spellings. With `/admin` guarded and `/` open, the route `/` takes `/ADMIN`, `//admin` and
+ * `/admin;x`, and many servers read them as `/admin`. So an open route runs the guards of its service's routes for such paths.
+ */
+import { hostPatterns, type ResolvedRoute, sharesHost } from '../../../../../model/http-route.js'
+import type { Step } from '../visit.js'
+import { replaceHeader } from './headers.js'
+
+interface Guarded {
+  readonly route: ResolvedRoute
+  readonly guards: readonly Step[]
+}
+
+/** Some frameworks take the path from these headers. */
+const pathHeaders = ['X-Original-URL', 'X-Rewrite-URL']
+/** Each server on the way may decode the path once. */
+const decodingsMax = 3
+
+export function otherSpellings(own: ResolvedRoute, all: readonly Guarded[]): Step | undefined {
+  const others = all
+    .filter(({ route, guards }) => route !== own && guards.length > 0 && sharesHost(route.host, own.host))
+    .map((each) => ({ ...each, prefix: loosePath(each.route.path) ?? '' }))
+  if (others.length === 0) return undefined
+  const ownPrefix = loosePath(own.path) ?? ''
+  return async (visit) => {
+    for (const name of pathHeaders) replaceHeader(visit.headers, name, [])
+    const [path, hosts] = [loosePath(visit.target.path), hostPatterns(visit.target.host)]
+    for (const { route, guards, prefix } of others) {
+      // An open route below a guarded route is open on purpose.
+      const mayMean = path === undefined || (prefix.length > ownPrefix.length && begins(path, prefix, route))
+      if (!mayMean || !hosts.includes(route.host)) continue
+      for (const guard of guards) {
+        await guard(visit)
+        if (visit.isAnswered || visit.isClosed) return
+      }
+    }
+  }
+}
+
+/** `/admin.json` counts as `/admin`, but `/administrator` does not. */
+function begins(path: string, prefix: string, { guardPrefix }: ResolvedRoute): boolean {
+  return path.startsWith(prefix) && (guardPrefix === true || !/[-\w]/.test(path.charAt(prefix.length)))
+}
+
+/** The path as the most lenient server reads it, without a final slash. Undefined if it may lead anywhere. */
+export function loosePath(path: string): string | undefined {
+  let text = path
+  for (let round = 0; /%[\da-f]{2}/i.test(text); round++) {
+    if (round === decodingsMax) return undefined
+    text = text.replace(/%([\da-f]{2})/gi, (_escape, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)))
+  }
+  const folded = Buffer.from(text, 'latin1').toString().normalize('NFKC').toUpperCase().toLowerCase()
+  const segments = folded.split(/[/\\]/).map((segment) => (segment.split(';')[0] ?? '').trim())
+  if (segments.some((segment) => segment === '.' || segment === '..')) return undefined
+  return segments.map((segment) => segment && `/${segment}`).join('')
+}

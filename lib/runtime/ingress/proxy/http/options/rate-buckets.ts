@@ -1,0 +1,88 @@
+/** The token buckets of one route's clients, in bounded memory. Pure. */
+import { isIP } from 'node:net'
+import type { RateLimit } from '../../../../../model/route-options.js'
+
+/** A full table takes about 1 MB. A smaller table forgets more requests when many clients come at once. */
+const defaultClientsMax = 10_000
+/** A route that gets requests frees the memory of past clients this often. */
+const sweepMs = 60_000
+/** Absorbs the rounding of fractional intervals, which could otherwise cost the last request of a burst. */
+const slackMs = 0.001
+
+export class RateBuckets {
+  readonly #intervalMs: number
+  readonly #burst: number
+  readonly #clientsMax: number
+  /** When each client's bucket is full again. A client with a full bucket needs no entry. */
+  readonly #fullAtMs = new Map<string, number>()
+  /** Refused clients, up to half of the table. No number of other clients displaces them. */
+  readonly #refused = new Set<string>()
+  #sweptAtMs = 0
+
+  constructor({ requests, periodMs, burst }: Required<RateLimit>, clientsMax = defaultClientsMax) {
+    this.#intervalMs = periodMs / requests
+    this.#burst = burst
+    this.#clientsMax = clientsMax
+  }
+
+  get size(): number {
+    return this.#fullAtMs.size
+  }
+
+  /** Returns 0 if the request may pass, or else the milliseconds until one may. A refused request costs the client nothing. */
+  take(client: string, nowMs: number): number {
+    if (nowMs - this.#sweptAtMs >= sweepMs) this.#sweep(nowMs)
+    const fullAtMs = Math.max(this.#fullAtMs.get(client) ?? nowMs, nowMs)
+    const waitMs = fullAtMs - nowMs - (this.#burst - 1) * this.#intervalMs
+    if (waitMs > slackMs) {
+      if (this.#refused.size < this.#clientsMax / 2) this.#refused.add(client)
+      return waitMs
+    }
+    if (this.size >= this.#clientsMax && !this.#fullAtMs.has(client)) this.#makeRoom(nowMs)
+    this.#fullAtMs.set(client, fullAtMs + this.#intervalMs)
+    return 0
+  }
+
+  #sweep(nowMs: number): void {
+    this.#sweptAtMs = nowMs
+    for (const [client, fullAtMs] of this.#fullAtMs) {
+      if (fullAtMs > nowMs) continue
+      this.#fullAtMs.delete(client)
+      this.#refused.delete(client)
+    }
+  }
+
+  /** Forgets the clients that have used least. It frees a quarter of the table, so that few requests pay for the sorting. */
+  #makeRoom(nowMs: number): void {
+    this.#sweep(nowMs)
+    const excess = this.size - Math.floor(this.#clientsMax * 0.75)
+    if (excess <= 0) return
+    const others = [...this.#fullAtMs].filter(([client]) => !this.#refused.has(client)).sort((a, b) => a[1] - b[1])
+    for (const [client] of others.slice(0, excess)) this.#fullAtMs.delete(client)
+  }
+}
+
+/**
+ * An IPv4 address, or the /64 of an IPv6 address, in which one host may choose any address. The result is a new string, because
+ * a slice of a forwarded header would keep the whole header alive.
+ */
+export function clientOf(address: string): string {
+  const plain = address.replace(/%.*/, '')
+  const family = isIP(plain)
+  if (family !== 6) return family === 4 ? groupsOf(plain).join() : ''
+  const [head = [], tail = []] = plain.split('::').map(groupsOf)
+  const groups = [...head, ...Array<number>(8 - head.length - tail.length).fill(0), ...tail]
+  return (ipv4Prefixes.includes(groups.slice(0, 6).join()) ? groups.slice(6) : groups.slice(0, 4)).join()
+}
+
+/** An IPv4 address follows these: mapped (RFC 4291), and translated (RFC 6052). */
+const ipv4Prefixes = ['0:0:0:0:0:ffff', '64:ff9b:0:0:0:0'].map((prefix) => groupsOf(prefix).join())
+
+/** Numbers of 16 bits. */
+function groupsOf(text: string): readonly number[] {
+  return text.split(':').flatMap((part) => {
+    if (!part.includes('.')) return part === '' ? [] : Number.parseInt(part, 16)
+    const [a = 0, b = 0, c = 0, d = 0] = part.split('.').map(Number)
+    return [a * 256 + b, c * 256 + d]
+  })
+}

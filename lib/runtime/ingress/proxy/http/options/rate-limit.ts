@@ -1,0 +1,53 @@
+/** Refuses clients that send too many requests. Behind a trusted proxy, a client has the address which the proxy reports. */
+import type { CatalogService } from '../../../../../model/catalog.js'
+import { type ResolvedRoute, routeKey } from '../../../../../model/http-route.js'
+import { namespaceOf } from '../../../../../model/namespace.js'
+import { resolveRateLimit } from '../../../../../model/route-options.js'
+import type { Counters } from '../../counters.js'
+import type { Step } from '../visit.js'
+import { clientOf, RateBuckets } from './rate-buckets.js'
+
+/** Keeps the counts of all routes. Steps cannot, because each change of a service makes them anew. */
+export class RateLimits {
+  readonly #counters: Counters
+  readonly #buckets = new Map<string, RateBuckets>()
+
+  constructor(counters: Counters) {
+    this.#counters = counters
+  }
+
+  /** Forgets the limits that these services do not have. */
+  keepOnly(services: readonly CatalogService[]): void {
+    if (this.#buckets.size === 0) return
+    const keys = new Set(services.flatMap((service) => service.routes?.map((route) => keyOf(route, service))))
+    for (const key of this.#buckets.keys()) if (!keys.has(key)) this.#buckets.delete(key)
+  }
+
+  stepOf(route: ResolvedRoute, service: CatalogService): Step | undefined {
+    if (route.rateLimit === undefined) return undefined
+    const key = keyOf(route, service)
+    const buckets = this.#buckets.get(key) ?? new RateBuckets(resolveRateLimit(route.rateLimit))
+    this.#buckets.set(key, buckets)
+    return (visit) => {
+      const waitMs = Math.ceil(buckets.take(clientOf(visit.client.address), performance.now()))
+      if (waitMs === 0) return
+      const seconds = Math.ceil(waitMs / 1000)
+      this.#counters.add('limited_requests')
+      // A hook, because the answer to a gRPC call leaves the given headers out.
+      visit.onAnswer(({ headers }) => {
+        headers.push('Retry-After', String(seconds))
+        if (visit.isGrpc) headers.push('grpc-retry-pushback-ms', String(waitMs))
+        if (route.cors !== undefined) headers.push('Access-Control-Expose-Headers', 'Retry-After')
+      })
+      visit.answer(429, {
+        cause: "the client exceeds the route's rate limit",
+        body: `too many requests; try again in ${seconds} s\n`,
+      })
+    }
+  }
+}
+
+/** Without the service, so that the counts follow a route to a renamed service. */
+function keyOf(route: ResolvedRoute, service: CatalogService): string {
+  return JSON.stringify([namespaceOf(service), routeKey(route), route.rateLimit && resolveRateLimit(route.rateLimit)])
+}

@@ -1,0 +1,54 @@
+/** Keeps a client with one task by a cookie. The cookie holds a digest of the task's id, so every node reads it alike. */
+import { createHash } from 'node:crypto'
+import type { CatalogService, CatalogTask } from '../../../../../model/catalog.js'
+import type { RouteOptions, StickyCookie } from '../../../../../model/route-options.js'
+import type { Catalog } from '../../../../discovery/index.js'
+import type { Step } from '../visit.js'
+
+/** The catalog returns the same list until a task changes. */
+const byDigest = new WeakMap<readonly CatalogTask[], ReadonlyMap<string, string>>()
+/** Engine.IO, the transport of socket.io. By default, its client keeps no cookies outside a browser or across origins. */
+const engineIo = /[?&]EIO=\d/
+
+export function sticky(
+  { sticky: given }: RouteOptions,
+  { id }: CatalogService,
+  catalog: Pick<Catalog, 'ready'>,
+): Step | undefined {
+  if (!given) return undefined
+  const settings: StickyCookie = given === true ? {} : given
+  const { cookie: name = `skein-${digestOf(id).slice(0, 8)}`, maxAgeMs, httpOnly = true, sameSite, domain, secure } = settings
+  const attributes = [
+    '; Path=/',
+    domain === undefined ? '' : `; Domain=${domain}`,
+    maxAgeMs === undefined ? '' : `; Max-Age=${Math.floor(maxAgeMs / 1000)}`,
+    httpOnly ? '; HttpOnly' : '',
+    sameSite === undefined ? '' : `; SameSite=${sameSite.charAt(0).toUpperCase()}${sameSite.slice(1)}`,
+  ].join('')
+  return (visit) => {
+    const tasks = tasksByDigest(catalog.ready(id))
+    // A browser may hold several cookies of one name, for other paths and domains.
+    const preferred = (visit.header('cookie') ?? '')
+      .split(';')
+      .map((pair) => pair.trim())
+      .flatMap((pair) => (pair.startsWith(`${name}=`) && tasks.get(pair.slice(name.length + 1))) || [])
+      .at(0)
+    visit.preferredTask = preferred
+    if (engineIo.test(visit.target.query)) visit.balance = 'source'
+    visit.onAnswer(({ task, headers }) => {
+      if (task === undefined || task === preferred) return
+      const isSecure = secure ?? visit.client.scheme === 'https'
+      headers.push('Set-Cookie', `${name}=${digestOf(task)}${attributes}${isSecure ? '; Secure' : ''}`)
+    })
+  }
+}
+
+function tasksByDigest(ready: readonly CatalogTask[]): ReadonlyMap<string, string> {
+  const tasks = byDigest.get(ready) ?? new Map(ready.map(({ id }) => [digestOf(id), id]))
+  byDigest.set(ready, tasks)
+  return tasks
+}
+
+function digestOf(id: string): string {
+  return createHash('sha256').update(id).digest('hex').slice(0, 16)
+}

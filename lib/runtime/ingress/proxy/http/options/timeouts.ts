@@ -1,0 +1,11 @@
+/** Gives a request the route's time limits. */
+import type { RouteOptions } from '../../../../../model/route-options.js'
+import type { Step } from '../visit.js'
+
+export function timeouts({ timeouts: given }: RouteOptions): Step | undefined {
+  if (given === undefined) return undefined
+  return (visit) => {
+    visit.responseMs = given.responseMs
+    visit.silenceMs = given.idleMs
+  }
+}

@@ -1,0 +1,62 @@
+/** The containers of this node, by task and by address. */
+import { deferred } from '../../../../base/deferred.js'
+import type { NamedContainer, NetworkBridge } from '../../../drivers/container-names.js'
+
+export interface Container extends NamedContainer {
+  /** Task id. */
+  readonly id: string
+}
+
+/** How long a packet waits for the engine to report its container's address. The engine gives up on a query after 4 s. */
+const identifyMs = 3_500
+
+export class Containers {
+  readonly #byTask = new Map<string, Container>()
+  readonly #byAddress = new Map<string, Container>()
+  readonly #starting = new Set<string>()
+  readonly #waiters = new Set<() => void>()
+
+  get all(): ReadonlyMap<string, Container> {
+    return this.#byTask
+  }
+
+  set(id: string, given: NamedContainer | undefined): void {
+    for (const address of addressesOf(this.#byTask.get(id))) if (this.at(address)?.id === id) this.#byAddress.delete(address)
+    this.#byTask.delete(id)
+    this.#starting.delete(id)
+    if (given !== undefined) {
+      const container = { ...given, id }
+      this.#byTask.set(id, container)
+      for (const address of addressesOf(container)) this.#byAddress.set(address, container)
+      if (container.isStarting) this.#starting.add(id)
+    }
+    for (const check of this.#waiters) check()
+  }
+
+  at(address: string): Container | undefined {
+    return this.#byAddress.get(address)
+  }
+
+  /** A container runs before the engine reports its address. Returns a promise if the address may be such a container's. */
+  waitFor(address: string): Promise<void> | undefined {
+    const isSettled = (): boolean => this.#starting.size === 0 || this.#byAddress.has(address)
+    if (isSettled()) return undefined
+    const { promise, resolve } = deferred()
+    const timer = setTimeout(resolve, identifyMs).unref()
+    const check = (): void => (isSettled() ? resolve() : undefined)
+    this.#waiters.add(check)
+    return promise.then(() => {
+      clearTimeout(timer)
+      this.#waiters.delete(check)
+    })
+  }
+}
+
+/** The firewall keeps a container from the listeners of other bridges, but a reload of the host's rules suspends that. */
+export function isOn({ bridges }: Container, { device }: NetworkBridge): boolean {
+  return bridges.some((bridge) => bridge.device === device)
+}
+
+function addressesOf(container: Container | undefined): readonly string[] {
+  return Object.values(container?.running?.addresses ?? {})
+}

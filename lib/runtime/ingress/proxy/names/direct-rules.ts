@@ -1,0 +1,39 @@
+/** Which connections the kernel carries from one container to another, without the proxy. Pure. */
+
+import type { CatalogService } from '../../../../model/catalog.js'
+import { type Balancer, type Catalog, findPort, portByNumber } from '../../../discovery/index.js'
+import type { LocalTask } from '../local-tasks.js'
+
+export interface DirectWorld {
+  readonly catalog: Pick<Catalog, 'tasksOf' | 'service'>
+  readonly balancer: Pick<Balancer, 'isOffered'>
+  readonly local: { readonly all: ReadonlyMap<string, LocalTask> }
+  readonly dialer: { readonly holds: { has(service: string): boolean } }
+}
+
+/** Bounds the rules that one container can cause. Its other ports take the proxy. */
+const portsMax = 32
+
+/** The id of the service's only task, if that is a container of this node and takes traffic. */
+export function directTaskOf({ catalog, balancer, local, dialer }: DirectWorld, service: string): string | undefined {
+  const [only, second] = catalog.tasksOf(service)
+  if (only === undefined || second !== undefined || dialer.holds.has(service)) return undefined
+  if (catalog.service(service)?.isAlwaysProxied) return undefined
+  const task = local.all.get(only.id)
+  const takesTraffic = task?.ownHost !== undefined && task.isUnhealthy !== true && !only.isFailing && balancer.isOffered(only.id)
+  return takesTraffic ? only.id : undefined
+}
+
+/**
+ * Maps the service's ports to the task's as the proxy does. A port on which the task does not listen yet is left out, because the
+ * proxy makes such a connection wait where the kernel would refuse it.
+ */
+export function directPortsOf(service: CatalogService, task: LocalTask, listening: readonly number[]) {
+  const numbers = new Set([80, ...service.ports.flatMap(({ published }) => published ?? []), ...listening])
+  const ports = [...numbers].flatMap((port) => {
+    const ref = portByNumber(service, 'tcp', port)
+    const toPort = findPort(task.ports, ref)?.at.port ?? ref.target ?? 0
+    return listening.includes(toPort) ? { port, toPort } : []
+  })
+  return ports.sort((a, b) => a.port - b.port).slice(0, portsMax)
+}

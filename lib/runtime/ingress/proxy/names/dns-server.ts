@@ -1,0 +1,158 @@
+/** Serves DNS over UDP and TCP, and forwards the names that are not the cluster's. */
+import { createSocket, type Socket as UdpSocket } from 'node:dgram'
+import { on, once } from 'node:events'
+import { connect, isIPv6, type Socket } from 'node:net'
+import { deferred } from '../../../../base/deferred.js'
+import type { HostPort } from '../../../../base/host-port.js'
+import type { Protocol } from '../../../../model/port.js'
+import type { Counters } from '../counters.js'
+import { ignore } from '../splice.js'
+import { answer, codes, type Found, failure, type Query, queryBytesMax, readQuery } from './dns-messages.js'
+
+export type Resolution = Found | { readonly forwardTo: readonly HostPort[] }
+
+export interface Zone {
+  /** Returns a promise if the client cannot be identified yet. */
+  waitFor(client: string): Promise<void> | undefined
+  resolve(name: string, client: string): Resolution
+}
+
+/** Queries that wait for another server or for their container's start. Each may hold a socket for each server. Further queries fail at once. */
+const waitingMax = 1_024
+/** For all servers together. glibc and musl give up on this server after 5 s, and the engine after 4 s. */
+const forwardMs = 4_900
+/** The next server is asked after this much silence. Sooner, a slow first server would often lose to the second. */
+const nextServerMs = 1_300
+const idleMs = 10_000
+
+export class DnsServer {
+  readonly #zone: Zone
+  readonly #counters: Counters
+  #waiting = 0
+
+  constructor(zone: Zone, counters: Counters) {
+    this.#zone = zone
+    this.#counters = counters
+  }
+
+  serveUdp(socket: UdpSocket): void {
+    socket.on('message', (bytes, { address, port }) => {
+      const query = this.#read(bytes)
+      if (query === undefined) return
+      // Sending throws if the socket has closed meanwhile, or if the client's port is 0.
+      this.#reply(query, address, 'udp')
+        .then((reply) => socket.send(reply, port, address))
+        .catch(ignore)
+    })
+  }
+
+  /** Answers one query at a time, so a client that does not read holds only one reply. Never rejects. */
+  async serveTcp(client: Socket): Promise<void> {
+    client.setTimeout(idleMs, () => client.destroy())
+    try {
+      for await (const bytes of messagesOf(client, queryBytesMax)) {
+        const query = this.#read(bytes)
+        if (query === undefined) break
+        const reply = await this.#reply(query, client.remoteAddress ?? '', 'tcp')
+        await new Promise((written) => client.write(framed(reply), written))
+      }
+    } catch {
+      // The client is gone.
+    }
+    client.destroy()
+  }
+
+  #read(bytes: Buffer): Query | undefined {
+    const query = readQuery(bytes)
+    this.#counters.add(query === undefined ? 'dns_malformed' : 'dns_queries')
+    return query
+  }
+
+  async #reply(query: Query, client: string, protocol: Protocol): Promise<Buffer> {
+    const isFull = this.#waiting >= waitingMax
+    this.#waiting++
+    try {
+      const identified = isFull ? undefined : this.#zone.waitFor(client)
+      if (identified !== undefined) await identified
+      const found = this.#zone.resolve(query.name, client)
+      if ('addresses' in found) return answer(query, found, protocol)
+      if (found.forwardTo.length === 0) return failure(query, codes.refused)
+      const reply = isFull ? undefined : await forward(query.bytes, found.forwardTo, protocol)
+      this.#counters.add(reply === undefined ? 'dns_failed' : 'dns_forwarded')
+      return reply ?? failure(query, codes.serverFailure)
+    } finally {
+      this.#waiting--
+    }
+  }
+}
+
+/** Asks the servers in turn, and takes the first useful answer of any that was asked. */
+async function forward(query: Buffer, servers: readonly HostPort[], protocol: Protocol): Promise<Buffer | undefined> {
+  const ask = protocol === 'udp' ? askUdp : askTcp
+  const over = new AbortController()
+  const answered = deferred<Buffer | undefined>()
+  const deadline = setTimeout(() => answered.resolve(undefined), forwardMs)
+  let silence: NodeJS.Timeout | undefined
+  let [asked, failed] = [0, 0]
+  const askNext = (): void => {
+    const server = servers[asked++]
+    if (server === undefined || over.signal.aborted) return
+    clearTimeout(silence)
+    silence = setTimeout(askNext, Math.min(nextServerMs, forwardMs / servers.length))
+    void ask(query, server, over.signal)
+      .catch(() => undefined)
+      .then((reply) => {
+        const code = (reply?.[3] ?? codes.serverFailure) & 15
+        if (code !== codes.serverFailure && code !== codes.refused) answered.resolve(reply)
+        else if (++failed === servers.length) answered.resolve(undefined)
+        else askNext()
+      })
+  }
+  askNext()
+  const reply = await answered.promise
+  clearTimeout(deadline)
+  clearTimeout(silence)
+  over.abort()
+  return reply
+}
+
+/** A socket for each query keeps the source port unpredictable (RFC 5452). */
+async function askUdp(query: Buffer, { host, port }: HostPort, signal: AbortSignal): Promise<Buffer | undefined> {
+  const socket = createSocket(isIPv6(host) ? 'udp6' : 'udp4').on('error', ignore)
+  try {
+    socket.connect(port, host)
+    await once(socket, 'connect', { signal })
+    socket.send(query)
+    for await (const [reply] of on(socket, 'message', { signal }))
+      if (reply[0] === query[0] && reply[1] === query[1]) return reply
+    return undefined
+  } finally {
+    socket.close()
+  }
+}
+
+async function askTcp(query: Buffer, server: HostPort, signal: AbortSignal): Promise<Buffer | undefined> {
+  const socket = connect({ ...server, signal }).on('error', ignore)
+  socket.write(framed(query))
+  for await (const reply of messagesOf(socket, 65_535)) return reply
+  return undefined
+}
+
+/** Over TCP each message follows its length (RFC 1035 §4.2.2). An oversized message is yielded empty, and ends the stream. */
+async function* messagesOf(socket: Socket, bytesMax: number): AsyncGenerator<Buffer, void, void> {
+  let unread = Buffer.alloc(0)
+  for await (const chunk of socket) {
+    unread = Buffer.concat([unread, chunk])
+    while (unread.length >= 2) {
+      const length = unread.readUInt16BE(0)
+      if (length > bytesMax) return yield Buffer.alloc(0)
+      if (unread.length < 2 + length) break
+      yield unread.subarray(2, 2 + length)
+      unread = unread.subarray(2 + length)
+    }
+  }
+}
+
+function framed(message: Buffer): Buffer {
+  return Buffer.concat([Buffer.from([message.length >> 8, message.length]), message])
+}

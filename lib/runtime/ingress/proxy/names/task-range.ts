@@ -1,0 +1,158 @@
+/**
+ * Gives tasks of any node an address on this node, for programs that dial tasks themselves. The range belongs to no network, so
+ * it needs no container here, and takes no address from a service's name. It exists only while a task has an address.
+ */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { CatalogService } from '../../../../model/catalog.js'
+import { formatSubnet } from '../../../../model/subnet.js'
+import type { ProxyAnswer } from '../../../../protocol/contract/peers/proxy.js'
+import { type NetworkBridge, virtualRangeOf } from '../../../drivers/container-names.js'
+import type { ProxyContext } from '../context.js'
+import type { Containers } from './containers.js'
+import { addDevice, hasDevice, removeDevice, savedRules, sweep, uninstall } from './firewall.js'
+import { isInstalled } from './rules.js'
+import { bridgeOfClient, Shares, sharesNetwork, targetOfPublished, taskRangeOf } from './task-range-rules.js'
+import { VirtualPorts } from './virtual-ports.js'
+
+export interface RangeWorld {
+  readonly node: string
+  readonly context: ProxyContext
+  readonly containers: Containers
+  /** The bridges of this node's containers. */
+  bridges(): readonly NetworkBridge[]
+  /** Asks for a call of `sync`. */
+  changed(): void
+}
+
+/** The leader may know a task before this node's catalog has it. A longer wait delays each answer of a node without a session. */
+const catalogMs = { step: 20, most: 1_000 }
+
+/** Calls of `assign`, `sync` and `close` must not overlap. */
+export class TaskRange {
+  readonly #world: RangeWorld
+  readonly #bridge: NetworkBridge
+  #ports: VirtualPorts | undefined
+  /** An earlier proxy has left the range, and clients may still hold its addresses. */
+  #isLeft: boolean
+  /** A restarted peer has a proxy before it has the catalog. */
+  #hasCatalog = false
+
+  constructor(world: RangeWorld) {
+    this.#world = world
+    this.#bridge = taskRangeOf(world.node)
+    this.#isLeft = hasDevice(this.#bridge.device)
+    world.context.catalog.observe(({ services }) => {
+      this.#hasCatalog ||= services.length > 0
+    })
+  }
+
+  get isInUse(): boolean {
+    return this.#ports !== undefined || (this.#isLeft && this.#hasCatalog)
+  }
+
+  /** The addresses as a subnet, while they are served. */
+  get subnet(): string | undefined {
+    return this.#ports && formatSubnet(virtualRangeOf(this.#bridge))
+  }
+
+  hasAddress(address: string): boolean {
+    return this.#ports?.book.owners.has(address) ?? false
+  }
+
+  async awaitCatalog(tasks: readonly string[]): Promise<void> {
+    const isMissing = (task: string): boolean => this.#serviceOf(task) === undefined
+    for (let ms = 0; ms < catalogMs.most && tasks.some(isMissing); ms += catalogMs.step) await sleep(catalogMs.step)
+  }
+
+  /** The addresses work when this resolves. @throws {Error} with the reason why this node cannot serve the range */
+  async assign(tasks: readonly string[]): Promise<ProxyAnswer> {
+    const wasInUse = this.isInUse
+    const ports = await this.#open()
+    ports.prune()
+    try {
+      if (!ports.redirects.isInstalled) await this.#install(ports)
+    } catch (error) {
+      if (!wasInUse) await this.close().catch(() => undefined) // the first error is the cause
+      throw error
+    }
+    const shares = new Shares(Array.from(ports.book.owners.values(), (task) => this.#serviceOf(task)?.namespace))
+    let problem: string | undefined
+    const addresses = tasks.map((task) => {
+      const service = this.#serviceOf(task)
+      if (service === undefined) return ''
+      const refusal = ports.book.has(task) ? undefined : shares.take(service.namespace)
+      problem ??= refusal
+      return refusal === undefined ? (ports.book.addressOf(task) ?? '') : ''
+    })
+    // One rule redirects the whole range. The owners are recorded only for the next proxy, so no client waits for that.
+    this.#world.changed()
+    return { addresses, problem }
+  }
+
+  /** Brings listeners and rules up to date. */
+  async sync(): Promise<void> {
+    if (!this.isInUse) return
+    const ports = await this.#open()
+    ports.prune()
+    if (ports.book.owners.size === 0) await this.close()
+    else await this.#install(ports)
+  }
+
+  async #install(ports: VirtualPorts): Promise<void> {
+    if (!hasDevice(this.#bridge.device)) {
+      await addDevice(this.#bridge.device)
+      ports.redirects.forget()
+    }
+    const matches = [{ protocol: 'tcp' } as const, { protocol: 'udp' } as const, ...ports.used()]
+    await ports.redirects.set(matches, ports.book.owners, undefined, this.#world.bridges())
+  }
+
+  /** Makes the next `sync` write the rules again, unless `saved`, the output of iptables-save, still has them. */
+  check(saved = ''): void {
+    if (!isInstalled(this.#bridge.device, saved)) this.#ports?.redirects.forget()
+  }
+
+  /** Closes the listeners, and leaves the rules for the next proxy. */
+  stopListening(): void {
+    this.#ports?.redirects.close()
+  }
+
+  /** Removes the range from the host. */
+  async close(): Promise<void> {
+    this.stopListening()
+    this.#ports = undefined
+    this.#isLeft = false
+    if (!hasDevice(this.#bridge.device)) return
+    await removeDevice(this.#bridge.device)
+    await uninstall(this.#bridge)
+  }
+
+  async #open(): Promise<VirtualPorts> {
+    if (this.#ports !== undefined) return this.#ports
+    const saved = await savedRules()
+    await sweep(saved)
+    this.#ports = new VirtualPorts(this.#bridge, saved, {
+      ...this.#world,
+      serviceOf: (task) => this.#serviceOf(task),
+      admits: (client, service) => this.#admits(client, service),
+      targetOf: targetOfPublished,
+      keepsRules: true,
+    })
+    return this.#ports
+  }
+
+  /** The firewall admits only this host, and the bridges of this node with their own subnets. */
+  async #admits(client: string, service: CatalogService): Promise<boolean> {
+    const { containers, bridges } = this.#world
+    const from = bridgeOfClient(client, bridges())
+    if (from === undefined) return true
+    await containers.waitFor(client)
+    return sharesNetwork(from, containers.at(client)?.bridges, service)
+  }
+
+  /** A service's id stands for all its tasks. */
+  #serviceOf(task: string): CatalogService | undefined {
+    const { catalog } = this.#world.context
+    return catalog.service(catalog.task(task)?.service ?? task)
+  }
+}

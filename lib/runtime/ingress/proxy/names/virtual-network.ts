@@ -1,0 +1,145 @@
+/** Serves one bridge: its DNS server, and every port of its virtual addresses. */
+import { messageOf } from '../../../../base/errors.js'
+import type { CatalogService } from '../../../../model/catalog.js'
+import { namesOn } from '../../../discovery/index.js'
+import { dnsAddressOf, type NetworkBridge } from '../../../drivers/container-names.js'
+import type { ProxyContext } from '../context.js'
+import type { AddressBook } from './address-book.js'
+import type { NetworkView } from './answer-name.js'
+import { type Containers, isOn } from './containers.js'
+import type { DirectPaths } from './direct-paths.js'
+import type { DnsServer } from './dns-server.js'
+import { isForwarding } from './firewall.js'
+import type { Redirects } from './redirects.js'
+import type { DirectPort, Rules, VirtualPort } from './rules.js'
+import { rulesMax, VirtualPorts } from './virtual-ports.js'
+
+export interface NetworkWorld {
+  readonly context: ProxyContext
+  readonly containers: Containers
+  readonly dns: DnsServer
+  readonly direct: DirectPaths
+  /** Asks for a call of `sync`. */
+  changed(): void
+}
+
+const protocols = ['tcp', 'udp'] as const
+
+export class VirtualNetwork implements NetworkView {
+  readonly bridge: NetworkBridge
+  readonly redirects: Redirects
+  names: NetworkView['names'] = new Map()
+  readonly #world: NetworkWorld
+  readonly #book: AddressBook
+  readonly #ports: VirtualPorts
+  /** By name. */
+  #services = new Map<string, CatalogService>()
+  #hasWarned = false
+  /** The kernel has refused the rules for direct connections. */
+  #isProxyOnly = false
+  /** An earlier proxy served this bridge, and the catalog has not arrived since. */
+  #isTakingOver: boolean
+
+  /** @param saved The output of iptables-save, which may hold the addresses that an earlier proxy handed out. */
+  constructor(bridge: NetworkBridge, saved: string, world: NetworkWorld) {
+    this.bridge = bridge
+    this.#world = world
+    this.#ports = new VirtualPorts(bridge, saved, {
+      ...world,
+      serviceOf: (owner) => this.#serviceOf(owner),
+      admits: (client) => this.#admits(client),
+      proxied: (service) => world.direct.noteProxied(service),
+    })
+    this.redirects = this.#ports.redirects
+    this.#book = this.#ports.book
+    this.#isTakingOver = this.#ports.isInherited
+  }
+
+  readServices(all: readonly CatalogService[]): void {
+    this.names = namesOn(this.bridge.network, all)
+    this.#services = new Map([...this.names.values()].flat().map((service) => [service.name, service]))
+    if (!this.#isTakingOver || this.#services.size === 0) return
+    this.#isTakingOver = false
+    // The earlier proxy may have ended between a DNS answer and its record in the rules. The hash yields that address again.
+    this.#book.reserve(this.#services.keys())
+  }
+
+  virtualAddressOf(owner: string): string | undefined {
+    const { catalog, balancer } = this.#world.context
+    if (balancer.silentNodes.has(catalog.task(owner)?.node ?? '')) return undefined
+    const before = this.#book.owners.size
+    const address = this.#book.addressOf(owner)
+    if (this.#book.owners.size > before) this.#world.changed()
+    if (address === undefined && !this.#hasWarned) {
+      this.#hasWarned = true
+      this.#world.context.warn(`no virtual address is free for ${owner}; give its network a larger subnet`)
+    }
+    return address
+  }
+
+  hasAddress(address: string): boolean {
+    return this.#book.owners.has(address)
+  }
+
+  containerAddressOf(task: string): string | undefined {
+    return this.#world.containers.all.get(task)?.running?.addresses[this.bridge.device]
+  }
+
+  /** Brings listeners and rules up to date. Calls must not overlap. */
+  async sync(): Promise<void> {
+    // A restarted peer has containers before it has the catalog.
+    if (this.#services.size > 0) this.#ports.prune()
+    const always = protocols.flatMap((protocol) => [{ protocol, address: dnsAddressOf(this.bridge), port: 53 }, { protocol }])
+    const direct = await this.#direct()
+    const matches = [...always, ...this.#declaredUdp(), ...this.#ports.used()]
+    try {
+      await this.redirects.set(matches, this.#book.owners, direct)
+    } catch (error) {
+      if (direct === undefined) throw error
+      this.redirects.forget()
+      await this.redirects.set(matches, this.#book.owners, undefined)
+      this.#isProxyOnly = true
+      this.#world.context.warn(`the containers on ${this.bridge.device} reach each other through the proxy: ${messageOf(error)}`)
+    }
+  }
+
+  /** These addresses are assigned before any container asks, so that the first connection is direct too. */
+  async #direct(): Promise<Rules['direct']> {
+    const { bridge } = this
+    if (this.#isProxyOnly || bridge.separatesContainers) return undefined
+    const ports: DirectPort[] = []
+    for (const service of this.#services.values()) {
+      const own = await this.#world.direct.portsOf(service, bridge)
+      const address = own.length > 0 ? this.virtualAddressOf(service.name) : undefined
+      if (address !== undefined) ports.push(...own.map((each) => ({ ...each, address })))
+    }
+    if (ports.length === 0 || !(await isForwarding(bridge))) return undefined
+    const tasks = [...this.#world.containers.all.keys()]
+    return { ports, clients: bridge.isShared ? tasks.flatMap((task) => this.containerAddressOf(task) ?? []) : undefined }
+  }
+
+  /** These get their rules in advance, because not every kernel tells where a datagram was going. */
+  #declaredUdp(): readonly VirtualPort[] {
+    const declared = [...this.#services.values()].flatMap(({ name, ports }) =>
+      ports.flatMap(({ protocol, published, target: port = published }) => {
+        const address = protocol === 'udp' && this.virtualAddressOf(name)
+        return address && port ? { protocol, address, port } : []
+      }),
+    )
+    return declared.slice(0, rulesMax)
+  }
+
+  async #admits(address: string): Promise<boolean> {
+    const { containers } = this.#world
+    if (this.bridge.isShared) await containers.waitFor(address)
+    const client = containers.at(address)
+    return client === undefined ? !this.bridge.isShared : isOn(client, this.bridge)
+  }
+
+  /** Undefined once the owner has ended or left this network. */
+  #serviceOf(owner: string): CatalogService | undefined {
+    const { catalog } = this.#world.context
+    const task = catalog.task(owner)
+    return this.#services.get((task && catalog.service(task.service)?.name) ?? owner)
+  }
+}

@@ -1,0 +1,238 @@
+/** Names for containers: keeps a virtual network on each bridge that a container of this node uses, and the range for tasks. */
+
+import { messageOf } from '../../../../base/errors.js'
+import { limited } from '../../../../base/limited.js'
+import type { ProxyAnswer } from '../../../../protocol/contract/peers/proxy.js'
+import { dnsAddressOf, type NamedContainer, type NetworkBridge, probeName } from '../../../drivers/container-names.js'
+import type { ProxyContext, ProxyPart } from '../context.js'
+import type { Activity } from '../drain-rules.js'
+import type { DirectConnections } from '../drains.js'
+import { answerName } from './answer-name.js'
+import { Containers, isOn } from './containers.js'
+import { DirectPaths } from './direct-paths.js'
+import { DnsServer, type Resolution, type Zone } from './dns-server.js'
+import { deviceForm, savedRules, sweep, uninstall } from './firewall.js'
+import { isInstalled } from './rules.js'
+import { TaskRange } from './task-range.js'
+import { VirtualNetwork } from './virtual-network.js'
+import type { Wall } from './wall.js'
+
+/** Changes within this time share one run of iptables. */
+const syncMs = 50
+/** A reload of the host's firewall removes the rules. They are back within this time; each check runs a program. */
+const repairMs = 5_000
+
+export class VirtualNetworks implements ProxyPart, DirectConnections {
+  readonly #context: ProxyContext
+  readonly #wall: Wall
+  readonly #containers = new Containers()
+  readonly #direct: DirectPaths
+  readonly #range: TaskRange
+  /** By device. */
+  readonly #networks = new Map<string, VirtualNetwork>()
+  readonly #inTurn = limited(1)
+  readonly #repairs = setInterval(() => this.#inBackground(() => this.#repair()), repairMs).unref()
+  #due: NodeJS.Timeout | undefined
+  /** The rules belong to the next proxy. */
+  #isFrozen = false
+  /** No successor has taken the rules over. */
+  #endsLast = false
+
+  constructor(node: string, context: ProxyContext, wall: Wall) {
+    this.#wall = wall
+    this.#context = context
+    this.#direct = new DirectPaths(context, this.#containers, () => this.refresh())
+    this.#range = new TaskRange({
+      node,
+      context,
+      containers: this.#containers,
+      bridges: () => this.#served(),
+      changed: () => this.refresh(),
+    })
+    context.listeners.isStray = (client) => this.#isInUse && this.#isVirtual(client.localAddress)
+    context.catalog.observe(({ services, removed }) => {
+      if (services.length + removed.length === 0) return
+      for (const network of this.#networks.values()) network.readServices(context.catalog.services())
+    })
+  }
+
+  get containers(): ReadonlyMap<string, NamedContainer> {
+    return this.#containers.all
+  }
+
+  /** @throws {Error} with the reason why the container's bridges cannot be served */
+  async setContainer(task: string, container: NamedContainer | undefined): Promise<void> {
+    this.#containers.set(task, container)
+    if (container === undefined) this.#direct.forget(task)
+    if (container?.running === undefined) this.refresh() // no rule may name an address that the engine gives out again
+    await this.#inTurn(async () => {
+      if (container === undefined) await this.#closeUnused()
+      else await this.#sync(container.bridges)
+    })
+  }
+
+  /** Answers with the addresses in the order of `tasks`, and with '' for a task that gets none. */
+  async addressesOf(tasks: readonly string[]): Promise<ProxyAnswer> {
+    await this.#range.awaitCatalog(tasks)
+    return await this.#inTurn(async () => {
+      if (this.#isFrozen) throw new Error('its proxy is ending')
+      const answer = await this.#range.assign(tasks)
+      await this.#syncWall()
+      return answer
+    })
+  }
+
+  refresh(): void {
+    if (!this.#isInUse) return
+    const sync = (): Promise<void> => {
+      this.#due = undefined
+      return this.#sync(this.#bridges().values())
+    }
+    this.#due ??= setTimeout(() => this.#inBackground(sync), syncMs).unref()
+  }
+
+  /** Resolves when the rules are up to date. Never rejects. */
+  settle(): Promise<void> {
+    return this.#inBackground(() => this.#sync(this.#bridges().values()))
+  }
+
+  async closeDirect(task: string): Promise<void> {
+    if (this.#direct.isWatched(task)) await this.settle()
+  }
+
+  directActivityOf(task: string): Promise<Activity | undefined> {
+    return this.#direct.activityOf(task)
+  }
+
+  /** Resolves when the changes under way are made. After that the rules stay as they are, until `thaw`. */
+  freeze(): Promise<void> {
+    return this.#inTurn(async () => {
+      this.#isFrozen = true
+    })
+  }
+
+  /** A successor that has failed may have written its own rules. */
+  thaw(): void {
+    if (this.#isFrozen) for (const { redirects } of this.#networks.values()) redirects.forget()
+    if (this.#isFrozen) this.#range.check()
+    this.#isFrozen = false
+  }
+
+  finish(): void {
+    void this.#inTurn(async () => {
+      this.#endsLast ||= !this.#isFrozen
+      this.#isFrozen = true
+    })
+    clearInterval(this.#repairs)
+    for (const { redirects } of this.#networks.values()) redirects.close()
+    this.#range.stopListening()
+  }
+
+  /** Call after `finish`. Containers may outlast the proxy, so their bridges keep their rules. The range for tasks goes. */
+  end(): Promise<void> {
+    return this.#inBackground(async () => {
+      if (this.#endsLast) await this.#range.close()
+    })
+  }
+
+  get #isInUse(): boolean {
+    return this.#networks.size > 0 || this.#range.isInUse
+  }
+
+  /** While the rules are missing, `api:80` arrives at the published port 80, which may belong to another service. */
+  #isVirtual(localAddress = ''): boolean {
+    const address = localAddress.replace(/^::ffff:/, '')
+    return [this.#range, ...this.#networks.values()].some((network) => network.hasAddress(address))
+  }
+
+  #bridges(): ReadonlyMap<string, NetworkBridge> {
+    return new Map([...this.#containers.all.values()].flatMap(({ bridges }) => bridges.map((bridge) => [bridge.device, bridge])))
+  }
+
+  /** A bridge that fails does not hold up the others. */
+  async #sync(bridges: Iterable<NetworkBridge>): Promise<void> {
+    if (this.#isFrozen) return
+    const failures: unknown[] = []
+    for (const bridge of bridges) {
+      try {
+        const network = this.#networks.get(bridge.device) ?? (await this.#open(bridge))
+        await network.sync()
+      } catch (error) {
+        failures.push(error)
+      }
+    }
+    // No container may fail to start because of the addresses for tasks.
+    await this.#range.sync().catch((error: unknown) => {
+      this.#context.warn(`could not update the addresses of tasks: ${messageOf(error)}`)
+    })
+    await this.#syncWall()
+    if (failures.length > 0) throw failures[0]
+  }
+
+  #syncWall(): Promise<void> {
+    return this.#wall.sync(this.#served(), this.#range.subnet)
+  }
+
+  #served(): readonly NetworkBridge[] {
+    return [...this.#networks.values()].flatMap(({ bridge }) => (deviceForm.test(bridge.device) ? bridge : []))
+  }
+
+  async #open(bridge: NetworkBridge): Promise<VirtualNetwork> {
+    const [context, containers, saved] = [this.#context, this.#containers, await savedRules()]
+    await sweep(saved)
+    this.#wall.check(saved)
+    const zone: Zone = {
+      waitFor: (client) => containers.waitFor(client),
+      resolve: (name, client) => this.#resolve(name, client, bridge),
+    }
+    const dns = new DnsServer(zone, context.counters)
+    const network = new VirtualNetwork(bridge, saved, {
+      context,
+      containers,
+      dns,
+      direct: this.#direct,
+      changed: () => this.refresh(),
+    })
+    network.readServices(context.catalog.services())
+    this.#networks.set(bridge.device, network)
+    return network
+  }
+
+  /** A client that skein did not start sees only the network on which it asks, and nothing on a shared bridge. */
+  #resolve(name: string, client: string, asked: NetworkBridge): Resolution {
+    if (name === probeName) return { addresses: [dnsAddressOf(asked)], ttlSeconds: 0 }
+    const task = this.#containers.at(client)
+    if (task !== undefined && !isOn(task, asked)) return { forwardTo: [] }
+    const networks = (task?.bridges ?? (asked.isShared ? [] : [asked])).flatMap(({ device }) => this.#networks.get(device) ?? [])
+    const found = answerName(name, task ? { task, networks } : { networks }, this.#context.catalog)
+    return found ?? { forwardTo: (task?.forwardTo ?? []).map((host) => ({ host, port: 53 })) }
+  }
+
+  async #closeUnused(): Promise<void> {
+    const used = this.#bridges()
+    for (const [device, { bridge, redirects }] of this.#networks) {
+      if (used.has(device)) continue
+      this.#networks.delete(device)
+      redirects.close()
+      if (this.#isFrozen) continue
+      await uninstall(bridge)
+      await this.#syncWall()
+    }
+  }
+
+  async #repair(): Promise<void> {
+    if ((this.#containers.all.size === 0 && !this.#range.isInUse) || this.#isFrozen) return
+    await this.#direct.sample()
+    const saved = await savedRules()
+    for (const [device, { redirects }] of this.#networks) if (!isInstalled(device, saved)) redirects.forget()
+    this.#range.check(saved)
+    this.#wall.check(saved)
+    await this.#sync(this.#bridges().values())
+  }
+
+  #inBackground(work: () => Promise<void>): Promise<void> {
+    return this.#inTurn(work).catch((error: unknown) =>
+      this.#context.warn(`could not update the virtual addresses: ${messageOf(error)}`),
+    )
+  }
+}

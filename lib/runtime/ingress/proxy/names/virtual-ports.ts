@@ -1,0 +1,132 @@
+/** Passes connections to every port of a range of virtual addresses on to the services or tasks that own the addresses. */
+import type { AddressInfo, Socket } from 'node:net'
+import type { CatalogService } from '../../../../model/catalog.js'
+import { portByNumber } from '../../../discovery/index.js'
+import { dnsAddressOf, type NetworkBridge, virtualRangeOf } from '../../../drivers/container-names.js'
+import { type Destination, destinationAt } from '../../destination.js'
+import type { ProxyContext } from '../context.js'
+import { forwardTcp } from '../forward-tcp.js'
+import { forwardUdp } from '../forward-udp.js'
+import { reset } from '../splice.js'
+import { AddressBook } from './address-book.js'
+import type { Containers } from './containers.js'
+import type { DnsServer } from './dns-server.js'
+import { OriginalPorts } from './original-port.js'
+import { keyOf, type Listener, Redirects } from './redirects.js'
+import { type Match, readRules, type VirtualPort } from './rules.js'
+
+export interface PortsWorld {
+  readonly context: ProxyContext
+  readonly containers: Containers
+  readonly dns?: DnsServer
+  /** Asks for new rules. */
+  changed(): void
+  /** Undefined once the owner has ended or left the range. */
+  serviceOf(owner: string): CatalogService | undefined
+  /** Whether the client at this address may reach the service. */
+  admits(client: string, service: CatalogService): Promise<boolean>
+  /** The task's port that a client means, if that is not the port which it has dialled. */
+  targetOf?(service: CatalogService, dialled: VirtualPort): number | undefined
+  /** Reports a TCP connection that passes the proxy. */
+  proxied?(service: string): void
+  /** At `rulesMax` the ports keep their rules. A client that visits all addresses in turn would otherwise evict a rule each time. */
+  readonly keepsRules?: boolean
+}
+
+/** Ports with a rule of their own: this many that were used last, and as many declared UDP ports. Other ports cost a lookup. */
+export const rulesMax = 512
+
+export class VirtualPorts {
+  readonly book: AddressBook
+  readonly redirects: Redirects
+  /** An earlier proxy has served this range. */
+  readonly isInherited: boolean
+  readonly #bridge: NetworkBridge
+  readonly #world: PortsWorld
+  readonly #originals = new OriginalPorts()
+  /** In order of use. */
+  readonly #used: Map<string, VirtualPort>
+
+  /** @param saved The output of iptables-save, which may hold the addresses that an earlier proxy handed out. */
+  constructor(bridge: NetworkBridge, saved: string, world: PortsWorld) {
+    const { owners, ports } = readRules(bridge.device, saved)
+    this.#bridge = bridge
+    this.#world = world
+    this.book = new AddressBook(virtualRangeOf(bridge), owners)
+    this.redirects = new Redirects(bridge, world.context.sockets, (listener, match) => this.#serve(listener, match))
+    this.#used = new Map(ports.map((port) => [keyOf(port), port]))
+    this.isInherited = ports.length > 0
+  }
+
+  /** Frees the addresses of the owners that are gone. */
+  prune(): void {
+    this.book.keepOnly((owner) => this.#world.serviceOf(owner) !== undefined)
+  }
+
+  /** The ports that clients have used, of the addresses that still have an owner. */
+  used(): Iterable<VirtualPort> {
+    for (const [key, { address }] of this.#used) if (!this.book.owners.has(address)) this.#used.delete(key)
+    return this.#used.values()
+  }
+
+  #serve(listener: Listener, match: Match): void {
+    const { context } = this.#world
+    const dns = 'port' in match && match.address === dnsAddressOf(this.#bridge) ? this.#world.dns : undefined
+    const at = listener.address() as AddressInfo
+    const destinationOf = async (address = '', port = 0): Promise<Destination | undefined> => {
+      const to = 'port' in match ? match : await this.#lookUp({ protocol: match.protocol, address, port }, at)
+      return await this.#destinationOf(address, to)
+    }
+    const forward = async (client: Socket): Promise<void> => {
+      const to = await destinationOf(client.remoteAddress, client.remotePort)
+      if (to === undefined) reset(client)
+      else forwardTcp(context, client, { ...to, carries: 'session' })
+    }
+    listener.on('error', () => context.counters.add('socket_errors'))
+    if (!('send' in listener))
+      listener.on('connection', (client) => {
+        if (context.listeners.admit(client)) void (dns ? dns.serveTcp(client) : forward(client))
+      })
+    else if (dns) dns.serveUdp(listener)
+    else forwardUdp(context, listener, ({ address, port }) => destinationOf(address, port))
+  }
+
+  async #lookUp(from: VirtualPort, listener: AddressInfo): Promise<VirtualPort | undefined> {
+    const { context, containers } = this.#world
+    context.counters.add('port_lookups')
+    // A read can skip rows of a table that changes meanwhile.
+    for (let attempt = 0; attempt < 3; attempt++) {
+      const tracked = await this.#originals.tracked(from, listener)
+      if (tracked !== undefined) return tracked
+      // A program of the host has the virtual address as its source too.
+      if (!this.book.owners.has(from.address)) await containers.waitFor(from.address)
+      const connected = await this.#originals.connected(from, containers.at(from.address)?.running?.pid ?? process.pid)
+      const virtual = connected.filter(({ address }) => this.book.owners.has(address))
+      if (virtual.length === 1) return virtual[0]
+    }
+    return undefined
+  }
+
+  async #destinationOf(client: string, to: VirtualPort | undefined): Promise<Destination | undefined> {
+    const owner = (to && this.book.owners.get(to.address)) ?? ''
+    const service = this.#world.serviceOf(owner)
+    if (to === undefined || service === undefined) {
+      this.#world.context.counters.add('unserved')
+      return undefined
+    }
+    if (!(await this.#world.admits(client, service))) return undefined
+    this.#noteUse(to)
+    if (to.protocol === 'tcp') this.#world.proxied?.(service.id)
+    const task = owner === service.name || owner === service.id ? undefined : owner
+    const number = this.#world.targetOf?.(service, to) ?? to.port
+    return { ...destinationAt(service, portByNumber(service, to.protocol, number)), task }
+  }
+
+  #noteUse(port: VirtualPort): void {
+    if (this.#world.keepsRules && this.#used.size >= rulesMax) return
+    const isKnown = this.#used.delete(keyOf(port))
+    this.#used.set(keyOf(port), port)
+    if (this.#used.size > rulesMax) this.#used.delete(this.#used.keys().next().value as string)
+    if (!isKnown) this.#world.changed()
+  }
+}

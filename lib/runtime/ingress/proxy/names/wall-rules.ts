@@ -1,0 +1,79 @@
+/**
+ * Writes and reads the iptables rules that confine the bridges of namespaces. They lie in the table `mangle`, which a packet passes
+ * before the engine's rules can accept or translate it. Pure.
+ */
+import type { Protocol } from '../../../../model/port.js'
+
+export interface WalledBridge {
+  readonly device: string
+  /** The subnet of its virtual addresses. */
+  readonly range: string
+}
+
+export interface WallPlan {
+  readonly walled: readonly WalledBridge[]
+  /** The devices of the bridges of `default`. */
+  readonly others: readonly string[]
+  /** The IPv4 addresses of the other nodes. */
+  readonly nodes: readonly string[]
+  /** The ports of a node that a namespace's containers may use. */
+  readonly open: readonly { readonly protocol: Protocol; readonly port: number }[]
+  /** The subnet of the node's addresses for tasks. The proxy decides which container reaches which of them. */
+  readonly taskRange?: string | undefined
+}
+
+const hooks = ['PREROUTING', 'FORWARD'] as const
+const parts = [...hooks, 'OUT', 'NODE', 'OTHERS'] as const
+/** The most ports in one rule of the module `multiport`. */
+const portsPerRule = 15
+
+/** Several peers may share a host, so each has chains of its own. A chain's name may have 28 characters. */
+function chainOf(node: string, part: (typeof parts)[number]): string {
+  return `SKEIN_${node.replace(/\W/g, '').slice(0, 10)}_${part}`
+}
+
+/** The input for `iptables-restore --noflush` that replaces the node's wall, or removes a wall without bridges. */
+export function wallScript(node: string, plan: WallPlan, saved: string): string {
+  const chains = parts.map((part) => chainOf(node, part))
+  const unhooks = hooks.map((hook) => `-A ${hook} -j ${chainOf(node, hook)}`).filter((line) => saved.includes(`${line}\n`))
+  const rules = plan.walled.length === 0 ? chains.map((chain) => `-X ${chain}`) : rulesOf(node, plan)
+  const lines = [...chains.map((chain) => `:${chain} - [0:0]`), ...unhooks.map((line) => line.replace('-A', '-D')), ...rules]
+  return `${['*mangle', ...lines, 'COMMIT'].join('\n')}\n`
+}
+
+function rulesOf(node: string, { walled, others, nodes, open, taskRange }: WallPlan): readonly string[] {
+  const [arriving, passing, out, toNode, toOthers] = parts.map((part) => chainOf(node, part))
+  const opened = (['tcp', 'udp'] as const).flatMap((protocol) => {
+    const ports = [...new Set(open.flatMap((each) => (each.protocol === protocol && each.port > 0 ? each.port : [])))]
+    return Array.from({ length: Math.ceil(ports.length / portsPerRule) }, (_, at) => {
+      const some = ports.slice(at * portsPerRule, (at + 1) * portsPerRule)
+      return `-A ${toNode} -p ${protocol} -m multiport --dports ${some.join(',')} -j RETURN`
+    })
+  })
+  return [
+    ...hooks.map((hook) => `-I ${hook} -j ${chainOf(node, hook)}`),
+    `-A ${arriving} -m conntrack --ctstate ESTABLISHED,RELATED -j RETURN`,
+    ...walled.flatMap(({ device, range }) => [
+      `-A ${arriving} -d ${range} -i ${device} -j RETURN`,
+      `-A ${arriving} -i ${device} -g ${out}`,
+    ]),
+    ...(taskRange === undefined ? [] : [`-A ${out} -d ${taskRange} -j RETURN`]),
+    `-A ${out} -m addrtype --dst-type LOCAL -g ${toNode}`,
+    ...nodes.map((address) => `-A ${out} -d ${address}/32 -g ${toNode}`),
+    ...opened,
+    `-A ${toNode} -p icmp -j RETURN`,
+    `-A ${toNode} -j DROP`,
+    // The engine translates the ports that are published in host mode.
+    `-A ${passing} -m conntrack --ctstate ESTABLISHED,RELATED,DNAT -j RETURN`,
+    ...walled.map(({ device }) => `-A ${passing} ! -i ${device} -o ${device} -j DROP`),
+    ...walled.map(({ device }) => `-A ${passing} -i ${device} -g ${toOthers}`),
+    ...others.map((device) => `-A ${toOthers} -o ${device} -j DROP`),
+  ]
+}
+
+/** The bridges that the node's wall confines. Empty if one of its hooks is missing. */
+export function walledIn(node: string, saved: string): readonly WalledBridge[] {
+  if (!hooks.every((hook) => saved.includes(`-A ${hook} -j ${chainOf(node, hook)}\n`))) return []
+  const rules = saved.matchAll(new RegExp(`^-A ${chainOf(node, 'PREROUTING')} -d (\\S+) -i (\\S+) -j RETURN$`, 'gm'))
+  return Array.from(rules, ([, range = '', device = '']) => ({ device, range }))
+}

@@ -1,0 +1,79 @@
+/** Keeps the containers of namespaces away from other bridges, and from those ports of all nodes that are not public. */
+import { writeFile } from 'node:fs/promises'
+import { isIPv4 } from 'node:net'
+import { isDeepStrictEqual } from 'node:util'
+import type { HostPort } from '../../../../base/host-port.js'
+import type { CatalogService } from '../../../../model/catalog.js'
+import type { HttpPorts } from '../../../../model/http-route.js'
+import { formatSubnet } from '../../../../model/subnet.js'
+import { type NetworkBridge, virtualRangeOf } from '../../../drivers/container-names.js'
+import { ignore } from '../splice.js'
+import { hasDevice, restore, savedRules } from './firewall.js'
+import { type WalledBridge, type WallPlan, walledIn, wallScript } from './wall-rules.js'
+
+export interface WallWorld {
+  readonly node: string
+  services(): readonly CatalogService[]
+  httpPorts(): HttpPorts
+  /** The addresses of all peers. A namespace's app may connect to them with its access key. */
+  peers(): readonly HostPort[]
+}
+
+/** A node may be its containers' DNS server, and a web server of its own may stand before the routes. */
+const usualPorts = [{ protocol: 'udp', port: 53 }, ...[53, 80, 443].map((port) => ({ protocol: 'tcp', port }) as const)] as const
+
+/** Calls must not overlap. */
+export class Wall {
+  readonly #world: WallWorld
+  /** The bridges of an earlier proxy that the peer has not named again. Their containers may still run. */
+  #inherited: readonly WalledBridge[] | undefined
+  #installed: WallPlan | undefined
+  #isUp = false
+
+  constructor(world: WallWorld) {
+    this.#world = world
+  }
+
+  /** @param saved The output of iptables-save. A reload of the host's firewall removes the wall. */
+  check(saved: string): void {
+    const found = walledIn(this.#world.node, saved)
+    this.#inherited ??= found
+    this.#isUp = found.length > 0
+    if (!this.#isUp) this.#installed = undefined
+  }
+
+  /** Runs no program if nothing has changed. @param taskRange The subnet of the node's addresses for tasks. */
+  async sync(bridges: readonly NetworkBridge[], taskRange: string | undefined): Promise<void> {
+    const own = bridges.filter(({ isWalled }) => isWalled)
+    this.#inherited &&= this.#inherited.filter(
+      ({ device }) => !own.some((bridge) => bridge.device === device) && hasDevice(device),
+    )
+    const walled = [
+      ...own.map((each) => ({ device: each.device, range: formatSubnet(virtualRangeOf(each)) })),
+      ...(this.#inherited ?? []),
+    ]
+    if (walled.length === 0 && !this.#isUp) return
+    const plan = { ...this.#planFor(walled, bridges), taskRange }
+    if (isDeepStrictEqual(plan, this.#installed)) return
+    await restore(wallScript(this.#world.node, plan, await savedRules()))
+    // The wall knows only IPv4, so the host must have no link-local address on the bridge. A kernel may lack IPv6.
+    for (const { device } of own) await writeFile(`/proc/sys/net/ipv6/conf/${device}/disable_ipv6`, '1').catch(ignore)
+    this.#installed = plan
+    this.#isUp = walled.length > 0
+  }
+
+  #planFor(walled: readonly WalledBridge[], bridges: readonly NetworkBridge[]): WallPlan {
+    const peers = this.#world.peers()
+    const { http, https } = this.#world.httpPorts()
+    const published = this.#world
+      .services()
+      .flatMap(({ ports }) => ports.flatMap(({ protocol, published: port }) => (port === undefined ? [] : { protocol, port })))
+    const own = [...new Set([http, https, ...peers.map(({ port }) => port)])].map((port) => ({ protocol: 'tcp', port }) as const)
+    return {
+      walled,
+      others: [...new Set(['docker0', ...bridges.flatMap(({ device, isWalled }) => (isWalled ? [] : device))])],
+      nodes: [...new Set(peers.map(({ host }) => host).filter((host) => isIPv4(host)))].sort(),
+      open: [...usualPorts, ...own, ...published].sort((a, b) => a.port - b.port),
+    }
+  }
+}

@@ -1,0 +1,45 @@
+import type { EventEmitter } from 'node:events'
+import { type Deferred, deferred } from '../../../base/deferred.js'
+
+/** Connections or responses, each with some facts, until they emit `close`. */
+export class OpenConnections<Facts> {
+  readonly #open = new Map<EventEmitter, Facts>()
+  #emptied: Deferred<void> | undefined
+  #emptiedAtMs = Number.NEGATIVE_INFINITY
+
+  /** For how long no connection has been open. */
+  get idleMs(): number {
+    return this.#open.size > 0 ? 0 : performance.now() - this.#emptiedAtMs
+  }
+
+  get size(): number {
+    return this.#open.size
+  }
+
+  add(connection: EventEmitter, facts: Facts): void {
+    this.#open.set(connection, facts)
+    connection.on('close', () => {
+      this.#open.delete(connection)
+      if (this.#open.size > 0) return
+      this.#emptiedAtMs = performance.now()
+      this.#emptied?.resolve()
+      this.#emptied = undefined
+    })
+  }
+
+  all(): readonly Facts[] {
+    return [...this.#open.values()]
+  }
+
+  /** Resolves when the last connection closes, or after `timeoutMs`. */
+  async emptied(timeoutMs: number): Promise<void> {
+    this.#emptied ??= deferred()
+    const emptied = this.#emptied
+    const timer = setTimeout(() => {
+      if (this.#emptied === emptied) this.#emptied = undefined
+      emptied.resolve()
+    }, timeoutMs)
+    await emptied.promise
+    clearTimeout(timer)
+  }
+}

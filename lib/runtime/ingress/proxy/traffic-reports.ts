@@ -1,0 +1,42 @@
+/** Sends the proxy's traffic to its peer. A proxy without traffic sends nothing. */
+
+import { parseTaskId } from '../../../model/task.js'
+import type { Traffic } from '../../../model/usage.js'
+import type { OpenTraffic } from '../../discovery/index.js'
+import type { ProxyContext } from './context.js'
+import { ignore } from './splice.js'
+
+type Send = (byId: ReadonlyMap<string, Traffic>) => Promise<void>
+
+export class TrafficReports {
+  readonly #context: Pick<ProxyContext, 'dialer' | 'passages'>
+  readonly #send: Send
+  #wasQuiet = true
+
+  constructor(context: Pick<ProxyContext, 'dialer' | 'passages'>, send: Send) {
+    this.#context = context
+    this.#send = send
+  }
+
+  countRequests(byTask: ReadonlyMap<string, number>): void {
+    for (const [task, requests] of byTask)
+      for (const id of [task, parseTaskId(task)?.service ?? task]) {
+        this.#context.dialer.traffic.arrived(id, requests)
+        this.#context.dialer.traffic.served(id, requests)
+      }
+  }
+
+  /** Call once a second. */
+  tick(): void {
+    const report = this.#context.dialer.traffic.report(performance.now(), this.#open())
+    // A peer that is away needs no past reports. It gets the next one when it returns.
+    if (report.size > 0 || !this.#wasQuiet) this.#send(report).catch(ignore)
+    this.#wasQuiet = report.size === 0
+  }
+
+  *#open(): Generator<OpenTraffic> {
+    for (const { service, carries, isTunnelled } of this.#context.passages.all())
+      if (service !== undefined && !isTunnelled)
+        yield { service: service.id, kind: carries === 'http' ? 'inFlight' : 'connections' }
+  }
+}

@@ -1,0 +1,96 @@
+import { Duplex } from 'node:stream'
+import type { Protocol } from '../../../../model/port.js'
+import { frame, headerBytes, payloadBytesMax } from './frames.js'
+
+/** Unconsumed bytes that a stream may have in flight. More is faster between distant nodes; less makes slow clients cheaper. */
+export const windowBytes = 256 * 1024
+
+type Done = (error?: Error | null) => void
+
+/**
+ * One connection within a tunnel. Each has its own window, so a slow reader holds up no other stream.
+ * For UDP each chunk is one datagram. Emits `connect` when the task has taken the connection.
+ */
+export class TunnelStream extends Duplex {
+  readonly #send: (type: number, payload?: Buffer) => void
+  #creditBytes = windowBytes
+  /** Bytes received since the last credit was sent. */
+  #owedBytes = 0
+  #blocked: (() => void) | undefined
+  #isReset = false
+  #hasAllData = false
+
+  constructor(protocol: Protocol, send: (type: number, payload?: Buffer) => void) {
+    super({ objectMode: protocol === 'udp' })
+    this.#send = send
+    this.on('error', () => undefined) // users react to `close`
+  }
+
+  /** @throws {RangeError} if the other end breaks the protocol */
+  receive(type: number, payload: Buffer): void {
+    if (type === frame.data) this.#receiveData(payload)
+    else if (type === frame.accept) this.emit('connect')
+    else if (type === frame.end) this.#receiveEnd()
+    else if (type === frame.credit) this.#receiveCredit(payload.readUInt32BE(0))
+    else if (type === frame.reset) {
+      this.#isReset = true
+      this.destroy(new Error(payload.toString()))
+    }
+  }
+
+  /** The tunnel is gone. A stream that has ended in both directions still delivers what it has received. */
+  orphan(): void {
+    if (!this.#hasAllData || !this.writableFinished) this.destroy(new Error('the connection between the nodes was lost'))
+  }
+
+  #receiveEnd(): void {
+    this.#hasAllData = true
+    this.push(null)
+  }
+
+  #receiveData(payload: Buffer): void {
+    if (this.#owedBytes >= windowBytes) throw new RangeError('a stream exceeded its window')
+    // Headers count, so that empty datagrams are bounded too.
+    this.#owedBytes += headerBytes + payload.length
+    // A payload that has to wait is copied. As a view it would keep the whole chunk of the socket in memory.
+    if (this.push(this.readableFlowing === true ? payload : Buffer.from(payload))) this._read()
+  }
+
+  #receiveCredit(bytes: number): void {
+    this.#creditBytes += bytes
+    const resume = this.#blocked
+    this.#blocked = undefined
+    resume?.()
+  }
+
+  override _read(): void {
+    if (this.#owedBytes < windowBytes / 2) return
+    const credit = Buffer.allocUnsafe(4)
+    credit.writeUInt32BE(this.#owedBytes)
+    this.#owedBytes = 0
+    this.#send(frame.credit, credit)
+  }
+
+  override _write(chunk: Buffer, encoding: BufferEncoding, done: Done): void {
+    if (this.#creditBytes <= 0) {
+      this.#blocked = () => this._write(chunk, encoding, done)
+      return
+    }
+    const piece = chunk.subarray(0, payloadBytesMax)
+    this.#creditBytes -= headerBytes + piece.length
+    this.#send(frame.data, piece)
+    if (piece.length === chunk.length) done()
+    else this._write(chunk.subarray(piece.length), encoding, done)
+  }
+
+  override _final(done: Done): void {
+    this.#send(frame.end)
+    done()
+  }
+
+  override _destroy(error: Error | null, done: Done): void {
+    const isComplete = this.readableEnded && this.writableFinished
+    if (!isComplete && !this.#isReset) this.#send(frame.reset, Buffer.from(error?.message.slice(0, 500) ?? 'connection reset'))
+    done(error)
+  }
+}

@@ -1,0 +1,82 @@
+/** Tickets let the proxies of two nodes connect directly, with the authentication of their peers' link. */
+import { randomBytes, timingSafeEqual } from 'node:crypto'
+import type { Socket } from 'node:net'
+import type { Clock } from '../../base/clock.js'
+import { SkeinError } from '../../base/errors.js'
+import { boolean, bytes, object, optional } from '../../base/wire/decode.js'
+import type { LinkPool } from '../../overlay/transport/index.js'
+
+export interface Ticket {
+  /** The first bytes that the dialler sends. Valid once. */
+  readonly id: Uint8Array
+  /** The key of the tunnel. Absent if both nodes trust the network. */
+  readonly key?: Uint8Array | undefined
+}
+
+export interface TicketsWorld {
+  readonly pool: LinkPool
+  readonly clock: Clock
+  readonly trustedNetwork: boolean
+  /** Takes over the socket of a node that has shown its ticket. */
+  admit(node: string, ticket: Ticket, socket: Socket): void
+}
+
+const idBytes = 16
+const validMs = 10_000
+const deadlineMs = 5_000
+
+const readRequest = object({ trustedNetwork: boolean })
+const readTicket = object({ id: bytes, key: optional(bytes) })
+
+export class Tickets {
+  readonly #world: TicketsWorld
+  /** At most one for each node. */
+  readonly #issued = new Map<string, Ticket & { readonly untilMs: number }>()
+
+  constructor(world: TicketsWorld) {
+    this.#world = world
+  }
+
+  /** Asks another node for a ticket. @throws {SkeinError} as `LinkPool.dial` and `Link.call` */
+  async fetch(node: string, address: string): Promise<Ticket> {
+    const { pool, trustedNetwork } = this.#world
+    const existing = pool.link(node)
+    const link = existing ?? (await pool.dial(address, { deadlineMs, purpose: 'bulk' }))
+    const unusable = (why: string): SkeinError => new SkeinError('ERR_SKEIN_UNREACHABLE', `${address} ${why}`, { address })
+    try {
+      if (link.identity.node !== node) throw unusable(`is not node ${node} any more`)
+      const ticket = readTicket(await link.call('ingress.ticket', { trustedNetwork }, { deadlineMs }), 'ticket')
+      if (ticket.key === undefined && !trustedNetwork) throw unusable('offers no encryption')
+      return ticket
+    } finally {
+      if (link !== existing) link.close('not in use')
+    }
+  }
+
+  /** Answers `fetch`. @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
+  issue(node: string, request: unknown): Ticket {
+    const { pool, clock, trustedNetwork } = this.#world
+    const isPlain = readRequest(request, 'request').trustedNetwork && trustedNetwork
+    const ticket = { id: randomBytes(idBytes), ...(!isPlain && { key: randomBytes(32) }) }
+    this.#issued.set(node, { ...ticket, untilMs: clock.now() + validMs })
+    pool.divert((first, socket) => this.#redeem(first, socket))
+    return ticket
+  }
+
+  revoke(node: string): void {
+    this.#issued.delete(node)
+    if (this.#issued.size === 0) this.#world.pool.divert(undefined)
+  }
+
+  #redeem(first: Buffer, socket: Socket): boolean {
+    for (const [node, { untilMs, ...ticket }] of this.#issued) {
+      if (untilMs < this.#world.clock.now()) this.revoke(node)
+      else if (first.length === idBytes && timingSafeEqual(first, ticket.id)) {
+        this.revoke(node)
+        this.#world.admit(node, ticket, socket)
+        return true
+      }
+    }
+    return false
+  }
+}

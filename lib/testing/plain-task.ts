@@ -1,4 +1,0 @@
-import { resolveServiceSpec } from '../model/resolve-service.js'
-
-/** The resolved task template of a service that sets only a command. */
-export const plainTask = resolveServiceSpec({ name: 'web', task: { command: ['work'] } }).resolved.task

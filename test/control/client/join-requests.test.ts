@@ -1,0 +1,113 @@
+import t from 'tap'
+import { SkeinError } from '../../../lib/base/errors.js'
+import { makeId } from '../../../lib/base/ids.js'
+import { seededRandom } from '../../../lib/base/random.js'
+import { joinCluster } from '../../../lib/control/client/connection/join-requests.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
+import { TestAuthority } from '../../../lib/lab/testing/test-authority.js'
+import { heldName } from '../../../lib/model/node.js'
+import type { LinkPool } from '../../../lib/overlay/transport/index.js'
+import { digestOf, makeKeyPair, type OwnCertificate } from '../../../lib/protocol/security/index.js'
+
+const authority = await TestAuthority.make()
+const keys = await makeKeyPair()
+const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
+
+const { certificate } = authority.credentials('worker', 'worker000001').state.own as OwnCertificate
+const taken = { certificate, trust: authority.trust, version: 1, name: 'w1', role: 'worker', managers: [] }
+
+/** Joins as w1 against a scripted manager whose answer depends on the elapsed time. @returns the outcome and its time */
+async function joining(answer: (nowMs: number) => keyof typeof heldName | 'free' | 'other', addresses = ['a:1']) {
+  const clock = new ManualClock({ wallStartMs: Date.now() })
+  let asked = 0
+  const link = {
+    identity: { role: 'manager' },
+    binding: new Uint8Array(32),
+    close: () => undefined,
+    call: async () => {
+      asked++
+      // The first address is a follower that knows the leader.
+      if (addresses.length > 1 && asked % 2 === 1)
+        throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'ask the other', { leader: undefined })
+      const how = answer(clock.now())
+      if (how === 'free' || how === 'other') return taken
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', 'w1 is not known to be gone', { what: heldName[how] })
+    },
+  }
+  let dials = 0
+  const dial = async (): Promise<typeof link> => {
+    dials++
+    if (answer(clock.now()) !== 'other') return link
+    throw new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', 'its root is not the one of the join string', { reason: 'unknown-root' })
+  }
+  return { ...(await joinBy(dial, addresses, clock)), dials }
+}
+
+/** @returns the outcome and its time */
+async function joinBy(dial: (address: string) => Promise<unknown>, addresses: readonly string[], clock: ManualClock) {
+  const random = seededRandom(1)
+  const blank = { address: '', availability: 'active', labels: {}, role: 'worker', secret: '' } as const
+  let end: unknown
+  void joinCluster({
+    pool: { dial } as unknown as LinkPool,
+    addresses,
+    clock,
+    random,
+    signal: undefined,
+    keys,
+    root: digestOf(authority.trust.roots[0] as Uint8Array),
+    request: { id: makeId(random), name: 'w1', ...blank, isEphemeral: true },
+  }).then(
+    () => {
+      end = 'taken in'
+    },
+    (error: unknown) => {
+      end = error
+    },
+  )
+  while (end === undefined && clock.now() < 120_000) {
+    for (let count = 0; count < 5; count++) await turn()
+    if (end === undefined) clock.advance(100)
+  }
+  return { end, atMs: clock.now(), left: clock.pending }
+}
+
+t.test('a joining node waits briefly for a live ephemeral node’s name, and longer if that node is silent', async (t) => {
+  t.match(await joining((nowMs) => (nowMs < 1_000 ? 'alive' : 'free')), { end: 'taken in', left: 0 })
+  t.match(await joining((nowMs) => (nowMs < 33_000 ? 'silent' : 'free')), { end: 'taken in', left: 0 })
+  const byFollower = await joining((nowMs) => (nowMs < 33_000 ? 'silent' : 'free'), ['follower:1', 'leader:1'])
+  t.match(byFollower, { end: 'taken in', left: 0 }, 'also where a follower is asked first')
+  const code = 'ERR_SKEIN_ALREADY_EXISTS'
+  const lives = await joining(() => 'alive')
+  t.match(lives, { end: { code, detail: { kind: 'node', name: 'w1' } }, left: 0 })
+  t.ok(lives.atMs >= 10_000 && lives.atMs < 13_000, `${lives.atMs} ms`)
+  const silent = await joining(() => 'silent')
+  t.match(silent, { end: { code }, left: 0 })
+  t.ok(silent.atMs >= 45_000 && silent.atMs < 50_000, `${silent.atMs} ms`)
+})
+
+t.test('a node waiting for its name fails at once if no trusted manager remains', async (t) => {
+  const { end, atMs, dials, left } = await joining((nowMs) => (nowMs < 5_000 ? 'silent' : 'other'))
+  t.match(end, { code: 'ERR_SKEIN_BAD_CERTIFICATE' })
+  t.ok(atMs < 10_000 && dials < 100, `${dials} dials in ${atMs} ms`)
+  t.equal(left, 0)
+})
+
+t.test('every manager that a worker suggests is tried, because the first may be down', async (t) => {
+  const dialled: string[] = []
+  const named = ['m1:1', 'm2:1', 'm3:1']
+  const link = (role: string, answer: unknown) => ({
+    identity: { role },
+    binding: new Uint8Array(32),
+    close: () => undefined,
+    call: async () => answer,
+  })
+  const dial = async (address: string): Promise<unknown> => {
+    dialled.push(address)
+    if (address === 'w:1') return link('worker', named)
+    if (address === 'm3:1') return link('manager', taken)
+    throw new SkeinError('ERR_SKEIN_UNREACHABLE', 'connection refused', { address })
+  }
+  t.match(await joinBy(dial, ['w:1'], new ManualClock({ wallStartMs: Date.now() })), { end: 'taken in', left: 0 })
+  t.same(dialled, ['w:1', 'm1:1', 'w:1', 'm2:1', 'w:1', 'm3:1'])
+})

@@ -1,0 +1,96 @@
+import t from 'tap'
+import { ManagerChoice } from '../../../lib/control/client/connection/manager-choice.js'
+import type { Link } from '../../../lib/overlay/transport/index.js'
+
+type Says = { readonly leader: string | undefined; readonly reachable?: number } | 'nothing'
+
+/** Fake managers whose addresses equal their names. The first manager is the initial choice. */
+function choiceOf(says: Record<string, Says>) {
+  const dials: string[] = []
+  const closed: string[] = []
+  const linkTo = (node: string): Link => {
+    let isUp = true
+    const link = {
+      identity: { node, role: 'manager' },
+      get isUp() {
+        return isUp
+      },
+      async call() {
+        const said = says[node] as Says
+        if (said === 'nothing') throw new Error('no answer')
+        return { node, leader: said.leader, quorum: { voters: 3, reachable: said.reachable ?? 2 } }
+      },
+      close() {
+        isUp = false
+        closed.push(node)
+      },
+    }
+    return link as unknown as Link
+  }
+  const names = Object.keys(says)
+  const first = linkTo(names[0] as string)
+  const choice = new ManagerChoice({
+    any: async () => first,
+    others: (than) => names.filter((name) => name !== than.identity.node).map((address) => ({ address })),
+    async dial(address) {
+      dials.push(address)
+      return linkTo(address)
+    },
+  })
+  const chosen = async (): Promise<string> => (await choice.link(1_000, undefined)).identity.node
+  return { choice, first, says, chosen, dials, closed }
+}
+
+t.test('a manager that knows a leader is kept, and no other manager is asked', async (t) => {
+  const { choice, first, chosen, dials } = choiceOf({ m1: { leader: 'm2' }, m2: { leader: 'm2' } })
+  t.equal(await choice.better(first), false)
+  t.equal(await chosen(), 'm1')
+  t.same(dials, [])
+})
+
+t.test('a manager that knows a leader takes the place of one that does not, for the next calls too', async (t) => {
+  for (const m1 of ['nothing', { leader: undefined }, { leader: 'm1', reachable: 1 }] as const) {
+    const { choice, first, chosen, dials, closed } = choiceOf({ m1, m2: 'nothing', m3: { leader: 'm3' } })
+    t.same(await Promise.all([choice.better(first), choice.better(first)]), [true, true])
+    t.equal(await chosen(), 'm3')
+    t.same(dials, ['m2', 'm3'], 'concurrent callers share one search')
+    t.same(closed, ['m2'], 'no link is left that nobody uses')
+    t.equal(await choice.better(first), true, 'a caller still using the first manager learns of the switch')
+  }
+})
+
+t.test('if no manager knows a leader, the choice stays and no link leaks', async (t) => {
+  const { choice, first, chosen, closed } = choiceOf({ m1: { leader: undefined }, m2: 'nothing', m3: { leader: undefined } })
+  t.equal(await choice.better(first), false)
+  t.equal(await chosen(), 'm1')
+  t.same(closed.sort(), ['m2', 'm3'])
+})
+
+t.test('a link that was chosen before is used again: streams may run over it', async (t) => {
+  const { choice, first, says, chosen, dials, closed } = choiceOf({
+    m1: { leader: undefined },
+    m2: { leader: 'm2' },
+    m3: 'nothing',
+  })
+  await choice.better(first)
+  for (const [loses, gets] of [
+    ['m2', 'm3'],
+    ['m3', 'm2'],
+  ] as const) {
+    says[loses] = 'nothing'
+    says[gets] = { leader: gets }
+    t.equal(await choice.better(await choice.link(1_000, undefined)), true)
+    t.equal(await chosen(), gets)
+  }
+  t.equal(dials.filter((address) => address === 'm2').length, 1)
+  t.notOk(closed.includes('m2'))
+})
+
+t.test('a process that has stopped its links finds no better manager', async (t) => {
+  const stopped = (): never => {
+    throw new Error('no links')
+  }
+  const choice = new ManagerChoice({ any: stopped, others: stopped, dial: stopped })
+  const link = { identity: { node: 'm1', role: 'manager' }, call: async () => stopped() } as unknown as Link
+  t.equal(await choice.better(link), false)
+})

@@ -1,0 +1,96 @@
+import t from 'tap'
+import { outlookOfEnds, outlookOfService, trialLeftMs, trialMs } from '../../../lib/control/client/follow/outlook.js'
+import { trialMs as updaterTrialMs } from '../../../lib/control/orchestrator/update.js'
+import type { Task } from '../../../lib/protocol/contract/tasks.js'
+import { serviceOf, taskOf } from './tables.js'
+
+t.test('the trial period equals that of a rolling update', (t) => {
+  t.equal(trialMs, updaterTrialMs)
+  t.end()
+})
+
+const cases: readonly {
+  readonly name: string
+  readonly desired: number
+  readonly tasks: readonly Task[]
+  readonly is: string
+}[] = [
+  { name: 'nothing is planned yet', desired: 1, tasks: [], is: 'open' },
+  { name: 'every slot runs', desired: 2, tasks: [taskOf('web', 1), taskOf('web', 2)], is: 'reached' },
+  { name: 'no replicas are wanted', desired: 0, tasks: [], is: 'reached' },
+  {
+    name: 'a process of a smaller service still stops',
+    desired: 1,
+    tasks: [taskOf('web', 1), taskOf('web', 2, { desired: 'remove' })],
+    is: 'open, ends: web.2',
+  },
+  {
+    name: 'a process of the version before still stops',
+    desired: 1,
+    tasks: [taskOf('web', 1, { desired: 'shutdown', current: false }), taskOf('web', 1, { generation: 2 })],
+    is: 'open, ends: web.1',
+  },
+  {
+    name: 'what is to stop was never given to a node',
+    desired: 0,
+    tasks: [taskOf('web', 1, { desired: 'remove', observed: 'pending', node: undefined })],
+    is: 'reached',
+  },
+  {
+    name: 'what is to stop is on a node that is down',
+    desired: 0,
+    tasks: [taskOf('web', 1, { desired: 'remove', away: true })],
+    is: 'reached, away: web.1',
+  },
+  {
+    name: 'a slot gave up',
+    desired: 1,
+    tasks: [taskOf('web', 1, { observed: 'failed', exhausted: true })],
+    is: 'open, gave up: web.1',
+  },
+  {
+    name: 'a slot gave up, and which slots a scale-down takes is not decided',
+    desired: 2,
+    tasks: [taskOf('web', 1), taskOf('web', 2, { observed: 'failed', exhausted: true }), taskOf('web', 3)],
+    is: 'open',
+  },
+  {
+    name: 'the slot that gave up goes',
+    desired: 2,
+    tasks: [taskOf('web', 1), taskOf('web', 2, { observed: 'failed', exhausted: true, desired: 'remove' }), taskOf('web', 3)],
+    is: 'reached',
+  },
+]
+
+for (const { name, desired, tasks, is } of cases) {
+  t.test(`${name}: ${is}`, (t) => {
+    const { isReached, exhausted, progress } = outlookOfService(serviceOf('web', { desired }), tasks)
+    const names = (words: string, rests: readonly { readonly name: string }[] = []): string =>
+      rests.length === 0 ? '' : `, ${words}: ${rests.map((rest) => rest.name).join()}`
+    const parts = [names('ends', progress.ending), names('away', progress.away), names('gave up', exhausted && [exhausted])]
+    t.equal(`${isReached ? 'reached' : 'open'}${parts.join('')}`, is)
+    t.end()
+  })
+}
+
+t.test('a drain waits for every task that has not ended, whatever its desired state', (t) => {
+  const tasks = [taskOf('web', 1), taskOf('db', 1, { desired: 'shutdown' }), taskOf('job', 1, { observed: 'complete' })]
+  t.same(
+    outlookOfEnds(tasks).progress.ending?.map(({ name }) => name),
+    ['web.1', 'db.1'],
+  )
+  t.end()
+})
+
+t.test('the newest task determines the remaining trial time', (t) => {
+  const since = (ms: number): Task => taskOf('web', 1, { updatedAt: new Date(ms) })
+  t.equal(trialLeftMs({ onTrial: [] }, 0, 9_000, 5_000), 0)
+  t.equal(trialLeftMs({ onTrial: [since(1_000), since(7_000)] }, 0, 9_000, 5_000), 3_000)
+  t.equal(
+    trialLeftMs({ onTrial: [since(1_000)] }, 2_000, undefined, 5_000),
+    3_000,
+    'without a leader’s clock the watched time counts',
+  )
+  t.equal(trialLeftMs({ onTrial: [since(99_000)] }, 2_000, 9_000, 5_000), 3_000, 'the wall clock was set back')
+  t.end()
+})

@@ -1,0 +1,122 @@
+import t from 'tap'
+import { SkeinError } from '../../../lib/base/errors.js'
+import { silentLogger } from '../../../lib/base/logger.js'
+import { seededRandom } from '../../../lib/base/random.js'
+import { PutGatherer } from '../../../lib/control/client/connection/put-gatherer.js'
+import { writerOf } from '../../../lib/control/manager/api/writer.js'
+import { kvOver } from '../../../lib/features/kv/client.js'
+import { kvHandlers } from '../../../lib/features/kv/handlers.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
+import { OptionWarnings } from '../../../lib/model/option-warnings.js'
+import type { CallHead } from '../../../lib/protocol/contract/call.js'
+import type { ControlCaller } from '../../../lib/protocol/contract/control.js'
+import { readParams } from '../../../lib/protocol/contract/read-params.js'
+import { Store } from '../../../lib/protocol/store/index.js'
+
+const busy = new SkeinError('ERR_SKEIN_BUSY', 'too many proposals', { limit: 'proposals' })
+
+/** A manager's verbs behind a gatherer. `faults` fails proposals by request id, and calls by verb. */
+async function manager(faults: Record<string, Error> = {}) {
+  const [clock, sent] = [new ManualClock(), [] as string[]]
+  const store: Store = await Store.open({
+    clock,
+    random: seededRandom(1),
+    propose: async (data, { requestId }) => {
+      if (requestId in faults) throw faults[requestId]
+      return store.apply(data, { index: store.appliedIndex + 1 })
+    },
+  })
+  const verbs = kvHandlers(store, writerOf(store))
+  const call = async (verb: 'kv.put', params: object, head: CallHead): Promise<unknown> => {
+    sent.push(verb)
+    if (verb in faults) throw faults[verb]
+    return await verbs[verb](readParams(verb, params), { ...head, namespace: 'default', principal: { role: 'app' } })
+  }
+  const kv = kvOver(
+    new PutGatherer({ call } as unknown as ControlCaller, clock),
+    clock,
+    new OptionWarnings(silentLogger),
+    undefined,
+  )
+  // The first puts that come together make the gatherer ask whether the manager knows the verb.
+  await Promise.allSettled([kv.put('', ''), kv.put('', '')])
+  sent.length = 0
+  const putAll = (...keys: string[]) => Promise.allSettled(keys.map((key) => kv.put(key, key, { requestId: `id ${key}` })))
+  return { kv, putAll, sent, clock, store }
+}
+
+t.test('puts of one moment share a call, and each has its own version or refusal', async (t) => {
+  const { putAll, sent } = await manager()
+  const refused = { reason: { code: 'ERR_SKEIN_INVALID_OPTION', message: /^key: expected at least one/ } }
+  t.match(await putAll('a', 'b', '', 'c'), [{ value: 3 }, { value: 4 }, refused, { value: 6 }])
+  t.same(sent, ['kv.put', 'kv.puts'])
+  t.match(await putAll('c'), [{ value: 6 }], 'a retry alone finds the outcome of a gathered put')
+})
+
+t.test('calls keep their order, and a reused buffer keeps each value', async (t) => {
+  const { kv, store } = await manager()
+  const buffer = new Uint8Array(1)
+  const put = (key: string, byte: number) => kv.put(key, buffer.fill(byte))
+  await Promise.all([put('a', 1), put('b', 2), put('c', 3), kv.delete('c'), put('d', 4), put('e', 5), put('e', 6)])
+  const found = [...store.view().keys('')].map(({ key, value }) => `${key}${value[0]}`)
+  t.same(found, ['a1', 'b2', 'd4', 'e6'])
+})
+
+t.test('a put that is large, conditional, abortable or in a hurry travels alone', async (t) => {
+  const { signal } = new AbortController()
+  for (const [value, o] of [['v'.repeat(2_000)], ['v', { ifVersion: 'absent' }], ['v', { signal }]] as const) {
+    const { kv, sent } = await manager()
+    await Promise.all(['a', 'b', 'c'].map((key) => kv.put(key, value, o)))
+    t.same(sent, ['kv.put', 'kv.put', 'kv.put'])
+  }
+  const { kv, sent } = await manager()
+  await Promise.all([100, 200, 300].map((deadlineMs) => kv.put('a', 'v', { deadlineMs })))
+  t.same(sent, ['kv.put', 'kv.put', 'kv.put'])
+})
+
+t.test('any number of puts is cut into calls that a manager accepts', async (t) => {
+  const { kv, sent } = await manager()
+  const versions = await Promise.all(Array.from({ length: 1_000 }, (_, at) => kv.put(`k${at}`, 'v')))
+  t.ok(versions.every((version, at) => version === at + 3))
+  t.equal(sent.length, 8)
+  sent.length = 0
+  await Promise.all(Array.from({ length: 3_000 }, (_, at) => kv.put(`k${at}`, 'v')))
+  t.equal(sent.filter((verb) => verb === 'kv.puts').length, 4, 'the rest counts against the limit on calls')
+})
+
+t.test('a call that was written in part is never reported as refused', async (t) => {
+  const partly = await (await manager({ 'id c': busy })).putAll('a', 'b', 'c')
+  const unknown = (requestId: string) => ({ reason: { code: 'ERR_SKEIN_OUTCOME_UNKNOWN', detail: { requestId } } })
+  t.match(partly, [{ value: 3 }, unknown('id b'), unknown('id c')])
+  const none = await (await manager({ 'id b': busy, 'id c': busy })).putAll('a', 'b', 'c')
+  t.match(none, [{ value: 3 }, { reason: { code: 'ERR_SKEIN_BUSY' } }, { reason: { code: 'ERR_SKEIN_BUSY' } }])
+})
+
+const old = new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', 'no such method', { method: 'control.kv.puts' })
+
+t.test('a manager of an earlier release gets each put alone and in order, and is asked again after a minute', async (t) => {
+  const faults: Record<string, Error> = { 'kv.puts': old }
+  const { kv, putAll, sent, clock, store } = await manager(faults)
+  await Promise.all([putAll('a', 'b', 'c'), kv.delete('c')])
+  t.same(sent.splice(0), ['kv.put', 'kv.put', 'kv.put', 'kv.delete'])
+  t.equal(store.view().key('c'), undefined)
+  delete faults['kv.puts']
+  clock.advance(60_000)
+  await putAll('d', 'e', 'f')
+  sent.length = 0
+  await putAll('g', 'h', 'i')
+  t.same(sent, ['kv.put', 'kv.puts'])
+})
+
+t.test('when such a manager takes over, the puts are sent alone, and a refusal leaves their outcome open', async (t) => {
+  const faults: Record<string, Error> = { 'id c': busy }
+  const { putAll } = await manager(faults)
+  faults['kv.puts'] = old
+  t.match(await putAll('a', 'b', 'c'), [{ value: 3 }, { value: 4 }, { reason: { code: 'ERR_SKEIN_OUTCOME_UNKNOWN' } }])
+})
+
+t.test('a malformed group is refused', async (t) => {
+  const value = Uint8Array.of(1)
+  for (const put of [['', 'k', value], ['r', '\ud800', value], ['r', 'k', 'text'], ['r', 'k'], null])
+    t.throws(() => readParams('kv.puts', { puts: [put] }), { code: 'ERR_SKEIN_INVALID_OPTION' })
+})

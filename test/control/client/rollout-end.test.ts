@@ -1,0 +1,21 @@
+import t from 'tap'
+import { setbackOf } from '../../../lib/control/client/follow/rollout-end.js'
+import type { Rollout } from '../../../lib/protocol/contract/service-state.js'
+
+t.test('a wait fails only for a rollout that concerns its caller', async (t) => {
+  const back = { specVersion: 3, phase: 'rolled-back', rollback: { from: 2, to: 1, isAutomatic: true } }
+  const requested = { ...back, rollback: { ...back.rollback, isAutomatic: false } }
+  for (const [what, rollout, awaited, setback] of [
+    ['its own rollout', { specVersion: 2, phase: 'updating' }, 2, undefined],
+    ['a later deploy', { specVersion: 3, phase: 'updating' }, 2, 'superseded'],
+    ['a pause', { specVersion: 2, phase: 'paused' }, undefined, 'paused'],
+    ['a rollback under way', { ...back, phase: 'rolling-back' }, 2, undefined],
+    ['the rollback of its version', { ...back, isDismissed: true }, 2, 'rolled-back'],
+    ['a rollback that ended before converge was called', back, undefined, 'rolled-back'],
+    ['a rollback before the last deploy', { ...back, isDismissed: true }, undefined, undefined],
+    ['a rollback before its own change', back, 3, undefined],
+    ['the rollback that it asked for', requested, 3, undefined],
+    ['a rollback that another operator asked for', requested, 2, 'superseded'],
+  ] as const)
+    t.equal(setbackOf({ rollout: rollout as Rollout }, awaited), setback, what)
+})

@@ -1,0 +1,110 @@
+import { SkeinError } from '../../../lib/base/errors.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
+import type { ControlCaller } from '../../../lib/protocol/contract/control.js'
+import type { Node } from '../../../lib/protocol/contract/nodes.js'
+import type { Service } from '../../../lib/protocol/contract/service-state.js'
+import type { Task } from '../../../lib/protocol/contract/tasks.js'
+import type { Change } from '../../../lib/protocol/contract/watch.js'
+
+export function serviceOf(name: string, more: Partial<Service> = {}): Service {
+  const at = new Date(0)
+  const spec = { name, task: { command: ['run'] } }
+  const base = { id: `id-${name}`, name, version: 1, createdAt: at, updatedAt: at, spec, specVersion: 1, desired: 1, running: 0 }
+  return { ...base, ...more }
+}
+
+/** A healthy running task on w1, with the given slot and overrides. */
+export function taskOf(serviceName: string, slot: number, more: Partial<Task> = {}): Task {
+  const generation = more.generation ?? 1
+  return {
+    id: `id-${serviceName}.${slot}.${generation}`,
+    name: `${serviceName}.${slot}`,
+    version: 1,
+    createdAt: new Date(0),
+    updatedAt: new Date(0),
+    service: `id-${serviceName}`,
+    serviceName,
+    slot,
+    generation,
+    specVersion: 1,
+    node: 'id-w1',
+    nodeName: 'w1',
+    desired: 'running',
+    observed: 'running',
+    why: 'started',
+    exitCode: undefined,
+    current: true,
+    exhausted: false,
+    finished: false,
+    away: false,
+    ...more,
+  }
+}
+
+/** Fake services, tasks and nodes on a manual clock. A test changes them while `follow` runs. */
+export class FakeTables implements ControlCaller {
+  readonly clock = new ManualClock()
+  services: Service[] = []
+  tasks: Task[] = []
+  nodes: Pick<Node, 'id' | 'name' | 'state' | 'availability'>[] = []
+  /** The verbs called so far, in order. */
+  readonly asked: string[] = []
+  watches = 0
+  /** How long a list of tasks takes. */
+  listsForMs = 0
+  /** Acts like release 0.1.0, which has no paging and cannot filter tasks by a removed service. */
+  knowsPages = true
+  #tell: (() => void) | undefined
+
+  readonly call = (async (verb: string, params: { ref?: string; service?: string; node?: string; after?: string }) => {
+    this.asked.push(verb)
+    const { ref, service, node, after } = params
+    const find = <T extends { readonly id: string; readonly name: string }>(
+      kind: string,
+      items: readonly T[],
+      wanted = ref,
+    ): T => {
+      const found = items.find(({ id, name }) => id === wanted || name === wanted)
+      if (found !== undefined) return found
+      throw new SkeinError('ERR_SKEIN_NOT_FOUND', `no ${kind} ${wanted}`, { kind, ref: wanted ?? '' })
+    }
+    if (verb === 'services.get') return find('service', this.services)
+    if (verb === 'nodes.get') return find('node', this.nodes)
+    if (this.listsForMs > 0) this.clock.advance(this.listsForMs)
+    if (after !== undefined && !this.knowsPages)
+      throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'after: unknown key', { option: 'after' })
+    const fitting = this.tasks.filter((task) => task.service === (service ?? task.service) && task.node === (node ?? task.node))
+    if (service !== undefined && (fitting.length === 0 || !this.knowsPages)) find('service', this.services, service)
+    return { items: fitting, version: 1, stale: false, ...(this.knowsPages && { atMs: this.clock.wallMs() }) }
+  }) as unknown as ControlCaller['call']
+
+  readonly stream = ((verb: string, _params: unknown, signal: AbortSignal) =>
+    verb === 'logs' ? [] : this.#watch(signal)) as unknown as ControlCaller['stream']
+
+  async *#watch(signal: AbortSignal): AsyncGenerator<Change> {
+    this.watches++
+    try {
+      while (!signal.aborted) {
+        await new Promise<void>((resolve) => {
+          this.#tell = resolve
+          signal.addEventListener('abort', () => resolve(), { once: true })
+        })
+        yield { type: 'resync', version: 1 }
+      }
+    } finally {
+      this.watches--
+    }
+  }
+
+  /** Lets pending work finish, then advances the clock. */
+  async pass(ms: number): Promise<void> {
+    this.#tell?.()
+    await settled()
+    this.clock.advance(ms)
+    await settled()
+  }
+}
+
+async function settled(): Promise<void> {
+  for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve))
+}

@@ -1,0 +1,94 @@
+import assert from 'node:assert/strict'
+import t from 'tap'
+import { seededRandom } from '../../../lib/base/random.js'
+import { CatalogSource } from '../../../lib/control/dispatcher/catalog-source.js'
+import { diedNodeMessage, keptNodeMessage, stoppedNodeMessage } from '../../../lib/model/node.js'
+import { taskId } from '../../../lib/model/task.js'
+import type { Op } from '../../../lib/protocol/store/command.js'
+import { Catalog } from '../../../lib/runtime/discovery/index.js'
+import { found, node, openHarness } from '../../protocol/store/harness.js'
+
+const [id, nodeId] = ['web000000000', 'node00000000']
+const spec = { name: 'web', task: { command: ['work'] }, ports: [{ published: 80 }] }
+
+async function cluster(replicas: number, task: object = spec.task) {
+  const { store, submit } = await openHarness()
+  await submit(found)
+  await submit({ op: 'cluster.level', level: 3 }, ...node(nodeId))
+  const source = new CatalogSource()
+  store.onChange((changes) => void source.apply(store.view(), changes))
+  const [next, table] = [source.reader(), new Catalog()]
+  assert.equal(next(), undefined)
+  await submit({ op: 'service.create', id, spec: { ...spec, task: task as typeof spec.task } })
+  await submit({ op: 'tasks.create', service: id, specVersion: 1, slotFrom: 1, slotTo: replicas, desired: 'running' })
+  const tasks = [...store.view().tasks()].map(({ handle }) => handle)
+  await submit({ op: 'tasks.assign', tasks, nodes: tasks.map(() => nodeId) })
+  const follow = () => {
+    const update = next()
+    if (update !== undefined) table.apply(update)
+    return update
+  }
+  return { store, submit, tasks, table, follow }
+}
+
+t.test('a worker that reads at any pace ends with the ready tasks of the tables', async (t) => {
+  let readyCount = 0
+  for (let seed = 1; seed <= 10; seed++) {
+    const random = seededRandom(seed)
+    const any = <T>(...items: T[]): T => items[Math.floor(random() * items.length)] as T
+    const { store, submit, tasks, table, follow } = await cluster(20)
+    for (let step = 0; step < 60; step++) {
+      const task = any(...tasks)
+      await submit(
+        any<Op>(
+          { op: 'tasks.observe', updates: [{ task, state: any('running', 'running', 'failed'), message: '' }] },
+          any<Op>({ op: 'tasks.desire', tasks: [task], desired: 'shutdown' }, { op: 'tasks.remove', tasks: [task] }),
+          { op: 'node.status', id: nodeId, state: any('ready', 'ready', 'down'), message: '' },
+          { op: 'service.update', id, spec: { ...spec, ports: any<object[]>(spec.ports, [{}], []) } },
+        ),
+      )
+      if (random() < 0.5) continue
+      follow()
+      const view = store.view()
+      const isRouted = view.node(nodeId)?.state === 'ready' && view.service(id)?.spec.ports?.length === 1
+      const ready = [...view.tasks()].filter((each) => isRouted && each.observed === 'running' && each.desired === 'running')
+      assert.deepEqual(new Set(table.ready(id).map((each) => each.id)), new Set(ready.map(taskId)), `seed ${seed}`)
+      readyCount += ready.length
+    }
+    await submit({ op: 'service.remove', id })
+    follow()
+    t.strictSame([table.services(), table.tasksOf(id), follow()], [[], [], undefined])
+  }
+  t.ok(readyCount > 100)
+})
+
+t.test('a container stays listed as away while the cluster waits for its peer', async (t) => {
+  for (const [task, message, isListed] of [
+    [{ image: 'web' }, keptNodeMessage, true],
+    [{ image: 'web' }, diedNodeMessage, true],
+    [{ image: 'web' }, stoppedNodeMessage, false],
+    [{ image: 'web' }, 'silent', false],
+    [spec.task, keptNodeMessage, false],
+  ] as const) {
+    const { submit, tasks, table, follow } = await cluster(1, task)
+    await submit({ op: 'tasks.observe', updates: tasks.map((each) => ({ task: each, state: 'running', message: '' })) })
+    await submit({ op: 'node.status', id: nodeId, state: 'down', message })
+    follow()
+    const listed = table.tasksOf(id).map(({ state, isAway }) => [state, isAway])
+    t.same(listed, isListed ? [['draining', true]] : [], message)
+    await submit({ op: 'tasks.desire', tasks, desired: 'shutdown' })
+    follow()
+    t.same(table.tasksOf(id), [])
+  }
+})
+
+t.test('a worker far behind gets the whole table, and then only what changes', async (t) => {
+  const { submit, tasks, table, follow } = await cluster(9_000)
+  t.equal(follow()?.isComplete, true)
+  t.equal(table.tasksOf(id).length, 9_000)
+  await submit({ op: 'tasks.desire', tasks: tasks.slice(0, 1), desired: 'shutdown' })
+  t.strictSame(
+    follow()?.tasks.map(({ state }) => state),
+    ['draining'],
+  )
+})

@@ -1,0 +1,67 @@
+import fc from 'fast-check'
+import t from 'tap'
+import { PayloadFeed } from '../../../lib/control/dispatcher/payload-feed.js'
+
+const ids = ['a', 'b', 'c', 'd']
+/** Some payloads are deliberately missing. */
+const sizes: Readonly<Record<string, number | undefined>> = { a: 1, b: 7, c: 40 }
+const find = (id: string): Uint8Array | undefined => {
+  const sizeBytes = sizes[id]
+  return sizeBytes === undefined ? undefined : new Uint8Array(sizeBytes)
+}
+
+t.test('a worker that follows the feed holds exactly the needed payloads, and receives none twice', async (t) => {
+  const step = fc.record({ needed: fc.subarray(ids), beginsAnew: fc.boolean(), roomBytes: fc.integer({ min: 1, max: 50 }) })
+  const run = (): void =>
+    fc.assert(
+      fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
+        const feed = new PayloadFeed()
+        const held = new Map<string, number>()
+        for (const { needed, beginsAnew, roomBytes } of steps) {
+          const wanted = new Set(needed)
+          if (beginsAnew) {
+            feed.beginAnew()
+            held.clear()
+          }
+          for (const id of feed.dropped(wanted)) if (!held.delete(id)) return false
+          for (let told = feed.next(wanted, roomBytes, find); told.length > 0; told = feed.next(wanted, roomBytes, find)) {
+            if (told.reduce((sum, { data }) => sum + (data?.length ?? 0), 0) > roomBytes) return false
+            for (const { id, data, hasMore = false } of told) {
+              const heldBytes = (held.get(id) ?? 0) + (data?.length ?? 0)
+              if (hasMore !== heldBytes < (sizes[id] ?? 0) || heldBytes > (sizes[id] ?? 0)) return false
+              held.set(id, heldBytes)
+            }
+          }
+          if ([...held.keys()].sort().join() !== [...needed].sort().join()) return false
+          if ([...held].some(([id, heldBytes]) => heldBytes !== (sizes[id] ?? 0))) return false
+        }
+        return true
+      }),
+    )
+  t.doesNotThrow(run, 'in all histories')
+})
+
+t.test('a large payload is sent in pieces, and can be dropped and restarted midway', async (t) => {
+  const feed = new PayloadFeed()
+  const count = (): Uint8Array => Uint8Array.of(0, 1, 2, 3, 4)
+  t.same(feed.next(new Set(['a']), 3, count), [{ id: 'a', data: Uint8Array.of(0, 1, 2), hasMore: true }])
+  t.same(feed.dropped(new Set()), ['a'])
+  t.same(feed.next(new Set(['a']), 4, count), [{ id: 'a', data: Uint8Array.of(0, 1, 2, 3), hasMore: true }])
+  t.same(feed.next(new Set(['a', 'b']), 3, count), [
+    { id: 'a', data: Uint8Array.of(4) },
+    { id: 'b', data: Uint8Array.of(0, 1), hasMore: true },
+  ])
+  t.same(
+    feed.next(new Set(['a', 'b']), 3, () => undefined),
+    [{ id: 'b' }],
+    'removed meanwhile',
+  )
+})
+
+t.test('without room nothing is sent, and nothing is lost', async (t) => {
+  const feed = new PayloadFeed()
+  const needed = new Set(['a', 'd'])
+  t.same(feed.next(needed, 0, find), [])
+  t.same(feed.next(needed, 1, find), [{ id: 'a', data: new Uint8Array(1) }])
+  t.same(feed.next(needed, 1, find), [{ id: 'd' }])
+})

@@ -1,0 +1,41 @@
+import t from 'tap'
+import { followRows } from '../../../lib/control/dispatcher/row-follower.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
+import type { Rows, TaskRow } from '../../../lib/protocol/contract/peers/worker-rows.js'
+import type { View } from '../../../lib/protocol/store/view.js'
+
+const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
+
+t.test('after a failed proposal the old watch is closed and a new watch starts', async (t) => {
+  const clock = new ManualClock()
+  const watching = { begun: 0, now: 0 }
+  const rows = {
+    rows: () => [],
+    async *watch(signal: AbortSignal) {
+      watching.begun++
+      watching.now++
+      try {
+        yield []
+        await new Promise((resolve) => signal.addEventListener('abort', resolve, { once: true }))
+      } finally {
+        watching.now--
+      }
+    },
+  } as unknown as Rows<TaskRow>
+  const term = new AbortController()
+  let failures = 50
+  const record = async (): Promise<void> => {
+    if (failures-- > 0) throw new Error('busy')
+  }
+  const ended = followRows({ rows, clock, view: () => ({}) as View, record }, term.signal)
+  for (let second = 0; second < 60; second++) {
+    await turn()
+    clock.advance(1_000)
+  }
+  await turn()
+  t.same(watching, { begun: 51, now: 1 })
+  term.abort()
+  await ended
+  t.equal(watching.now, 0)
+  t.equal(clock.pending, 0)
+})

@@ -1,0 +1,125 @@
+import t from 'tap'
+import type { ControlServer } from '../../../../lib/control/manager/api/control-server.js'
+import { Gate, type Origin } from '../../../../lib/control/manager/api/gate.js'
+import { read } from '../../../../lib/peer/rpc/read-parameters.js'
+import type { CallHead } from '../../../../lib/protocol/contract/call.js'
+import { type AnyVerb, type ControlCaller, isStream, traitsOf, verbNames } from '../../../../lib/protocol/contract/control.js'
+import {
+  callEnvelope,
+  callEnvelopeSchema,
+  principalOf,
+  streamEnvelope,
+  streamEnvelopeSchema,
+} from '../../../../lib/protocol/contract/envelope.js'
+import { accesses, type Principal, type Scopes } from '../../../../lib/protocol/contract/principal.js'
+
+const head = { requestId: 'r', deadlineMs: 1_000 }
+const origins: readonly Origin[] = ['process', 'link', 'forwarded']
+const roles = ['manager', 'operator', 'worker', 'app', 'newcomer', 'returning', 'demoted'] as const
+
+interface Arrival {
+  readonly at: string
+  readonly params: unknown
+  readonly principal: Principal | undefined
+}
+
+/** A gate whose routes answer with what reached them. */
+function gateOf(role: 'manager' | 'worker' = 'manager'): Gate {
+  const call =
+    (at: string) =>
+    async (_: string, params: unknown, { principal }: CallHead) => ({ at, params, principal })
+  const stream = (at: string) =>
+    async function* (_: string, params: unknown, _signal: unknown, { principal }: CallHead) {
+      yield { at, params, principal }
+    }
+  const caller = (at: string) => ({ call: call(at), stream: stream(at) }) as unknown as ControlCaller
+  const server = {
+    call: call('server'),
+    streamWhileLed: stream('server'),
+    carryOut: call('leader'),
+    audit: { failed: async () => undefined },
+    carryOutStream: stream('leader'),
+  }
+  return new Gate({
+    server: () => (role === 'manager' ? (server as unknown as ControlServer) : undefined),
+    relay: caller('relay'),
+    own: caller('own'),
+  })
+}
+
+async function pass(gate: Gate, origin: Origin, verb: AnyVerb, params: unknown, principal: Principal): Promise<Arrival> {
+  if (!isStream(verb)) return (await gate.call(origin, verb, params, { ...head, principal })) as unknown as Arrival
+  return (await gate.stream(origin, verb, params, undefined, { principal }).next()).value
+}
+
+t.test('from every origin, every verb and stream refuses the roles that it does not name, and bad parameters', async (t) => {
+  const wrong: string[] = []
+  for (const verb of verbNames)
+    for (const origin of origins)
+      for (const role of roles) {
+        const scopes: Scopes = accesses[traitsOf(verb).access]
+        const code = await pass(gateOf(), origin, verb, { no: 'sense' }, { role, node: 'n1' }).catch((error) => error.code)
+        if (code !== (scopes[role] ? 'ERR_SKEIN_INVALID_OPTION' : 'ERR_SKEIN_FORBIDDEN')) wrong.push(`${verb} ${origin} ${role}`)
+      }
+  t.same(wrong, [])
+})
+
+t.test('calls and streams take the route of their origin, with their caller', async (t) => {
+  const principal: Principal = { role: 'app', name: 'app at 127.0.0.1' }
+  const routes = { manager: ['own', 'server', 'leader'], worker: ['own', 'relay', 'relay'] }
+  for (const role of ['manager', 'worker'] as const)
+    for (const verb of ['nodes.list', 'watch'] as const)
+      t.same(
+        await Promise.all(origins.map((origin) => pass(gateOf(role), origin, verb, {}, principal))),
+        routes[role].map((at) => ({ at, params: {}, principal })),
+      )
+})
+
+t.test('a worker acts on its own node only, even in its own process', async (t) => {
+  const worker = gateOf('worker').callerAs(() => ({ role: 'worker', node: 'w1' }))
+  await t.resolveMatch(worker.call('nodes.leave', { ref: 'w1' }, head), { principal: { role: 'worker', node: 'w1' } })
+  for (const its of [head, { ...head, by: 'w2' }])
+    await t.rejects(worker.call('nodes.leave', { ref: 'w2' }, its), { code: 'ERR_SKEIN_FORBIDDEN', message: /another node/ })
+})
+
+t.test('a manager’s process is an operator, unless it asks to act as its node', async (t) => {
+  const manager = gateOf().callerAs(() => ({ role: 'manager', node: 'm1' }))
+  const principalFor = async (its: CallHead) =>
+    ((await manager.call('nodes.leave', { ref: 'w2' }, its)) as unknown as Arrival).principal
+  t.same(await principalFor(head), { role: 'manager', node: undefined, name: 'm1' })
+  t.same(await principalFor({ ...head, by: 'm1' }), { role: 'manager', node: 'm1', name: 'm1' })
+})
+
+t.test('a restricted verb learns the role of a worker’s key, and keeps what an earlier peer named', async (t) => {
+  const restriction = async (role: Principal['role'], said?: string) => {
+    const params = { after: 0, sinceMs: 0, ...(said && { restrictedTo: said }) }
+    return ((await pass(gateOf(), 'link', 'events.list', params, { role })).params as { restrictedTo?: string }).restrictedTo
+  }
+  t.same(
+    [
+      await restriction('operator'),
+      await restriction('app'),
+      await restriction('worker', 'app'),
+      await restriction('manager', 'app'),
+    ],
+    [undefined, 'app', 'app', 'app'],
+  )
+})
+
+t.test('only a manager vouches for another caller', async (t) => {
+  const principal: Principal = { role: 'operator', node: 'w9', name: 'operator at 10.0.0.9', from: '10.0.0.9' }
+  const envelopes = [
+    read(callEnvelopeSchema, callEnvelope({}, { ...head, principal }, 'forwarded')),
+    read(streamEnvelopeSchema, streamEnvelope({}, { principal }, 'forwarded')),
+  ]
+  for (const said of envelopes) {
+    t.same(principalOf({ role: 'manager', node: 'm2' }, '10.0.0.2:1', said), principal)
+    t.same(principalOf({ role: 'worker', node: 'w1' }, '10.0.0.3:1', said), {
+      role: 'worker',
+      node: 'w1',
+      name: 'w1',
+      from: '10.0.0.3',
+    })
+    t.same(principalOf({ role: 'app', node: '' }, '10.0.0.4:1', said), { role: 'app', name: 'app at 10.0.0.4', from: '10.0.0.4' })
+  }
+})

@@ -1,0 +1,91 @@
+import t from 'tap'
+import { SkeinError } from '../../../lib/base/errors.js'
+import { silentLogger } from '../../../lib/base/logger.js'
+import { describeCall, describeRefusal } from '../../../lib/control/manager/audit/describe.js'
+import { Refusals } from '../../../lib/control/manager/audit/refusals.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
+import { type AuditFacts, auditKept, auditShare } from '../../../lib/model/audit.js'
+import type { Principal } from '../../../lib/protocol/contract/principal.js'
+import { applyCommand, snapshotChunks, Tables, tablesFromChunks } from '../../../lib/protocol/store/index.js'
+
+const entry = { by: 'key shop/ci', from: '10.0.0.9', action: 'services.scale', name: 'web', detail: '' }
+const key = { id: 'k', name: 'ci', role: 'deployer', namespace: 'shop' } as const
+const principal: Principal = { role: 'key', key, name: entry.by, from: entry.from }
+
+function add(tables: Tables, count: number, factsOf: (at: number) => Partial<AuditFacts>): void {
+  const entries = Array.from({ length: count }, (_, at) => ({ ...entry, ...factsOf(at) }))
+  const index = tables.version + 1
+  applyCommand(tables, { requestId: String(index), atMs: 0, by: 'leader', ops: [{ op: 'audit.add', entries }] }, index)
+}
+
+t.test('a flood displaces only its own kind, and a replica that starts from a snapshot drops the same entries', async (t) => {
+  const tables = new Tables()
+  const sizeOf = (namespace?: string) => [...tables.audit.after(0, namespace)].length
+  add(tables, 500, () => ({ namespace: 'blog' }))
+  add(tables, 7, () => ({ namespace: 'shop' }))
+  add(tables, auditKept, () => ({ namespace: 'shop', error: 'ERR_SKEIN_FORBIDDEN' }))
+  t.same([sizeOf(), sizeOf('blog')], [auditKept, 500])
+  t.equal([...tables.audit.after(0, 'shop')].filter(({ error }) => error === undefined).length, 7)
+
+  const replica = await tablesFromChunks(
+    (async function* () {
+      yield* snapshotChunks(tables)
+    })(),
+  )
+  for (const each of [tables, replica]) add(each, auditKept, (at) => ({ namespace: `n${at % 250}` }))
+  t.ok(Buffer.concat([...snapshotChunks(tables)]).equals(Buffer.concat([...snapshotChunks(replica)])))
+  t.same([sizeOf(), sizeOf('n0')], [auditKept, auditKept / 250], 'small groups go by age, so silent namespaces make room')
+  t.ok(auditKept / 250 < auditShare)
+})
+
+t.test('an entry holds no value that the caller sent', async (t) => {
+  const secret = 'hunter2'
+  const spec = { name: 'web', task: { image: 'nginx', env: { A: secret }, command: [secret] } }
+  const calls = [
+    ['services.create', { spec }, 'web', 'image nginx'],
+    ['secrets.create', { name: 'key', data: secret }, 'key', ''],
+    ['kv.put', { key: secret, value: secret }, '', ''],
+    ['registries.login', { registry: `me:${secret}@example.com`, password: secret }, 'example.com', ''],
+    ['tasks.exec', { ref: 'db.1', request: { command: ['psql', secret] } }, 'db.1', 'program psql'],
+    ['tasks.exec', { ref: 'db.1', request: { command: [`PASSWORD=${secret} psql`] } }, 'db.1', 'program PASSWORD'],
+    ['services.remove', null, '', ''],
+  ] as const
+  for (const [action, params, name, detail] of calls)
+    t.strictSame(describeCall(new Tables(), action, params, principal, 'shop'), {
+      ...entry,
+      action,
+      name,
+      detail,
+      namespace: 'shop',
+    })
+
+  const closed = new SkeinError('ERR_SKEIN_INVALID_SPEC', secret, { path: 'task.env', got: secret })
+  const refusal = (head: Parameters<typeof describeRefusal>[3], error: Error) =>
+    describeRefusal(new Tables(), 'services.create', { spec }, head, error)
+  t.match(refusal({ principal }, closed), { detail: /^image nginx, task.env$/, error: closed.code })
+  t.equal(refusal({ principal: { role: 'operator' } }, closed), undefined, 'a typing mistake of an operator is no refusal')
+  const forbidden = new SkeinError('ERR_SKEIN_FORBIDDEN', '', { role: 'deployer', verb: '' })
+  t.match(refusal({ principal, namespace: 'blog' }, forbidden), { namespace: 'shop', detail: /namespace blog/ })
+})
+
+t.test('a flood of refusals takes few commands, and every refusal is counted', async (t) => {
+  const clock = new ManualClock()
+  const reports: (readonly AuditFacts[])[] = []
+  const call = async (_: string, { entries }: { entries: AuditFacts[] }) => void reports.push(entries)
+  const refusals = new Refusals({ clock, logger: silentLogger, control: { call: call as never } })
+  const added = Array.from({ length: 10_000 }, (_, at) =>
+    refusals.add({ ...entry, by: `key ${at % 200}`, name: `s${at}`, error: 'E' }),
+  )
+  await added[0]
+  clock.advance(50)
+  await Promise.all(added)
+  refusals.stop()
+  t.same(
+    reports.map(({ length }) => length),
+    [1, 50 * 11 + 1],
+  )
+  t.equal(
+    reports.flat().reduce((sum, { count = 1 }) => sum + count, 0),
+    10_000,
+  )
+})

@@ -1,0 +1,108 @@
+import { setImmediate as turn } from 'node:timers/promises'
+import t from 'tap'
+import { Survey, type SurveyWorld } from '../../../lib/control/manager/dials/survey.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
+import { type Pair, spareVoters } from '../../../lib/model/dials.js'
+import type { DialRequest } from '../../../lib/protocol/contract/peers/dials.js'
+
+const subsets = <T>(all: readonly T[]): T[][] =>
+  Array.from({ length: 2 ** all.length }, (_, bits) => all.filter((_each, at) => bits & (1 << at)))
+
+t.test('"may lose" agrees with trying every loss, in every network of up to five voters', async (t) => {
+  for (const voters of ['ab', 'abc', 'abcd', 'abcde'].map((names) => names.split(''))) {
+    const groups = subsets(voters)
+    const pairs = groups.filter(({ length }) => length === 2) as unknown as Pair[]
+    const wrong = subsets(pairs).filter((cut) => {
+      const quorums = groups.filter(
+        (its) => 2 * its.length > voters.length && !cut.some((pair) => pair.every((id) => its.includes(id))),
+      )
+      const fatal = groups.filter((lost) => quorums.every((its) => its.some((id) => lost.includes(id))))
+      return Math.max(-1, spareVoters(voters.length, voters, cut)) !== Math.min(...fatal.map(({ length }) => length)) - 1
+    })
+    t.same(wrong, [])
+  }
+})
+
+/** The survey of the leader n0, with the voters n0 to n2. */
+function surveyOf(size: number) {
+  const clock = new ManualClock()
+  const ids = Array.from({ length: size }, (_, at) => `n${at}`)
+  const nodes = new Map(ids.map((id) => [id, { id, name: id, address: `${id}:1`, state: 'ready', version: 1 }]))
+  const [closed, older, unlinked, frozen] = [new Set<string>(), new Set<string>(), new Set<string>(), new Set<string>()]
+  const told = new Map<string, DialRequest['own']>()
+  const counts = { dials: 0, calls: 0, linksOfOlder: 3 }
+  const askDial = async ({ node, targets, own }: DialRequest) => {
+    counts.calls++
+    counts.dials += targets.length
+    told.set(node, own)
+    return targets.map(({ id }) => (closed.has(id) || frozen.has(id) ? { fault: 'no answer' } : {}))
+  }
+  const survey = new Survey({
+    node: 'n0',
+    clock,
+    askDial,
+    pool: {
+      link: (id: string) => (id === 'n0' || unlinked.has(id) ? undefined : { version: older.has(id) ? 5 : 6 }),
+      observe: () => () => undefined,
+      call: async (id: string, method: string, request: DialRequest) =>
+        method === 'agent.dial' ? askDial(request) : !frozen.has(id),
+    },
+    store: {
+      view: () => ({ nodes: () => nodes.values(), node: (id: string) => nodes.get(id) }),
+      onChange: () => () => undefined,
+    },
+    forward: async () => ({ quorum: { reachable: counts.linksOfOlder } }),
+    leaderNode: () => 'n0',
+    voters: () => ids.slice(0, 3),
+    answering: () => ids.slice(0, 3),
+  } as unknown as SurveyWorld)
+  survey.start()
+  /** Resolves with the most dials in one second. */
+  const pass = async (seconds: number): Promise<number> => {
+    let most = 0
+    for (let at = 0; at < seconds; at++) {
+      const before = counts.dials
+      clock.advance(1_000)
+      await turn()
+      most = Math.max(most, counts.dials - before)
+    }
+    return most
+  }
+  return { survey, closed, older, unlinked, frozen, told, counts, pass }
+}
+
+t.test('1,000 nodes are tried within 100 s, and then cost the whole cluster about four dials a second', async (t) => {
+  const { survey, counts, closed, pass } = surveyOf(1_000)
+  t.equal(await pass(100), 46)
+  t.same(survey.book.untried(), [])
+  Object.assign(counts, { dials: 0, calls: 0 })
+  closed.add('n999')
+  t.ok((await pass(1_500)) <= 14)
+  t.ok(counts.dials < 4_400 && counts.calls < 2_200, JSON.stringify(counts))
+  t.same(survey.book.undiallable(), ['n999'])
+})
+
+t.test('a closed node learns so, also through another manager, and a frozen node is not called closed', async (t) => {
+  const { survey, closed, unlinked, frozen, told, pass } = surveyOf(6)
+  closed.add('n3').add('n4')
+  unlinked.add('n4')
+  frozen.add('n5')
+  await pass(5)
+  t.same(told.get('n4'), { isDiallable: false, except: ['n3', 'n4'] })
+  t.same(survey.book.untried(), ['n5'])
+  t.same([survey.isClosed('n3:1'), survey.isClosed('n5:1')], [true, false])
+  closed.clear()
+  await pass(11)
+  t.same(told.get('n4'), { isDiallable: true, except: [] })
+})
+
+t.test('voters of an older release are judged by the count of their links', async (t) => {
+  const { survey, older, counts, pass } = surveyOf(3)
+  older.add('n1').add('n2')
+  t.same(survey.quorum(), { voters: 3, reachable: 3, mayLose: 1, unknown: true })
+  await pass(1)
+  t.same(survey.quorum(), { voters: 3, reachable: 3, mayLose: 1 })
+  counts.linksOfOlder = 2
+  await pass(31)
+  t.same(survey.quorum(), { voters: 3, reachable: 3, mayLose: 0, why: 'n1 and n2 cannot dial each other' })
+})

@@ -1,0 +1,65 @@
+import t from 'tap'
+import { deferred } from '../../../../lib/base/deferred.js'
+import { silentLogger } from '../../../../lib/base/logger.js'
+import { type DepartureWorld, handOver } from '../../../../lib/control/manager/members/departure.js'
+
+const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
+
+/** Three managers with the leader `a`. No leadership transfer ever completes. */
+function leader() {
+  const left = new Set<string>()
+  const tried: number[] = []
+  const listeners = new Set<() => void>()
+  const names = ['a', 'b', 'c']
+  const voters = [1, 2, 3]
+  const world = {
+    node: 'a',
+    logger: silentLogger,
+    raft: {
+      status: () => ({
+        id: 1,
+        role: 'leader',
+        conf: { voters },
+        commitIndex: 9,
+        progress: new Map(),
+        quorum: { answering: voters },
+      }),
+      transferLeadership: (to: number) => {
+        tried.push(to)
+        return deferred().promise
+      },
+    },
+    links: { nodeOf: (id: number) => names[id - 1] },
+    pool: { link: () => ({}), observe: () => () => undefined },
+    membership: {
+      member: (node: string) => ({ state: left.has(node) ? 'left' : 'alive' }),
+      observe: (changed: () => void) => {
+        listeners.add(changed)
+        return () => listeners.delete(changed)
+      },
+    },
+    store: { view: () => ({ nodes: () => names.map((id, at) => ({ id, role: 'manager', state: 'ready', raftId: at + 1 })) }) },
+  } as unknown as DepartureWorld
+  const leave = async (node: string): Promise<void> => {
+    left.add(node)
+    for (const listener of [...listeners]) listener()
+    await settled()
+  }
+  return { world, tried, leave, listeners }
+}
+
+t.test('a leader neither waits for nor transfers to a manager that is also leaving', async (t) => {
+  const all = leader()
+  const done = handOver(all.world)
+  t.strictSame(all.tried, [2])
+  await all.leave('b')
+  t.strictSame(all.tried, [2, 3])
+  await all.leave('c')
+  await done
+  t.equal(all.listeners.size, 0)
+  const last = leader()
+  await last.leave('b')
+  await last.leave('c')
+  await handOver(last.world)
+  t.strictSame(last.tried, [])
+})

@@ -1,0 +1,57 @@
+import t from 'tap'
+import { planSuccession, type SuccessionView } from '../../../../lib/control/manager/members/succession.js'
+
+const conf = (voters: readonly number[], learners: readonly number[] = []) => ({
+  voters,
+  learners,
+  votersOutgoing: [],
+  learnersNext: [],
+  autoLeave: false,
+})
+const caughtUp = { match: 100, recentActive: true }
+const view = (given: Partial<SuccessionView>): SuccessionView => ({
+  self: 1,
+  conf: conf([1, 2, 3]),
+  commitIndex: 100,
+  progress: new Map([
+    [2, { match: 90, recentActive: true }],
+    [3, caughtUp],
+  ]),
+  answering: new Set([1, 2, 3]),
+  staying: [
+    { raftId: 2, node: 'b' },
+    { raftId: 3, node: 'c' },
+  ],
+  ...given,
+})
+
+t.test('a leader that leaves for good hands over to a voter that stays, or makes one first', (t) => {
+  const [two, three] = view({}).staying as [SuccessionView['staying'][0], SuccessionView['staying'][0]]
+  const rows: [name: string, given: Partial<SuccessionView>, step: unknown][] = [
+    ['the one with most of the log', {}, { type: 'hand-over', to: 3 }],
+    ['not to one that stops as well', { staying: [two] }, { type: 'hand-over', to: 2 }],
+    ['not to one that is silent', { answering: new Set([1, 2]) }, { type: 'hand-over', to: 2 }],
+    [
+      'a spare manager votes first',
+      { conf: conf([1], [3]), answering: new Set([1]), staying: [three] },
+      { type: 'change', change: { type: 'v', nodeId: 3 } },
+    ],
+    [
+      'a new manager becomes a learner first',
+      { conf: conf([1]), answering: new Set([1]), staying: [three] },
+      { type: 'change', change: { type: 'l', nodeId: 3 } },
+    ],
+    [
+      'the leader waits for a learner to catch up',
+      {
+        conf: conf([1], [2]),
+        answering: new Set([1]),
+        staying: [two],
+        progress: new Map([[2, { match: 0, recentActive: true }]]),
+      },
+      undefined,
+    ],
+  ]
+  for (const [name, given, step] of rows) t.strictSame(planSuccession(view(given)), step, name)
+  t.end()
+})

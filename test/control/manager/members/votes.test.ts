@@ -1,0 +1,113 @@
+import t from 'tap'
+import { below, pick, seededRandom } from '../../../../lib/base/random.js'
+import { type Attendee, planVotes, type VotesView, voterFloor } from '../../../../lib/control/manager/members/votes.js'
+
+const traits = {
+  up: {},
+  stopping: { isStopping: true },
+  stopped: { isStopping: true, isAnswering: false },
+  quiet: { isAnswering: false },
+  died: { isAnswering: false, hasDied: true },
+  long: { isAnswering: false, silence: 'long' },
+  day: { isAnswering: false, silence: 'day' },
+  behind: { isCaughtUp: false },
+  memory: { isEphemeral: true },
+  replaced: { successors: [2] },
+} satisfies Record<string, Partial<Attendee>>
+
+/** Each manager is a list of traits joined by `+`. Raft ids count from 1, voters first. */
+function viewOf(voters: string, learners: string, floor: number | undefined, hasSpares = false): VotesView {
+  const [v, l] = [voters.split(' '), learners === '' ? [] : learners.split(' ')]
+  const healthy = { isEphemeral: false, isAnswering: true, isCaughtUp: true, isStopping: false, hasDied: false }
+  const managers = [...v, ...l].map((words, at): Attendee => {
+    const own = words.split('+').map((word) => traits[word as keyof typeof traits])
+    return Object.assign({ node: `n${at + 1}`, raftId: at + 1, ...healthy, silence: 'short', successors: [] }, ...own)
+  })
+  const ids = managers.map(({ raftId }) => raftId)
+  const conf = {
+    voters: ids.slice(0, v.length),
+    learners: ids.slice(v.length),
+    votersOutgoing: [],
+    learnersNext: [],
+    autoLeave: false,
+  }
+  return { conf, managers, floor, hasSpares }
+}
+
+function planned(view: VotesView): string {
+  const step = planVotes(view)
+  if (step?.type === 'change') return `${step.change.type === 'v' ? 'promote' : 'demote'} ${step.change.nodeId}`
+  return step?.type === 'remove' ? `remove ${step.member.raftId}` : 'nothing'
+}
+
+t.test('the floor is expect or three, unless managers is set', async (t) => {
+  const floors = [
+    voterFloor(1, undefined),
+    voterFloor(5, undefined),
+    voterFloor(3, 1),
+    voterFloor(3, 5),
+    voterFloor(undefined, 3),
+  ]
+  t.strictSame(floors, [3, 5, 1, 5, undefined])
+})
+
+t.test('who loses a vote, and who is removed', async (t) => {
+  const table: readonly (readonly [string, ...Parameters<typeof viewOf>])[] = [
+    ['demote 5', 'up up up up stopping', '', 3],
+    ['demote 3', 'up up stopping stopping stopping', '', 3],
+    ['nothing', 'up up stopping', 'stopped stopped', 3],
+    ['nothing', 'up up up up stopping', '', 5],
+    ['nothing', 'up up up up stopping', '', undefined],
+    ['nothing', 'up up up quiet died', '', 3],
+    ['demote 4', 'up up up long', '', 3],
+    ['demote 4', 'up up stopping long', '', 3],
+    ['nothing', 'up up long', '', 3],
+    ['demote 4', 'up up stopping quiet quiet', '', 3],
+    ['demote 4', 'up up up died+memory', '', 3],
+    ['nothing', 'up up died+memory', '', 3],
+    ['demote 3', 'up stopping+memory died+memory', '', 3],
+    ['nothing', 'up stopping died+memory', '', 3],
+    ['demote 4', 'up up up died+memory+replaced', '', undefined],
+    ['nothing', 'up up up died+memory', '', undefined],
+    ['nothing', 'up up up quiet+memory+replaced', '', 3],
+    ['remove 4', 'up up up', 'died+memory+replaced', 3],
+    ['remove 4', 'up up up', 'long+memory+replaced', 3],
+    ['remove 4', 'up up up', 'died+long+memory', 3],
+    ['remove 4', 'up up up', 'day+memory', 3],
+    ['nothing', 'up up up', 'long+memory', 3],
+    ['nothing', 'up up up', 'died+day+replaced', 3],
+    ['promote 6', 'up up stopping', 'stopping behind up', 3, true],
+    ['nothing', 'up up up', 'up up', 3, true],
+    ['nothing', 'up up stopping', 'up', undefined, true],
+  ]
+  for (const [step, ...facts] of table) t.equal(planned(viewOf(...facts)), step, facts.join(' | '))
+})
+
+t.test('no step costs the majority, removes a node that can return, or undercuts the floor for one', async (t) => {
+  const random = seededRandom(5)
+  const states = ['up', 'up', 'up', 'stopping', 'stopped', 'quiet', 'died', 'long', 'day', 'behind']
+  const some = (count: number): string[] =>
+    Array.from(
+      { length: count },
+      () => `${pick(random, states)}${pick(random, ['', '+memory', '+memory+replaced', '+replaced'])}`,
+    )
+  const wrong: string[] = []
+  for (let round = 0; round < 20_000; round++) {
+    const facts = [['up', ...some(below(random, 7))].join(' '), some(below(random, 3)).join(' ')] as const
+    const view = viewOf(...facts, pick(random, [undefined, 3, 5]), random() < 0.3)
+    const [act, id] = planned(view).split(' ')
+    const target = view.managers[Number(id) - 1]
+    if (target === undefined) continue
+    const after = view.managers.filter((each) => (each === target ? act === 'promote' : view.conf.voters.includes(each.raftId)))
+    const isRight = {
+      remove: target.isEphemeral && !target.isAnswering && view.conf.learners.includes(target.raftId),
+      promote: target.isAnswering && target.isCaughtUp && !target.isStopping,
+      demote:
+        after.filter(({ isAnswering }) => isAnswering).length * 2 > after.length &&
+        (target.isStopping || !target.isAnswering) &&
+        (after.length >= (view.floor ?? Number.POSITIVE_INFINITY) || (target.isEphemeral && !target.isAnswering)),
+    }[act as string]
+    if (isRight !== true) wrong.push(`${facts.join(' | ')}: ${act} ${id}`)
+  }
+  t.strictSame(wrong.slice(0, 5), [])
+})

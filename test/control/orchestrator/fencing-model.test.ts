@@ -1,0 +1,177 @@
+/**
+ * Simulates the worker's and the leader's fencing rules together, with lost and late messages, deposed leaders and clock drift. A
+ * replacement must never start before the old task has stopped, and must start eventually.
+ */
+import assert from 'node:assert/strict'
+import fc from 'fast-check'
+import t from 'tap'
+import type { Clock } from '../../../lib/base/clock.js'
+import { momentOf } from '../../../lib/base/moment.js'
+import { Contacts } from '../../../lib/control/dispatcher/contacts.js'
+import { LeaderConfirmation } from '../../../lib/control/dispatcher/leader-confirmation.js'
+import { fencedAfterMs } from '../../../lib/control/orchestrator/index.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
+import { plainTask } from '../../../lib/lab/testing/plain-task.js'
+import { Fence, type FencedTask } from '../../../lib/runtime/agent/fence.js'
+
+/** A clock that runs at a fixed multiple of true time. */
+class DriftingClock implements Clock {
+  readonly #true: Clock
+  readonly #rate: number
+
+  constructor(trueClock: Clock, rate: number) {
+    this.#true = trueClock
+    this.#rate = rate
+  }
+
+  now(): number {
+    return this.#true.now() * this.#rate
+  }
+
+  wallMs(): number {
+    return this.now()
+  }
+
+  after(delayMs: number, act: () => void): () => void {
+    return this.#true.after(delayMs / this.#rate, act)
+  }
+
+  every(periodMs: number, act: () => void): () => void {
+    return this.#true.every(periodMs / this.#rate, act)
+  }
+}
+
+/** In each phase the worker opens a session and then sends one heartbeat a second. Durations are in true time. */
+interface Phase {
+  readonly forMs: number
+  /** Which leader the worker contacts: 0 is the current leader, 1 its predecessor, and so on. */
+  readonly before: number
+  readonly thereMs: number
+  readonly backMs: number
+  /** Which messages the network delivers: requests and replies, only requests, or nothing. */
+  readonly passes: 'all' | 'words' | 'nothing'
+}
+
+interface Story {
+  readonly afterMs: number
+  readonly graceMs: number
+  readonly workerRate: number
+  readonly leaders: readonly { readonly gapMs: number; readonly rate: number; readonly roundMs: number }[]
+  readonly phases: readonly Phase[]
+}
+
+interface Leader {
+  readonly contacts: Contacts
+  readonly confirmation: LeaderConfirmation
+  readonly sessions: Set<string>
+}
+
+const rate = fc.double({ min: 0.99, max: 1.01, noNaN: true })
+const span = (max: number) => fc.integer({ min: 0, max })
+const wayMs = fc.oneof(span(50), span(2_000), span(30_000))
+
+const story: fc.Arbitrary<Story> = fc.record({
+  afterMs: fc.integer({ min: 5_000, max: 60_000 }),
+  graceMs: fc.oneof(fc.constant(0), span(15_000)),
+  workerRate: rate,
+  leaders: fc.array(fc.record({ gapMs: span(30_000), rate, roundMs: wayMs }), { minLength: 1, maxLength: 4 }),
+  phases: fc.array(
+    fc.record({
+      forMs: span(30_000),
+      before: fc.oneof(fc.constant(0), span(3)),
+      thereMs: wayMs,
+      backMs: wayMs,
+      passes: fc.constantFrom('all', 'all', 'words', 'nothing'),
+    }),
+    { maxLength: 6 },
+  ),
+})
+
+const stepMs = 100
+
+/** Returns the true times at which the replacement started and the old task stopped. */
+async function tell({ afterMs, graceMs, workerRate, leaders, phases }: Story) {
+  const clock = new ManualClock()
+  const workerClock = new DriftingClock(clock, workerRate)
+  const task: FencedTask = { id: 'web.1.1', afterMs }
+  let hasTask = false
+  let stopsAtMs: number | undefined
+  const fence = new Fence({
+    clock: workerClock,
+    tasks: () => (hasTask && stopsAtMs === undefined ? [task] : []),
+    // The worst case: the full grace period on the worker's clock, plus almost the whole kill margin.
+    stop: () => {
+      stopsAtMs = clock.now() + graceMs / workerRate + 1_950
+    },
+  })
+  const led: Leader[] = []
+  const begin = (own: number, roundMs: number): void => {
+    const its = new DriftingClock(clock, own)
+    const nth = led.length + 1
+    const confirmation = new LeaderConfirmation({
+      clock: its,
+      // A round succeeds if no newer leader existed when it began. Its replies may arrive late.
+      confirm: () =>
+        new Promise((resolve, reject) => {
+          const isLast = led.length === nth
+          clock.after(roundMs, () => (isLast ? resolve() : reject(new Error('another leads'))))
+        }),
+    })
+    led.push({ contacts: new Contacts(its), confirmation, sessions: new Set() })
+    confirmation.begin(1_000)
+  }
+  const arrive = (act: 'open' | 'beat', { before, backMs, passes }: Phase, sent: ReturnType<typeof momentOf>): void => {
+    const leader = led.at(-1 - before)
+    if (leader === undefined) return
+    if (act === 'beat' && !leader.sessions.has('worker')) return
+    leader.contacts.answer('worker')
+    // Opening a session needs a quorum, which a deposed leader lacks.
+    if (act === 'open' && before > 0) return
+    leader.sessions.add('worker')
+    const ledAgoMs = act === 'open' ? 0 : leader.confirmation.agoMs()
+    if (passes === 'all' && ledAgoMs !== undefined) clock.after(backMs, () => fence.confirmContact(sent, ledAgoMs))
+  }
+  const say = (act: 'open' | 'beat', phase: Phase): void => {
+    const sent = momentOf(workerClock)
+    if (phase.passes !== 'nothing') clock.after(phase.thereMs, () => arrive(act, phase, sent))
+  }
+  let atMs = 0
+  for (const { gapMs, rate, roundMs } of leaders) {
+    if (atMs === 0) begin(rate, roundMs)
+    else clock.after(atMs, () => begin(rate, roundMs))
+    atMs += gapMs + 1
+  }
+  // The task starts during an established session.
+  led[0]?.sessions.add('worker')
+  fence.confirmContact(momentOf(workerClock), 0)
+  hasTask = true
+  fence.look()
+  let phaseMs = 0
+  for (const phase of phases) {
+    clock.after(phaseMs, () => say('open', phase))
+    for (let at = 1_000; at < phase.forMs; at += 1_000) clock.after(phaseMs + at, () => say('beat', phase))
+    phaseMs += phase.forMs
+  }
+  const waitMs = fencedAfterMs({ ...plainTask, stopGraceMs: graceMs }, afterMs)
+  for (;;) {
+    clock.advance(stepMs)
+    for (let turn = 0; turn < 4; turn++) await Promise.resolve()
+    const leader = led.at(-1) as Leader
+    if (leader.contacts.silentMs('worker') >= waitMs) break
+    assert(clock.now() < 600_000, 'at last another is started')
+  }
+  for (const { confirmation } of led) confirmation.end()
+  fence.close()
+  return { startedAtMs: clock.now(), overAtMs: stopsAtMs }
+}
+
+t.test('a replacement never starts before the old task has stopped, and starts eventually', async () => {
+  await fc.assert(
+    fc.asyncProperty(story, async (each) => {
+      const { startedAtMs, overAtMs } = await tell(each)
+      assert(overAtMs !== undefined, 'it was stopped')
+      assert(overAtMs <= startedAtMs, `over at ${overAtMs}, the next at ${startedAtMs}`)
+    }),
+    { numRuns: 150 },
+  )
+})

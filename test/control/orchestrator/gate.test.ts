@@ -1,0 +1,150 @@
+import t from 'tap'
+import { newTry } from '../../../lib/control/orchestrator/index.js'
+import { startingMessage } from '../../../lib/model/health.js'
+import { JobCluster } from './job-cluster.js'
+
+const preDeploy = { command: ['migrate'] }
+const jobIn = (cluster: JobCluster): string => cluster.tables.serviceByName('web-pre-deploy')?.id ?? 'none'
+const commandsOf = (cluster: JobCluster, id: string): unknown[] =>
+  cluster.running(id).flatMap(({ specVersion }) => cluster.tables.spec(id, specVersion)?.task.command)
+
+await t.test('a service waits for a dependency to exist and to run, and later restarts without it', async (t) => {
+  const cluster = new JobCluster()
+  const web = cluster.service('web', {
+    dependsOn: [
+      { service: 'db', condition: 'service_healthy' },
+      { service: 'cache', required: false },
+    ],
+  })
+  cluster.settle()
+  t.equal(cluster.shown(web).why, 'waits for db, which does not exist')
+  const db = cluster.service('db')
+  cluster.plan()
+  cluster.observe(cluster.tasks(db)[0]!, 'starting')
+  cluster.plan()
+  t.same([cluster.tasks(web), cluster.shown(web).why], [[], 'waits for db to be healthy'])
+  cluster.settleWithin()
+  cluster.apply({ op: 'service.remove', id: db })
+  cluster.end(web, 'failed')
+  cluster.settleWithin()
+  t.same(cluster.picture(web), ['1.1 shutdown failed', '1.2 running running'])
+})
+
+/** Reports the service's newest task as starting, with a check that only its image has. */
+function startSlowly(cluster: JobCluster, id: string): void {
+  const message = startingMessage({ command: ['check'], startPeriodMs: 300_000 })
+  cluster.plan()
+  cluster.apply({ op: 'tasks.observe', updates: [{ task: cluster.tasks(id).at(-1)!.handle, state: 'starting', message }] })
+  cluster.plan()
+}
+
+await t.test("`service_started` does not wait for an image's health check", async (t) => {
+  const cluster = new JobCluster()
+  const web = cluster.service('web', { dependsOn: ['db'] })
+  startSlowly(cluster, cluster.service('db'))
+  t.equal(cluster.tasks(web).length, 1)
+})
+
+await t.test("an image's health check extends the default deadline of a rollout, but not a given deadline", async (t) => {
+  for (const [given, allowedMs] of [
+    [{}, 405_000],
+    [{ progressDeadlineMs: 20_000 }, 20_000],
+  ] as const) {
+    const cluster = new JobCluster()
+    const db = cluster.service('db')
+    cluster.settleWithin()
+    cluster.update(db, { task: { command: ['new'] }, update: { order: 'start-first', ...given } })
+    startSlowly(cluster, db)
+    t.equal(cluster.tables.service(db)?.rollout?.deadlineAtMs, cluster.nowMs + allowedMs)
+  }
+})
+
+await t.test("an update waits for the dependency's new run while the old tasks serve", async (t) => {
+  const cluster = new JobCluster()
+  const dependsOn = [{ service: 'migrate', condition: 'service_completed_successfully' }] as const
+  const migrate = cluster.service('migrate', { mode: { job: {} } })
+  const web = cluster.service('web', { dependsOn })
+  cluster.settleWithin()
+  t.same(cluster.tasks(web), [])
+  cluster.end(migrate, 'complete')
+  cluster.settleWithin()
+  cluster.update(migrate, { mode: { job: {} }, task: { command: ['new'] } })
+  cluster.update(web, { dependsOn, task: { command: ['new'] } })
+  cluster.settleWithin(600_000)
+  t.same(commandsOf(cluster, web), ['true'])
+  cluster.end(migrate, 'complete')
+  cluster.settleWithin()
+  t.same(commandsOf(cluster, web), ['new'])
+})
+
+await t.test('the pre-deploy task runs once for each version, and its failure replaces nothing', async (t) => {
+  const cluster = new JobCluster()
+  const web = cluster.service('web', { preDeploy })
+  cluster.settle()
+  t.same([cluster.tasks(web), commandsOf(cluster, jobIn(cluster))], [[], ['migrate']])
+  cluster.end(jobIn(cluster), 'complete')
+  for (const replicas of [0, 2]) {
+    cluster.update(web, { preDeploy, replicas })
+    cluster.settleWithin()
+  }
+  t.same([jobIn(cluster), cluster.running(web).length], ['none', 2])
+  const before = cluster.picture(web)
+  cluster.update(web, { preDeploy, replicas: 2, task: { command: ['new'] } })
+  cluster.settle()
+  cluster.end(jobIn(cluster), 'failed')
+  cluster.settleWithin()
+  t.same(cluster.picture(web), before)
+  t.same(cluster.picture(jobIn(cluster)), ['1.1 shutdown failed'])
+})
+
+await t.test('a pre-deploy task that takes too long fails, and the same deploy tries again', async (t) => {
+  const cluster = new JobCluster()
+  const web = cluster.service('web', { preDeploy })
+  cluster.settle()
+  cluster.after(300_000)
+  t.match(cluster.shown(web).why, /pre-deploy task failed: did not end within 300000 ms/)
+  cluster.apply(...newTry(cluster.tables, web))
+  cluster.settle()
+  cluster.end(jobIn(cluster), 'complete')
+  t.equal(cluster.running(web).length, 1)
+})
+
+await t.test('a second deploy lets the running pre-deploy task end before it starts its own', async (t) => {
+  const cluster = new JobCluster()
+  const web = cluster.service('web', { preDeploy })
+  cluster.settle()
+  cluster.update(web, { preDeploy: { command: ['second'] }, task: { command: ['new'] } })
+  cluster.settle()
+  for (const command of ['migrate', 'second']) {
+    t.same([commandsOf(cluster, jobIn(cluster)), cluster.tables.taskCount()], [[command], 1])
+    cluster.end(jobIn(cluster), 'complete')
+  }
+  t.same(commandsOf(cluster, web), ['new'])
+})
+
+await t.test('a failure reaches every service that waits behind it', async (t) => {
+  const cluster = new JobCluster()
+  const seed = cluster.service('seed', { mode: { job: {} }, restart: { when: 'none' } })
+  cluster.service('api', { dependsOn: [{ service: 'seed', condition: 'service_completed_successfully' }] })
+  const web = cluster.service('web', { dependsOn: ['api'] })
+  const optional = cluster.service('optional', { dependsOn: [{ service: 'api', required: false }] })
+  cluster.settle()
+  t.same([cluster.shown(web).gate, cluster.tasks(optional)], [{ state: 'waiting' }, []])
+  cluster.end(seed, 'failed')
+  t.same(cluster.shown(web).gate, { state: 'failed', failedTask: `${seed}.1.1` })
+  t.equal(cluster.running(optional).length, 1)
+})
+
+await t.test('an update is rolled back with the dependency that it waits for', async (t) => {
+  const cluster = new JobCluster()
+  const api = cluster.service('api')
+  const web = cluster.service('web', { dependsOn: ['api'] })
+  cluster.settleWithin()
+  cluster.update(api, { task: { command: ['bad'] } })
+  cluster.update(web, { dependsOn: ['api'], task: { command: ['new'] } })
+  cluster.settle()
+  cluster.end(api, 'failed')
+  cluster.settleWithin()
+  t.same(cluster.picture(web), ['1.1 running running'])
+  t.match(cluster.shown(web).rollout, { phase: 'rolled-back', reason: /api was rolled back/ })
+})

@@ -1,0 +1,20 @@
+import t from 'tap'
+import { heldUpdate } from '../../../lib/control/orchestrator/index.js'
+import type { Task } from '../../../lib/model/task.js'
+import { BenchCluster } from './bench-cluster.js'
+
+t.test('a task reports why its replacement fits nowhere, but only while the update is blocked', async (t) => {
+  const cluster = new BenchCluster()
+  const [node] = cluster.nodes(2) as [string]
+  const web = cluster.service('web', { replicas: 2 })
+  cluster.settle()
+  const why = (): readonly (string | undefined)[] =>
+    cluster.tasks(web).map((task: Task) => (task.observed === 'running' ? heldUpdate(cluster.tables, task) : undefined))
+  t.same(why(), [undefined, undefined])
+  cluster.update(web, { replicas: 2, placement: { constraints: ['node.labels.zone == nrth'] } })
+  cluster.settle()
+  const words = 'not replaced by the new version: no suitable node: constraint node.labels.zone == nrth not met by 2 nodes'
+  t.same(why(), [words, words])
+  cluster.apply({ op: 'node.update', id: node, labels: { zone: 'nrth' } })
+  t.same(why(), [undefined, undefined])
+})

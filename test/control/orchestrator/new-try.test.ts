@@ -1,0 +1,103 @@
+import t from 'tap'
+import { exhausted, newTry, slotEnd } from '../../../lib/control/orchestrator/index.js'
+import type { RestartPolicy } from '../../../lib/model/service.js'
+import { BenchCluster } from './bench-cluster.js'
+
+function cluster(restart: RestartPolicy, replicas = 1): { cluster: BenchCluster; web: string } {
+  const cluster = new BenchCluster()
+  cluster.nodes(3)
+  const web = cluster.service('web', { replicas, restart })
+  cluster.settleWithin()
+  return { cluster, web }
+}
+
+function fail(cluster: BenchCluster, web: string, slot = 1): void {
+  const task = cluster.inSlot(web, slot).at(-1)
+  if (task !== undefined) cluster.observe(task, 'failed', 'exited with code 1')
+  cluster.settleWithin()
+}
+
+const picture = (cluster: BenchCluster, web: string): string[] =>
+  cluster.meantToRun(web).map(({ slot, generation, observed }) => `${slot}.${generation} ${observed}`)
+
+t.test('a new try restarts exhausted slots, keeps running tasks, and resets the attempts', async (t) => {
+  const { cluster: c, web } = cluster({ attemptsMax: 1, delayMs: 1_000 }, 2)
+  fail(c, web)
+  fail(c, web)
+  t.match(exhausted(c.tables, web, 1), { generation: 2 })
+  fail(c, web, 2)
+  t.same(picture(c, web), ['2.2 running'])
+
+  const ops = newTry(c.tables, web)
+  t.same(ops, [{ op: 'service.restart', id: web, tasks: 'failed' }])
+  c.apply(...ops)
+  c.settle()
+  t.same(picture(c, web), ['1.3 running', '2.2 running'], 'at once, without a delay')
+  t.same(newTry(c.tables, web), [], 'and a second deploy writes nothing')
+
+  for (const slot of [1, 2]) {
+    fail(c, web, slot)
+    t.equal(exhausted(c.tables, web, slot), undefined, 'one restart again')
+    fail(c, web, slot)
+    t.match(slotEnd(c.tables, web, slot), { kind: 'exhausted', why: '1 of 1 restarts used up' })
+  }
+})
+
+t.test('a new try does not wait for the restart delay of the old one', async (t) => {
+  const { cluster: c, web } = cluster({ delayMs: 3_600_000 })
+  fail(c, web)
+  t.same(picture(c, web), ['1.2 ready'])
+  c.apply(...newTry(c.tables, web))
+  c.settle()
+  t.same(picture(c, web), ['1.2 running'])
+})
+
+t.test('a one-off task that completed is finished for a new try, and runs again when all tasks are restarted', async (t) => {
+  const { cluster: c, web } = cluster({ when: 'none' }, 2)
+  const [first, second] = c.tasks(web)
+  if (first === undefined || second === undefined) throw new Error('two tasks run')
+  c.observe(first, 'complete')
+  c.observe(second, 'failed')
+  c.settle()
+  t.match(slotEnd(c.tables, web, 1), { kind: 'finished' })
+  t.match(slotEnd(c.tables, web, 2), { kind: 'exhausted' })
+  c.apply(...newTry(c.tables, web))
+  c.settle()
+  t.same(picture(c, web), ['2.2 running'])
+  c.apply({ op: 'service.restart', id: web, tasks: 'all' })
+  c.settleWithin()
+  t.same(picture(c, web), ['1.2 running', '2.3 running'])
+})
+
+t.test('a restart of all tasks replaces one running task at a time, and each once', async (t) => {
+  const { cluster: c, web } = cluster({}, 4)
+  c.apply({ op: 'service.restart', id: web, tasks: 'all' })
+  let least = 4
+  for (let round = 0; round < 200; round++) {
+    c.plan()
+    least = Math.min(least, c.running(web).length)
+    if (c.obey()) continue
+    const wakeAtMs = c.wakeAtMs()
+    if (wakeAtMs === undefined) break
+    c.nowMs = wakeAtMs
+  }
+  t.equal(least, 3)
+  t.same(picture(c, web), ['1.2 running', '2.2 running', '3.2 running', '4.2 running'])
+  c.apply({ op: 'service.restart', id: web, tasks: 'failed' })
+  c.settleWithin()
+  t.same(picture(c, web), ['1.2 running', '2.2 running', '3.2 running', '4.2 running'], 'what runs is current again')
+})
+
+t.test('a new try counts though an older plan still shuts down the task that failed', async (t) => {
+  const { cluster: c, web } = cluster({ when: 'none' })
+  const [task] = c.tasks(web)
+  if (task === undefined) throw new Error('a task runs')
+  c.observe(task, 'failed')
+  const older = c.planOnly()
+  t.match(older, [{ op: 'tasks.desire', desired: 'shutdown' }])
+  c.nowMs += 1
+  c.apply(...newTry(c.tables, web))
+  c.apply(...older)
+  c.settle()
+  t.same(picture(c, web), ['1.2 running'])
+})

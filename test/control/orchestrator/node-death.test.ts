@@ -1,0 +1,244 @@
+import t from 'tap'
+import { delayText, newTry, slotEnd, waitsFor } from '../../../lib/control/orchestrator/index.js'
+import { deathsText } from '../../../lib/control/orchestrator/node-death.js'
+import { engineLostMessage, restartedMessage, stoppedMessage, type Task } from '../../../lib/model/task.js'
+import { BenchCluster, type ServiceShape } from './bench-cluster.js'
+
+const newest = (cluster: BenchCluster, web: string): Task => cluster.inSlot(web, 1).at(-1) as Task
+
+/** Kills the task's node after `uptimeMs`. Returns the delay before the next attempt. */
+function die(cluster: BenchCluster, web: string, uptimeMs = 1_000): number {
+  cluster.nowMs += uptimeMs
+  cluster.nodeState(newest(cluster, web).node as string, 'down')
+  const diedMs = cluster.nowMs
+  return nextStartMs(cluster, web) - diedMs
+}
+
+function nextStartMs(cluster: BenchCluster, web: string): number {
+  cluster.settle()
+  cluster.nowMs = newest(cluster, web).startAfterMs ?? 0
+  cluster.settle()
+  return cluster.nowMs
+}
+
+/** Restarts a dead node, which reports the end of its tasks. */
+function revive(cluster: BenchCluster, node: string): void {
+  for (const task of [...cluster.tables.tasksOfNode(node)])
+    if (task.observed === 'running') cluster.observe(task, 'failed', restartedMessage)
+  cluster.nodeState(node, 'ready')
+}
+
+/** Three workers, of which the task has just killed two. */
+function quarantined(level: number, shape: ServiceShape = {}): { cluster: BenchCluster; web: string; first: string } {
+  const cluster = new BenchCluster({ level })
+  cluster.nodes(3)
+  const web = cluster.service('web', { restart: { delayMs: 5_000 }, ...shape })
+  cluster.settle()
+  const first = newest(cluster, web).node as string
+  die(cluster, web)
+  cluster.nodeState(newest(cluster, web).node as string, 'down')
+  cluster.settle()
+  return { cluster, web, first }
+}
+
+t.test('a task that takes its node with it is moved at once the first time, then ever more slowly', async (t) => {
+  const cluster = new BenchCluster()
+  for (const letter of 'abcdefghijklmnopq') cluster.node(letter)
+  const web = cluster.service('web', { restart: { delayMs: 5_000 } })
+  cluster.settle()
+  const waits = Array.from({ length: 8 }, () => die(cluster, web))
+  t.same(waits, [0, 5_000, 10_000, 20_000, 40_000, 60_000, 60_000, 60_000])
+  t.equal(newest(cluster, web).observed, 'running')
+  t.equal(deathsText(cluster.tables, newest(cluster, web), cluster.nowMs), '8 nodes died while they ran it')
+  cluster.nowMs += 60_000
+  t.equal(deathsText(cluster.tables, newest(cluster, web), cluster.nowMs), undefined, 'it runs well now')
+  t.equal(
+    deathsText(cluster.tables, cluster.inSlot(web, 1)[1] as Task, cluster.nowMs),
+    undefined,
+    'only the newest attempt has the explanation',
+  )
+})
+
+t.test('attempts that an absent engine ends during their delay do not lengthen it', async (t) => {
+  const cluster = new BenchCluster()
+  cluster.node('a')
+  const web = cluster.service('web', { restart: { delayMs: 5_000 } })
+  const starts = Array.from({ length: 6 }, () => {
+    cluster.settle()
+    cluster.nowMs += 500
+    cluster.observe(newest(cluster, web), 'failed', engineLostMessage)
+    cluster.settle()
+    return newest(cluster, web).startAfterMs
+  })
+  t.same(starts.slice(1), Array(5).fill(starts[1]))
+  t.ok(starts[1], 'the second death has its delay')
+})
+
+t.test('nodes that die after a minute or more are no fault of the task', async (t) => {
+  const cluster = new BenchCluster()
+  cluster.nodes(5)
+  const web = cluster.service('web', {})
+  cluster.settle()
+  for (let death = 0; death < 4; death++) {
+    cluster.nowMs += 60_000
+    t.equal(die(cluster, web), 0)
+  }
+  t.equal(deathsText(cluster.tables, newest(cluster, web), cluster.nowMs), undefined)
+})
+
+t.test('a lone node that loses its power again and again runs its task each time, whatever the limit', async (t) => {
+  const cluster = new BenchCluster()
+  cluster.nodes(1)
+  const web = cluster.service('web', { restart: { delayMs: 500, attemptsMax: 1 } })
+  cluster.settle()
+  const waits: number[] = []
+  for (let cut = 0; cut < 5; cut++) {
+    cluster.nowMs += 7_000
+    cluster.observe(newest(cluster, web), 'failed', restartedMessage)
+    const cutMs = cluster.nowMs
+    cluster.settleWithin()
+    waits.push(cluster.nowMs - cutMs)
+    t.equal(newest(cluster, web).observed, 'running')
+  }
+  t.same(waits, [0, 1_000, 2_000, 4_000, 8_000])
+  t.equal(deathsText(cluster.tables, newest(cluster, web), cluster.nowMs), 'its node died 5 times while it ran there')
+  cluster.observe(newest(cluster, web), 'failed')
+  cluster.settleWithin()
+  t.equal(newest(cluster, web).observed, 'running', 'the one restart is still there')
+  cluster.observe(newest(cluster, web), 'failed')
+  cluster.settleWithin()
+  t.match(slotEnd(cluster.tables, web, 1), { kind: 'exhausted' })
+})
+
+t.test('graceful shutdowns of several peers in a row cause no delay', async (t) => {
+  const cluster = new BenchCluster()
+  cluster.nodes(4)
+  const web = cluster.service('web', { restart: { when: 'none' } })
+  cluster.settle()
+  for (let stop = 0; stop < 3; stop++) {
+    const task = newest(cluster, web)
+    cluster.observe(task, 'shutdown', stoppedMessage)
+    cluster.apply({ op: 'node.status', id: task.node as string, state: 'down', message: 'stopped' })
+    cluster.settle()
+    t.match(newest(cluster, web), { generation: stop + 2, observed: 'running' })
+  }
+})
+
+t.test('two deaths that may be a coincidence keep a task off the last worker for 30 s', async (t) => {
+  const cluster = new BenchCluster()
+  cluster.apply({ op: 'node.update', id: cluster.node('manager'), availability: 'drain' })
+  const workers = cluster.nodes(3)
+  const web = cluster.service('web', { restart: { delayMs: 5_000, attemptsMax: 2 } })
+  cluster.settle()
+  t.same([die(cluster, web, 6_000), die(cluster, web)], [0, 30_000])
+  for (const worker of workers.slice(0, 2)) revive(cluster, worker)
+  t.equal(die(cluster, web), 60_000, 'the delay keeps growing after the nodes have returned')
+  t.equal(deathsText(cluster.tables, newest(cluster, web), cluster.nowMs), '3 nodes died while they ran it')
+})
+
+for (const [what, nodes, attemptsMax, waits] of [
+  ['two of three nodes', 3, 0, [0, 600_000]],
+  ['half of the nodes', 8, 0, [0, 5_000, 10_000, 600_000, 600_000]],
+  ['more nodes than max_attempts', 10, 2, [0, 5_000, 600_000, 600_000]],
+] as const) {
+  t.test(`a task that has killed ${what} is tried every ten minutes`, async (t) => {
+    const cluster = new BenchCluster()
+    cluster.nodes(nodes)
+    const web = cluster.service('web', { restart: { delayMs: 5_000, attemptsMax } })
+    cluster.settle()
+    t.same(
+      waits.map(() => die(cluster, web)),
+      waits,
+    )
+    t.equal(newest(cluster, web).observed, 'running')
+  })
+}
+
+t.test('the nodes that all replicas have killed count together', async (t) => {
+  const cluster = new BenchCluster()
+  cluster.nodes(10)
+  const web = cluster.service('web', { replicas: 3 })
+  cluster.settle()
+  for (let round = 0; round < 2; round++) {
+    cluster.nowMs += 1_000
+    for (const { node } of cluster.running(web)) cluster.nodeState(node as string, 'down')
+    cluster.settle()
+  }
+  cluster.settleWithin(500_000)
+  t.same(cluster.running(web), [])
+})
+
+for (const level of [2, 3]) {
+  t.test(`a quarantine becomes the usual backoff when a node returns, at level ${level}`, async (t) => {
+    const { cluster, web, first } = quarantined(level)
+    cluster.nowMs += 120_000
+    revive(cluster, first)
+    const backMs = cluster.nowMs
+    t.equal(nextStartMs(cluster, web) - backMs, 5_000)
+    t.equal(deathsText(cluster.tables, newest(cluster, web), cluster.nowMs), '2 nodes died while they ran it')
+    t.equal(die(cluster, web), 600_000, 'the evidence stays')
+  })
+
+  t.test(`a quarantine names its remedy, and a deploy without changes ends it, at level ${level}`, async (t) => {
+    const { cluster, web } = quarantined(level)
+    t.match(waitsFor(cluster.tables, newest(cluster, web), cluster.silence, cluster.nowMs), /^waits 600 s .* service restart web/)
+    t.equal(delayText(cluster.tables, newest(cluster, web)), 'delayed by 600 s: 2 nodes died while they ran it')
+    cluster.apply(...newTry(cluster.tables, web))
+    cluster.settle()
+    t.equal(cluster.running(web).length, 1)
+  })
+}
+
+t.test('the quarantine of a job also ends when a node returns', async (t) => {
+  const { cluster, web, first } = quarantined(3, { mode: { job: {} } })
+  t.equal(newest(cluster, web).startAfterMs, cluster.nowMs + 600_000)
+  revive(cluster, first)
+  const backMs = cluster.nowMs
+  t.equal(nextStartMs(cluster, web) - backMs, 5_000)
+  t.equal(newest(cluster, web).observed, 'running')
+})
+
+t.test('nodes that are restarted use up no attempt, and the delay still grows', async (t) => {
+  const cluster = new BenchCluster()
+  cluster.nodes(3)
+  const web = cluster.service('web', { restart: { delayMs: 5_000, attemptsMax: 1 } })
+  cluster.settle()
+  const waits = Array.from({ length: 8 }, () => {
+    const node = newest(cluster, web).node as string
+    const waitMs = die(cluster, web)
+    revive(cluster, node)
+    return waitMs
+  })
+  t.same(waits, [0, 5_000, 10_000, 20_000, 40_000, 60_000, 60_000, 60_000])
+  t.equal(deathsText(cluster.tables, newest(cluster, web), cluster.nowMs), '2 nodes died while they ran it, 6 times in a row')
+})
+
+for (const [what, replicas, uptimeMs] of [
+  ['has a replica that keeps running', 5, 0],
+  ['had run for 15 s', 1, 15_000],
+] as const) {
+  t.test(`a task that ${what} moves at once when two nodes die in a row, but waits after the third`, async (t) => {
+    const cluster = new BenchCluster()
+    cluster.nodes(7)
+    const web = cluster.service('web', { replicas })
+    cluster.settle()
+    cluster.nowMs += uptimeMs
+    t.same([die(cluster, web), die(cluster, web), die(cluster, web)], [0, 0, 5_000])
+    t.equal(cluster.running(web).length, replicas)
+  })
+}
+
+t.test('a harmless service moves to the last worker at once while the task that killed the others waits', async (t) => {
+  const cluster = new BenchCluster()
+  cluster.nodes(3)
+  const web = cluster.service('web', { replicas: 6 })
+  const bad = cluster.service('bad')
+  cluster.settle()
+  for (let death = 0; death < 2; death++) {
+    cluster.nowMs += 2_000
+    cluster.nodeState(newest(cluster, bad).node as string, 'down')
+    cluster.settle()
+    t.equal(cluster.running(web).length, 6)
+  }
+  t.match(newest(cluster, bad), { desired: 'ready', startAfterMs: cluster.nowMs + 600_000 })
+})

@@ -1,0 +1,290 @@
+import t from 'tap'
+import { seededRandom } from '../../../../lib/base/random.js'
+import { CatalogSource } from '../../../../lib/control/dispatcher/catalog-source.js'
+import { presentService } from '../../../../lib/control/manager/api/present.js'
+import { planServices, promotionOps, requestedAbort } from '../../../../lib/control/orchestrator/index.js'
+import { isServing } from '../../../../lib/control/orchestrator/task-facts.js'
+import { type CanaryPolicy, periodOf } from '../../../../lib/model/canary.js'
+import { trafficDoubt, trafficFault } from '../../../../lib/model/canary-traffic.js'
+import { emptyCatalog } from '../../../../lib/model/catalog.js'
+import { keptNodeMessage } from '../../../../lib/model/node.js'
+import { resolveServiceSpec } from '../../../../lib/model/resolve-service.js'
+import { taskId } from '../../../../lib/model/task.js'
+import { decide } from '../../../../lib/protocol/store/nouns/service/decide.js'
+import { Balancer, CanaryCounter, Catalog } from '../../../../lib/runtime/discovery/index.js'
+import { runPlanner } from '../run-planner.js'
+import { World } from './world.js'
+
+const routes = [{ host: 'web.test' }]
+
+function worldWith(canary: CanaryPolicy, { order = 'start-first', mode = { replicas: 3 } }: Options = {}): World {
+  return new World({ mode, routes, update: { order, canary } }, { level: 5 })
+}
+
+interface Options {
+  readonly order?: 'start-first' | 'stop-first'
+  readonly mode?: 'global' | { readonly replicas: number }
+}
+
+const versions = ({ serving }: World): string => serving.toSorted().join(' ')
+const stateOf = ({ tables, web }: World) => presentService(tables, web).rollout?.canary?.state
+
+function catalogOf({ tables }: World): Catalog {
+  const [source, catalog] = [new CatalogSource(), new Catalog()]
+  source.begin(tables)
+  catalog.apply(source.reader()() ?? emptyCatalog)
+  return catalog
+}
+
+/** By version, how many of 1,000 requests a proxy would send to it. */
+function sharesOf(world: World, balance?: 'source' | 'round-robin'): Record<string, number> {
+  const balancer = new Balancer(catalogOf(world), seededRandom(1))
+  const shares: Record<string, number> = {}
+  for (let at = 0; at < 1_000; at++) {
+    const task = world.tables.taskById(balancer.pick({ service: world.id, balance, source: `10.0.${at}` }, 0)?.id ?? '')
+    const version = (task && world.tables.spec(world.id, task.specVersion)?.task.command[0]) ?? 'nobody'
+    shares[version] = (shares[version] ?? 0) + 1
+  }
+  return shares
+}
+
+function judge(world: World, requests: number, errors: number, askedAtMs = world.nowMs): World {
+  const traffic = { period: periodOf(world.web), askedAtMs, canary: { requests, errors }, old: { requests: 500, errors: 5 } }
+  const { ops } = runPlanner((view, nowMs) => planServices(view, nowMs, undefined, () => traffic), world.tables, world.nowMs)
+  if (ops.length > 0) world.apply(...decide(world.tables, ops))
+  return world
+}
+
+t.test('a canary fails on errors that are unlikely by chance, or on its rate from 50 requests on', async (t) => {
+  for (const [requests, errors, oldErrors, verdict, maxErrorRate = 0.05] of [
+    [0, 0, 0, 'passes'],
+    [10, 1, 0, 'passes'],
+    [1, 1, 0, 'waits'],
+    [2, 2, 0, 'waits'],
+    [10, 2, 0, 'waits'],
+    [3, 3, 0, 'fails'],
+    [10, 5, 0, 'fails'],
+    [49, 49, 0, 'fails'],
+    [10, 5, 50, 'passes'],
+    [30, 30, 100, 'waits'],
+    [10, 1, 0, 'fails', 0],
+    [10, 0, 0, 'passes', 1],
+    [50, 3, 0, 'fails'],
+    [100, 5, 0, 'passes'],
+    [100, 30, 30, 'passes'],
+    [100, 31, 30, 'fails'],
+  ] as const) {
+    const counts = { canary: { requests, errors }, old: { requests: 100, errors: oldErrors } }
+    const found = trafficFault(counts, maxErrorRate) ? 'fails' : trafficDoubt(counts, maxErrorRate) ? 'waits' : 'passes'
+    t.equal(found, verdict, `${errors} of ${requests}, beside ${oldErrors} of 100`)
+  }
+})
+
+t.test('one error of the old version excuses no canary', async (t) => {
+  t.ok(trafficFault({ canary: { requests: 100, errors: 90 }, old: { requests: 1, errors: 1 } }, 0.05))
+})
+
+t.test('requests that hang hold a promotion back until they are answered', async (t) => {
+  const world = worldWith({ promote: 10_000 }).deploy('v2').run(8_000)
+  const counter = new CanaryCounter(catalogOf(world), 'proxy')
+  const ends = world.running(world.id).map((task) => counter.sent(taskId(task)))
+  t.equal(trafficDoubt(counter.reports()[0]!, 0.05), 'the canary has not answered 1 of 1 requests')
+  for (const end of ends) end?.()
+  t.equal(trafficDoubt(counter.reports()[0]!, 0.05), undefined)
+})
+
+t.test('few canaries at their limit fail by chance, although each of their first 49 requests is judged', async (t) => {
+  const random = seededRandom(7)
+  const fails = (): boolean => {
+    for (let requests = 1, errors = 0; requests < 50; requests++) {
+      errors += Number(random() < 0.05)
+      if (trafficFault({ canary: { requests, errors }, old: { requests: 0, errors: 0 } }, 0.05)) return true
+    }
+    return false
+  }
+  t.ok(Array.from({ length: 5_000 }, fails).filter(Boolean).length < 50)
+})
+
+t.test('a manual canary gets its share for any time, and its promotion completes the rollout', async (t) => {
+  for (const [order, mode, during] of [
+    ['start-first', { replicas: 3 }, 'v1 v1 v1 v2'],
+    ['stop-first', { replicas: 3 }, 'v1 v1 v2'],
+    ['start-first', 'global', 'v1 v1 v1 v2'],
+    ['stop-first', 'global', 'v1 v1 v2'],
+  ] as const) {
+    const world = worldWith({ percent: 10 }, { order, mode })
+    t.equal(versions(world), 'v1 v1 v1', 'a first deploy has no canary')
+    t.same([versions(world.deploy('v2').run()), stateOf(world)], [during, 'waiting'])
+    t.same(sharesOf(world), { v1: 900, v2: 100 })
+    t.ok(Math.abs((sharesOf(world, 'source').v2 ?? 0) - 100) < 40)
+    world.apply(...promotionOps(world.web))
+    t.same([versions(world.run()), world.rollout.phase], ['v2 v2 v2', 'completed'])
+  }
+})
+
+t.test('blue/green gives the new version nothing, also when an old task crashes and after an abort', async (t) => {
+  const world = worldWith({ percent: 0, replicas: 'all' }).deploy('v2').run()
+  const updates = world.running(world.id).filter(({ specVersion }) => specVersion === 1)
+  world.apply({
+    op: 'tasks.observe',
+    updates: updates.map(({ handle }) => ({ task: handle, state: 'failed', message: 'killed' })),
+  })
+  t.same(sharesOf(world), { nobody: 1_000 })
+  t.same([versions(world.run()), sharesOf(world)], ['v1 v1 v1 v2 v2 v2', { v1: 1_000 }])
+  world.apply(...decide(world.tables, [requestedAbort(world.tables, world.web)]))
+  t.same(sharesOf(world), { v1: 1_000 })
+  t.same([versions(world.run()), world.rollout.phase], ['v1 v1 v1', 'rolled-back'])
+  t.throws(() => promotionOps(world.web), /no canary to promote: its update was rolled back \(aborted on request\)/)
+})
+
+t.test('failed requests roll a canary back, with the numbers', async (t) => {
+  const world = judge(worldWith({ percent: 10 }).deploy('v2').run(20_000), 60, 20).run()
+  const failure =
+    'the canary failed 20 of 60 requests (33.33%), above maxErrorRate 5%; the old version failed 5 of 500 requests (1%)'
+  t.has(world.rollout, { phase: 'rolled-back', rollback: { failure } })
+  t.equal(versions(world), 'v1 v1 v1')
+})
+
+t.test('a timed canary is promoted only on counts from after its time, and says if they are too few', async (t) => {
+  const world = worldWith({ promote: 30_000 }).deploy('v2').run(20_000)
+  const earlyMs = world.nowMs
+  t.equal(stateOf(judge(world, 10, 0)), 'watching')
+  t.equal(stateOf(judge(world.run(20_000), 10, 0, earlyMs)), 'watching')
+  t.equal(stateOf(judge(world, 10, 0)), 'promoted')
+  t.match(presentService(world.run().tables, world.web).rollout, {
+    phase: 'completed',
+    reason: /too few requests.* 10 of the 50/,
+  })
+})
+
+t.test('errors that leave doubt hold a promotion back until more requests decide, or the deadline does', async (t) => {
+  const doubted = () => judge(worldWith({ promote: 10_000 }).deploy('v2').run(20_000), 2, 2)
+  t.match(doubted().rollout.reason, 'failed 2 of 2 requests (100%), and needs more requests')
+  t.equal(stateOf(judge(doubted(), 40, 2)), 'promoted')
+  const world = doubted()
+  world.nowMs += 60_000
+  t.match(judge(world, 2, 2).run().rollout, { phase: 'rolled-back', rollback: { failure: /failed 2 of 2/ } })
+})
+
+t.test('a second deploy, a scale and a drain keep the canary to its size', async (t) => {
+  for (const [order, old] of [
+    ['start-first', 'v1 v1 v1'],
+    ['stop-first', 'v1 v1'],
+  ] as const) {
+    const world = worldWith({ percent: 50 }, { order }).deploy('v2').run().deploy('v3')
+    t.same(sharesOf(world), { v1: 1_000 }, 'the superseded canary leaves the traffic at once')
+    t.equal(versions(world.run()), `${old} v3`)
+    t.equal(versions(world.deploy('v3', { mode: { replicas: 5 } }).run()), `${old} v1 v1 v3`)
+    const canary = world.running(world.id).find(({ specVersion }) => specVersion > 1)
+    world.drain(world.tables.node(canary?.node ?? '')?.name ?? '').run()
+    t.same([versions(world), stateOf(world)], [`${old} v1 v1 v3`, 'waiting'])
+    t.same(
+      [versions(world.deploy('v1').run()), world.rollout.phase],
+      ['v1 v1 v1', 'completed'],
+      'the good version needs no canary',
+    )
+  }
+})
+
+t.test(
+  'a version that crashes or is not ready fails in bounded time, with or without a canary, and the old tasks stay',
+  async (t) => {
+    for (const canary of [{ canary: { percent: 50 } }, {}])
+      for (const [command, reason] of [
+        ['crashes', /failed: now failed/],
+        ['unready', /web.1 on n. was not ready within 60 s \(update.progressDeadlineMs\): no database/],
+        ['wavers', /no progress for 60 s: web.1 on n. is not ready: no database/],
+      ] as const) {
+        const world = new World({ mode: { replicas: 3 }, routes, update: canary }, { level: 5 })
+        const before = world.running(world.id).map(taskId)
+        if (command !== 'crashes') t.same(sharesOf(world.deploy(command).run(10_000)), { v1: 1_000 })
+        t.match(world.deploy(command).run(70_000).rollout, { phase: 'rolled-back', rollback: { failure: reason } })
+        t.same(world.running(world.id).map(taskId), before)
+      }
+  },
+)
+
+t.test("a database's outage replaces no task, and holds up no rollback", async (t) => {
+  const world = new World({ mode: { replicas: 3 }, routes }, { level: 5 })
+  const tasks = world.running(world.id)
+  world.apply({
+    op: 'tasks.observe',
+    updates: tasks.map(({ handle }) => ({ task: handle, state: 'running', message: 'not ready: no database' })),
+  })
+  t.same(sharesOf(world.run()), { nobody: 1_000 })
+  t.equal(world.deploy('unready').run().rollout.phase, 'rolled-back')
+  t.same(world.running(world.id).map(taskId), tasks.map(taskId))
+})
+
+t.test('a canary in a container stays while its peer restarts, and is replaced if the peer stays away', async (t) => {
+  const shape = { mode: { replicas: 2 }, routes, task: { image: 'shop', driver: 'docker' }, update: { canary: {} } }
+  const world = new World(shape, { level: 5, drivers: ['docker'] }).deploy('v2').run()
+  const canaries = () => world.tasks(world.id).filter((task) => task.specVersion > 1 && isServing(task))
+  const before = canaries()
+  world.apply({ op: 'node.status', id: before[0]?.node ?? '', state: 'down', message: keptNodeMessage })
+  world.run(2_000)
+  t.same(canaries().map(taskId), before.map(taskId))
+  world.run()
+  t.equal(canaries().length, 1)
+  t.not(canaries()[0]?.node, before[0]?.node)
+})
+
+t.test('a proxy counts by version, and begins again with the next deploy', async (t) => {
+  const world = worldWith({}).deploy('v2').run()
+  const catalog = catalogOf(world)
+  const counter = new CanaryCounter(catalog, 'one')
+  for (const { id } of catalog.ready(world.id)) for (const status of [200, 404, 504]) counter.answered(id, { status })
+  counter.refused(catalog.ready(world.id).find(({ canary }) => canary)?.id ?? '')
+  t.has(counter.reports(), [{ canary: { requests: 4, errors: 2 }, old: { requests: 9, errors: 3 } }])
+  catalog.apply(catalogOf(world.deploy('v3')).snapshot())
+  t.same(counter.reports(), [])
+})
+
+t.test('a request that fails without a 5xx status is an error too', async (t) => {
+  const world = worldWith({}).deploy('v2').run()
+  const catalog = catalogOf(world)
+  const task = catalog.ready(world.id).find(({ canary }) => canary)?.id ?? ''
+  for (const [outcome, counted] of [
+    [
+      { status: 200, isBrokenOff: true },
+      { requests: 1, errors: 1 },
+    ],
+    [
+      { status: 200, grpcStatus: 13 },
+      { requests: 1, errors: 1 },
+    ],
+    [
+      { status: 200, grpcStatus: 5 },
+      { requests: 1, errors: 0 },
+    ],
+    [
+      { status: 200, durationMs: 60_000 },
+      { requests: 1, errors: 0 },
+    ],
+    [
+      { status: 499, durationMs: 5_000 },
+      { requests: 1, errors: 1 },
+    ],
+    [{ status: 499, durationMs: 4_999 }, undefined],
+  ] as const) {
+    const counter = new CanaryCounter(catalog, 'one')
+    counter.answered(task, outcome)
+    t.same(counter.reports()[0]?.canary, counted, JSON.stringify(outcome))
+  }
+})
+
+t.test('a canary or a ready check that cannot work is refused', async (t) => {
+  const task = { command: ['x'] }
+  for (const [spec, words] of [
+    [{ update: { canary: { percent: 10 } } }, /update.canary.percent.*has no route/],
+    [{ routes, update: { canary: { percent: 101 } } }, /from 0 to 100/],
+    [{ update: { canary: { promote: 'soon' } } }, /"manual" or milliseconds/],
+    [{ update: { canary: { replicas: 0 } } }, /update.canary.replicas/],
+    [{ rollback: { canary: {} } }, /rollback.canary/],
+    [{ routes, update: { order: 'stop-first', canary: { percent: 0 } } }, /no task would serve/],
+    [{ task: { ...task, ready: {} } }, /task.ready: expected one of command, http and tcp/],
+    [{ task: { ...task, ready: { tcp: {} } } }, /task.ready.tcp.port/],
+    [{ task: { ...task, ready: { command: ['x'] } }, mode: { job: {} } }, /task.ready: a job/],
+  ] as const)
+    t.throws(() => resolveServiceSpec({ name: 'web', task, ...spec }), words)
+})

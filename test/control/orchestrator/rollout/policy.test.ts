@@ -1,0 +1,66 @@
+import t from 'tap'
+import {
+  hasTooManyFailures,
+  movesAllowed,
+  policyOf,
+  stopsAllowed,
+  updatesAllowed,
+} from '../../../../lib/control/orchestrator/rollout/policy.js'
+import { resolveServiceSpec } from '../../../../lib/model/resolve-service.js'
+import { defaultOrder } from '../../../../lib/model/update-order.js'
+import { served, World } from './world.js'
+
+const resolve = (rest: object) => resolveServiceSpec({ name: 'web', task: { command: ['x'] }, ...rest })
+const policy = (rest: object) => policyOf(resolve(rest), resolve(rest).resolved)
+
+t.test('start-first is the default only where two tasks cannot collide', async (t) => {
+  const image = { image: 'nginx' }
+  const volume = { type: 'volume', source: 'data', target: '/data' }
+  for (const [rest, order] of [
+    [{}, 'stop-first'],
+    [served, 'start-first'],
+    [{ ports: [{ published: 8080 }] }, 'start-first'],
+    [{ ports: ['8080:80'] }, 'stop-first'],
+    [{ task: image, ports: ['8080:80'] }, 'start-first'],
+    [{ task: image, ports: [{ target: 80, published: 80, mode: 'host' }] }, 'stop-first'],
+    [{ task: { ...image, mounts: [volume] }, ports: ['8080:80'] }, 'stop-first'],
+    [{ task: { ...image, mounts: [{ ...volume, readOnly: true }] }, ports: ['8080:80'] }, 'start-first'],
+  ] as const)
+    t.equal(defaultOrder(resolve(rest).resolved.task), order, JSON.stringify(rest))
+  t.equal(policy({ ...served, task: { command: ['x'], selfFenceAfterMs: 5_000 } }).order, 'stop-first')
+})
+
+t.test('the limits follow from the policy and the counts', async (t) => {
+  const counts = { total: 100, serving: 98, down: 2, doubled: 1, settling: 4, done: 30 }
+  const limits = (rest: object) => [stopsAllowed, movesAllowed, updatesAllowed].map((limit) => limit(policy(rest), counts))
+  t.strictSame(limits({}), [8, 7, 7])
+  t.strictSame(limits(served), [8, 9, 23])
+  t.strictSame(limits({ update: { parallelism: 8 } }), [6, 5, 1])
+  t.strictSame(limits({ mode: { replicas: 100 }, availability: { minRunning: 99 } }), [0, 0, 0])
+  t.strictSame(
+    [3, 4].map((failed) => hasTooManyFailures(policy({ update: { maxFailureRatio: 0.3 } }), failed, 10)),
+    [false, true],
+  )
+})
+
+t.test('a rollback follows the rollback policy of the version that it abandons', async (t) => {
+  const world = new World({ replicas: 4 }).deploy('crashes 4', { rollback: { parallelism: 0 } }).run()
+  t.strictSame([world.rollout.phase, world.leastServing], ['rolled-back', 0])
+})
+
+t.test('a field that is out of range or contradictory is named with its accepted form', async (t) => {
+  for (const [rest, path, message] of [
+    [{ update: { parallelism: -1 } }, 'update.parallelism', /0 for all/],
+    [{ update: { delayMs: '5s' } }, 'update.delayMs', /milliseconds/],
+    [{ update: { monitorMs: 0.5 } }, 'update.monitorMs', /whole number/],
+    [{ update: { order: 'first' } }, 'update.order', /stop-first, start-first/],
+    [{ update: { maxFailureRatio: 20 } }, 'update.maxFailureRatio', /from 0 to 1/],
+    [{ update: { monitor: 1 } }, 'update.monitor', /monitorMs/],
+    [{ rollback: { progressDeadlineMs: 0 } }, 'rollback.progressDeadlineMs', /from 1/],
+    [{ rollback: { onFailure: 'rollback' } }, 'rollback.onFailure', /pause, continue/],
+    [{ availability: { minRunning: 2 } }, 'availability.minRunning', /from 0 to 1/],
+    [{ mode: { job: {} }, update: {} }, 'update', /job/],
+    [{ task: { command: ['x'], selfFenceAfterMs: 5_000 }, update: { order: 'start-first' } }, 'update.order', /stop-first/],
+  ] as const)
+    t.throws(() => resolve(rest), { code: 'ERR_SKEIN_INVALID_SPEC', detail: { path }, message }, path)
+})

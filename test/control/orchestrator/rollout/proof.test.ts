@@ -1,0 +1,103 @@
+import t from 'tap'
+import { presentService } from '../../../../lib/control/manager/api/present.js'
+import { requestedRollback } from '../../../../lib/control/orchestrator/index.js'
+import { restartedMessage, type Task } from '../../../../lib/model/task.js'
+import { restoreOps, served, stopOps, World } from './world.js'
+
+const level = 5
+const verdicts = ({ web }: World) => web.kept?.map(({ verdict }) => verdict)
+const phaseOf = ({ tables, web }: World) => presentService(tables, web).rollout?.phase
+
+const losses: Readonly<Record<string, (world: World, node: string) => void>> = {
+  'a restart': (world, node) => world.apply(...stopOps(world.tables, node)),
+  'a death': (world, node) => world.nodeState(node, 'down'),
+  'a restore': (world) => world.apply(...restoreOps(world.tables, world.id)),
+}
+
+for (const [loss, lose] of Object.entries(losses)) {
+  t.test(`after ${loss} of the only node, a rollout stays open until a task has proved or failed its version`, async (t) => {
+    for (const shape of [{ replicas: 2 }, { replicas: 2, ...served }, { mode: 'global' as const }]) {
+      for (const [command, phase] of [
+        ['hangs', 'rolled-back'],
+        ['v2', 'completed'],
+      ] as const) {
+        const world = new World(shape, { nodes: 1, level }).deploy(command).run(1_000)
+        const { id } = world.named('n1')
+        lose(world, id)
+        t.equal(world.run().rollout.phase, 'updating')
+        world.nodeState(id, 'ready')
+        t.strictSame([world.run().rollout.phase, new Set(world.serving)], [phase, new Set([command === 'v2' ? 'v2' : 'v1'])])
+      }
+    }
+  })
+}
+
+t.test('the time for which a new leader has not heard of a node proves nothing', async (t) => {
+  const world = new World({}, { nodes: 1, level }).deploy('v2').run(1_000)
+  world.silence = Object.assign(() => 0, { isUnheard: () => true })
+  t.equal(world.run(20_000).rollout.phase, 'updating')
+  world.observe(world.running(world.id)[0] as Task, 'failed', restartedMessage)
+  world.silence = () => 0
+  t.strictSame([world.run(2_000).rollout.phase, world.run().rollout.phase], ['updating', 'completed'])
+})
+
+t.test('a rollout without replicas is pending, and the first tasks decide it', async (t) => {
+  const world = new World({}, { level }).deploy('v1', { replicas: 0 }).run().deploy('v2', { replicas: 0 }).run()
+  t.equal(phaseOf(world), 'pending')
+  world.deploy('hangs', { replicas: 0 }).run()
+  t.strictSame(verdicts(world), ['good', 'unproven'])
+  t.equal(phaseOf(world.deploy('hangs', { replicas: 2 })), 'updating')
+  t.strictSame([phaseOf(world.run()), world.serving], ['rolled-back', ['v1', 'v1']])
+})
+
+t.test('a first version is good only if it has run', async (t) => {
+  for (const [shape, first, verdict] of [
+    [{}, 'v1', 'good'],
+    [{}, 'exits', 'good'],
+    [{}, 'hangs', 'unproven'],
+    [{}, 'crashes', 'failed'],
+    [{ replicas: 0 }, 'v1', 'unproven'],
+    [{ placement: { constraints: ['node.labels.a == 1'] } }, 'v1', 'unproven'],
+  ] as const)
+    t.strictSame(verdicts(new World(shape, { first, level }).deploy('v2')), [verdict], `${first} ${JSON.stringify(shape)}`)
+  const restored = new World({}, { level })
+  restored.apply(...restoreOps(restored.tables, restored.id))
+  t.strictSame(verdicts(restored.deploy('v2')), ['good'], 'the proof outlives the tasks')
+})
+
+t.test('a version that is replaced during its trial does not displace the last good version', async (t) => {
+  const world = new World({ replicas: 1 }, { level }).deploy('v2').run(2_000)
+  t.strictSame(world.serving, ['v2'])
+  world.deploy('crashes').run()
+  t.strictSame([verdicts(world), world.serving], [['good', 'unproven', 'failed'], ['v1']])
+})
+
+t.test('below level 5 versions are judged as older managers judge them', async (t) => {
+  const world = new World({ replicas: 0 }, { level: 4 }).deploy('v2')
+  t.strictSame([verdicts(world), new World({}, { level: 4 }).web.provenVersion], [['good'], undefined])
+})
+
+t.test('a global service whose new constraints suit no node is rolled back', async (t) => {
+  const world = new World({ mode: 'global' }, { level }).deploy('v2', { placement: { constraints: ['node.labels.a == 1'] } })
+  t.strictSame([world.run().rollout.phase, world.serving], ['rolled-back', ['v1', 'v1', 'v1']])
+})
+
+t.test('crash loops that the budget cannot get past end a rollout, also with continue', async (t) => {
+  const shape = { replicas: 3, update: { onFailure: 'continue' as const }, availability: { minRunning: 2 } }
+  const world = new World(shape, { level }).deploy('crashes').run(0)
+  world.observe(world.running(world.id)[1] as Task, 'failed')
+  t.match(world.run().rollout, { phase: 'paused', reason: /no progress/ })
+})
+
+t.test('labels and replicas resume no rollout that a failure has paused', async (t) => {
+  const world = new World({ replicas: 4, update: { parallelism: 1, onFailure: 'pause' } }, { level }).deploy('hangs').run()
+  t.strictSame(world.deploy('hangs', { labels: { a: '1' } }).run().serving, ['v1', 'v1', 'v1'])
+  t.equal(world.deploy('hangs', { replicas: 6 }).run().serving.length, 5)
+  t.equal(world.rollout.phase, 'paused')
+})
+
+t.test('a plain rollback skips an abandoned version, unless no version was ever good', async (t) => {
+  const back = (world: World) => requestedRollback(world.tables, world.web, undefined)
+  t.match(back(new World({ replicas: 2 }, { level }).deploy('v2').run(1_000).deploy('v3').run()), { rollback: { to: 1 } })
+  t.match(back(new World({ replicas: 0 }, { level }).deploy('v2').deploy('v3')), { rollback: { to: 2 } })
+})

@@ -1,0 +1,217 @@
+import assert from 'node:assert/strict'
+import fc from 'fast-check'
+import t from 'tap'
+import { decode, encode } from '../../../../lib/base/wire/codec.js'
+import { requestedAbort, requestedRollback } from '../../../../lib/control/orchestrator/index.js'
+import { guardWarnings } from '../../../../lib/model/route-guards.js'
+import type { ServiceSpec } from '../../../../lib/model/service.js'
+import { decide } from '../../../../lib/protocol/store/nouns/service/decide.js'
+import { packRow, unpackRow } from '../../../../lib/protocol/store/row-codec.js'
+import { World } from './world.js'
+
+type Fields = Partial<ServiceSpec>
+/** A write of these fields, a rollback to a version, or another action. `settle` lets the rollout end. */
+type Step = Fields | number | 'back' | 'abort' | 'settle'
+
+function play(world: World, ...steps: readonly Step[]): World {
+  for (const step of steps) {
+    const { tables, id, web } = world
+    if (step === 'settle') world.run()
+    else if (step === 'abort') world.apply(...decide(tables, [requestedAbort(tables, web)]))
+    else if (typeof step === 'object')
+      world.apply(...decide(tables, [{ op: 'service.update', id, spec: { ...web.spec, ...step } }]))
+    else world.apply(...decide(tables, [requestedRollback(tables, web, step === 'back' ? undefined : step)]))
+  }
+  return world
+}
+
+const start = (first: Fields, level = 6) => new World(first as never, { level })
+const { task } = start({}).web.spec
+const runs = (word: string) => ({ task: { ...task, command: [word] } })
+const [v1, v2, v3, bad] = [runs('v1'), runs('v2'), runs('v3'), runs('crashes')]
+const [host, allow] = ['a.test', ['10.0.0.0/8']]
+const route = (options = {}) => ({ routes: [{ host, ...options }] })
+const [open, guarded] = [route(), route({ allow })]
+const two = (options = {}) => ({
+  routes: [
+    { host, ...options },
+    { host: 'b.test', ...options },
+  ],
+})
+const paths = (root: object, below: object) => ({
+  routes: [
+    { host, ...root },
+    { host, path: '/admin', ...below },
+  ],
+})
+const [admin, limited] = [paths({}, { allow }), route({ rateLimit: { requests: 5 } })]
+const others = {
+  drainMs: 5,
+  priority: 1,
+  labels: { a: '1' },
+  mode: { replicas: 2 },
+  dependsOn: [{ service: 'db', required: false }],
+}
+const reserved = { task: { ...v2.task, resources: { reserve: { cpus: 0.1 } } } }
+const [onePort, twoPorts] = [{ ports: ['80:8080'] }, { ports: ['80:8080', '90:9090'] }]
+
+/** The first spec, the steps, and the fields that then differ from the first spec. */
+const cases: Readonly<Record<string, readonly [Fields, readonly Step[], Fields]>> = {
+  'a later guard stays': [open, [v2, guarded, 'back'], guarded],
+  'a later guard outlasts a failure': [open, [bad, guarded, 'settle'], guarded],
+  'other later settings stay': [{}, [v2, others, 'abort'], others],
+  'settings of the same write go back': [open, [{ ...v2, ...others, ...guarded }, 'back'], {}],
+  'a failure leaves the guard of the same write': [open, [{ ...bad, ...route({ allow, compress: true }) }, 'settle'], guarded],
+  'a failure brings a removed guard back': [guarded, [{ ...bad, ...open }, 'settle'], {}],
+  'a guarded path does not fall to an open route': [open, [{ ...v2, ...admin }, 'abort'], admin],
+  'a path that an abort returns gets the later guard above it': [
+    paths({}, {}),
+    [{ ...v2, ...open }, guarded, 'abort'],
+    paths({ allow }, { allow }),
+  ],
+  'a path that a rollback returns gets the later guard above it': [
+    paths({}, {}),
+    [{ ...v2, ...open }, guarded, 'back'],
+    paths({ allow }, { allow }),
+  ],
+  'a path that was open below a guard returns open': [paths({ allow }, {}), [{ ...v2, ...guarded }, 'abort'], {}],
+  'a path that stays gets no outdated guard': [
+    route({ deny: ['10.1.0.0/16'] }),
+    [{ ...v2, ...paths({ deny: ['10.2.0.0/16'] }, { allow }) }, 'abort'],
+    paths({ deny: ['10.2.0.0/16'] }, { deny: ['10.2.0.0/16'], allow }),
+  ],
+  'a renamed host returns with the later guard': [
+    open,
+    [{ ...v2, ...route({ host: 'b.test' }) }, route({ host: 'b.test', allow }), 'abort'],
+    two({ allow }),
+  ],
+  'every path of a renamed host gets the guard': [
+    paths({}, {}),
+    [{ ...v2, ...route({ host: 'b.test', allow }) }, 'abort'],
+    paths({ allow }, { allow }),
+  ],
+  'a failure leaves a rate limit': [open, [{ ...bad, ...limited }, 'settle'], limited],
+  'a removed guard stays removed': [guarded, [v2, open, 'abort'], open],
+  'a removed route stays removed': [two(), [v2, open, 'back'], open],
+  'the target goes back under a later guard': [
+    route({ port: 81 }),
+    [{ ...v2, ...route({ port: 82 }) }, route({ port: 82, allow }), 'back'],
+    route({ port: 81, allow }),
+  ],
+  'a later route follows the target': [
+    route({ port: 81 }),
+    [{ ...v2, ...route({ port: 82 }) }, two({ port: 82 }), 'back'],
+    two({ port: 81 }),
+  ],
+  'a republished port follows the target, and stays first': [
+    twoPorts,
+    [{ ...v2, ports: ['80:8081', '90:9090'] }, { ports: ['81:8081', '90:9090'] }, 'back'],
+    {
+      ports: [
+        { published: 81, target: 8080 },
+        { published: 90, target: 9090 },
+      ],
+    },
+  ],
+  'an added port stays, although it made a version': [onePort, [v2, 'settle', twoPorts, 'settle', 'back'], twoPorts],
+  'a first route stays': [{}, [bad, guarded, 'settle'], guarded],
+  'an added port goes if it is the whole version': [onePort, [twoPorts, { drainMs: 5 }, 'back'], { drainMs: 5 }],
+  'an aborted port does not return': [onePort, [v2, 'settle', twoPorts, 'abort', 1], {}],
+  'a new target alone is a version': [onePort, [v2, 'settle', { ports: ['80:8081'] }, 'back'], v2],
+  'a second rollback undoes the first': [
+    open,
+    [{ ...v2, drainMs: 5 }, 'settle', 'back', 'settle', guarded, 'back'],
+    { ...v2, ...guarded, drainMs: 5 },
+  ],
+  'a setting returns to its last value of its own': [{}, [v2, { drainMs: 5 }, { ...v3, drainMs: 6 }, 1], { drainMs: 5 }],
+  'the canary setting goes back': [
+    open,
+    [v2, { update: { delayMs: 5, canary: { percent: 5 } } }, 'back'],
+    { update: { delayMs: 5 } },
+  ],
+  'only a setting that does not fit is lost': [
+    open,
+    [reserved, { ...guarded, drainMs: 5, autoscale: { min: 1, max: 2, cpu: 50 } }, 'abort'],
+    { ...guarded, drainMs: 5 },
+  ],
+}
+
+for (const [name, [first, steps, expected]] of Object.entries(cases))
+  t.test(name, async (t) => {
+    const world = start(first)
+    const { spec } = world.web
+    t.strictSame(play(world, ...steps).web.spec, { ...spec, ...expected })
+  })
+
+t.test('a later backup stays', async (t) => {
+  const mounts = [{ type: 'volume', source: 'data', target: '/data' }] as const
+  const backup = { cron: '0 3 * * *' }
+  const world = play(start({}), { task: { image: 'db:1', mounts } }, { task: { image: 'db:2', mounts } }, { backup }, 2)
+  t.match(world.web.spec, { task: { image: 'db:1' }, backup })
+  t.notOk(play(world, 1).web.spec.backup, 'unless the version has no data')
+})
+
+t.test('a route that is taken refuses a request, but not a rescue', async (t) => {
+  const world = play(start(two()), { ...bad, ...guarded })
+  const spec = { name: 'other', task, routes: [{ host: 'b.test' }] }
+  world.apply(...decide(world.tables, [{ op: 'service.create', id: 'other0000000', spec }]))
+  t.throws(() => play(world, 'back'), { message: /cannot be restored.*taken/ })
+  t.strictSame([world.run().serving, world.web.spec.routes], [['v1'], guarded.routes])
+})
+
+t.test('below level 6 nothing new is stored, and guards and the scale stay', async (t) => {
+  const world = play(start(open, 5), v2, { ...guarded, ...others }, 'back')
+  t.notMatch(JSON.stringify(world.web), /lasting|isTracked/)
+  t.strictSame(world.web.spec, { ...start(guarded).web.spec, mode: others.mode })
+})
+
+t.test('the record stays small, and survives a snapshot', async (t) => {
+  const world = play(start({}), v2)
+  for (let count = 0; count < 50; count++) play(world, { labels: { [`n${count}`]: '' } })
+  t.strictSame(world.web.lasting, [{ path: ['labels', 'n49'], specVersion: 2 }])
+  for (const row of world.tables.rows())
+    if (row.kind === 'service') t.strictSame(unpackRow(decode(encode(packRow(row)), 1 << 20), 'row'), row)
+})
+
+t.test('a warning names each guard that no longer covers its requests', async (t) => {
+  const warnings = (was: Fields, now: Fields) => guardWarnings({ name: 'web', ...v1, ...was }, { name: 'web', ...v1, ...now })
+  t.strictSame(warnings(admin, open), ['web: the guard allow comes off route a.test/admin'])
+  t.match(warnings(guarded, route({ host: 'old.test' })), [/old.test\/ returns without a guard/])
+  t.match(warnings(guarded, route({ allow: ['0.0.0.0/0'] })), [/allow of route a.test\/ changes/])
+  t.strictSame([warnings(guarded, {}), warnings(open, guarded), warnings(guarded, guarded)], [[], [], []])
+})
+
+t.test('a rollback gives the version, with every later write that made no version', async () => {
+  const fieldsOf = ([version, a, b, deny, bytes, drainMs = 0, port, second]: readonly number[]) => ({
+    ...runs(`v${version}`),
+    labels: { always: '', ...(a && { a: `${a}` }), ...(b && { b: `${b}` }) },
+    routes: [
+      { host, ...(deny && { deny: [`10.0.0.${deny}`] }), ...(bytes && { bodyBytesMax: bytes }) },
+      ...(second === 1 ? [{ host: 'b.test' }] : []),
+    ],
+    ports: [{ name: 'http', ...(port && { published: 8000 + port }) }],
+    drainMs,
+  })
+  const step = fc.tuple(fc.constantFrom('set', 'set', 'deploy', 'back'), fc.integer({ min: 1, max: 7 }), fc.nat(2))
+  const property = fc.property(fc.array(step, { maxLength: 20, size: 'max' }), (steps) => {
+    let now = [1, 0, 0, 0, 0, 0, 0, 0]
+    const world = start(fieldsOf(now))
+    const earlier: number[][] = []
+    for (const [action, index, drawn] of steps) {
+      const value = index === 7 ? drawn % 2 : drawn
+      if (action === 'back' && earlier.length > 0) {
+        const to = Math.max(1, earlier.length - (index % 5))
+        earlier.push(now)
+        now = [...(earlier[to - 1] ?? [])]
+        const { spec } = play(world, to).web
+        assert.deepEqual(spec, { ...spec, ...fieldsOf(now) })
+        continue
+      }
+      if (action === 'deploy') now = [earlier.push(now) + 1, ...now.slice(1)]
+      else if (now[index] !== value) for (const each of earlier) each[index] = value
+      now[index] = value
+      play(world, fieldsOf(now))
+    }
+  })
+  fc.assert(property, { seed: 1, numRuns: 100 })
+})

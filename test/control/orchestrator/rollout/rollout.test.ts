@@ -1,0 +1,214 @@
+import t from 'tap'
+import { failingWords } from '../../../../lib/model/health.js'
+import { keptNodeMessage } from '../../../../lib/model/node.js'
+import type { Task } from '../../../../lib/model/task.js'
+import { running, served, stopOps, World } from './world.js'
+
+const all = (word: string, count = 5) => Array.from({ length: count }, () => word)
+const five = { replicas: 5 }
+const orders = { 'start-first': { ...five, ...served }, 'stop-first': five }
+
+t.test('by default one slot goes first, then as many as have proved themselves', async (t) => {
+  const world = new World({ replicas: 12, ...served }).deploy('v2')
+  const counts = [1_000, 5_400, 5_400, 5_400, 5_400].map((ms) => world.run(ms).serving.filter((word) => word === 'v2').length)
+  t.strictSame(counts, [1, 2, 4, 8, 12])
+  t.match(world.rollout, { phase: 'updating', done: 8, total: 12 }, 'the last slots are still monitored')
+  t.match(world.run().rollout, { phase: 'completed', done: 12 })
+  t.equal(world.leastServing, 12)
+  t.strictSame([...world.tables.runningOfService(world.id).values()], [4, 4, 4], 'the service stays evenly spread')
+})
+
+t.test('stop-first interrupts a tenth of the slots at most, and never runs a slot twice', async (t) => {
+  for (const [replicas, least] of [
+    [5, 4],
+    [40, 36],
+  ] as const) {
+    const world = new World({ replicas }).deploy('v2').run()
+    t.match([world.rollout.phase, world.leastServing, world.mostStarted], ['completed', least, replicas])
+  }
+})
+
+t.test('parallelism and delay pace a rollout as in Swarm', async (t) => {
+  const world = new World({ ...five, update: { parallelism: 2, delayMs: 10_000, monitorMs: 60_000 } }).deploy('v2')
+  t.strictSame(
+    [9_000, 10_000, 10_000].map((ms) => world.run(ms).serving.join(' ')),
+    ['v2 v2 v1 v1 v1', 'v2 v2 v2 v2 v1', 'v2 v2 v2 v2 v2'],
+  )
+  t.equal(world.leastServing, 3)
+  t.equal(new World({ ...five, update: { parallelism: 0 } }).deploy('v2').run().leastServing, 0)
+  const budgeted = new World({ ...five, update: { parallelism: 0 }, availability: { minRunning: 3 } }).deploy('v2').run()
+  t.match([budgeted.leastServing, budgeted.rollout.phase], [3, 'completed'])
+})
+
+for (const [order, shape] of Object.entries(orders)) {
+  t.test(`${order}: a bad version takes the whole service back, and the untouched tasks stay`, async (t) => {
+    for (const [command, reason, interrupted] of [
+      ['hangs', /web\.1 on n1 did not get healthy within 60 s \(update\.progressDeadlineMs\)/, 1],
+      ['crashes', /web\.1 on n1 failed/, 1],
+      ['exits', /ended instead of running on/, 1],
+      ['missing', /no other node can run it/, 0],
+      ['crashes 2', /web\.2 on n2 failed/, 1],
+    ] as const) {
+      const world = new World(shape)
+      const { spec } = world.web
+      world.deploy(command).run()
+      t.match(world.rollout, { phase: 'rolled-back', rollback: { from: 2, to: 1, failure: reason } }, command)
+      t.strictSame([world.serving, world.web.spec], [all('v1'), spec])
+      t.equal(world.leastServing, order === 'start-first' ? 5 : 5 - interrupted)
+      t.equal(world.inSlot(world.id, 5).length, 1)
+      t.ok(world.tables.taskById(world.rollout.failedTask ?? ''), 'the failed task stays for its logs')
+    }
+  })
+
+  t.test(`${order}: a node that cannot prepare is passed over, and a long pull misses no deadline`, async (t) => {
+    for (const command of ['missing n1 n2', 'pulls 1']) {
+      const world = new World(shape).deploy(command).run()
+      t.strictSame([world.rollout.phase, world.rollout.failed], ['completed', []], command)
+      if (order === 'stop-first') t.equal(world.mostStarted, 5)
+    }
+  })
+
+  t.test(`${order}: on a full cluster each task makes room for its own successor`, async (t) => {
+    for (const full of [{ task: { resources: { reserve: { cpus: 8 } } } }, { placement: { maxPerNode: 1 } }]) {
+      const world = new World({ ...shape, replicas: 3, ...full }).deploy('v2').run()
+      t.match([world.rollout.phase, world.serving, world.leastServing], ['completed', all('v2', 3), 2])
+    }
+  })
+
+  t.test(`${order}: a global service rolls out and back on each node`, async (t) => {
+    const world = new World({ ...shape, mode: 'global' }).deploy('v2').run().deploy('crashes n3').run()
+    t.strictSame([world.rollout.phase, world.serving], ['rolled-back', all('v2', 3)])
+    t.strictSame(
+      world.running(world.id).map(({ node }) => node),
+      world.nodeIds,
+    )
+    t.equal(world.leastServing, order === 'start-first' ? 3 : 2)
+  })
+}
+
+t.test('a crash of the first slot counts while a later slot is exchanged', async (t) => {
+  const world = new World(orders['start-first']).deploy('v2').run(12_000)
+  t.equal(world.rollout.done, 2)
+  world.observe(world.running(world.id)[0] as Task, 'failed')
+  t.strictSame([world.run().rollout.phase, world.serving, world.leastServing], ['rolled-back', all('v1'), 4])
+})
+
+t.test('a new task that fails its probes has not proved itself', async (t) => {
+  for (const shape of Object.values(orders)) {
+    const world = new World(shape).deploy('v2').run(1_000)
+    const task = world.inSlot(world.id, 1)[1] as Task
+    world.observe(task, 'running', failingWords)
+    t.match([world.run(20_000).rollout.done, world.inSlot(world.id, 2).length], [0, 1])
+    world.observe(task, 'running', 'healthy')
+    t.equal(world.run().rollout.phase, 'completed')
+  }
+})
+
+t.test('a version that fits nowhere stops nothing, says why, and ends at the deadline', async (t) => {
+  const world = new World(five).deploy('v1', { placement: { constraints: ['node.labels.zone == nrth'] } }).run(59_000)
+  t.match(world.rollout, { phase: 'updating', reason: /nrth not met by 3 nodes/, deadlineAtMs: world.nowMs + 1_000 })
+  t.match(world.run().rollout, { phase: 'rolled-back', rollback: { failure: /no progress for 60 s.*nrth/ } })
+  t.equal(world.tasks(world.id).length, 5)
+})
+
+t.test('slots that never had room hold no rollout up', async (t) => {
+  const world = new World({ ...five, placement: { maxPerNode: 1 } }).deploy('v2').run()
+  t.strictSame([world.rollout.phase, world.serving], ['completed', all('v2', 3)])
+})
+
+t.test('a paused rollout restarts and scales on the old version, and resumes', async (t) => {
+  const world = new World(five).deploy('v2').run(1_000).steer('pause')
+  world.observe(world.running(world.id)[4] as Task, 'failed')
+  t.strictSame(world.deploy('v2', { replicas: 6 }).run().serving, ['v2', ...all('v1')])
+  t.strictSame([world.steer('resume').run().rollout.phase, world.serving], ['completed', all('v2', 6)])
+  t.throws(() => world.steer('pause'), /has no rollout to pause/)
+})
+
+t.test('failures up to the ratio are tolerated, and each slot counts once', async (t) => {
+  const shape = { ...five, update: { maxFailureRatio: 0.2, onFailure: 'pause' as const } }
+  t.match(new World(shape).deploy('crashes 1').run(90_000).rollout, { phase: 'completed', failed: [1], reason: /1 of 5/ })
+  const world = new World(shape).deploy('hangs 1 2').run()
+  t.match(world.rollout, { phase: 'paused', failed: [1, 2] })
+  t.equal(world.deploy('hangs 1 2').rollout.phase, 'updating', 'the same deploy is a new try')
+})
+
+t.test('with continue every slot is tried, but two versions are never called completed', async (t) => {
+  const update = { onFailure: 'continue' as const }
+  t.match(new World({ ...five, update }).deploy('hangs 1 2 3 4').run().rollout, { phase: 'completed', failed: [1, 2, 3, 4] })
+  t.match(new World({ ...five, update }).deploy('hangs').run().rollout, { phase: 'paused', failed: [1, 2, 3, 4, 5] })
+  const world = new World({ ...five, ...served, update }).deploy('crashes 2').run()
+  t.match(world.rollout, { phase: 'paused', done: 4, reason: /failed twice in 1 slot/ })
+  t.equal(world.serving[1], 'v1')
+})
+
+t.test('a rollback that fails pauses, and stays paused', async (t) => {
+  const world = new World(five).deploy('crashes').run(4_000)
+  world.observe(world.running(world.id)[0] as Task, 'failed')
+  t.match([world.run().rollout, world.web.specVersion], [{ phase: 'paused', rollback: { to: 1 } }, 3])
+})
+
+t.test('a rollback skips versions that never proved themselves, and needs a good one', async (t) => {
+  t.strictSame(new World(five).deploy('v2').run(1_000).deploy('crashes').run().serving, all('v1'))
+  const broken = new World(five, { first: 'missing' }).deploy('crashes').run(10_000)
+  t.match(broken.rollout, { phase: 'paused', reason: /no earlier version was good/ })
+})
+
+t.test('a task that repeats by completing is updated without a failure', async (t) => {
+  const world = new World({ replicas: 3 }, { first: 'exits' }).deploy('exits', { task: { env: { A: '1' } } })
+  t.equal(world.run(30_000).rollout.phase, 'completed')
+})
+
+t.test('the loss of a node is no failure of the version', async (t) => {
+  const world = new World(orders['start-first']).deploy('v2').run(1_000)
+  world.nodeState(world.named('n1').id, 'down')
+  t.strictSame([world.run().rollout.phase, world.serving], ['completed', all('v2')])
+})
+
+t.test('a failed pre-deploy task or a missing dependency replaces nothing', async (t) => {
+  for (const [gate, failure] of [
+    [{ preDeploy: { command: ['crashes'] } }, /the pre-deploy task failed/],
+    [{ dependsOn: ['db'] }, /no progress for 60 s: waits for db/],
+  ] as const) {
+    const world = new World(five).deploy('v2', gate).run()
+    t.match([world.rollout, world.tasks(world.id).length], [{ phase: 'rolled-back', rollback: { failure } }, 5])
+  }
+})
+
+t.test('a rollout waits for the rollout of its dependency, then for its pre-deploy task', async (t) => {
+  const world = new World(five)
+  const db = world.service('db')
+  world.run().update(db, running('v2'))
+  world.deploy('v2', { dependsOn: ['db'], preDeploy: { command: ['exits'] } })
+  t.match(world.run(4_000).rollout.reason, /waits for db/)
+  t.match([world.run(2_000).rollout.reason, world.serving], [/pre-deploy/, all('v1')])
+  t.strictSame(world.run().serving, all('v2'))
+})
+
+for (const [order, shape] of Object.entries({ 'start-first': served, 'stop-first': {} })) {
+  t.test(`${order}: a slot that loses its node during the first trial restarts on its good version`, async (t) => {
+    for (const command of ['hangs', 'v2']) {
+      const world = new World({ replicas: 2, ...shape }, { level: 5 }).deploy(command).run(1_000)
+      world.apply(...stopOps(world.tables, world.named('n2').id))
+      t.equal(world.run(2_000).serving.at(-1), 'v1')
+      t.strictSame(world.run().serving, all(command === 'v2' ? 'v2' : 'v1', 2))
+    }
+  })
+}
+
+t.test('a container that outlives its peer stays during the first trial, and during a pause', async (t) => {
+  for (const isPaused of [false, true]) {
+    const world = new World({ replicas: 2, task: { image: 'web' } }, { level: 5, drivers: ['docker'] }).deploy('hangs').run(1_000)
+    const [{ id }, [kept]] = [world.named('n2'), world.running(world.id)]
+    if (isPaused) world.steer('pause')
+    world.apply({ op: 'node.status', id, state: 'down', message: keptNodeMessage })
+    world.run(2_000).apply({ op: 'node.status', id, state: 'ready', message: '' })
+    t.equal(kept?.node, id)
+    t.strictSame(world.run(2_000).running(world.id), [kept])
+  }
+})
+
+t.test('a slot that loses its node while the first slot still pulls tries the new version itself', async (t) => {
+  const world = new World({ replicas: 2 }, { level: 5 }).deploy('pulls 1').run(1_000)
+  world.apply(...stopOps(world.tables, world.named('n2').id))
+  t.strictSame(world.run(2_000).serving, ['v1', 'pulls'])
+})

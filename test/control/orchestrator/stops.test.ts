@@ -1,0 +1,218 @@
+import t from 'tap'
+import {
+  countOp,
+  decideCount,
+  promotionOps,
+  requestedRollback,
+  scalableOf,
+  waitsFor,
+} from '../../../lib/control/orchestrator/index.js'
+import { judgeStops } from '../../../lib/control/orchestrator/stops/judge.js'
+import { Standings } from '../../../lib/control/orchestrator/stops/standing.js'
+import { hasLostItsSlot } from '../../../lib/features/volumes/volume-keeper.js'
+import { unreadyWords } from '../../../lib/model/health.js'
+import type { Task } from '../../../lib/model/task.js'
+import { decide } from '../../../lib/protocol/store/nouns/service/decide.js'
+import { restoreOps, World } from './rollout/world.js'
+
+const routes = [{ host: 'web.test' }]
+const update = { order: 'stop-first' } as const
+const autoscale = { min: 0, max: 3, requestsPerSecond: 10 }
+
+/** A service with three slots, unless the shape says otherwise. */
+function worldWith(shape = {}): World {
+  const world = new World({ replicas: 3, routes, update, ...shape }, { level: 6 })
+  return world.web.autoscaled ? scaled(world, 3) : world
+}
+
+function scaled(world: World, replicas: number): World {
+  world.apply(countOp(world.web, replicas, 'load'))
+  return world.run(10_000)
+}
+
+/** Acts as if the image had a VOLUME. */
+function withData(world: World): World {
+  world.tables.write({ kind: 'service', key: world.id, record: { ...world.web, imageVolumesVersion: 9 } })
+  return world
+}
+
+const slotsOf = (tasks: readonly Task[]) => tasks.map(({ slot }) => slot)
+const runningSlots = (world: World) => slotsOf(world.running(world.id))
+const taskIn = (world: World, slot: number) => world.running(world.id).find((task) => task.slot === slot) as Task
+const neededIn = ({ tables, web, nowMs }: World) => scalableOf(tables, web, nowMs, undefined)?.needed?.()
+
+function unready(world: World, ...slots: readonly number[]): World {
+  for (const slot of slots) world.observe(taskIn(world, slot), 'running', `${unreadyWords}no database`)
+  return world
+}
+
+t.test('the judge lets the least missed tasks go, and keeps the last that works', async (t) => {
+  for (const [shape, out, asked, going] of [
+    [{}, [], [1, 2], [1, 2]],
+    [{}, [2], [1, 2], [2, 1]],
+    [{}, [2, 3], [1, 2], [2]],
+    [{}, [1, 2, 3], [1], [1]],
+    [{ replicas: 1 }, [], [1], [1]],
+    [{ update: { parallelism: 0 } }, [2, 3], [1], [1]],
+    [{ availability: { minRunning: 2 } }, [], [1, 2], [1]],
+    [{ availability: { minRunning: 2 } }, [3], [1, 3], [3]],
+  ] as const) {
+    const world = unready(worldWith(shape), ...out)
+    const candidates = asked.map((slot) => taskIn(world, slot))
+    const verdict = judgeStops(new Standings(world.tables, world.web, world.nowMs), candidates, 'replace')
+    t.same(slotsOf(verdict.going), going, JSON.stringify([shape, out, asked]))
+    t.equal(verdict.why === undefined, going.length === asked.length)
+  }
+})
+
+t.test('a scale-down gets its count, and keeps the ready task', async (t) => {
+  t.same(runningSlots(unready(worldWith(), 1, 3).deploy('v1', { replicas: 1 }).run()), [2])
+})
+
+t.test('an update and a canary replace the unready task first', async (t) => {
+  for (const policy of [{}, { canary: {} }]) {
+    const world = unready(worldWith({ replicas: 2, update: { ...update, ...policy } }), 2)
+    t.same(runningSlots(world.deploy('hangs').run(30_000)), [1])
+  }
+})
+
+t.test('a task that turns unready while its sibling is about to be replaced goes first', async (t) => {
+  const world = unready(worldWith({ replicas: 2 }).deploy('v2').run(50), 2)
+  t.same(world.run(2_000).serving, ['v1', 'v2'])
+  t.same([world.run().serving, world.rollout.phase], [['v2', 'v2'], 'completed'])
+})
+
+t.test('the autoscaler keeps a good task beside a stop-first trial', async (t) => {
+  const world = worldWith({ autoscale })
+  t.equal(neededIn(world), 1)
+  t.equal(neededIn(world.deploy('deaf').run(10_000)), 2)
+  t.same(scaled(world, 2).serving.toSorted(), ['deaf', 'v1'])
+})
+
+t.test('a sleeping service serves its good version while a new one is on trial', async (t) => {
+  for (const [command, phase] of [
+    ['hangs', 'rolled-back'],
+    ['deaf', 'rolled-back'],
+    ['v2', 'completed'],
+  ] as const) {
+    const world = scaled(worldWith({ autoscale, update: {} }), 0).deploy(command)
+    t.equal(world.run(1_000).serving[0], 'v1')
+    world.leastServing = 1
+    t.same([world.run().rollout.phase, world.leastServing], [phase, 1])
+  }
+})
+
+t.test('a good version that no longer starts does not keep its fix from a sleeping service', async (t) => {
+  for (const first of ['hangs n2', 'missing n2', 'unready n2']) {
+    const world = new World({ routes, autoscale }, { level: 6, nodes: 2, first })
+    scaled(world, 0).drain('n1').deploy('v2').run()
+    t.same([world.web.kept?.[0]?.verdict, world.serving, world.rollout.phase], ['good', ['v2'], 'completed'], first)
+  }
+})
+
+t.test('a service that an operator has scaled to zero starts with its new version', async (t) => {
+  const world = worldWith({ update: {}, replicas: 1 }).deploy('v2', { replicas: 0 }).run()
+  t.same(world.deploy('v2').run(1_000).serving, ['v2'])
+})
+
+t.test('slots with data return to their nodes, the last to go first', async (t) => {
+  const world = worldWith({ autoscale })
+  const { id, tables } = world
+  const places = () => world.running(id).map(({ slot, node }) => `${slot} ${node}`)
+  const [before, isLost] = [places(), (slot: number) => hasLostItsSlot(tables, { name: '', service: id, slot })]
+  withData(world)
+  scaled(scaled(unready(world, 1, 2), 1), 0)
+  t.same([places(), [1, 2, 3].filter(isLost)], [[], []])
+  scaled(world, 1)
+  t.same(places(), before.slice(2))
+  scaled(world, 3)
+  t.same([places(), world.web.parked], [before, undefined])
+})
+
+t.test('a restore starts the slot that ran, and not a parked one', async (t) => {
+  const world = scaled(unready(withData(worldWith({ autoscale })), 1, 3), 1)
+  world.apply(...restoreOps(world.tables, world.id))
+  for (const id of world.nodeIds) world.nodeState(id, 'ready')
+  t.same(runningSlots(world.run()), [2])
+})
+
+t.test('a parked slot waits for its node, and says so, until the node is paused', async (t) => {
+  const task = { command: ['true'], resources: { reserve: { cpus: 5 } } }
+  const world = scaled(withData(worldWith({ autoscale, task })), 0)
+  const { id, name } = world.named(world.web.parked?.[0]?.nodeName ?? '')
+  world.service('hog', { task, placement: { constraints: [`node.id == ${id}`] } })
+  world.run().nodeState(id, 'unknown')
+  t.same(runningSlots(scaled(world, 1)), [])
+  world.nodeState(id, 'ready')
+  t.match(
+    waitsFor(world.run().tables, world.tasks(world.id)[0] as Task, () => 0, world.nowMs),
+    `waits for room on ${name}`,
+  )
+  world.apply({ op: 'node.update', id, availability: 'pause' })
+  t.same(runningSlots(world.run()), [1])
+})
+
+t.test("a trial does not choose whose data an operator's scale gives up, and a rollback gives up none", async (t) => {
+  const lost = ({ tables, id }: World) => [1, 2, 3].filter((slot) => hasLostItsSlot(tables, { name: '', service: id, slot }))
+  t.same(lost(withData(worldWith()).deploy('v2').run(4_000).deploy('v2', { replicas: 2 }).run()), [3])
+  const world = scaled(
+    withData(worldWith({ replicas: 1 }))
+      .deploy('v2', { autoscale })
+      .run(),
+    3,
+  )
+  world.apply(...decide(world.tables, [requestedRollback(world.tables, world.web, undefined)]))
+  t.same([runningSlots(world.run()), lost(world)], [[1], []])
+})
+
+t.test('a task that accepts no connection does not count towards minRunning', async (t) => {
+  const world = worldWith({ replicas: 4, availability: { minRunning: 3 }, update: { ...update, parallelism: 0 } })
+  t.same(world.deploy('deaf').run(50_000).serving, ['deaf', 'v1', 'v1', 'v1'])
+  t.equal(world.run().rollout.phase, 'rolled-back')
+})
+
+t.test("a visitor starts the good version beside a sleeping stop-first service's bad one", async (t) => {
+  const world = scaled(worldWith({ autoscale }), 0).deploy('hangs').run(5_000)
+  const countAt = (requestsPerSecond: number) =>
+    decideCount(scalableOf(world.tables, world.web, world.nowMs, undefined)!, { requestsPerSecond }, undefined, 0).replicas
+  t.same([countAt(0), countAt(0.1)], [1, 2])
+  t.same([scaled(world, 2).serving, world.run().rollout.phase], [['v1'], 'rolled-back'])
+})
+
+t.test('a scale to one during a stop-first canary leaves the old version serving until the promotion', async (t) => {
+  const world = worldWith({ update: { ...update, canary: { percent: 5 } } })
+    .deploy('v2')
+    .run()
+  t.same(world.deploy('v2', { replicas: 1 }).run().serving, ['v1'])
+  world.apply(...promotionOps(world.web))
+  t.same(world.run().serving, ['v2'])
+})
+
+t.test('a scale to one takes a starting canary away, and no timer promotes it then', async (t) => {
+  const world = worldWith({ update: { ...update, canary: { promote: 20_000 } } })
+    .deploy('deaf')
+    .run(2_000)
+  t.same(world.deploy('deaf', { replicas: 1 }).run(30_000).serving, ['v1'])
+  t.match(world.run().rollout.rollback?.failure, 'no slot is left for a canary')
+})
+
+t.test('a trial keeps its slot in a shrink, and its data does not return to the old version', async (t) => {
+  const world = withData(worldWith({ autoscale, update: { ...update, monitorMs: 60_000 } }))
+    .run()
+    .deploy('v2')
+    .run(1_000)
+  t.same(
+    [scaled(world, 2).serving, runningSlots(world)],
+    [
+      ['v2', 'v1'],
+      [1, 2],
+    ],
+  )
+  t.same(scaled(scaled(world.steer('pause'), 1), 3).serving, ['v2', 'v1', 'v1'])
+})
+
+t.test('a parked slot leaves a node that is too small for its new version', async (t) => {
+  const world = scaled(withData(worldWith({ autoscale })), 0)
+  world.node('large', { cpus: 32, supports: 6 })
+  t.equal(world.deploy('v2', { task: { resources: { reserve: { cpus: 16 } } } }).run().rollout.phase, 'completed')
+})

@@ -1,0 +1,177 @@
+/** Schedules and retention hold without a task, and the list of copies follows the engines. */
+import t from 'tap'
+import { planCopies } from '../../../../lib/control/orchestrator/volumes/plan-copies.js'
+import { keepOf, overdueCopies, tasksToPrepare } from '../../../../lib/control/orchestrator/volumes/schedules.js'
+import { foundOps, goneSpares, missingNotes, strayNotes } from '../../../../lib/features/volumes/disks/copies.js'
+import { copyVolumeOf, noteLabel, noteVolumeOf } from '../../../../lib/model/copy-volume.js'
+import type { Spare } from '../../../../lib/model/transfer.js'
+import { isActive } from '../../../../lib/model/transfer.js'
+import { volumeMetrics } from '../../../../lib/peer/status/workload-metrics.js'
+import { copiesOf } from '../../../../lib/protocol/store/nouns/transfer/queries.js'
+import { mounting } from '../../../scheduler/data-cluster.js'
+import { BenchCluster } from '../bench-cluster.js'
+
+const engine = { drivers: ['docker'], supports: 6 }
+const scheduled = (replicas: number, sources: readonly string[], keep: number, cron = '* * * * *') => ({
+  ...mounting(replicas, sources),
+  placement: { constraints: ['node.hostname==host-home'] },
+  backup: { cron, keep },
+})
+
+function site(level = 6) {
+  const cluster = new BenchCluster({ level })
+  const { tables } = cluster
+  const [home, far] = [cluster.node('home', engine), cluster.node('far', engine)]
+  const plan = () => [...planCopies(tables, { nowMs: cluster.nowMs, wallMs: cluster.nowMs })].flatMap(({ ops }) => ops)
+  /** Returns the number of attempts. */
+  const minutes = (count: number): number => {
+    let attempts = 0
+    cluster.settle()
+    for (let minute = 0; minute < count; minute++) {
+      cluster.nowMs += 60_000
+      for (let ops = plan(); ops.length > 0 && attempts < 100; ops = plan()) {
+        attempts += ops.length
+        cluster.apply(...ops)
+        for (const { id } of [...tables.transfers()].filter(isActive))
+          cluster.apply(
+            { op: 'transfer.step', id, from: 'preparing', to: 'syncing' },
+            { op: 'transfer.finish', id, pass: 1, marks: {} },
+          )
+        cluster.nowMs += 1
+      }
+    }
+    return attempts
+  }
+  return {
+    cluster,
+    tables,
+    home,
+    far,
+    minutes,
+    plan,
+    holders: (name: string) => copiesOf(tables, name).map(({ nodeName }) => nodeName),
+  }
+}
+
+t.test('every slot of a stopped service keeps its schedule and its retention', async (t) => {
+  for (const level of [5, 6]) {
+    const { cluster, tables, minutes, holders } = site(level)
+    const db = cluster.service('db', scheduled(2, ['db-{{.Task.Slot}}'], 6))
+    minutes(1)
+    cluster.update(db, scheduled(0, ['db-{{.Task.Slot}}'], 6))
+    t.equal(minutes(7), 14)
+    t.same([holders('db-1').length, holders('db-2').length], [6, 6])
+    cluster.apply({ op: 'service.remove', id: db })
+    t.same([minutes(1), keepOf(tables, ['db-1'])], [0, 6], 'the retention outlasts the service')
+  }
+})
+
+t.test('a shared volume is copied once, with the largest keep, after the `before` of each service', async (t) => {
+  const { cluster, tables, minutes, holders } = site()
+  cluster.service('one', scheduled(1, ['rows'], 2))
+  cluster.service('two', scheduled(1, ['rows'], 5))
+  t.same([minutes(7), holders('rows').length, tasksToPrepare(tables, { names: ['rows'] }).length], [7, 5, 2])
+})
+
+t.test('frequent copies of one volume neither suppress nor displace the copies of a wider schedule', async (t) => {
+  const { cluster, far, minutes, holders } = site()
+  cluster.service('often', scheduled(1, ['aa'], 3))
+  cluster.service('seldom', scheduled(1, ['aa', 'bb'], 3, '*/5 * * * *'))
+  t.same([minutes(20), holders('bb').length], [20, 3])
+  cluster.nodeState(far, 'down')
+  t.equal(minutes(10), 10, 'a failed attempt is not repeated before its time')
+})
+
+t.test('copies on a lost node do not count towards keep', async (t) => {
+  const { cluster, far, minutes, holders } = site()
+  cluster.service('db', scheduled(1, ['rows'], 3))
+  minutes(1)
+  const third = cluster.node('third', engine)
+  cluster.nodeState(far, 'down')
+  minutes(2)
+  cluster.nodeState(far, 'ready')
+  cluster.nodeState(third, 'down')
+  minutes(1)
+  t.same(holders('rows'), ['far', 'third', 'third', 'far'])
+  minutes(2)
+  t.same(holders('rows'), ['far', 'far', 'far'])
+})
+
+t.test('a missed time is overdue until the next copy', async (t) => {
+  const { cluster, tables, minutes } = site()
+  cluster.service('db', scheduled(1, ['rows'], 3))
+  minutes(1)
+  t.equal(overdueCopies(tables, cluster.nowMs).size, 0)
+  cluster.nowMs += 99_999
+  t.match(volumeMetrics(tables, cluster.nowMs), {
+    skein_volume_copy_overdue: [{ labels: { volume: 'rows' }, value: 1 }],
+    skein_volume_copy_age_seconds: [{ value: 100 }],
+  })
+  minutes(1)
+  t.equal(overdueCopies(tables, cluster.nowMs).size, 0)
+})
+
+t.test('a copy is found by its note, and is gone only by an answer that is newer than its record', async (t) => {
+  const { cluster, tables, home, far, minutes } = site()
+  cluster.service('db', scheduled(1, ['rows'], 2))
+  minutes(1)
+  const before = [...tables.spares()]
+  const { id = '', atMs } = before[0] ?? {}
+  const data = { name: copyVolumeOf(id), labels: {} }
+  const note = missingNotes(tables, { node: far, before, volumes: [data] })[0]?.note ?? ''
+  const noted = (change = {}) => ({
+    name: noteVolumeOf(id),
+    labels: { [noteLabel]: JSON.stringify({ ...JSON.parse(note), ...change }) },
+  })
+  t.same(goneSpares(tables, { node: far, before, volumes: [] }), before)
+  t.same(goneSpares(tables, { node: far, before: [], volumes: [] }), [])
+  t.same(goneSpares(tables, { node: home, before, volumes: [] }), [])
+
+  cluster.apply({ op: 'spare.forget', id })
+  const ignored = {
+    'an incomplete copy': [data],
+    'a note alone': [noted()],
+    'a damaged note': [data, { ...noted(), labels: { [noteLabel]: '{' } }],
+    "another cluster's copy": [data, noted({ clusters: ['other'] })],
+    'a source without a name': [data, noted({ sources: ['/srv'] })],
+    'a path that nothing has bound': [data, noted({ names: ['/srv@db.1'], sources: ['/srv'] })],
+    'two namespaces': [data, noted({ names: ['rows', 'skein-ns.a.b.rows'] })],
+  }
+  for (const [what, volumes] of Object.entries(ignored)) t.same(foundOps(tables, { node: far, before: [], volumes }), [], what)
+  t.same(strayNotes(tables, { node: far, before: [], volumes: [noted()] }), [noteVolumeOf(id)])
+  const whole = { node: far, before: [], volumes: [data, noted()] }
+  t.same(foundOps(tables, { ...whole, before }), [], 'a copy that was deleted since the question')
+  cluster.apply(...foundOps(tables, whole))
+  t.match(copiesOf(tables, 'rows'), [{ id, atMs, keep: 2, nodeName: 'far' }])
+  t.same([foundOps(tables, whole), strayNotes(tables, whole)], [[], []])
+})
+
+t.test('only the first attempt after a good copy puts off the alarm', async (t) => {
+  for (const [afterMs, overdue] of [
+    [99_999, 0],
+    [600_000, 1],
+  ] as const) {
+    const { cluster, tables, minutes, plan } = site()
+    cluster.service('db', scheduled(1, ['rows'], 3))
+    minutes(1)
+    cluster.nowMs += afterMs
+    cluster.apply(...plan())
+    t.equal(overdueCopies(tables, cluster.nowMs).size, overdue)
+  }
+})
+
+t.test('an engine that starts once without its disk costs no undo copy, and no replaced data', async (t) => {
+  const { cluster, tables, far } = site()
+  const common = { names: ['rows'], sources: ['rows'], node: far, nodeName: 'far', sizeBytes: 1, atMs: 1 }
+  const undo: Spare = { ...common, id: 'r-undo', kind: 'copy', isUndo: true, expiresAtMs: 9 }
+  const replaced: Spare = { ...common, id: 'r', kind: 'replaced' }
+  for (const record of [undo, replaced]) tables.write({ kind: 'spare', key: record.id, record })
+  const data = { name: copyVolumeOf(undo.id), labels: {} }
+  const inventory = { node: far, before: [...tables.spares()], volumes: [data] }
+  const note = { name: noteVolumeOf(undo.id), labels: { [noteLabel]: missingNotes(tables, inventory)[0]?.note ?? '' } }
+  t.same(goneSpares(tables, inventory), [replaced])
+  t.same(goneSpares(tables, { ...inventory, volumes: [] }), [undo])
+  cluster.apply({ op: 'spare.forget', id: undo.id })
+  cluster.apply(...foundOps(tables, { node: far, before: [], volumes: [data, note] }))
+  t.same([tables.spare(undo.id), copiesOf(tables, 'rows')], [{ ...undo, isFound: true }, []])
+})

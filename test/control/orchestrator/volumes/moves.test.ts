@@ -1,0 +1,198 @@
+/** Moves under seeded faults. The tables, the planners and the scheduler are real; the disks and the leader's keeper are pretended. */
+import assert from 'node:assert/strict'
+import t from 'tap'
+import { seededRandom } from '../../../../lib/base/random.js'
+import { refOf } from '../../../../lib/control/orchestrator/volumes/plan-copies.js'
+import { planTransfers } from '../../../../lib/control/orchestrator/volumes/plan-transfers.js'
+import { targetsFor } from '../../../../lib/control/orchestrator/volumes/targets.js'
+import { opsAfterSetback, workOf } from '../../../../lib/control/orchestrator/volumes/work.js'
+import { isTerminal, type Task } from '../../../../lib/model/task.js'
+import { isActive, type Transfer } from '../../../../lib/model/transfer.js'
+import type { Op } from '../../../../lib/protocol/store/command.js'
+import { groupOf, sourcesWithData } from '../../../../lib/protocol/store/nouns/transfer/queries.js'
+import { boundVolumesOfTask, homeOf } from '../../../../lib/protocol/store/nouns/volume/queries.js'
+import { clusterOfThree, mounting } from '../../../scheduler/data-cluster.js'
+import { runPlanner } from '../run-planner.js'
+
+function play(seed: number): readonly string[] {
+  const random = seededRandom(seed)
+  const pick = <T>(items: readonly T[]): T => items[Math.floor(random() * items.length)] as T
+  const { cluster, nodes } = clusterOfThree(5)
+  const { tables } = cluster
+  const [db, tool] = [cluster.service('db', mounting(1, ['aa', 'bb'])), cluster.service('tool', mounting(1, ['bb']))]
+  cluster.settle()
+  /** The number of writes that a node has of a volume, and that were ever made. */
+  const disks = new Map<string, number>()
+  const truth = new Map<string, number>()
+  const unproven = new Set<string>()
+  const seen: string[] = []
+  /** What leaders, also deposed ones, have begun and not yet reported. */
+  const late: (() => void)[] = []
+  const attempt = (...ops: readonly Op[]): void => {
+    try {
+      if (ops.length > 0) cluster.apply(...ops)
+    } catch (error) {
+      assert.match(String(error), /ERR_SKEIN_(PRECONDITION|ALREADY_EXISTS|NOT_FOUND)/)
+    }
+  }
+  const isUp = (node: string): boolean => tables.node(node)?.state === 'ready'
+  const runs = (task: Task): boolean => task.observed === 'running'
+
+  function write(): void {
+    for (const task of [...tables.tasks()].filter(runs)) {
+      for (const name of boundVolumesOfTask(tables, task)) {
+        assert.equal(task.node, homeOf(tables, name)?.node, `a second writer of ${name}`)
+        assert.equal(disks.get(`${task.node} ${name}`), truth.get(name), `a task runs on an empty or partial ${name}`)
+        truth.set(name, (truth.get(name) ?? 0) + 1)
+        disks.set(`${task.node} ${name}`, truth.get(name) ?? 0)
+        unproven.delete(name)
+      }
+    }
+  }
+
+  function work(transfer: Transfer): void {
+    const { id, from, to, parts } = transfer
+    const kind = workOf(tables, transfer)
+    if (kind === 'prepare') attempt({ op: 'transfer.step', id, from: 'preparing', to: 'copying' })
+    if (kind === 'prepare' || kind === undefined) return
+    attempt({ op: 'transfer.pass', id, pass: transfer.pass })
+    const pass = transfer.pass + 1
+    late.push(() => {
+      const now = tables.transfer(id)
+      if (now?.pass !== pass || !isActive(now)) return
+      const isCut = !isUp(from.node) || !isUp(to.node) || random() < 0.1
+      for (const { source } of parts) disks.set(`${to.node} ${source}`, isCut ? -1 : (disks.get(`${from.node} ${source}`) ?? -1))
+      const done: Op =
+        kind === 'last-pass'
+          ? { op: 'transfer.finish', id, pass, marks: {} }
+          : { op: 'transfer.report', id, pass, isCaughtUp: true }
+      if (isCut) attempt(...opsAfterSetback(now, { why: 'cut', isFinal: false, errorsInARow: 1 }))
+      else
+        late.push(() => {
+          attempt(done)
+          if (now.phase === 'syncing' && tables.transfer(id)?.phase === 'starting' && !seen.includes(id)) {
+            seen.push(id, 'switched')
+            for (const { source } of parts) unproven.add(source)
+          }
+        })
+    })
+  }
+
+  function discard(): void {
+    for (const { id, kind, node, sources } of [...tables.spares()].filter((spare) => spare.isDropped && isUp(spare.node))) {
+      for (const source of sources) disks.delete(`${node} ${source}`)
+      seen.push(`dropped ${kind}`)
+      attempt({ op: 'spare.forget', id })
+    }
+  }
+
+  let serial = 0
+  const move = (): void => {
+    const [from, to] = [tables.node(homeOf(tables, 'aa')?.node ?? ''), tables.node(pick(nodes))]
+    if (from === undefined || to === undefined || from === to) return
+    const names = groupOf(tables, ['aa'], from.id)
+    const parts = sourcesWithData(tables, names).map((source) => ({ source }))
+    attempt({ op: 'transfer.begin', id: `m${serial++}`, kind: 'move', names, parts, from: refOf(from), to: refOf(to) })
+  }
+  const plan = (): void => {
+    const kept = [...tables.spares()].filter(({ kind, isDropped }) => kind === 'source' && !isDropped)
+    attempt(...runPlanner(planTransfers, tables, cluster.nowMs).ops)
+    for (const { id, sources } of kept)
+      if (tables.spare(id)?.isDropped)
+        assert(!sources.every((source) => unproven.has(source)), 'the source went before a task ran')
+  }
+  const progress = [
+    plan,
+    () => cluster.pass(),
+    () => cluster.obey(() => random() < 0.7),
+    () => [...tables.transfers()].filter(isActive).forEach(work),
+    () => late.splice(Math.floor(random() * late.length), 1)[0]?.(),
+    () => late.shift()?.(),
+    discard,
+  ]
+  const upsets = [
+    move,
+    move,
+    () => late.splice(0),
+    () => cluster.nodeState(pick(nodes), 'down'),
+    () => nodes.map((node) => cluster.nodeState(node, 'ready')),
+    () => attempt({ op: 'node.update', id: pick(nodes), availability: pick(['drain', 'active', 'active'] as const) }),
+    () =>
+      cluster.update(
+        db,
+        mounting(
+          pick([0, 1, 1, 2]),
+          pick([
+            ['aa', 'bb'],
+            ['bb', 'aa'],
+            ['aa', 'bb', 'cc'],
+          ]),
+        ),
+      ),
+    () => tables.service(tool) && attempt({ op: 'service.remove', id: tool }),
+    () => attempt({ op: 'transfer.abandon', id: `m${serial - 1}`, as: 'cancelled', reason: '' }),
+  ]
+  const turn = (act: () => unknown): void => {
+    act()
+    write()
+    cluster.nowMs += 300
+    for (const [name, count] of truth)
+      assert.equal(disks.get(`${homeOf(tables, name)?.node} ${name}`), count, `${name} has lost writes`)
+  }
+  write()
+  for (let step = 0; step < 200; step++) turn(step < 2 ? move : pick(random() < 0.08 ? upsets : progress))
+  for (const id of nodes)
+    attempt({ op: 'node.status', id, state: 'ready', message: '' }, { op: 'node.update', id, availability: 'active' })
+  cluster.update(db, mounting(1, ['aa', 'bb']))
+  const isOpen = (): boolean =>
+    [...tables.spares()].length > 0 ||
+    [...tables.transfers()].some((each) => isActive(each) || each.phase === 'starting') ||
+    !cluster.tasks(db).some((task) => runs(task) && !isTerminal(task.observed))
+  for (let round = 0; isOpen(); round++) {
+    assert(round < 200, 'the move never ends, or leaves data behind')
+    for (const act of progress) {
+      turn(act)
+      while (late.length > 0) turn(() => late.shift()?.())
+    }
+  }
+  assert.equal(disks.size, truth.size, 'a node has data that nothing knows of')
+  return seen
+}
+
+t.test('under faults a move never has two writers, never starts a task on partial data, and keeps its source', async (t) => {
+  const seen = new Set<string>()
+  for (let seed = 1; seed <= 100; seed++) {
+    try {
+      for (const each of play(seed)) seen.add(each)
+    } catch (error) {
+      return void t.fail(`seed ${seed}: ${error}`)
+    }
+  }
+  for (const each of ['switched', 'dropped source', 'dropped partial']) t.ok(seen.has(each), each)
+})
+
+t.test('a move deletes the volumes that it leaves, and keeps the directories', async (t) => {
+  for (const sources of [['aa', '/srv/bb'], ['/srv/bb']]) {
+    const { cluster } = clusterOfThree(5)
+    const { tables } = cluster
+    cluster.service('db', mounting(1, sources))
+    cluster.settle()
+    const from = tables.node(homeOf(tables, '/srv/bb@db.1')?.node ?? '')
+    const names = groupOf(tables, ['/srv/bb@db.1'], from?.id ?? '')
+    const [to, other] = targetsFor(tables, names, from?.id)
+    assert(from && to)
+    t.equal(targetsFor(tables, names, from.id, [{ to: refOf(to) }])[0], other, 'a second move of a drain takes another node')
+    const parts = sourcesWithData(tables, names).map((source) => ({ source }))
+    cluster.apply({ op: 'transfer.begin', id: 'm', kind: 'move', names, parts, from: refOf(from), to: refOf(to) })
+    cluster.apply({ op: 'transfer.step', id: 'm', from: 'preparing', to: 'stopping' })
+    for (let round = 0; round < 10; round++) {
+      const { phase, pass = 0 } = tables.transfer('m') ?? {}
+      if (phase === 'syncing') cluster.apply({ op: 'transfer.finish', id: 'm', pass, marks: {} })
+      for (const op of runPlanner(planTransfers, tables, cluster.nowMs).ops) cluster.apply(op)
+      cluster.settle()
+      cluster.nowMs += 5_000
+    }
+    const left = Array.from(tables.spares(), ({ kind, sources, isDropped }) => `${isDropped ? 'dropped' : kind} ${sources}`)
+    t.same(left.sort(), [...(sources.length > 1 ? ['dropped aa'] : []), 'replaced /srv/bb'])
+  }
+})

@@ -1,0 +1,271 @@
+/** Restores over existing data. The tables, the plans and the scheduler are real; the engines and the keeper are pretended. */
+import assert from 'node:assert/strict'
+import t from 'tap'
+import { refOf } from '../../../../lib/control/orchestrator/volumes/plan-copies.js'
+import { planTransfers } from '../../../../lib/control/orchestrator/volumes/plan-transfers.js'
+import { roomForRestore } from '../../../../lib/control/orchestrator/volumes/restore-room.js'
+import { opsAfterSetback, workOf } from '../../../../lib/control/orchestrator/volumes/work.js'
+import type { World } from '../../../../lib/features/volumes/transfers/begin.js'
+import { routeOf } from '../../../../lib/features/volumes/transfers/places.js'
+import { restorePlan } from '../../../../lib/features/volumes/transfers/restore-plan.js'
+import { lackWithoutUndo, safeguarded } from '../../../../lib/features/volumes/transfers/safeguards.js'
+import { undoKeptMs, warnedMs } from '../../../../lib/model/restore.js'
+import { isActive, type Spare, type Transfer } from '../../../../lib/model/transfer.js'
+import { undoCopyOf } from '../../../../lib/protocol/store/nouns/transfer/legs.js'
+import { copiesOf, sparesIn } from '../../../../lib/protocol/store/nouns/transfer/queries.js'
+import { homeOf } from '../../../../lib/protocol/store/nouns/volume/queries.js'
+import type { DataPlace } from '../../../../lib/runtime/drivers/engine-data.js'
+import { clusterOfThree, mounting } from '../../../scheduler/data-cluster.js'
+import { runPlanner } from '../run-planner.js'
+
+const mebibyte = 1024 * 1024
+const keyOf = ({ source, part, folder }: DataPlace): string => [source, part ?? folder ?? []].flat().join('/')
+
+/** A service that fills its node mounts `aa` and `bb`, of 100 MiB each. Another node has their copy `c`. */
+function shop({ level = 6, freeMiB = 1_000 } = {}) {
+  const { cluster } = clusterOfThree(level)
+  const { tables } = cluster
+  const reserve = { memoryBytes: [...tables.nodes()][0]?.description?.resources.memoryBytes ?? 0 }
+  const names = ['aa', 'bb']
+  const db = cluster.service('db', { replicas: 1, task: { ...mounting(1, names).task, resources: { reserve } } })
+  cluster.settle()
+  const home = tables.node(homeOf(tables, 'aa')?.node ?? '')
+  const keeper = [...tables.nodes()].find((node) => node !== home)
+  assert(home && keeper)
+  const parts = names.map((source) => ({ source }))
+  cluster.apply(
+    { op: 'transfer.begin', id: 'c', kind: 'copy', names, parts, from: refOf(home), to: refOf(keeper), keep: 1 },
+    { op: 'transfer.step', id: 'c', from: 'preparing', to: 'syncing' },
+    { op: 'transfer.finish', id: 'c', pass: 1, marks: {} },
+  )
+  const data = new Map(
+    Object.entries({ aa: 'old aa', bb: 'old bb', 'skein-copy-c/0': 'copied aa', 'skein-copy-c/1': 'copied bb' }),
+  )
+  const world = { store: { view: () => tables }, engines: enginesOver(data, freeMiB) } as unknown as World
+  const now = () => tables.transfer('r') as Transfer
+  const runs = (): boolean => cluster.tasks(db).some(({ observed }) => observed === 'running')
+  const plan = (name: string, more: object = {}) =>
+    restorePlan(world, 'r', tables.spare('c') as Spare, { name, to: undefined, force: true, ...more })
+
+  function settle(): void {
+    for (const op of runPlanner(planTransfers, tables, cluster.nowMs).ops) cluster.apply(op)
+    cluster.settle()
+    cluster.nowMs += 1_000
+  }
+
+  /** Does the keeper's next piece of work. A pass that is cut off leaves a mix. */
+  function work(end: 'whole' | 'cut' = 'whole'): void {
+    const { id, pass, leg = 'write' } = now()
+    const [kind, { sent, received }] = [workOf(tables, now()), routeOf(now())]
+    if (kind === 'prepare') cluster.apply({ op: 'transfer.step', id, from: 'preparing', to: 'copying' })
+    if (kind === undefined || kind === 'prepare') return
+    for (const [at, place] of received.entries())
+      data.set(keyOf(place), end === 'cut' ? 'mix' : String(data.get(keyOf(sent[at] as DataPlace))))
+    if (end === 'cut') return
+    if (leg === 'fetch' || (leg !== 'write' && kind === 'last-pass'))
+      cluster.apply({ op: 'transfer.endLeg', id, pass, sizeBytes: 1 })
+    else if (kind === 'last-pass') cluster.apply({ op: 'transfer.finish', id, pass, marks: {} })
+    else cluster.apply({ op: 'transfer.report', id, pass, isCaughtUp: true })
+  }
+
+  function playTo(moment: string): void {
+    for (let step = 0; `${now().phase} ${now().leg}` !== moment && (isActive(now()) || now().phase === 'starting'); step++) {
+      assert(step < 100, `the restore stays ${now().phase}: ${now().reason}`)
+      if (step % 2 === 0) work()
+      else settle()
+    }
+  }
+
+  const begin = async (name: string) => cluster.apply({ op: 'transfer.begin', ...(await plan(name)) })
+  const cancel = () => cluster.apply({ op: 'transfer.abandon', id: 'r', as: 'cancelled', reason: '' })
+  const fail = (isFinal: boolean, why = 'broken') => cluster.apply(...opsAfterSetback(now(), { why, isFinal, errorsInARow: 9 }))
+  return { world, cluster, tables, home, keeper, reserve, data, now, runs, plan, begin, cancel, fail, settle, work, playTo }
+}
+
+function enginesOver(data: ReadonlyMap<string, string>, freeMiB: number) {
+  const disk = { sizeBytes: 1, freeBytes: freeMiB * mebibyte }
+  return {
+    within: (_ms: number, work: () => unknown) => work(),
+    async ask(_node: string, method: string, { places = [], sources = [] }: { places?: DataPlace[]; sources?: string[] }) {
+      if (method === 'lookAtData') return places.map((place) => ({ state: data.has(keyOf(place)) ? 'data' : 'missing' }))
+      if (method === 'inspectData') return sources.map(() => ({ state: 'present', mark: '', writers: [] }))
+      return { places: places.map(() => ({ usedBytes: 100 * mebibyte, disk })), engineDisk: disk }
+    },
+  }
+}
+
+t.test('a restore changes the named volume, and keeps its data for a day outside quotas and retention', async (t) => {
+  const { cluster, tables, keeper, data, begin, playTo, runs, settle } = shop()
+  await begin('bb')
+  playTo('copying save')
+  t.ok(runs(), 'the task runs until the copy has arrived')
+  cluster.nodeState(keeper.id, 'down')
+  playTo('the end')
+  t.same([data.get('aa'), data.get('bb'), data.get('skein-copy-r-undo/0'), runs()], ['old aa', 'copied bb', 'old bb', true])
+  t.same(
+    [...copiesOf(tables, 'bb'), ...sparesIn(tables, undefined)].map(({ id }) => id),
+    ['c', 'c'],
+  )
+  t.same([tables.spare('r-new')?.isDropped, tables.spare('r-undo')?.isDropped], [true, undefined])
+  cluster.nowMs += undoKeptMs
+  settle()
+  t.ok(tables.spare('r-undo')?.isDropped)
+})
+
+t.test('lost volumes return together, and intact ones only with all and force', async (t) => {
+  const { data, plan } = shop()
+  t.same((await plan('aa', { all: true })).names, ['aa', 'bb'])
+  data.delete('bb')
+  t.match(await plan('aa'), { names: ['aa', 'bb'], safeguards: { saved: { length: 1 } } })
+  t.same((await plan('bb', { force: false })).names, ['bb'])
+  await t.rejects(plan('bb', { all: true, force: false }), /already has a volume aa/)
+  await t.rejects(shop({ level: 5 }).plan('aa'), /volume aa without the volume bb needs level 6/)
+  t.notOk((await shop({ level: 5 }).plan('aa', { all: true })).safeguards)
+})
+
+t.test('a copy that is gone and a disk that is too small are refused', async (t) => {
+  const { data, plan } = shop({ freeMiB: 0 })
+  await t.rejects(plan('aa'), /the volume aa is unchanged, because the disk is full/)
+  data.delete('skein-copy-c/0')
+  await t.rejects(plan('aa'), /the copy c is gone/)
+})
+
+for (const moment of ['preparing fetch', 'copying fetch', 'copying save', 'stopping save', 'syncing save', 'syncing write']) {
+  t.test(`a restore that ends in "${moment}" leaves the task its data and its room`, async (t) => {
+    for (const phase of ['cancelled', 'failed']) {
+      const { cluster, tables, reserve, data, now, begin, playTo, work, cancel, fail, settle, runs } = shop()
+      cluster.service('neighbour', { replicas: 3, task: { image: 'db', resources: { reserve } } })
+      await begin('aa')
+      playTo(moment)
+      work('cut')
+      if (phase === 'failed') fail(false)
+      else cancel()
+      cancel()
+      playTo('the end')
+      settle()
+      const kept = [...tables.spares()].flatMap(({ id, isDropped }) => (isDropped ? [] : id))
+      t.same([now().phase, data.get('aa'), tables.volume('aa')?.awaits, runs(), kept], [phase, 'old aa', undefined, true, ['c']])
+    }
+  })
+}
+
+t.test('a revert that is held up can be given up, and its undo copy then does not expire', async (t) => {
+  const { cluster, tables, now, begin, playTo, cancel, fail, settle } = shop()
+  await begin('aa')
+  playTo('syncing write')
+  cancel()
+  fail(true)
+  t.match(now(), { phase: 'syncing', leg: 'revert' })
+  cancel()
+  cluster.nowMs += 2 * undoKeptMs
+  settle()
+  t.same(
+    [tables.volume('aa')?.awaits, tables.spare('r-undo')?.isUndo, tables.spare('r-undo')?.isDropped],
+    ['restore', true, undefined],
+  )
+})
+
+t.test('without an undo copy a restore warns before it stops a task, and then goes on to its end', async (t) => {
+  for (const freeMiB of [150, 1_000]) {
+    const { cluster, data, now, begin, playTo, cancel, fail } = shop({ freeMiB })
+    await begin('aa')
+    if (freeMiB === 1_000) {
+      playTo('copying save')
+      fail(true, 'the disk is full')
+      cluster.apply({ op: 'spare.forget', id: 'r-undo' })
+    }
+    t.match(now().warnings, [/cannot be undone/])
+    const warnedAtMs = cluster.nowMs
+    playTo('stopping write')
+    t.ok(cluster.nowMs >= warnedAtMs + warnedMs)
+    playTo('syncing write')
+    cancel()
+    fail(false)
+    playTo('the end')
+    t.same([now().phase, data.get('aa')], ['done', 'copied aa'])
+  }
+})
+
+t.test('present data that cannot be read fails the restore before a task stops', async (t) => {
+  const { tables, now, runs, begin, playTo, fail } = shop()
+  await begin('aa')
+  playTo('copying save')
+  t.match(undoCopyOf(tables, now()), { id: 'r-undo', names: ['aa'] })
+  fail(true, '"./null" is a device')
+  t.equal(undoCopyOf(tables, now()), undefined)
+  t.same([now().phase, runs(), tables.volume('aa')?.awaits], ['failed', true, undefined])
+})
+
+t.test("a restore that reads from the copy's node puts the old data back when that node is lost", async (t) => {
+  const { cluster, keeper, data, now, runs, plan, playTo, work, settle } = shop()
+  cluster.apply({ op: 'transfer.begin', ...(await plan('aa')), safeguards: { isStaged: false, saved: ['aa'] } })
+  playTo('syncing write')
+  work('cut')
+  cluster.nodeState(keeper.id, 'down')
+  playTo('the end')
+  settle()
+  t.same([now().phase, data.get('aa'), runs()], ['failed', 'old aa', true])
+})
+
+t.test('an upload that the tasks of a sent folder would not see is refused', async (t) => {
+  const { world, cluster, home, data, plan } = shop()
+  const name = '/skein-files/shop/uploads@app.1'
+  cluster.apply({ op: 'spare.upload', id: 'u', name, to: refOf(home) })
+  const ofUpload = { ...(await plan('aa')), names: [name], spare: 'u' }
+  data.set('skein-copy-u/0', '')
+  await t.rejects(safeguarded(world, ofUpload, []), /would see none of this archive/)
+  data.set('skein-copy-u/0/skein-content', '')
+  await t.resolves(safeguarded(world, ofUpload, []))
+})
+
+t.test('a disk that fills after the first survey fails the restore before a task stops', async (t) => {
+  const { world, data, now, runs, begin, playTo, fail } = shop()
+  await begin('aa')
+  playTo('copying save')
+  const lackWith = (freeMiB: number) =>
+    lackWithoutUndo({ ...world, engines: enginesOver(data, freeMiB) } as unknown as World, now(), new AbortController().signal)
+  t.equal(await lackWith(0), undefined, 'the unfinished undo copy gives its room back')
+  fail(true, await lackWith(-150))
+  t.match([now(), runs()], [{ phase: 'failed', reason: 'needs 54 MiB more room' }, true])
+})
+
+t.test('a restore is done when its task waits only for other data', async (t) => {
+  const { cluster, tables, home, data, now, plan, playTo } = shop()
+  for (const name of ['aa', 'bb']) data.delete(name)
+  cluster.nodeState(home.id, 'down')
+  const whole = await plan('aa')
+  const third = [...tables.nodes()].find(({ id }) => id !== home.id && id !== whole.to.node)
+  assert(third)
+  cluster.apply({ op: 'transfer.begin', ...whole, to: refOf(third), names: ['aa'], parts: whole.parts.slice(0, 1) })
+  playTo('the end')
+  t.match(now(), { phase: 'done', reason: 'db.1 still waits for its volume bb' })
+})
+
+t.test('as room shrinks, a restore keeps each safeguard that still fits', async (t) => {
+  const fits = (
+    freeMiB: number,
+    oldMiB: number,
+    newMiB: number,
+    isRemote = true,
+    disk?: { sizeBytes: number; freeBytes: number },
+  ) => {
+    const engineDisk = { sizeBytes: 1, freeBytes: freeMiB * mebibyte }
+    const parts = [{ oldBytes: oldMiB * mebibyte, newBytes: newMiB * mebibyte, disk: disk ?? engineDisk }]
+    return roomForRestore({ parts, engineDisk, isRemote }).fits
+  }
+  t.same(
+    [410, 310, 210, 110, 100].map((free) => fits(free, 100, 200)),
+    ['everything', 'no-undo', 'unstaged', 'in-place', 'nothing'],
+  )
+  t.equal(fits(-20, 100, 10, false), 'no-undo', 'smaller data frees a full disk')
+  t.equal(fits(1_000, 100, 200, true, { sizeBytes: 2, freeBytes: 0 }), 'nothing', 'a directory may have a disk of its own')
+})
+
+t.test('a restore leaves the room without which the node starts no task', async (t) => {
+  const fits = (freeMiB: number) => {
+    const disk = { sizeBytes: 1, freeBytes: freeMiB * mebibyte }
+    const parts = [{ oldBytes: 20 * mebibyte, newBytes: 30 * mebibyte, disk }]
+    return roomForRestore({ parts, engineDisk: disk, isRemote: false, startBytes: 30 * mebibyte }).fits
+  }
+  t.same([70, 50, 40].map(fits), ['everything', 'no-undo', 'nothing'])
+})

@@ -1,0 +1,97 @@
+/** A slot follows its copy of sent files only once a task has changed the copy. */
+import t from 'tap'
+import { planTransfers } from '../../../../lib/control/orchestrator/volumes/plan-transfers.js'
+import { checkedOps, releasedCopy } from '../../../../lib/features/volumes/transfers/sent-files.js'
+import { dataSwitchWarnings } from '../../../../lib/model/data-switch.js'
+import type { Mount } from '../../../../lib/model/mount.js'
+import type { Node } from '../../../../lib/model/node.js'
+import type { Task } from '../../../../lib/model/task.js'
+import { kinds } from '../../../../lib/protocol/store/rows.js'
+import { isMeantForData, type Shape } from '../../../../lib/runtime/files/merge.js'
+import { clusterOfThree } from '../../../scheduler/data-cluster.js'
+
+const copy = 'shop/nginx.conf'
+const name = `/skein-files/${copy}@web.1`
+const sent: Mount = { type: 'files', source: './nginx.conf', copy, target: '/conf' }
+
+function running() {
+  const { cluster } = clusterOfThree(5)
+  const { tables } = cluster
+  cluster.service('web', { replicas: 1, task: { image: 'web', mounts: [sent] } })
+  cluster.settle()
+  const [task] = [...tables.tasks()] as [Task]
+  const node = tables.node(task.node ?? '') as Node
+  const check = (isData: boolean) => {
+    const ops = checkedOps(tables, task, node, { type: 'checked', copy, isData })
+    if (ops.length > 0) cluster.apply(...ops)
+    return ops
+  }
+  const plan = () => [...planTransfers(tables, 0)].flatMap(({ ops }) => ops)
+  const loseNode = (): void => {
+    cluster.apply({ op: 'node.status', id: node.id, state: 'down', message: '' })
+    cluster.settle()
+  }
+  return { cluster, tables, task, node, check, plan, loseNode }
+}
+
+t.test('a slot leaves a lost node if the last check found its copy unchanged', async (t) => {
+  for (const checks of [[], [true], [false, true], [false]]) {
+    const { check, plan, loseNode } = running()
+    for (const isData of checks) check(isData)
+    t.same(plan(), [])
+    loseNode()
+    t.same(plan(), checks.at(-1) === false ? [{ op: 'volume.release', name }] : [], `after ${checks}`)
+  }
+})
+
+t.test('a change that is reported late keeps the binding, binds again, or is an event', async (t) => {
+  for (const when of ['planned', 'released', 'placed']) {
+    const { cluster, tables, task, node, check, plan, loseNode } = running()
+    check(false)
+    loseNode()
+    const release = plan()
+    if (when !== 'planned') cluster.apply(...release)
+    if (when === 'placed') cluster.settle()
+    const ops = check(true)
+    cluster.apply(...release)
+    t.equal(tables.volume(name)?.node === node.id, when !== 'placed', when)
+    t.equal(/remains in the engine's volume skein-files-/.test(JSON.stringify(ops)), when === 'placed')
+    t.equal(releasedCopy(tables, task, node, copy) !== undefined, when === 'placed')
+  }
+})
+
+t.test('a backup does not say that a copy is unchanged', async (t) => {
+  const { tables, check } = running()
+  check(false)
+  const { backup } = kinds.volume
+  const saved = backup !== 'dropped' && backup.save(tables.volume(name) as never, undefined as never, name)
+  t.match([tables.volume(name), saved], [{ isUnchanged: true }, { name, isUnchanged: undefined }])
+})
+
+t.test('a database, and a path without content, count as data from the start', async (t) => {
+  const cases: readonly [string, Record<string, number>, boolean][] = [
+    ['./nginx.conf', { '': 9 }, false],
+    ['./conf', { '/a': 9, '/b': 0 }, false],
+    ['./acme.json', { '': 0 }, true],
+    ['./uploads', {}, true],
+    ['./uploads', { '/.gitignore': 9 }, true],
+    ['./app.sqlite', { '': 9 }, true],
+    ['./pg', { '/PG_VERSION': 3 }, true],
+  ]
+  for (const [source, sizes, expected] of cases) {
+    const files = Object.entries(sizes).map(
+      ([path, size]) => [`top${path}`, { type: 'file', content: `${size}:x` } as Shape] as const,
+    )
+    t.equal(isMeantForData(source, new Map(files)), expected, source)
+  }
+})
+
+t.test('a switch between sent files and other data is named', async (t) => {
+  const volume: Mount = { type: 'volume', source: 'rows', target: '/conf' }
+  const warnings = (...[from, to]: readonly Mount[]) =>
+    dataSwitchWarnings({ name: 'web', task: { mounts: [from as Mount] } }, { name: 'web', task: { mounts: [to as Mount] } })
+  t.match(warnings(sent, volume), [/stays in the copy \/skein-files\/shop\/nginx.conf; they now get the volume rows$/])
+  t.match(warnings(volume, sent), [/stays in the volume rows; they now get the copy/])
+  t.match(warnings({ type: 'bind', source: '/srv', target: '/conf' }, sent), [/stays in the node's \/srv/])
+  t.same([warnings(sent, { ...sent, digest: 'new' }), warnings({ ...volume, readOnly: true }, sent)], [[], []])
+})

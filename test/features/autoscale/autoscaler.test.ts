@@ -1,0 +1,41 @@
+import t from 'tap'
+import { silentLogger } from '../../../lib/base/logger.js'
+import { Autoscaler } from '../../../lib/features/autoscale/autoscaler.js'
+import { noTraffic } from '../../../lib/model/usage.js'
+import type { ProxyRequest } from '../../../lib/protocol/contract/peers/proxy.js'
+import type { Op } from '../../../lib/protocol/store/command.js'
+import { ScalingCluster } from '../../control/orchestrator/autoscale/scaling-cluster.js'
+import { VirtualClock } from '../../control/orchestrator/virtual-clock.js'
+
+const cases = [
+  ['the proxies hold new clients before a service sleeps', [9_000, 9_000], 'ask hold sleep'],
+  ['a busy service is not held', [0], 'ask'],
+  ['a client that has come since the first answer ends the hold', [9_000, 0], 'ask hold ask'],
+  ['a proxy that does not confirm the hold keeps the service awake', [9_000], 'ask hold ask'],
+] as const
+
+for (const [name, answers, expected] of cases)
+  t.test(name, async (t) => {
+    const [cluster, clock] = [new ScalingCluster({ min: 0, max: 1, downAfterMs: 5_000 }), new VirtualClock()]
+    const steps: string[] = []
+    const store = {
+      view: () => cluster.tables,
+      time: { peek: () => cluster.nowMs },
+      onChange: () => () => undefined,
+      async submit([op]: readonly [Op]) {
+        steps.push('sleep')
+        cluster.apply(op)
+      },
+    }
+    const askAll = async (request: ProxyRequest) => {
+      const idleMs = answers.slice(steps.length, steps.length + 1)
+      steps.push(request.type === 'idle' && request.holdMs ? 'hold' : 'ask')
+      return [...cluster.tables.nodes()].map((node) => ({ node, idleMs }))
+    }
+    const usage = { of: () => ({ traffic: noTraffic, unreportedNodes: 0, ageMs: 0 }), unreported: () => [] }
+    const keeper = new Autoscaler({ store: store as never, clock, logger: silentLogger, proxies: { askAll }, usage }).loop
+    keeper.start()
+    await clock.advance(7_000)
+    await keeper.stop()
+    t.equal(steps.join(' '), expected)
+  })

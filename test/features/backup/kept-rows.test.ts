@@ -1,0 +1,17 @@
+import t from 'tap'
+import { keptRows } from '../../../lib/features/backup/kept-rows.js'
+import type { Row } from '../../../lib/protocol/store/rows.js'
+
+t.test('a value that does not open stops the backup, with its name and the remedy', async (t) => {
+  const sealed = Uint8Array.of(1)
+  const secret = { id: 's', name: 'password', labels: {}, sealed, createdAtMs: 0, updatedAtMs: 0, version: 1 }
+  const login = { id: 'example.com', username: 'u', sealed, updatedAtMs: 0 }
+  const save = (row: Row) => () => [
+    ...keptRows([row], () => {
+      throw new Error('another key')
+    }),
+  ]
+  const code = 'ERR_SKEIN_CORRUPT'
+  t.throws(save({ kind: 'secret', key: 's', record: secret }), { code, message: /^secret password: .*skein secret rm/ })
+  t.throws(save({ kind: 'registry', key: login.id, record: login }), { code, message: /^login to example.com: .*registry login/ })
+})

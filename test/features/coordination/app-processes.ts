@@ -1,0 +1,147 @@
+// Starts app processes, calls their commands, and collects their history.
+import { type ChildProcess, fork } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { systemClock } from '../../../lib/base/system.js'
+import { makeFoundingToken, type Status } from '../../../lib/index.js'
+import { eventually } from '../../cluster/support.js'
+import { freePorts } from '../../support/ports.js'
+import { type Act, idleSince } from './history.js'
+import type { JobAct } from './job-history.js'
+
+type Callable = Record<string, (argument: never) => unknown>
+
+export class App<Commands extends Callable> {
+  id = ''
+  readonly #fork: () => ChildProcess
+  #child!: ChildProcess
+  #closed!: Promise<unknown>
+
+  constructor(forkChild: () => ChildProcess) {
+    this.#fork = forkChild
+  }
+
+  /** Also restarts the app after `kill`. */
+  async start(): Promise<void> {
+    this.#child = this.#fork()
+    this.#closed = once(this.#child, 'close')
+    this.id = await this.#answer()
+  }
+
+  /** One call at a time. */
+  call<Name extends keyof Commands>(
+    name: Name,
+    argument?: Parameters<Commands[Name]>[0],
+  ): Promise<Awaited<ReturnType<Commands[Name]>>> {
+    this.#child.send([name, argument])
+    return this.#answer()
+  }
+
+  signal(name: NodeJS.Signals): void {
+    this.#child.kill(name)
+  }
+
+  async kill(): Promise<void> {
+    this.signal('SIGKILL')
+    await this.#closed
+  }
+
+  async #answer<T>(): Promise<T> {
+    const died = this.#closed.then(() => Promise.reject(new Error('the app process ended')))
+    const [[answer]] = await Promise.race([once(this.#child, 'message'), died])
+    return answer
+  }
+}
+
+/** The program takes its peer's options as JSON, and has at least the commands `status` and `invite`. */
+export class AppProcesses<Commands extends Callable> implements AsyncDisposable {
+  readonly apps: App<Commands>[] = []
+  readonly history: Act[] = []
+  readonly jobHistory: JobAct[] = []
+  readonly #program: URL
+  readonly #sharedOptions: object
+  readonly #dir = mkdtempSync(join(tmpdir(), 'skein-apps-'))
+
+  constructor(program = new URL('./peer-process.bundle.js', import.meta.url), sharedOptions = {}) {
+    this.#sharedOptions = sharedOptions
+    this.#program = program
+  }
+
+  async startManagers(): Promise<void> {
+    for (let count = 0; count < 3; count++) await this.add('manager')
+    await this.leader()
+  }
+
+  /** Founds a cluster of identical processes. Returns a function that starts another, with a new name and address. */
+  async found(hasDirs: boolean): Promise<() => Promise<App<Commands>>> {
+    const seeds = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
+    const token = makeFoundingToken()
+    let count = 0
+    const start = (listen: string): Promise<App<Commands>> => {
+      const dir = hasDirs ? join(this.#dir, `pod-${count++}`) : undefined
+      return this.fork({ join: `skein://${token}@${seeds.join(',')}`, expect: 3, listen, dir })
+    }
+    await Promise.all(seeds.map(start))
+    return async () => {
+      const listen = `127.0.0.1:${(await freePorts(1))[0]}`
+      const app = await start(listen)
+      seeds.unshift(listen) // as a host name would, that resolves to the running processes
+      return app
+    }
+  }
+
+  async add(role: 'manager' | 'worker'): Promise<App<Commands>> {
+    const [port] = await freePorts(1)
+    const invitation = await this.apps[0]?.call('invite', role as never)
+    return await this.fork({ dir: join(this.#dir, String(this.apps.length)), listen: `127.0.0.1:${port}`, join: invitation })
+  }
+
+  async fork(options: object | null): Promise<App<Commands>> {
+    const app = new App<Commands>(() => {
+      const child = fork(this.#program, [JSON.stringify(options && { ...this.#sharedOptions, ...options })], {
+        execArgv: [],
+        stdio: ['ignore', 'pipe', 'inherit', 'ipc'],
+      })
+      createInterface({ input: child.stdout! }).on('line', (line) => {
+        const act: Act | JobAct = JSON.parse(line)
+        if ('job' in act) this.jobHistory.push(act)
+        else this.history.push(act)
+      })
+      return child
+    })
+    this.apps.push(app)
+    await app.start()
+    return app
+  }
+
+  /** Waits until the leader reaches all three voters. */
+  leader(): Promise<App<Commands>> {
+    return eventually('a leader of three voters', async () => {
+      for (const app of this.apps.slice(0, 3)) {
+        const { leading, quorum } = (await app.call('status')) as Status
+        if (leading && quorum.reachable === 3) return app
+      }
+      return undefined
+    })
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.apps.map((app) => app.kill()))
+    rmSync(this.#dir, { recursive: true, force: true })
+  }
+}
+
+export async function resumed(history: readonly Act[], after: string, without?: { readonly id: string }): Promise<void> {
+  const sinceMs = systemClock.now()
+  await eventually(`all work runs after ${after}`, async () => {
+    const idle = idleSince(
+      history.filter(({ node }) => node !== without?.id),
+      sinceMs,
+    )
+    if (idle.length > 0) throw new Error(`idle: ${idle.join(', ')}`)
+    return true
+  })
+}

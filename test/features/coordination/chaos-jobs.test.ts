@@ -1,0 +1,79 @@
+// Seeded faults against a queue. SKEIN_SEEDS=500 runs more seeds.
+import { setMaxListeners } from 'node:events'
+import t from 'tap'
+import { createQueue } from '../../../lib/features/queues/index.js'
+import { isFinished, jobStates } from '../../../lib/model/queue.js'
+import { counterPrefix, type JobAct, jobViolations, runJobs } from './job-history.js'
+import { SimCluster } from './sim-cluster.js'
+import { playFaults } from './sim-faults.js'
+
+async function simulate(seed: number, rate?: number) {
+  const cluster = await SimCluster.open(seed)
+  const [history, stopped] = [[] as JobAct[], new AbortController()]
+  setMaxListeners(0, stopped.signal)
+  const record = (act: JobAct): void => void history.push(act)
+  const recorder = { stopped: stopped.signal, leaseMs: 2_000, nowMs: () => cluster.nowMs, record }
+  let starts = 0
+  await playFaults(
+    cluster,
+    ({ app, clock }) => {
+      const queue = createQueue<number>({ duties: app.duties, queues: undefined as never }, 'jobs')
+      return runJobs(queue, { ...recorder, clock, self: app.id + starts++ })
+    },
+    rate,
+  )
+  stopped.abort()
+  const view = cluster.harness.store.view()
+  const open = () => jobStates.filter((state) => !isFinished({ state }) && view.queues.index('jobs').count(state) > 0)
+  // A delayed duplicate of an add arrives within 5 s.
+  await cluster.run(6_000)
+  for (let seconds = 0; seconds < 60 && open().length > 0; seconds++) await cluster.run(1_000)
+  const counters = Array.from(view.keys(counterPrefix), ({ key, value }) => [
+    key.slice(counterPrefix.length),
+    Number(Buffer.from(value)),
+  ])
+  const completed = view.queues
+    .index('jobs')
+    .slice('completed', Number.POSITIVE_INFINITY)
+    .map(({ id }) => id)
+  return {
+    history,
+    tally: { counters: Object.fromEntries(counters), completed },
+    open: open(),
+    totals: view.queues.record('jobs'),
+  }
+}
+
+t.setTimeout(3_600_000)
+
+t.test('no job is lost or has two workers, groups keep their order, and the counters are exact', async (t) => {
+  let lost = 0
+  for (let seed = 1; seed <= Number(process.env.SKEIN_SEEDS ?? 4); seed++) {
+    const { history, tally, open, totals } = await simulate(seed)
+    t.same({ violations: jobViolations(history, tally).slice(0, 5), open }, { violations: [], open: [] }, `seed ${seed}`)
+    lost += totals?.lost ?? 0
+  }
+  t.ok(lost > 0, 'the faults cost jobs their workers')
+})
+
+t.test('the judge finds each kind of fault', async (t) => {
+  // These workers trust their leases for too long.
+  const { history, tally } = await simulate(1, 0.2)
+  t.match(jobViolations(history, tally).join('\n'), /had two workers|of its group/)
+  const { job } = history.find(({ type }) => type === 'added')!
+  t.match(jobViolations(history, { ...tally, completed: tally.completed.filter((id) => id !== job) }).join('\n'), /is lost/)
+  t.match(
+    jobViolations(history, { ...tally, counters: { ...tally.counters, [`job/${job}`]: 2 } }).join('\n'),
+    /committed 2 times/,
+  )
+  const act = (place: number, atMs: number): JobAct => ({
+    type: 'act',
+    job: `j${place}`,
+    line: 'g',
+    place,
+    attempt: 1,
+    run: `r${place}`,
+    atMs,
+  })
+  t.match(jobViolations([act(2, 1), act(1, 2)], tally), ['j1 ran at 2, after j2 of its group'])
+})

@@ -1,0 +1,50 @@
+// Seeded faults against locks, duties and schedules. SKEIN_SEEDS=500 runs more seeds.
+import t from 'tap'
+import { openHarness } from '../../protocol/store/harness.js'
+import { type Act, idleSince, runWorkload, violations } from './history.js'
+import { SimCluster } from './sim-cluster.js'
+import { playFaults } from './sim-faults.js'
+
+async function simulate(seed: number, rate?: number) {
+  const cluster = await SimCluster.open(seed)
+  const history: Act[] = []
+  const { signal: stopped } = new AbortController()
+  const recorder = { stopped, leaseMs: 2_000, nowMs: () => cluster.nowMs, record: (act: Act) => void history.push(act) }
+  await playFaults(cluster, ({ app, clock }) => runWorkload(app, { ...recorder, clock }), rate)
+  await cluster.run(10_000)
+  return { history, harness: cluster.harness, idle: idleSince(history, cluster.nowMs - 2_000) }
+}
+
+t.setTimeout(600_000)
+
+t.test('holders never overlap, no time starts twice, and all work resumes after the faults', async (t) => {
+  let repeats = 0
+  for (let seed = 1; seed <= Number(process.env.SKEIN_SEEDS ?? 12); seed++) {
+    const { history, idle } = await simulate(seed)
+    t.same({ violations: violations(history), idle }, { violations: [], idle: [] }, `seed ${seed}`)
+    const times = history.filter(({ name, type }) => name === 'run-once' && type === 'begin').map(({ forMs }) => forMs)
+    repeats += times.length - new Set(times).size
+  }
+  t.ok(repeats > 0, 'the faults caused lost runs')
+})
+
+t.test('the judge finds overlaps when the holders’ clocks run at half speed', async (t) => {
+  t.match(violations((await simulate(1, 0.5)).history), [/acted under fence/])
+})
+
+t.test('a replica that restores a snapshot midway ends with the same rows', async (t) => {
+  const { log, store } = (await simulate(2)).harness
+  const { store: replica } = await openHarness()
+  for (const [at, data] of log.entries()) {
+    replica.apply(data, { index: at + 1 })
+    if (at % 100 === 99) await replica.restore(replica.snapshot(), { index: at + 1 })
+  }
+  t.strictSame([...replica.view().leases.rows()], [...store.view().leases.rows()])
+})
+
+t.test('the judge allows a repeat that began before a success was listed, and no later one', async (t) => {
+  const run = (fence: number): Act => ({ type: 'begin', name: 'run-once', node: 'a', fence, atMs: fence, forMs: 1 })
+  const done = (newestFence: number): Act => ({ type: 'done', name: 'run-once', node: 'a', fence: 1, atMs: 9, newestFence })
+  t.same(violations([run(1), run(2), done(2)]), [])
+  t.same(violations([run(1), done(1), run(2), done(2)]), ['run-once: time 1 started twice'])
+})

@@ -1,0 +1,30 @@
+// The network of `peer-process`. Its bundle is also that program's skein-thread.js, so the faults run where the peer does.
+import { BroadcastChannel, isMainThread } from 'node:worker_threads'
+import { systemClock } from '../../../lib/base/system.js'
+import { UdpSocket } from '../../../lib/overlay/datagram/index.js'
+import { tcpTriage } from '../../../lib/overlay/swim/index.js'
+import { everybody, LinkFaults, WsTransport } from '../../../lib/overlay/transport/index.js'
+import type { PeerNetwork } from '../../../lib/peer/types.js'
+
+export { serve } from '../../../lib/peer/thread/skein-thread.js'
+
+type Fault = 'cut' | 'heal' | { readonly wallShiftMs: number }
+
+const faults = new LinkFaults()
+const toThread = new BroadcastChannel('faults')
+let wallShiftMs = 0
+toThread.onmessage = (message) => inject((message as { data: Fault }).data)
+
+export const network: PeerNetwork = {
+  clock: { ...systemClock, wallMs: () => Date.now() + wallShiftMs },
+  transport: faults.over(new WsTransport({ clock: systemClock })),
+  datagrams: async (address: string) => faults.losing(await UdpSocket.bind(address)),
+  triage: faults.trying(tcpTriage(systemClock), systemClock),
+}
+
+export function inject(fault: Fault): void {
+  if (isMainThread) toThread.postMessage(fault)
+  if (fault === 'cut') faults.set(everybody, 'silent')
+  else if (fault === 'heal') faults.heal(everybody)
+  else wallShiftMs = fault.wallShiftMs
+}

@@ -1,0 +1,88 @@
+// A workload that adds and runs jobs and records that, and the judge of the record. Simulated and real processes share both.
+import { pause } from '../../../lib/base/pause.js'
+import type { Queue } from '../../../lib/features/queues/index.js'
+import { actInSteps, type Recorder } from './history.js'
+
+export interface JobAct {
+  /** `added`: the cluster acknowledged the job. `act`: a handler saw that its signal had not aborted. */
+  readonly type: 'added' | 'act'
+  readonly job: string
+  /** The job's group, or else its id. */
+  readonly line: string
+  /** The job's place in that line. */
+  readonly place: number
+  readonly attempt: number
+  /** Names one call of a handler. */
+  readonly run: string
+  /** On a clock that all processes share. */
+  readonly atMs: number
+}
+
+/** What the cluster holds once the queue has run empty. */
+export interface Tally {
+  /** The counters that were committed with adds and completions, by key. */
+  readonly counters: Readonly<Record<string, number>>
+  readonly completed: readonly string[]
+}
+
+export interface JobRecorder extends Omit<Recorder, 'record'> {
+  /** Differs for every start of a process. */
+  readonly self: string
+  record(act: JobAct): void
+}
+
+export const counterPrefix = 'count/'
+const increment = (name: string) => ({ key: counterPrefix + name, increment: 1 })
+
+/** Works until the process ends, and adds jobs until `stopped` aborts. Some jobs wait, fail, or run out of time. */
+export async function runJobs(queue: Queue<number>, recorder: JobRecorder): Promise<void> {
+  const { self, clock, leaseMs, stopped, nowMs, record } = recorder
+  let runs = 0
+  queue.work(
+    async ({ id: job, data: place, group, attempt, signal, commit }) => {
+      const run = `${self}#${runs++}`
+      // Staged first, so that every attempt that does not complete has writes to drop.
+      commit([], [increment('completed'), increment(`job/${job}`)])
+      const steps = attempt === 1 && place % 11 === 10 ? Number.POSITIVE_INFINITY : 4
+      await actInSteps(recorder, signal, steps, (atMs) =>
+        record({ type: 'act', job, line: group ?? job, place, attempt, run, atMs }),
+      )
+      if (attempt === 1 && place % 5 === 4) throw new Error('the first attempt fails')
+    },
+    { concurrency: 3, leaseMs, stopMs: 200 },
+  )
+  for (let place = 0; !stopped.aborted; place++) {
+    const [id, group] = [`${self}.${place}`, place % 3 === 0 ? undefined : `${self}/${place % 2}`]
+    const policy = { attemptsMax: 100, backoffMs: 100, timeoutMs: 1_000, delayMs: place % 7 === 6 ? 700 : 0, priority: place % 4 }
+    const add = () => queue.add(place, { id, group, ...policy, writes: [increment('added')], deadlineMs: 2_000 })
+    // The next job of a group may be added only after this one, so an open outcome is repeated.
+    while (!stopped.aborted && (await add().catch(() => undefined)) === undefined) await pause(clock, 100, stopped)
+    if (!stopped.aborted) record({ type: 'added', job: id, line: group ?? id, place, attempt: 0, run: self, atMs: nowMs() })
+    await pause(clock, 500, stopped)
+  }
+}
+
+/** Describes every broken promise. */
+export function jobViolations(history: readonly JobAct[], { counters, completed }: Tally): string[] {
+  const found: string[] = []
+  const newest = new Map<string, JobAct>()
+  const [done, ran] = [new Set(completed), new Set<string>()]
+  for (const act of [...history].sort((a, b) => a.atMs - b.atMs)) {
+    const { type, job, line, place, attempt, run, atMs } = act
+    if (type === 'added' && !done.has(job)) found.push(`${job} was acknowledged, and is lost`)
+    if (type === 'added') continue
+    const last = newest.get(line) ?? act
+    ran.add(job)
+    if (place < last.place) found.push(`${job} ran at ${atMs}, after ${last.job} of its group`)
+    else if (place === last.place && run !== last.run && attempt <= last.attempt)
+      found.push(`${job} had two workers at ${atMs}: attempt ${attempt} in ${run}, and ${last.attempt} in ${last.run}`)
+    else newest.set(line, act)
+  }
+  for (const job of completed) {
+    if (!ran.has(job)) found.push(`${job} is completed, and never ran`)
+    if (counters[`job/${job}`] !== 1) found.push(`${job} committed ${counters[`job/${job}`] ?? 0} times`)
+  }
+  for (const name of ['added', 'completed'])
+    if (counters[name] !== completed.length) found.push(`the counter ${name} is ${counters[name]}, not ${completed.length}`)
+  return found
+}

@@ -1,0 +1,90 @@
+// An app with an embedded peer. Its parent calls `commands` over IPC, and reads its history from stdout.
+import { writeSync } from 'node:fs'
+import type { Worker } from 'node:worker_threads'
+import { silentLogger } from '../../../lib/base/logger.js'
+import { systemClock } from '../../../lib/base/system.js'
+import { createQueue } from '../../../lib/features/queues/index.js'
+import type { Turn } from '../../../lib/index.js'
+import { createPeerOver } from '../../../lib/peer/peer.js'
+import { createPeerInThread } from '../../../lib/peer/thread/threaded-peer.js'
+import { block } from '../../support/block.js'
+import { inject, network } from './faulty-network.js'
+import { type Act, runWorkload } from './history.js'
+import { counterPrefix, type JobAct, runJobs, type Tally } from './job-history.js'
+
+process.on('disconnect', () => process.exit())
+let thread: Worker | undefined
+process.once('worker', (worker) => (thread = worker))
+const options = { ...JSON.parse(process.argv[2]!), logger: silentLogger }
+const peer = await (options.thread
+  ? createPeerInThread(options, options.hangMs, new URL('./skein-thread.js', import.meta.url).href)
+  : createPeerOver(network, options))
+const holders = new Set<() => void>()
+const actAll = (): void => {
+  for (const act of holders) act()
+}
+const stopped = new AbortController()
+// The write is synchronous, so a kill loses nothing. All processes of a machine share the monotonic clock.
+const record = (act: Act | JobAct): void => void writeSync(1, `${JSON.stringify(act)}\n`)
+
+const noMoreJobs = new AbortController()
+
+const commands = {
+  status: () => peer.status(),
+  invite: (role: 'manager' | 'worker') => peer.invite(role),
+  cut: () => inject('cut'),
+  heal: () => inject('heal'),
+  shiftClock: (wallShiftMs: number) => inject({ wallShiftMs }),
+  /** Answers before the block begins. */
+  block: (forMs: number) => void setImmediate(block, forMs, actAll),
+  endThread: (blockMs: number) =>
+    void setImmediate(() => {
+      void thread?.terminate()
+      block(blockMs, actAll)
+    }),
+  compete: (leaseMs: number) =>
+    void runWorkload(peer, { clock: systemClock, leaseMs, stopped: stopped.signal, nowMs: systemClock.now, record, holders }),
+  runJobs(leaseMs: number) {
+    const recorder = { clock: systemClock, leaseMs, stopped: noMoreJobs.signal, nowMs: systemClock.now, record, holders }
+    void runJobs(createQueue(peer, 'jobs'), { ...recorder, self: String(process.pid) })
+  },
+  addNoMoreJobs: () => noMoreJobs.abort(),
+  /** Null while a job is unfinished, or was added during the count. */
+  tally: () => tally().catch(() => null),
+  /** Records when the work begins. */
+  offer({ name, leaseMs }: { readonly name: string; readonly leaseMs: number }) {
+    const work = ({ node, fence }: Turn) => record({ type: 'begin', name, node, fence: Number(fence), atMs: systemClock.now() })
+    if (name === 'leader') peer.onLeader(work, { leaseMs })
+    else peer.singleton(name, work, { leaseMs })
+  },
+  stop() {
+    stopped.abort()
+    return peer.stop()
+  },
+  leave() {
+    stopped.abort()
+    return peer.leave()
+  },
+}
+
+async function tally(): Promise<Tally | null> {
+  const { counts, totals } = await peer.queues.get('jobs')
+  if (counts.completed + counts.dead < totals.added) return null
+  const [counters, completed]: [Record<string, number>, string[]] = [{}, []]
+  for await (const { key, value } of peer.kv.list(counterPrefix))
+    counters[key.slice(counterPrefix.length)] = Number(Buffer.from(value))
+  let after: string | undefined
+  do {
+    const page = await peer.queues.jobs('jobs', { state: 'completed', limit: 500, after })
+    completed.push(...page.items.map(({ id }) => id))
+    after = page.next
+  } while (after !== undefined)
+  return (await peer.queues.get('jobs')).totals.added === totals.added ? { counters, completed } : null
+}
+
+export type Commands = typeof commands
+
+process.on('message', ([name, argument]: [keyof Commands, never]) => {
+  void Promise.resolve(commands[name](argument)).then((answer) => process.send?.([answer]))
+})
+process.send?.([peer.id])

@@ -1,0 +1,27 @@
+import t from 'tap'
+import { type CopyState, nextStep } from '../../../lib/features/machines/next-step.js'
+import type { Machine } from '../../../lib/model/machine.js'
+
+const bare = { id: 10, lastIndex: 30 } as Machine
+const saved = { ...bare, checkpoint: { id: 'c', index: 20 } } as Machine
+const fresh: CopyState = { position: undefined, failed: undefined }
+const at = (index: number, id = 10): CopyState => ({ position: { id, index }, failed: undefined })
+
+t.test('the next step follows from the position and the record', async (t) => {
+  const cases: readonly (readonly [string, CopyState, Machine | undefined, number, object])[] = [
+    ['no record yet', fresh, undefined, 5, { type: 'rest', index: 0 }],
+    ['a new object starts from the checkpoint', fresh, saved, 40, { type: 'restore' }],
+    ['without a checkpoint it starts as it is', fresh, bare, 40, { type: 'apply', index: 10 }],
+    ['behind the checkpoint', at(19), saved, 40, { type: 'restore' }],
+    ['at the checkpoint', at(20), saved, 40, { type: 'apply', index: 20 }],
+    ['at the end', at(30), saved, 40, { type: 'rest', index: 30 }],
+    ['ahead of the tables', at(30), undefined, 29, { type: 'rest', index: 30 }],
+    ['removed', at(30), undefined, 40, { type: 'halt', why: 'removed' }],
+    ['created again, without a checkpoint', at(8, 5), bare, 40, { type: 'halt', why: 'removed' }],
+    ['created again', at(8, 5), saved, 40, { type: 'restore' }],
+    ['failed with this checkpoint', { ...at(25), failed: { checkpoint: 'c' } }, saved, 40, { type: 'halt', why: 'failed' }],
+    ['failed with an older checkpoint', { ...at(25), failed: { checkpoint: 'b' } }, saved, 40, { type: 'restore' }],
+    ['failed, and ahead of the tables', { ...at(25), failed: { checkpoint: 'd' } }, saved, 24, { type: 'halt' }],
+  ]
+  for (const [name, state, record, version, step] of cases) t.match(nextStep(state, record, version), step, name)
+})

@@ -1,0 +1,92 @@
+import fc from 'fast-check'
+import t from 'tap'
+import { Digests } from '../../../lib/features/machines/digests.js'
+import { type Candidate, type Choice, chooseForCommand, chooseUpgrade } from '../../../lib/features/machines/hub/choose-copy.js'
+import { resultOf } from '../../../lib/features/machines/results.js'
+import type { Op } from '../../../lib/protocol/store/command.js'
+import { found, node, openHarness } from '../../protocol/store/harness.js'
+
+/** Each copy is its version and the first letter of its state, or `c` for closing. Nodes are named by their place. */
+function copiesOf(words: string): readonly Candidate[] {
+  const states = { w: 'working', c: 'working', r: 'restoring', b: 'waiting', s: 'stopped' } as const
+  return words.split(' ').map(([version, letter], at) => ({
+    node: `n${at}`,
+    version: Number(version),
+    state: states[letter as keyof typeof states],
+    isClosing: letter === 'c',
+  }))
+}
+
+function recordOf(version: number, checkpoint: number, tailCommands: number) {
+  return { version, tailCommands, checkpoint: { id: 'c', index: 1, pieces: 1, sizeBytes: 1, version: checkpoint } }
+}
+
+const said = (choice: Choice | undefined): string =>
+  Object.values(choice ?? {})
+    .join(' ')
+    .trim()
+
+t.test('which copy serves a command', async (t) => {
+  const table = [
+    ['serve n0', recordOf(0, 0, 5), 0, '0w 0w'],
+    ['serve n2', recordOf(0, 0, 5), 0, '0s 0r 0w'],
+    ['last resort n1', recordOf(0, 0, 5), 0, '0s 0r'],
+    ['serve n1', recordOf(1, 1, 5), 1, '2b 1w'],
+    ['switch 2 n1', recordOf(1, 1, 5), 2, '2b 1w'],
+    ['switch 2 n1', recordOf(1, 1, 5), 1, '2b 1c'],
+    ['last resort n0', recordOf(1, 1, 5), 2, '2b 1s'],
+    ['last resort n0', recordOf(1, 1, 5), 2, '1w 1w'],
+    ['serve n1', recordOf(2, 1, 5), 1, '1s 2w'],
+    ['switch 1', recordOf(2, 1, 0), 1, '1w 1w'],
+    ['last resort n0', recordOf(2, 2, 0), 1, '1w'],
+    ['switch 1 n0', recordOf(0, 0, 5), 1, '1w'],
+    ['serve n1', undefined, 2, '1w 2w'],
+  ] as const
+  for (const [choice, record, needed, copies] of table)
+    t.equal(said(chooseForCommand(record, needed, copiesOf(copies))), choice, `${copies}, command of version ${needed}`)
+  const upgrades = ['2b 1w 1w', '2b 2b 1w', '2b 2b'].map((copies) => said(chooseUpgrade(recordOf(1, 1, 5), copiesOf(copies))))
+  t.strictSame(upgrades, ['', 'switch 2 n2', ''])
+})
+
+t.test('digests agree wherever two copies began, and differ if one result does', async (t) => {
+  const results = fc.array(fc.oneof(fc.integer(), fc.string()), { minLength: 3, maxLength: 30 })
+  const property = fc.property(results, fc.nat(), fc.nat(), (values, a, b) => {
+    const [from, changed] = [a % values.length, b % values.length]
+    const [whole, late, other] = [new Digests(0), new Digests(3 * from), new Digests(0)]
+    for (const [at, value] of values.entries()) {
+      const [index, result] = [3 * (at + 1), resultOf('apply', () => value)]
+      whole.add(index, result)
+      if (at >= from) late.add(index, result)
+      other.add(index, at === changed ? resultOf('apply', () => [value]) : result)
+    }
+    whole.forgetUpTo(3 * from)
+    const [own, restored, differing] = [whole, late, other].map((each) => each.between(3 * from, 3 * values.length))
+    return own !== undefined && own === restored && (own === differing) === changed < from && late.between(-1, 3) === undefined
+  })
+  t.doesNotThrow(() => fc.assert(property, { seed: 35 }))
+})
+
+t.test('versions need level 5, change only at a checkpoint, and survive a snapshot', async (t) => {
+  const { store, submit } = await openHarness()
+  const [name, data] = ['m', new Uint8Array(1)]
+  await submit(found, { op: 'cluster.level', level: 4 }, ...node('a'))
+  const open: Op = { op: 'machine.open', name, version: 2 }
+  await t.rejects(store.submit([open], { by: 'leader', signal: AbortSignal.abort() }), {
+    message: /^codec.version of machine m: .*level 5/,
+  })
+  await submit({ op: 'cluster.level', level: 5, expect: 3 })
+  const index = await submit(open)
+  await submit({ op: 'machine.piece', name, checkpoint: 'c', index, number: 0, data })
+  await t.rejects(submit({ op: 'machine.switch', name, checkpoint: 'c', pieces: 1, version: 3 }), /too new/)
+  await submit({ op: 'machine.switch', name, checkpoint: 'c', pieces: 1, version: 2 })
+  await t.rejects(submit({ op: 'machine.version', name, version: 1 }), /a newer version has written/)
+  await t.rejects(submit({ op: 'machine.append', name, data, version: 3 }), /older version/)
+  const to = await submit({ op: 'machine.append', name, data, version: 1 })
+  await t.rejects(submit({ op: 'machine.version', name, version: 3 }), /after a checkpoint/)
+  await submit({ op: 'machine.digest', name, digest: { from: index, to, value: 7, by: 'a' } })
+  const rows = [...store.view().machines.rows()]
+  await store.restore(store.snapshot(), { index: store.appliedIndex })
+  t.same([...store.view().machines.rows()], rows)
+  t.match(rows, [{ record: { version: 2, checkpoint: { version: 2 }, digest: { to } } }, {}, { record: [{ version: 1 }] }])
+  t.equal(store.view().cluster?.expect, 3)
+})

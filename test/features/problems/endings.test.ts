@@ -1,0 +1,322 @@
+/** What becomes of a problem that is no longer found. */
+import t from 'tap'
+import type { Facts, LastRequests } from '../../../lib/control/manager/problem-facts.js'
+import { listFor } from '../../../lib/features/problems/list.js'
+import { ListenerWatch } from '../../../lib/features/problems/listener-watch.js'
+import { findUnchecked } from '../../../lib/features/problems/of-nodes.js'
+import { OpenProblems } from '../../../lib/features/problems/open-problems.js'
+import { withTraffic } from '../../../lib/features/usage/last-requests.js'
+import { problemLines } from '../../../lib/frontends/cli/problem-lines.js'
+import type { Run } from '../../../lib/model/lease.js'
+import type { Transfer } from '../../../lib/model/transfer.js'
+import { noTraffic } from '../../../lib/model/usage.js'
+import type { ReportedLoad } from '../../../lib/protocol/contract/nodes.js'
+import { TrafficCounter } from '../../../lib/runtime/discovery/index.js'
+import type { BenchCluster } from '../../control/orchestrator/bench-cluster.js'
+import { JobCluster } from '../../control/orchestrator/job-cluster.js'
+import { World } from '../../control/orchestrator/rollout/world.js'
+import { mounting } from '../../scheduler/data-cluster.js'
+import { factsOf, features, findAll } from './facts.js'
+
+const dayMs = 86_400_000
+const site = { ports: [{ name: 'http' }], routes: [{ host: 'shop.test' }] }
+const web = (first = 'v1', shape = {}) => new World({ replicas: 1, ...shape }, { level: 5, first })
+const loaded = (more: Partial<ReportedLoad>) => ({ load: () => ({ cpu: 0, memoryFreeBytes: 0, lagMs: 0, ...more }) })
+
+/** A new leader that owes the webhook the end of this problem. Each call of the result is a look. */
+function follow(cluster: BenchCluster, id: string) {
+  const open = new OpenProblems(features.endings)
+  const record = { id, kind: 'tasks', severity: 'warning', title: id, sinceMs: cluster.nowMs }
+  cluster.tables.write({ kind: 'notice', key: id, record })
+  return (more?: Partial<Facts>): string => {
+    const facts = factsOf(cluster, more)
+    const [problem, end] = [open.look(facts, findAll(facts)).find((each) => each.id === id), open.endOf(id)]
+    if (problem !== undefined) return problem.unknown === undefined ? 'bad' : `unknown: ${problem.unknown}`
+    return end?.is === 'closed' ? `closed: ${end.reason}` : `${end?.is}`
+  }
+}
+
+/** The list after the grace times. */
+function lastingList(world: World, more?: Partial<Facts>, seesCluster = true) {
+  const open = new OpenProblems(features.endings)
+  const look = (facts: Facts) => listFor(open.look(facts, findAll(facts)), { seesCluster })
+  for (let step = 0; step < 40; step++) look(factsOf(world.run(250), more))
+  return look(factsOf(world, more))
+}
+
+t.test('what was removed has not recovered', async (t) => {
+  const topics = 'node tasks reach listener route rollout autoscale job copies volumeBytes of-a-later-release'
+  const others =
+    'host/x/disks ports/x/http duty/a/x queue/dead/a/x certificate/acme/x volume/x/move blobs/a/lost disk/x/y namespace/a/x'
+  const world = web()
+  for (const id of [...topics.split(' ').map((topic) => `${topic}/x`), ...others.split(' '), 'volume/x/unmeasured'])
+    t.match(follow(world, id)(), /^closed: /, id)
+  world.deploy('v1', { replicas: 0 }).run(5_000)
+  for (const topic of ['tasks', 'reach', 'route', 'rollout'])
+    t.equal(follow(world, `${topic}/${world.id}`)(), 'closed: the service was scaled to 0')
+})
+
+t.test('a full disk is unknown while its node is down, and a drain closes both', async (t) => {
+  const world = web()
+  const { id } = world.named('n2')
+  const [disk, node] = [follow(world, `host/${id}/disks`), follow(world, `node/${id}`)]
+  t.equal(disk(loaded({ diskFreeBytes: 1 })), 'bad')
+  t.match(disk(), /^unknown: n2 has not reported/)
+  t.equal(disk(loaded({ diskFreeBytes: 2 ** 40 })), 'recovered')
+  disk(loaded({ diskFreeBytes: 1 }))
+  world.nodeState(id, 'down')
+  t.same([disk(), node()], ['unknown: n2 does not answer', 'bad'])
+  t.match(lastingList(world), { length: 1, 0: { kind: 'node', detail: /last known: host/ } })
+  t.match(disk({ nowMs: world.nowMs + dayMs }), /^closed: nothing has been known for a day/)
+  world.drain('n2').run(10_000)
+  t.same([follow(world, `host/${id}/disks`)(), node()], Array(2).fill('closed: n2 is down, and drained'))
+})
+
+t.test('a quiet site is judged by its last requests', async (t) => {
+  const world = web('v1', site)
+  // A word is what ends within one second: x fails, and o succeeds. h arrives and hangs, a is abandoned, and w opens a WebSocket.
+  for (const [words, agoMs, answer] of [
+    ['', 0, /^unknown: this manager has seen too few/],
+    ['x x x', 30_000, /^bad/],
+    ['ooooooooooooooo x x x', 30_000, /^bad/],
+    ['x o x o x', 30_000, /^bad/],
+    ['x x x h h h', 30_000, /^bad/],
+    ['x x x a a a', 30_000, /^bad/],
+    ['o a a a a a a', 30_000, /^bad/],
+    ['aaa o aaa o aaa o', 30_000, /^recovered/],
+    ['x x x w w w', 30_000, /^recovered/],
+    ['x x x', 3_600_000, /^unknown: no request has come for 60 min/],
+    ['x x x', dayMs, /^closed: too few requests/],
+    ['x x x o', 30_000, /^unknown: too few/],
+    ['x x x o', 60_000, /^closed: too few requests/],
+    ['xxxxo', 60_000, /^closed: too few requests/],
+    ['x x x o o o', 30_000, /^recovered/],
+    ['o o o', 0, /^recovered/],
+  ] as const) {
+    const counter = new TrafficCounter(0)
+    let [last, seconds] = [undefined as LastRequests | undefined, 0]
+    for (const word of words.split(' ')) {
+      counter.report(++seconds * 1_000, [])
+      if (word !== '') counter.arrived('s', word.length)
+      for (const letter of word.replace(/[hw]/, ''))
+        counter.ended('s', { status: { x: 500, a: 499 }[letter] ?? 200, durationMs: 1_000 })
+      if (word === 'w') counter.served('s')
+      for (let tick = 0; tick < 2; tick++) {
+        const traffic = counter.report(++seconds * 1_000, /[hw]/.test(word) ? [{ service: 's', kind: 'inFlight' }] : []).get('s')
+        if (traffic) last = withTraffic(last, traffic, 1, world.nowMs - agoMs)
+      }
+    }
+    t.match(follow(world, `route/${world.id}`)({ lastRequestsOf: () => last }), answer, `${words}, ${agoMs} ms ago`)
+  }
+})
+
+t.test('the first success after a silent night does not close the problem before the next ones end it', async (t) => {
+  const world = web('v1', site)
+  const look = follow(world, `route/${world.id}`)
+  const served = { ...noTraffic, requestsPerSecond: 1 }
+  let last = withTraffic(undefined, { ...served, errorsPerSecond: 1 }, 5, world.nowMs - dayMs / 2)
+  for (const answer of [/^unknown/, /^unknown/, /^recovered/]) {
+    last = withTraffic(last, served, 1, world.nowMs)
+    t.match(look({ lastRequestsOf: () => last }), answer)
+  }
+})
+
+/** The leader's probes of `web`. Each node gives `state.answer`. */
+function probed(shape: object) {
+  const world = web('v1', shape).run(10_000)
+  const state = { answer: {}, probes: 0, last: undefined as LastRequests | undefined }
+  const watch = new ListenerWatch({
+    clock: { wallMs: () => world.nowMs },
+    store: { view: () => world.tables },
+    usage: { lastRequests: () => state.last },
+    proxies: {
+      async ask(node) {
+        state.probes++
+        return { node, ...state.answer }
+      },
+    },
+  })
+  const look = follow(world, `listener/${world.id}`)
+  async function after(seconds: number, answer: object): Promise<string> {
+    state.answer = answer
+    for (let second = 0; second < seconds; second++) {
+      world.run(1_000)
+      await watch.step(new Set())
+    }
+    return look({ listeningOf: (id) => watch.of(id) })
+  }
+  return { world, state, after }
+}
+const refusal = { problem: 'nobody listens' }
+
+t.test('a site that stops listening is listed without a visitor, until a task accepts', async (t) => {
+  const { after, state } = probed(site)
+  t.equal(await after(30, {}), 'recovered')
+  t.equal(state.probes, 2)
+  t.equal(await after(3, refusal), 'recovered', 'a short gap is no problem')
+  t.equal(await after(5, refusal), 'bad')
+  t.match(await after(5, { ...refusal, isUnknown: true }), /^unknown/)
+  t.equal(await after(5, {}), 'recovered')
+  t.match(await probed({ ...site, autoscale: { min: 0, max: 1, requestsPerSecond: 1 } }).after(10, refusal), /^closed/)
+})
+
+t.test('a port without a route is tried only from a failed connection to the first success', async (t) => {
+  const { after, state, world } = probed({ ports: [{ published: 3306 }] })
+  await after(30, {})
+  t.equal(state.probes, 0)
+  state.last = withTraffic(undefined, { ...noTraffic, errorsPerSecond: 1 }, 1, world.nowMs)
+  t.equal(await after(10, refusal), 'bad')
+  state.probes = 0
+  t.same([await after(60, {}), state.probes], ['recovered', 1])
+})
+
+t.test('datagrams that pass for a moment behind NAT end no problem', async (t) => {
+  const world = web()
+  const { id: to, address } = world.named('n2')
+  const [look, passing] = [follow(world, `host/${to}/datagrams`), loaded({ datagrams: true })]
+  t.match(look({ ...passing, dialOf: () => ({ from: '', to, address, fault: 'no answer' }) }), /^unknown/)
+  t.equal(look({ ...passing, dialOf: () => ({ from: '', to, address }) }), 'recovered')
+})
+
+t.test('a task that has crashed again and again must last a minute', async (t) => {
+  const world = web()
+  const look = follow(world, `tasks/${world.id}`)
+  for (let crashes = 0; crashes < 3; crashes++) {
+    for (const task of world.running(world.id)) world.observe(task, 'failed')
+    while (world.running(world.id).length === 0) world.run(250)
+  }
+  t.equal(look(), 'bad')
+  t.match(lastingList(world), [{ crash: { service: world.id, task: `${world.id}.1.3`, at: Date } }])
+  world.run(25_000)
+  t.match([look(), follow(world, `tasks/${world.id}`)()], [/^unknown/, /^unknown/])
+  world.run(35_000)
+  t.equal(look(), 'recovered')
+})
+
+t.test('a service without ports that exits with 0 at every start never counts as recovered', async (t) => {
+  const world = web('exits').run(20_000)
+  while (world.running(world.id).length > 0) world.run(100)
+  const look = follow(world, `tasks/${world.id}`)
+  const answers = new Set(Array.from({ length: 200 }, () => world.run(100) && look().split(':')[0]))
+  t.same([...answers].sort(), ['bad', 'unknown'])
+})
+
+t.test('a site is listed when no task serves, or no node listens', async (t) => {
+  const titles = (...given: Parameters<typeof lastingList>) =>
+    lastingList(...given).map((each) => `${each.severity}: ${each.title}`)
+  t.same(titles(web('exits', { ...site, restart: { when: 'on-failure' } })), ['critical: web has no task that serves'])
+  const world = web('v1', site)
+  const { id } = world.named('n1')
+  const [taken, off] = [false, true].map((isIntended) => [{ name: 'http', why: 'why', isIntended }])
+  const nodes = (first = taken, others: typeof taken = undefined) => ({
+    load: (node: string) => {
+      const closedPorts = node === id ? first : others
+      return closedPorts && loaded({ closedPorts }).load()
+    },
+  })
+  t.same(titles(world, nodes(taken, [])), ['warning: Node n1 cannot open its http port'])
+  t.same(titles(world, nodes(taken, off)), ['critical: Node n1 cannot open its http port'])
+  t.same(titles(world, nodes(taken, off), false), ['critical: No node takes the visitors of web'])
+  t.same(titles(world, nodes(off, off)), ['critical: No node takes the visitors of web'])
+  t.same(titles(world, nodes([], off)), [])
+  const answers = (problem: string) => [{}, nodes(off), nodes([])].map((facts) => follow(world, problem)(facts).split(':')[0])
+  t.same(answers(`ports/${id}/http`), ['unknown', 'closed', 'recovered'])
+  t.same(answers(`reach/${world.id}`), ['unknown', 'unknown', 'recovered'])
+})
+
+t.test('a failed update has recovered only when a later one is complete', async (t) => {
+  const world = web()
+    .deploy('missing', { update: { onFailure: 'rollback' } })
+    .run(60_000)
+  const look = follow(world, `rollout/${world.id}`)
+  t.same(
+    [look(), world.deploy('v2').run(100) && look(), world.run(60_000) && look()],
+    ['bad', 'unknown: a rollout is under way', 'recovered'],
+  )
+})
+
+t.test('work has recovered only when a run succeeds', async (t) => {
+  const cluster = new JobCluster(1, 5)
+  for (const [outcomes, answer] of [
+    [['failed'], 'closed: no process offers it any more'],
+    [['lost', 'failed', 'ok'], 'closed: no process offers it any more'],
+    [['ok', 'failed'], 'recovered'],
+  ] as const) {
+    const runs = outcomes.map((outcome): Run => ({ ticket: 't', node: 'c', fence: 1, startedMs: 0, outcome }))
+    cluster.tables.write({ kind: 'duty', key: 'a/b', record: { name: 'a/b', kind: 'schedule', sinceMs: 0, runs, started: [] } })
+    t.equal(follow(cluster, 'duty/default/a/b')(), answer)
+  }
+  const id = cluster.service('report', { mode: { job: {} } })
+  cluster.after(1_000)
+  const look = follow(cluster, `job/${id}`)
+  t.match(look(), /^unknown/)
+  cluster.end(id, 'complete')
+  t.equal(look(), 'recovered')
+})
+
+t.test('a new leader does not take an order, or a certificate that is due, for a renewal', async (t) => {
+  const world = web()
+  for (const [source, state, answer] of [
+    ['acme', 'ordered', /^unknown/],
+    ['acme', 'valid', /^unknown/],
+    ['secret', 'valid', /^recovered/],
+  ] as const)
+    t.match(
+      follow(world, 'certificate/acme/a.test')({ certificates: [{ host: 'a.test', service: 'web', source, state }] }),
+      answer,
+    )
+})
+
+t.test('a move or a copy has recovered only when one is done', async (t) => {
+  const world = web()
+  const at = { node: world.named('n1').id, nodeName: 'n1' }
+  const spec = { name: 'db', mode: { replicas: 0 }, task: mounting(0, ['data']).task, backup: { cron: '0 0 1 1 *' } }
+  world.apply(
+    { op: 'service.create', id: 'db0000000000', spec },
+    { op: 'volume.bind', name: 'data', node: at.node, hasData: true },
+  )
+  const counts = { pass: 0, interruptions: 0, copiedBytes: 0, totalBytes: 0, startedAtMs: 1, phaseAtMs: world.nowMs }
+  for (const [id, kind, phase, answer] of [
+    ['volume/data/move', 'move', 'failed', 'closed: the move was not repeated'],
+    ['volume/data/move', 'move', 'cancelled', 'closed: the move was cancelled'],
+    ['volume/data/move', 'move', 'copying', 'unknown: a move is under way'],
+    ['volume/data/move', 'move', 'done', 'recovered'],
+    ['copies/data/overdue', 'copy', 'failed', 'unknown: no copy has succeeded since'],
+    ['copies/data', 'copy', 'copying', 'unknown: no copy has succeeded since'],
+    ['copies/data', 'copy', 'done', 'recovered'],
+    ['copies/data/away', 'copy', 'done', 'closed: its copies were removed'],
+  ] as const) {
+    const record: Transfer = {
+      id: 'c',
+      kind,
+      phase,
+      names: ['data'],
+      parts: [],
+      isCaughtUp: false,
+      reason: '',
+      from: at,
+      to: at,
+      ...counts,
+    }
+    world.tables.write({ kind: 'transfer', key: 'c', record })
+    t.equal(follow(world, id)({ nowMs: world.nowMs + 600_000 }), answer, `${id} ${phase}`)
+  }
+})
+
+t.test('the status has no tick while nodes do not report', async (t) => {
+  const world = web().run(10_000)
+  const lines = (more: Partial<Facts>) =>
+    problemLines({ items: [], omitted: 0, stale: false, unchecked: findUnchecked(factsOf(world, more), []) }, 0)
+  t.same(lines(loaded({ closedPorts: [] })), ['problems ✔ none'])
+  t.same(lines(loaded({})), ['problems none found', '? not checked, for lack of reports: the ports of n1, n2, n3'])
+})
+
+t.test("a keeper's problem ends only when a leader's keeper has succeeded", async (t) => {
+  const endWith = (keepers: Facts['keepers']) => features.endings.keeper({ keepers } as Facts, 'level').is
+  const only = (name: string, isWell: boolean) => [{ name, isWell, lastingError: undefined }]
+  t.equal(endWith(undefined), 'unknown', 'a follower')
+  t.equal(endWith(only('level', false)), 'unknown', 'a new leader')
+  t.equal(endWith(only('startup', false)), 'unknown', 'a leader that could not make the keeper')
+  t.equal(endWith(only('startup', true)), 'closed', 'another release')
+  t.equal(endWith(only('level', true)), 'recovered')
+})

@@ -1,0 +1,44 @@
+import type { Facts } from '../../../lib/control/manager/problem-facts.js'
+import { managerFeatures } from '../../../lib/features/manager-list.js'
+import { findAll as findAmong } from '../../../lib/features/problems/list.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
+import { Store } from '../../../lib/protocol/store/store.js'
+import type { BenchCluster } from '../../control/orchestrator/bench-cluster.js'
+
+/** Finders and endings read only their facts, so the features need next to no world. */
+export const features = managerFeatures(
+  {
+    clock: new ManualClock(),
+    store: await Store.open({ clock: new ManualClock(), random: Math.random }),
+    writer: {},
+    observeLeader: () => undefined,
+  } as never,
+  {} as never,
+)
+
+export function findAll(facts: Facts) {
+  return findAmong(facts, features.all)
+}
+
+export function factsOf({ tables, nowMs }: BenchCluster, more: Partial<Facts> = {}): Facts {
+  return {
+    view: tables,
+    nowMs,
+    wallMs: nowMs,
+    self: 'm1'.padEnd(12, '0'),
+    quorum: { voters: 1, reachable: 1 },
+    leaderlessSinceMs: undefined,
+    isSilent: () => false,
+    load: () => undefined,
+    waitsFor: ({ observed }) => (observed === 'pending' ? 'no suitable node' : undefined),
+    requestsOf: () => ({ requests: 0, errors: 0 }),
+    lastRequestsOf: () => undefined,
+    listeningOf: () => ({ state: 'unknown', atMs: 0 }),
+    workersOf: () => undefined,
+    certificates: [],
+    keepers: [],
+    dialOf: () => undefined,
+    webhookFailure: undefined,
+    ...more,
+  }
+}

@@ -1,0 +1,289 @@
+import t from 'tap'
+import type { Facts } from '../../../lib/control/manager/problem-facts.js'
+import { type Audience, dated, listFor } from '../../../lib/features/problems/list.js'
+import type { Run } from '../../../lib/model/lease.js'
+import type { Problem } from '../../../lib/protocol/contract/problems.js'
+import { type BenchCluster, specOf } from '../../control/orchestrator/bench-cluster.js'
+import { JobCluster } from '../../control/orchestrator/job-cluster.js'
+import { World } from '../../control/orchestrator/rollout/world.js'
+import { mounting } from '../../scheduler/data-cluster.js'
+import { factsOf, findAll } from './facts.js'
+
+function listOf(cluster: BenchCluster, more?: Partial<Facts>, audience: Audience = { seesCluster: true }): readonly Problem[] {
+  return listFor(dated(findAll(factsOf(cluster, more)), new Map(), cluster.nowMs).problems, audience)
+}
+
+const titlesOf = (...given: Parameters<typeof listOf>) => listOf(...given).map(({ severity, title }) => `${severity}: ${title}`)
+const five = { level: 5 }
+const web = (replicas: number, first = 'v1', shape = {}) => new World({ replicas, ...shape }, { ...five, first })
+
+t.test('a sound service is no problem at any moment of its update, scaling and drain', async (t) => {
+  const world = web(6)
+  const seen = new Set<string>()
+  const changes = [
+    () => world.deploy('v2'),
+    () => world.deploy('v2', { replicas: 9 }),
+    () => world.drain('n1'),
+    () => world.deploy('v2', { replicas: 0 }),
+  ]
+  for (const change of changes) {
+    change()
+    for (let step = 0; step < 120; step++) for (const title of titlesOf(world.run(250))) seen.add(title)
+  }
+  t.same([...seen], [])
+})
+
+t.test('a crash loop is one entry with one id and one beginning, also in the moments when its tasks run', async (t) => {
+  const world = web(3, 'crashes').run(20_000)
+  let before: ReadonlyMap<string, number> = new Map()
+  const seen = new Set<string>()
+  for (let step = 0; step < 400; step++) {
+    const { problems, sinceMs } = dated(findAll(factsOf(world.run(1_000))), before, world.nowMs)
+    before = sinceMs
+    seen.add(JSON.stringify(listFor(problems, { seesCluster: true }).map(({ id, severity, since }) => [id, severity, since])))
+  }
+  t.equal(seen.size, 1, [...seen].join())
+  t.match(listOf(world), [
+    { id: `tasks/${world.id}`, severity: 'critical', detail: /web\.1 ended on n\d: now failed/, remedy: /task logs/ },
+  ])
+  t.same(titlesOf(world.deploy('v2').run(60_000)), [])
+})
+
+t.test('each way in which tasks do not work has its words', async (t) => {
+  const ready = { task: { ready: { command: ['true'] } } }
+  for (const [world, title, detail] of [
+    [web(2, 'missing'), 'critical: web runs 0 of 2 tasks', /was rejected/],
+    [web(2, 'missing 2'), 'warning: web runs 1 of 2 tasks', /web\.2 was rejected/],
+    [web(1, 'pulls'), 'warning: web runs 0 of 1 task', /is assigned on n\d/],
+    [web(1, 'pulls').run(120_000), 'critical: web runs 0 of 1 task', /is assigned on n\d/],
+    [web(2, 'pulls 2').run(120_000), 'warning: web runs 1 of 2 tasks', /web\.2 is assigned/],
+    [web(2, 'wavers', ready), 'critical: web runs 2 of 2 tasks, 2 not ready', /no database/],
+    [web(1, 'crashes', { restart: { when: 'none' } }), 'critical: web runs 0 of 1 task', /is not restarted/],
+    [web(1, 'v1', { placement: { constraints: ['node.labels.a==b'] } }), 'critical: web runs 0 of 1 task', /no suitable node/],
+    [web(1, 'exits', { ports: [{ name: 'http' }] }).run(30_000), /critical: web (runs 0|keeps crashing)/, /now complete/],
+  ] as const) {
+    t.match([titlesOf(world).join(), listOf(world)[0]?.detail], [title, detail])
+    t.equal(listOf(world).length, 1)
+  }
+  t.same(titlesOf(web(2, 'pulls 2')), [], 'a slow start beside a task that serves')
+  t.same(titlesOf(web(1, 'exits', { restart: { when: 'on-failure' } })), [], 'work that has finished')
+  t.same(titlesOf(web(1, 'exits', { restart: { delayMs: 60_000 } }).run(20_000)), [], 'work that repeats')
+})
+
+t.test('a slow start is critical at once for a service that has served before', async (t) => {
+  const world = web(1, 'pulls n2 n3').deploy('pulls n2 n3', { replicas: 0 }).run(5_000)
+  world.drain('n1')
+  t.same(titlesOf(world.deploy('pulls n2 n3').run(9_000)), ['critical: web runs 0 of 1 task'])
+})
+
+t.test('a dead node is one entry, and a namespace sees its own services instead', async (t) => {
+  const cluster = new JobCluster(1, 5)
+  const services = ['a', 'b', 'c'].map((name) => cluster.service(name, { replicas: 30 }))
+  cluster.settle()
+  cluster.nodeState('n0'.padEnd(12, '0'), 'down')
+  const requestsOf = () => ({ requests: 10, errors: 10 })
+  for (const waitMs of [0, 600_000]) {
+    cluster.after(waitMs)
+    t.match(listOf(cluster, { requestsOf }), [
+      { kind: 'node', severity: 'critical', title: 'Node n0 is down', affects: services },
+    ])
+    t.equal(listOf(cluster, { requestsOf }).length, 1)
+  }
+  const own = listOf(cluster, {}, { seesCluster: false, namespace: 'default' })
+  t.same(
+    own.map(({ service }) => service),
+    services,
+  )
+  t.match(own[0], { title: 'a runs 0 of 30 tasks', detail: /Node n0 is down/ })
+  t.same(listOf(cluster, {}, { seesCluster: false, namespace: 'shop' }), [])
+})
+
+t.test('a drained worker may be down', async (t) => {
+  const world = web(2).drain('n1').run(10_000)
+  world.nodeState(world.named('n1').id, 'down')
+  t.same(titlesOf(world), [])
+})
+
+t.test('a lost quorum comes first, names the silent managers, and marks what may be old', async (t) => {
+  const world = web(1, 'missing')
+  for (const name of ['m1', 'm2', 'm3']) world.node(name, { role: 'manager' })
+  const isSilent: Facts['isSilent'] = ({ name }) => ['m2', 'm3'].includes(name)
+  const lost = { leaderlessSinceMs: 5, quorum: { voters: 3, reachable: 1 }, isSilent }
+  const [quorum, tasks, ...rest] = listOf(world, lost).filter(({ kind }) => kind !== 'releases')
+  t.match(quorum, { title: 'm1 is cut off and reaches no quorum: m2, m3 do not answer', since: new Date(5), stale: undefined })
+  t.match([tasks?.kind, tasks?.stale, rest.length], ['tasks', true, 0])
+  t.same(
+    listOf(world, lost, { seesCluster: false, namespace: 'shop' }).map(({ id }) => id),
+    ['quorum'],
+  )
+})
+
+t.test('a failed rollout holds its failing tasks, and an old rollback hides nothing', async (t) => {
+  const paused = web(2)
+    .deploy('crashes', { update: { onFailure: 'pause', order: 'stop-first' } })
+    .run(60_000)
+  t.same(titlesOf(paused), ['warning: The rollout of web has failed and is paused'])
+  t.match(listOf(paused)[0]?.detail, /; web (runs 1 of 2 tasks|keeps crashing)/)
+  const back = web(2)
+    .deploy('missing', { update: { onFailure: 'rollback' } })
+    .run(60_000)
+  t.same(titlesOf(back), ['warning: The update of web failed, and was rolled back'])
+  for (const task of back.running(back.id)) back.observe(task, 'failed', 'out of memory')
+  back.plan()
+  t.match(listOf(back), [{ severity: 'critical', detail: /out of memory/ }, { kind: 'rollout' }])
+  t.same(titlesOf(web(4).deploy('v2').run(100).steer('pause').run(60_000)), [], 'a pause on request')
+})
+
+t.test('a service that waits for a failing dependency is part of that entry', async (t) => {
+  const world = web(1, 'missing')
+  const id = world.service('front', { dependsOn: ['web'] })
+  const { sinceMs } = dated(findAll(factsOf(world)), new Map(), world.nowMs)
+  const { problems } = dated(findAll(factsOf(world.run(5_000))), sinceMs, world.nowMs)
+  t.same(
+    listFor(problems, { seesCluster: true }).map(({ service, affects }) => [service, affects]),
+    [[world.id, [id]]],
+  )
+})
+
+t.test('the failure of a scheduled job stays until a run succeeds', async (t) => {
+  const cluster = new JobCluster(1, 5)
+  const id = cluster.service('report', { mode: { job: {}, schedule: { cron: '* * * * *' } }, restart: { when: 'none' } })
+  cluster.after(60_000)
+  t.same(titlesOf(cluster), [])
+  cluster.end(id, 'failed')
+  t.same(titlesOf(cluster), ['warning: Job report has failed'])
+  cluster.after(60_000)
+  t.same(titlesOf(cluster), ['warning: Job report has failed'], 'while the next run is under way')
+  cluster.end(id, 'complete')
+  t.same(titlesOf(cluster), [])
+  for (let minute = 0; minute < 4; minute++) cluster.after(60_000)
+  t.same(titlesOf(cluster), ['warning: Job report misses its schedule'])
+})
+
+t.test('duties are listed while they throw', async (t) => {
+  for (const [kind, outcomes, agoMs, titles] of [
+    ['singleton', ['failed'], 1_000, ['warning: Singleton mail has failed']],
+    ['singleton', ['running', 'failed'], 1_000, []],
+    ['singleton', ['running', 'failed', 'failed'], 1_000, ['warning: Singleton mail keeps failing']],
+    ['singleton', ['running', 'failed', 'failed'], 6_000, []],
+    ['singleton', ['stopped', 'failed', 'failed'], 1_000, []],
+    ['singleton', ['failed', 'failed'], 60_000, []],
+    ['schedule', ['failed'], 1_000, []],
+  ] as const) {
+    const cluster = new JobCluster(1, 5)
+    const atMs = cluster.nowMs - agoMs
+    const runs = outcomes.map((outcome): Run => ({ ticket: 't', node: 'c', fence: 1, startedMs: atMs, endedMs: atMs, outcome }))
+    cluster.tables.write({ kind: 'duty', key: 'mail', record: { name: 'mail', kind, sinceMs: 0, runs, started: [] } })
+    t.same(titlesOf(cluster), titles, `an unclaimed ${kind} with ${outcomes}, ${agoMs} ms ago`)
+  }
+})
+
+t.test('errors count from three requests and a twentieth on', async (t) => {
+  const world = web(1, 'v1', { ports: [{ name: 'http' }], routes: [{ host: 'shop.test' }] })
+  const title = 'web answers with errors at shop.test'
+  for (const [requests, errors, titles] of [
+    [2, 2, []],
+    [1_000, 49, []],
+    [1_000, 50, [`warning: ${title}`]],
+    [50, 50, [`critical: ${title}`]],
+  ] as const)
+    t.same(titlesOf(world, { requestsOf: () => ({ requests, errors }) }), titles)
+})
+
+t.test('hosts, certificates, copies, autoscalers and the webhook are listed, the worst first', async (t) => {
+  const world = web(1, 'v1')
+  const [{ id: node }, { tables }] = [world.named('n1'), world]
+  world.apply({ op: 'host.checked', node, findings: [{ check: 'names', text: 'names do not resolve', remedy: 'install ip' }] })
+  const checkedAt = new Date(world.nowMs)
+  world.run(300_000)
+  const spec = { ...world.web.spec, autoscale: { min: 1, max: 1, cpu: 50 } }
+  const autoscaled = { replicas: 1, atMs: 0, reason: '', obstacle: { kind: 'max', text: 'raise it' } } as const
+  tables.write({ kind: 'service', key: world.id, record: { ...world.web, spec, autoscaled } })
+  world.apply(
+    {
+      op: 'service.create',
+      id: 'stopped00000',
+      spec: { name: 'stopped', mode: { replicas: 0 }, task: mounting(0, ['data']).task, backup: { cron: '0 0 * * *' } },
+    },
+    { op: 'volume.bind', name: 'data', node, hasData: true },
+  )
+  const ends = { from: { node, nodeName: 'n1' }, to: { node, nodeName: 'n1' } }
+  const counts = { pass: 0, interruptions: 0, copiedBytes: 0, totalBytes: 0, startedAtMs: 1, phaseAtMs: 1, scheduledAtMs: 1 }
+  const copy = {
+    id: 'c',
+    kind: 'copy',
+    names: ['data'],
+    parts: [],
+    isCaughtUp: false,
+    ...ends,
+    ...counts,
+  } as const
+  tables.write({ kind: 'transfer', key: 'c', record: { ...copy, phase: 'failed', reason: 'no other node' } })
+  const facts: Partial<Facts> = {
+    load: (id) =>
+      id === node ? { cpu: 0, memoryFreeBytes: 0, lagMs: 0, diskFreeBytes: 2 ** 20, clockAheadMs: 20_000 } : undefined,
+    certificates: [
+      { host: 'a.test', service: 'web', source: 'secret', state: 'expired', problem: 'expired', notAfter: new Date(1) },
+    ],
+    webhookFailure: 'the receiver answered 500',
+  }
+  t.same(titlesOf(world, facts), [
+    'critical: The certificate for a.test has expired',
+    'critical: The disk of n1 is nearly full',
+    'warning: web needs more replicas than its maximum',
+    'warning: The scheduled copy of the volume data has failed',
+    'warning: The host of n1 fails the check of names',
+    'warning: The clock of n1 is wrong',
+    'warning: The webhook receives nothing',
+  ])
+  t.match(listOf(world).at(-1), { checkedAt, detail: 'names do not resolve; checked 5 min ago' })
+  tables.write({ kind: 'transfer', key: 'd', record: { ...copy, id: 'd', phase: 'done', reason: '', startedAtMs: 2 } })
+  world.apply({ op: 'host.checked', node, findings: [] })
+  t.same(
+    listOf(world).map(({ kind }) => kind),
+    ['autoscale'],
+  )
+  t.equal(
+    titlesOf(world, { wallMs: world.nowMs + 2 * 86_400_000 }).at(-1),
+    'warning: The scheduled copy of the volume data is overdue',
+  )
+})
+
+t.test('the remedy suits the obstacle of an autoscaler, and a lost quorum names sleep', async (t) => {
+  const world = web(1, 'v1')
+  const spec = { ...world.web.spec, autoscale: { min: 0, max: 1 } }
+  const write = (autoscaled: NonNullable<typeof world.web.autoscaled>) =>
+    world.tables.write({ kind: 'service', key: world.id, record: { ...world.web, spec, autoscaled } })
+  for (const [kind, remedy] of [
+    ['max', /service autoscale web/],
+    ['quota', /larger quota/],
+    ['figures', /skein top --service web/],
+    ['sleep', /^upgrade/],
+    ['wake', /service ps web/],
+  ] as const) {
+    write({ replicas: 1, atMs: 0, reason: '', obstacle: { kind, text: '' } })
+    t.match(listOf(world), [{ kind: 'autoscale', remedy }])
+  }
+  const lost = { leaderlessSinceMs: world.nowMs - 60_000, quorum: { voters: 3, reachable: 1 } }
+  t.match(listOf(world, lost)[0], { detail: /replaced$/ })
+  write({ replicas: 0, atMs: 0, reason: '' })
+  t.match(listOf(world, lost)[0], { detail: /sleeping services cannot wake$/ })
+})
+
+t.test('the slots that a look reads do not grow with the tasks', async (t) => {
+  const cluster = new JobCluster(1, 5)
+  const id = 'many'.padEnd(12, '0')
+  cluster.apply({ op: 'service.create', id, spec: specOf('many', { replicas: 20_000 }) })
+  cluster.apply({ op: 'tasks.create', service: id, specVersion: 1, slotFrom: 1, slotTo: 20_000, desired: 'running' })
+  cluster.nowMs += 10_000
+  let reads = 0
+  const tasksOfSlot: Facts['view']['tasksOfSlot'] = (...slot) => {
+    reads++
+    return cluster.tables.tasksOfSlot(...slot)
+  }
+  const view = new Proxy({} as Facts['view'], {
+    get: (_, name) => (name === 'tasksOfSlot' ? tasksOfSlot : Reflect.get(cluster.tables, name)),
+  })
+  t.same(titlesOf(cluster, { view }), ['critical: many runs 0 of 20000 tasks'])
+  t.ok(reads <= 2_000, `${reads} slots`)
+})

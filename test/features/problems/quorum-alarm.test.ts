@@ -1,0 +1,85 @@
+/** Which of five managers reports the loss of the quorum and its end. */
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { json } from 'node:stream/consumers'
+import t, { type Test } from 'tap'
+import { MemoryStorage } from '../../../lib/base/storage/index.js'
+import { Reporter, type ReporterWorld } from '../../../lib/features/problems/webhook/reporter.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
+import type { AlarmState } from '../../../lib/protocol/contract/problems.js'
+
+const lost = {
+  id: 'quorum',
+  kind: 'quorum',
+  severity: 'critical',
+  title: 'Lost',
+  detail: '',
+  remedy: '',
+  sinceMs: 0,
+  isLive: true,
+} as const
+
+async function managers(t: Test) {
+  const received: string[] = []
+  const server = createServer(async (request, response) => {
+    const { manager, events } = (await json(request)) as { manager: string; events: { type: string }[] }
+    received.push(...events.map(({ type }) => `${type} ${manager}`))
+    response.end()
+  }).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  t.teardown(() => server.close().closeAllConnections())
+  const [clock, { signal }, reporters] = [new ManualClock(), new AbortController(), new Map<string, Reporter>()]
+  const desk = {
+    isLed: false,
+    regainedAtMs: 0,
+    lacksVoter: true,
+    look: () => (desk.isLed ? [] : [lost]),
+    seenIds: () => [],
+    endOf: () => undefined,
+  }
+  let [alive, leader] = [[] as string[], undefined as string | undefined]
+  const stateOf = (node: string): AlarmState => (reporters.get(node)?.hasRaisedAlarm ? 'raised' : desk.isLed ? 'led' : 'ready')
+  for (const node of 'abcde') {
+    const world: ReporterWorld = {
+      clock,
+      desk,
+      node,
+      store: { view: () => ({ notices: () => [] }) } as never,
+      storage: new MemoryStorage(),
+      stopping: signal,
+      term: () => (node === leader ? signal : undefined),
+      sender: () => ({ cluster: 'c', manager: node, wallMs: 0 }),
+      spec: () => ({ url: `http://127.0.0.1:${(server.address() as AddressInfo).port}` }),
+      alarmsOfOthers: async () => new Map(alive.filter((other) => other !== node).map((other) => [other, stateOf(other)])),
+      sent() {},
+    }
+    reporters.set(node, await Reporter.open(world, 'receiver'))
+  }
+  /** A minute in which the named managers live. With three or more, the last one leads. Resolves with the new events. */
+  return async (names: string): Promise<string> => {
+    alive = [...names]
+    leader = alive.length >= 3 ? alive.at(-1) : undefined
+    Object.assign(desk, { isLed: leader !== undefined, regainedAtMs: clock.now(), lacksVoter: alive.length < 5 })
+    for (let seconds = 0; seconds < 60; seconds++) {
+      clock.advance(1_000)
+      await Promise.all(alive.map(async (node) => await reporters.get(node)?.step()))
+      await Promise.all(alive.map(async (node) => await reporters.get(node)?.idle))
+    }
+    return received.splice(0).join()
+  }
+}
+
+t.test('one of several survivors sends the beginning and the end, also if a lower id returns meanwhile', async (t) => {
+  const minute = await managers(t)
+  t.same([await minute('bc'), await minute('ab'), await minute('abc')], ['began b', '', 'ended b'])
+})
+
+t.test('the next leader sends the end if the sender stays away', async (t) => {
+  const minute = await managers(t)
+  t.same([await minute('ab'), await minute('bcde'), await minute('bcde')], ['began a', 'ended e', ''])
+})
+
+t.test('a start of all managers sends nothing', async (t) => {
+  t.equal(await (await managers(t))('abcde'), '')
+})

@@ -1,0 +1,14 @@
+import { once } from 'node:events'
+import { createQueue, type Job } from '../../../lib/features/queues/index.js'
+import { SimCluster } from '../coordination/sim-cluster.js'
+
+export async function open(level?: number) {
+  const cluster = await SimCluster.open(1, level)
+  const [a, b] = [cluster.start('a'), cluster.start('b')]
+  const [queue, ofA, ofB] = [createQueue(cluster.start('z').app, 'q'), createQueue(a.app, 'q'), createQueue(b.app, 'q')]
+  const jobOf = async (id: string) => (await cluster.settle(queue.get(id)))!
+  const keyOf = (key: string) => Buffer.from(cluster.harness.store.view().key(key)?.value ?? []).toString()
+  return { cluster, a, b, queue, ofA, ofB, jobOf, keyOf }
+}
+
+export const untilAborted = ({ signal }: Job) => once(signal, 'abort')

@@ -1,0 +1,129 @@
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import t from 'tap'
+import { silentLogger } from '../../../lib/base/logger.js'
+import { seededRandom } from '../../../lib/base/random.js'
+import { AcmeKeeper, type AcmeWorld } from '../../../lib/features/routes/acme-keeper.js'
+import { newKey } from '../../../lib/features/routes/acme-order.js'
+import { pauseAfter, retryAfterMs } from '../../../lib/features/routes/acme-retry.js'
+import { judgeCertificate } from '../../../lib/features/routes/route-certificates.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
+import { acmeSecretName } from '../../../lib/model/http-route.js'
+import { eventually } from '../../support/engine.js'
+
+const [hourMs, dayMs] = [3_600_000, 86_400_000]
+
+t.test('a certificate is judged by its source, its time left and its last order', async (t) => {
+  const validity = { fromMs: 0, toMs: 90 * dayMs }
+  for (const [source, day, failure, state, changesOnDay] of [
+    ['secret', 75, undefined, 'valid', 76],
+    ['secret', 76, undefined, 'expiring', 90],
+    ['acme', 61, undefined, 'valid', 75],
+    ['acme', 61, 'refused', 'failing', 75],
+    ['acme', 75, 'refused', 'expiring', 90],
+    ['acme', 90, 'refused', 'expired', Number.POSITIVE_INFINITY],
+  ] as const) {
+    const judged = judgeCertificate('a.test', { source, validity, failure }, day * dayMs)
+    t.same([judged.state, judged.changesAtMs / dayMs], [state, changesOnDay], `${source} on day ${day}`)
+    if (state !== 'valid') t.match(judged.problem, new RegExp(`a.test expire.*${failure ?? ''}`))
+  }
+  t.equal(judgeCertificate('a.test', { source: 'acme', validity: undefined, failure: undefined }, 0).state, 'ordered')
+  t.match(judgeCertificate('a.test', { source: 'acme', validity: undefined, failure: 'no DNS' }, 0).problem, /a.test: no DNS/)
+})
+
+t.test('failed orders back off to one a day', async (t) => {
+  const pauses = Array.from({ length: 100 }, (_, index) => pauseAfter(index + 1))
+  t.same(
+    pauses,
+    pauses.toSorted((a, b) => a - b),
+  )
+  t.same([pauses[0], pauses[8], pauses[99]], [15_000, dayMs, dayMs])
+})
+
+t.test('Retry-After holds seconds or a date, and is bounded', async (t) => {
+  for (const [header, expected] of [
+    ['120', 120_000],
+    [new Date(dayMs + hourMs).toUTCString(), hourMs],
+    [new Date(0).toUTCString(), 0],
+    ['9'.repeat(400), 7 * dayMs],
+    ['soon', 0],
+    [undefined, 0],
+  ] as const)
+    t.equal(retryAfterMs(header, dayMs), expected, String(header).slice(0, 40))
+})
+
+t.test('the keeper obeys Retry-After, and a new version ends only its own pause', async (t) => {
+  let refusal = { status: 429, 'retry-after': '7200' }
+  let requests = 0
+  const authority = createServer((_request, response) => {
+    requests++
+    const { status, ...headers } = refusal
+    response.writeHead(status, { ...headers, 'content-type': 'application/json' }).end('{"detail":"too many"}')
+  })
+  await once(authority.listen(0, '127.0.0.1'), 'listening')
+  t.teardown(() => void authority.close().closeAllConnections())
+  const directory = `http://127.0.0.1:${(authority.address() as AddressInfo).port}/dir`
+  const [clock, key, service] = [new ManualClock(), newKey(), { id: 's', specVersion: 1 }]
+  const view = {
+    services: () => [service],
+    spec: () => ({ routes: [{ host: 'a.test', tls: 'acme' }] }),
+    secretByName: (name: string) => (name === acmeSecretName(directory) ? { id: 'key' } : undefined),
+  }
+  let failures = 0
+  const keeper = new AcmeKeeper({
+    acme: { directory },
+    store: { view: () => view, onChange: () => () => undefined },
+    clock,
+    random: seededRandom(1),
+    logger: silentLogger,
+    open: () => Buffer.from(key),
+    failed: () => failures++,
+  } as unknown as AcmeWorld)
+  t.teardown(() => keeper.loop.stop())
+  /** An order holds a timer too, so a round is over only when no order is open. */
+  const pass = async (ms: number, expected: number): Promise<void> => {
+    clock.advance(ms)
+    await eventually('the round is over', () => failures >= expected && clock.pending === 1)
+    t.same([failures, requests], [expected, expected])
+  }
+  keeper.loop.start()
+  await pass(0, 1)
+  t.match(keeper.failureOf('a.test'), /status 429: too many/)
+  service.specVersion++
+  await pass(hourMs, 1)
+  refusal = { status: 503, 'retry-after': '' }
+  await pass(hourMs, 2)
+  await pass(pauseAfter(2), 3)
+})
+
+t.test('a namespace that has spent its orders waits, and holds up no other host', async (t) => {
+  const clock = new ManualClock()
+  const routes = (...hosts: string[]) => ({ routes: hosts.map((host) => ({ host, tls: 'acme' })) })
+  const view = {
+    services: () => [{ id: 'tenant', namespace: 'shop' }, { id: 'own' }],
+    spec: (id: string) => (id === 'own' ? routes('own.test') : routes('a.test', 'b.test', 'c.test')),
+    namespace: () => ({ quota: { acmeOrders: 2 } }),
+    secretByName: () => undefined,
+  }
+  const ordered: unknown[] = []
+  // Without an authority every order fails at once.
+  const keeper = new AcmeKeeper({
+    store: { view: () => view, onChange: () => () => undefined },
+    clock,
+    logger: { warn: ({ host }: { host: string }) => ordered.push(host) },
+    failed: () => undefined,
+  } as unknown as AcmeWorld)
+  t.teardown(() => keeper.loop.stop())
+  const pass = async (ms: number, count: number): Promise<readonly unknown[]> => {
+    clock.advance(ms)
+    await eventually('the round is over', () => ordered.length >= count && clock.pending === 1)
+    return ordered.splice(0)
+  }
+  keeper.loop.start()
+  t.same(await pass(0, 2), ['a.test', 'own.test'])
+  t.same(await pass(1_000, 1), ['b.test'])
+  t.same(await pass(hourMs, 1), ['own.test'])
+  t.match(keeper.failureOf('c.test'), /namespace shop has used its quota acmeOrders/)
+  t.same(await pass(2 * hourMs, 2), ['a.test', 'own.test'])
+})

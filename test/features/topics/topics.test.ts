@@ -1,0 +1,80 @@
+import { setImmediate } from 'node:timers/promises'
+import t from 'tap'
+import { topicsClient } from '../../../lib/features/topics/client.js'
+import { topicHandlers } from '../../../lib/features/topics/handlers.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
+import { backlogMax } from '../../../lib/model/topic.js'
+import type { ControlCaller } from '../../../lib/protocol/contract/control.js'
+
+const inDefault = (head: object) => ({ ...head, namespace: 'default' }) as never
+
+/** The real client and relay, without a network. While `isFailing` is set, each send is retried on a new leader. */
+function open() {
+  const clock = new ManualClock()
+  const leader = { term: 1, over: new AbortController(), isFailing: false }
+  const verbs = topicHandlers({ store: undefined as never, clock, term: () => leader.over.signal, status: () => leader })
+  const call: (verb: keyof typeof verbs, params: never, head: never) => Promise<unknown> = async (verb, params, head) => {
+    if (verb === 'topics.send' && leader.isFailing) {
+      await verbs[verb](params, inDefault(head))
+      await setImmediate()
+      leader.over.abort()
+      Object.assign(leader, { term: leader.term + 1, over: new AbortController() })
+    }
+    return await verbs[verb](params, inDefault(head))
+  }
+  const { broadcast, subscribe } = topicsClient({ caller: { call } as unknown as ControlCaller, clock })
+  const listen = (topic: string) => {
+    const seen: unknown[] = []
+    const subscription = subscribe(topic, { onGap: () => seen.push('gap') })
+    return async () => {
+      await broadcast(topic, 'end')
+      await setImmediate()
+      for await (const message of subscription) {
+        if (message === 'end') break
+        seen.push(message)
+      }
+      return seen
+    }
+  }
+  return { leader, broadcast, subscribe, listen }
+}
+
+t.test('a message that is retried on the next leader arrives once', async (t) => {
+  const { leader, broadcast, listen } = open()
+  const read = listen('a')
+  leader.isFailing = true
+  await broadcast('a', 1)
+  leader.isFailing = false
+  await broadcast('a', 2)
+  t.strictSame(await read(), [1, 'gap', 2])
+})
+
+t.test('a subscription gets later messages only, and no aborted ones', async (t) => {
+  const { broadcast, listen } = open()
+  const early = listen('a')
+  await broadcast('b', 'before')
+  const late = listen('b')
+  await t.rejects(broadcast('b', 'aborted', { signal: AbortSignal.abort() }), { code: 'ERR_SKEIN_ABORTED' })
+  await broadcast('b', 'after')
+  t.strictSame([await early(), await late()], [[], ['after']])
+})
+
+t.test('a fast sender is refused, and a slow reader loses the oldest messages of its own topic only', async (t) => {
+  const { broadcast, listen } = open()
+  const [flooded, quiet] = [listen('a'), listen('b')]
+  const bytes = new Uint8Array(60_000)
+  const fitting = Math.floor(backlogMax.bytes / bytes.length)
+  const sent = Array.from({ length: fitting }, () => broadcast('a', bytes))
+  await t.rejects(broadcast('a', bytes), { code: 'ERR_SKEIN_BUSY' })
+  await Promise.all(sent)
+  await broadcast('a', bytes)
+  const seen = await flooded()
+  t.strictSame([seen[0] === 'gap', seen.length, await quiet()], [true, fitting + 1, []])
+})
+
+t.test('ending an iterator releases a pending read', async (t) => {
+  const iterator = open().subscribe('a')[Symbol.asyncIterator]()
+  const pending = iterator.next()
+  await iterator.return?.()
+  t.equal((await pending).done, true)
+})

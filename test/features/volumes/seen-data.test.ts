@@ -1,0 +1,43 @@
+import t from 'tap'
+import type { World } from '../../../lib/features/volumes/transfers/begin.js'
+import { seenPlaces, sparingUncopied, withInnerVolumes } from '../../../lib/features/volumes/transfers/seen-data.js'
+import { resolveServiceSpec } from '../../../lib/model/resolve-service.js'
+import { clusterOfThree } from '../../scheduler/data-cluster.js'
+
+function seen(source: string, declared: string, slots = [1]) {
+  const mounts = [{ type: 'volume', source, target: '/lib/db/' } as const]
+  const { resolved: spec } = resolveServiceSpec({ name: 'db', task: { image: 'db', mounts } })
+  const users = slots.map((slot) => ({ service: 's', slot, spec, declared: [declared] }))
+  const { places, warnings } = withInnerVolumes([{ source: 'rows-1' }], users)
+  return [...(places[0]?.inner ?? []).map(({ slot, below }) => `${slot} ${below}`), ...warnings].join()
+}
+
+t.test("an image's VOLUME is copied with the mount around it, or is named", async (t) => {
+  t.equal(seen('rows-1', '/lib/db'), '')
+  t.equal(seen('rows-1', '/lib/db/data'), 's.1 data')
+  t.equal(seen('rows-{{.Task.Slot}}', '/lib/db/data', [1, 2]), 's.1 data')
+  t.match(seen('rows-1', '/lib/db/data', [1, 2]), /^db: the image's VOLUME \/lib\/db\/data is left out/)
+  t.match(seen('rows-1', '/lib/db2'), /^db: the image's VOLUME \/lib\/db2 is left out/)
+})
+
+t.test('a VOLUME is found before the first task and without the image, and outlasts a copy that lacks it', async (t) => {
+  const { cluster } = clusterOfThree(6)
+  const mounts = [{ type: 'volume', source: 'rows', target: '/db' } as const]
+  const service = cluster.service('db', { replicas: 0, task: { image: 'db', mounts } })
+  const worldOf = (answers: Record<string, unknown>) => {
+    const ask = async (_node: string, method: string) => answers[method] ?? Promise.reject(new Error(`${method} fails`))
+    return { store: { view: () => cluster.tables }, engines: { ask } } as unknown as World
+  }
+  const written = (answers: Record<string, unknown>) =>
+    seenPlaces(worldOf(answers), { node: 'n', names: ['rows'], isWritten: true }, [{ source: 'rows' }])
+  const found = await written({ fetchImage: ['/db/data'] })
+  t.equal(found.places[0]?.inner?.[0]?.below, 'data')
+  cluster.apply({ op: 'service.imageVolumes', id: service, specVersion: 1 })
+  t.same(await written({ listSlotVolumes: [{ service, slot: 1, path: '/db/data' }] }), found)
+  await t.rejects(written({ listSlotVolumes: [] }), /fetchImage fails/)
+
+  const from = (state: string) =>
+    sparingUncopied(worldOf({ lookAtData: [{ state }] }), found, { node: 'n', places: [{ source: 'copy', part: 0 }] })
+  t.same(await from('data'), found)
+  t.match(await from('empty'), { places: [{ inner: { length: 0 } }], warnings: ['/db/data is unchanged'] })
+})

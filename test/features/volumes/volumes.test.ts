@@ -1,0 +1,176 @@
+import t from 'tap'
+import type { Engines } from '../../../lib/control/manager/engines/engines.js'
+import { chooseCopies } from '../../../lib/features/volumes/transfers/adopt.js'
+import { imageVolumeWarning } from '../../../lib/features/volumes/transfers/foresee.js'
+import { homesNote } from '../../../lib/features/volumes/transfers/homes-note.js'
+import { rebindOps } from '../../../lib/features/volumes/transfers/rebind.js'
+import { reserveOps } from '../../../lib/features/volumes/transfers/reserve.js'
+import { type DataQuestion, judgeData } from '../../../lib/features/volumes/transfers/verdict.js'
+import { hasLostItsSlot } from '../../../lib/features/volumes/volume-keeper.js'
+import { resolveServiceSpec } from '../../../lib/model/resolve-service.js'
+import type { Task } from '../../../lib/model/task.js'
+import { bindCommand } from '../../../lib/model/volume.js'
+import type { DataFinding } from '../../../lib/runtime/drivers/engine-store.js'
+import { clusterOfThree, mounting } from '../../scheduler/data-cluster.js'
+
+const missing: DataFinding = { state: 'missing', mark: '', isEmpty: true, isOurs: false, writers: [] }
+const present = (more: Partial<DataFinding> = {}): DataFinding => ({
+  ...missing,
+  state: 'present',
+  mark: 'id:1',
+  isEmpty: false,
+  ...more,
+})
+const path = '/srv/data@db.1'
+
+function verdictOf(
+  binding: Partial<DataQuestion['binding']>,
+  [here = missing, ...others]: readonly DataFinding[],
+  more: Partial<DataQuestion> = {},
+): string {
+  const copy = (finding: DataFinding, index: number) => ({ node: `id${index}`, nodeName: `h${index}`, finding })
+  const verdict = judgeData({
+    binding: { name: 'data', hasData: true, ...binding },
+    here: copy(here, 0),
+    others: others.map((finding, index) => copy(finding, index + 1)),
+    isWritten: true,
+    mayMove: true,
+    ...more,
+  })
+  if (verdict.type === 'go') return verdict.mark === undefined ? 'go' : `go, marked ${verdict.mark}`
+  return verdict.type === 'move' ? `move to ${verdict.to.nodeName}` : verdict.why
+}
+
+t.test('data that was used must be the same data', async (t) => {
+  const cases: readonly (readonly [Partial<DataQuestion['binding']>, DataFinding, RegExp])[] = [
+    [{ mark: 'id:1' }, present(), /^go$/],
+    [{ mark: 'id:1' }, missing, /volume data is missing on h0.*`skein volume bind data h0 --empty`/],
+    [{}, missing, /is missing/],
+    [{ mark: 'id:2' }, present(), /is not the one that had the data/],
+    [{ mark: 'labels:1 created:5' }, present({ mark: 'labels:1 created:6' }), /is not the one/],
+    [{ mark: 'labels:1 inode:3' }, present({ mark: 'labels:1 created:6' }), /^go, marked labels:1 created:6$/],
+    [{}, present(), /^go, marked id:1$/],
+    [{ awaits: 'creation' }, missing, /^go$/],
+    [{ mark: 'id:1' }, present({ writers: ['backup'] }), /^go$/],
+    [{ mark: 'id:1', awaits: 'writers' }, present({ writers: ['old-db'] }), /container old-db on h0 may write/],
+    [{ name: path, mark: 'inode:1' }, missing, /directory \/srv\/data is missing/],
+    [{ name: path, mark: 'inode:1' }, present({ mark: 'inode:1', isEmpty: true }), /^go$/],
+    [{ name: path, mark: 'inode:1' }, present({ mark: 'inode:2', isEmpty: true }), /is not the one/],
+    [{ name: path, mark: 'inode:1' }, present({ mark: 'inode:2' }), /^go, marked inode:2$/],
+    [{ name: path, mark: 'unseen' }, missing, /^go$/],
+    [{ name: path, mark: 'inode:1' }, { ...missing, state: 'unknown' }, /^go$/],
+  ]
+  for (const [binding, here, expected] of cases) t.match(verdictOf(binding, [here]), expected, JSON.stringify([binding, here]))
+})
+
+t.test('a first use guesses at nothing', async (t) => {
+  const first = { hasData: false }
+  t.equal(verdictOf(first, [missing, missing]), 'go')
+  t.equal(verdictOf(first, [missing, missing, present()]), 'move to h2')
+  t.equal(verdictOf(first, [missing, present({ isOurs: true })]), 'go')
+  t.match(verdictOf(first, [present(), present()]), /exists on h0, h1; .*`skein volume bind data NODE`/)
+  t.match(verdictOf(first, [missing, present()], { mayMove: false }), /is on h1, but the task's other data is on h0/)
+  t.match(verdictOf(first, [present({ writers: ['old-db'] })]), /old-db/)
+  t.equal(verdictOf(first, [present({ writers: ['old-db'] })], { isWritten: false }), 'go')
+  t.equal(verdictOf({ ...first, name: path }, [present(), present()]), 'go')
+  t.equal(verdictOf({ ...first, name: path }, [present({ isEmpty: true }), present()]), 'move to h1')
+})
+
+t.test('a remedy can be pasted into a shell', async (t) => {
+  t.equal(bindCommand("/my $dir's@db.1", 'h1'), "skein volume bind '/my $dir'\\''s@db.1' h1")
+})
+
+const planned = (name: string, sources: readonly string[], constraints: readonly string[] = []) => ({
+  service: '',
+  spec: resolveServiceSpec({ name, task: mounting(1, sources).task, placement: { constraints } }).resolved,
+})
+
+t.test('a deploy takes one of several copies only if a constraint chooses it, or the engine is the same', async (t) => {
+  const { cluster, nodes } = clusterOfThree(5)
+  const answers = (identity?: string) =>
+    [...cluster.tables.nodes()].slice(0, 2).map((node) => ({
+      node,
+      answer: [
+        {
+          name: 'data',
+          driver: 'local',
+          mountpoint: '',
+          labels: {},
+          isOnNodeDisk: true,
+          isOurs: false,
+          ...(identity && { identity }),
+        },
+      ],
+    }))
+  t.throws(
+    () => chooseCopies(cluster.tables, [planned('db', ['data'])], answers()),
+    /data exists on n0, n1; .*volume bind data NODE/,
+  )
+  t.match(chooseCopies(cluster.tables, [planned('db', ['data'], [`node.id == ${nodes[1]}`])], answers()), [{ node: nodes[1] }])
+  t.match(chooseCopies(cluster.tables, [planned('db', ['data'])], answers('one engine')), [{ node: nodes[0] }])
+  t.same(chooseCopies(cluster.tables, [planned('db', ['other'])], answers()), [])
+})
+
+t.test('a stack reserves one node for data that a chain of services ties together', async (t) => {
+  const { cluster, nodes } = clusterOfThree(5)
+  const chain = [planned('a', ['aa']), planned('b', ['bb', '/srv/x']), planned('c', ['aa', 'bb']), planned('alone', ['zz'])]
+  const nodesOf = (...given: Parameters<typeof reserveOps> extends [unknown, ...infer Rest] ? Rest : never) =>
+    reserveOps(cluster.tables, ...given).map((op) => (op.op === 'volume.bind' ? `${op.name} ${op.node}` : op.op))
+  t.same(
+    nodesOf([...chain, planned('d', ['/srv/x'], [`node.id == ${nodes[2]}`])], []),
+    ['aa', 'bb', '/srv/x@b.1', '/srv/x@d.1'].map((name) => `${name} ${nodes[2]}`),
+  )
+  t.same(nodesOf(chain, [{ op: 'volume.adopt', name: 'bb', node: nodes[1] as string }]), [
+    `aa ${nodes[1]}`,
+    `/srv/x@b.1 ${nodes[1]}`,
+  ])
+})
+
+t.test('binding elsewhere is refused under a running task, and moves a waiting one without using an attempt', async (t) => {
+  const { cluster, nodes } = clusterOfThree(5)
+  const db = cluster.service('db', { ...mounting(1, ['data']), restart: { when: 'none' } })
+  cluster.settle()
+  const [{ node: home = '' }] = cluster.running(db) as [Task]
+  const other = nodes.find((node) => node !== home) as string
+  const bind = { op: 'volume.bind', name: 'data', node: other, hasData: true } as const
+  t.throws(() => rebindOps(cluster.tables, bind), /db.1 runs with the volume data .*scale db to 0/)
+  cluster.nodeState(home, 'down')
+  cluster.settleWithin(10_000)
+  t.match(
+    homesNote(cluster.tables, cluster.tasks(db).at(-1) as Task, ''),
+    /bring n\d back, or .*volume bind data NODE`, with --empty/,
+  )
+  cluster.apply(...rebindOps(cluster.tables, bind))
+  cluster.nodeState(home, 'ready')
+  cluster.settleWithin(10_000)
+  t.same(
+    cluster.running(db).map(({ node }) => node),
+    [other],
+  )
+})
+
+t.test('an image volume goes with its slot, but not while a restored service has no tasks yet', async (t) => {
+  const { cluster } = clusterOfThree(5)
+  const db = cluster.service('db', mounting(2, []))
+  const lost = () => [1, 2].filter((slot) => hasLostItsSlot(cluster.tables, { name: 'v', service: db, slot }))
+  t.same(lost(), [])
+  cluster.settle()
+  t.same(lost(), [])
+  cluster.update(db, mounting(1, []))
+  cluster.settleWithin(10_000)
+  t.same(lost(), [2])
+  cluster.apply({ op: 'service.remove', id: db })
+  t.same(lost(), [1, 2])
+})
+
+t.test('a VOLUME is named before any task exists, unless it is covered or bound data holds the task', async (t) => {
+  const askAll = async () => [{ answer: {} }, { answer: { volumes: ['/data/'] } }]
+  const engines = { nodes: () => [], askAll } as unknown as Engines
+  const warningFor = (...targets: readonly string[]) =>
+    imageVolumeWarning(engines, {
+      name: 'db',
+      task: { image: 'db', mounts: targets.map((target) => ({ type: 'volume', source: 'kept', target })) },
+    })
+  t.match(await warningFor(), /^db: the image's VOLUME \/data does not follow the task/)
+  t.same([await warningFor('/data'), await warningFor('/other')], [undefined, undefined])
+})

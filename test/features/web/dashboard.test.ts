@@ -1,0 +1,179 @@
+import t from 'tap'
+import { Admission, linkLifeMs } from '../../../lib/features/web/dashboard/admission.js'
+import { routeUrls } from '../../../lib/features/web/dashboard/detail-rows.js'
+import { accessTokenIn } from '../../../lib/features/web/dashboard/key-sessions.js'
+import { serviceRow, taskRows } from '../../../lib/features/web/dashboard/rows.js'
+import { sortedServices, tilesOf } from '../../../lib/features/web/dashboard/summary.js'
+import { Tables } from '../../../lib/features/web/dashboard/tables.js'
+import { isOwnOrigin, isPrivate } from '../../../lib/features/web/dashboard/transport.js'
+import type { Service, Task } from '../../../lib/index.js'
+
+const running = { service: 's', serviceName: 'web', slot: 1, desired: 'running', observed: 'running', why: '', current: true }
+const failed = { observed: 'failed', desired: 'shutdown', why: 'exit 1' } as const
+
+function rowsOf(tasks: readonly Partial<Task>[], wallMs = 0) {
+  return taskRows(
+    tasks.map((task, id) => ({ ...running, id: String(id), createdAt: new Date(0), updatedAt: new Date(0), ...task }) as Task),
+    wallMs,
+  )
+}
+
+t.test('a slot shows its live tasks, and a failure for as long as it matters', async (t) => {
+  const cases: [Partial<Task>[], number, string[]][] = [
+    [[{}, failed, failed], 0, ['warn restarted last attempt: exit 1']],
+    [[{}, failed], 60_000, ['ok running']],
+    [[{}, { ...failed, current: false }], 0, ['ok running']],
+    [[{ observed: 'ready' }, failed], 60_000, ['warn restarting last attempt: exit 1']],
+    [[{}, { ...failed, slot: 2, exhausted: true }], 0, ['ok running', 'bad failed exit 1; no further attempt follows']],
+    [[{ observed: 'starting' }, { desired: 'shutdown' }], 0, ['busy starting', 'off stopping']],
+    [[{ away: true }], 0, ['warn unreachable the node is down']],
+    [[{ observed: 'complete' }], 0, []],
+  ]
+  for (const [tasks, wallMs, expected] of cases)
+    t.strictSame(
+      rowsOf(tasks, wallMs).map(({ tone, state, why }) => `${tone} ${state} ${why}`.trim()),
+      expected,
+    )
+})
+
+t.test('thousands of tasks become a few tiles, and a single failure stays visible', async (t) => {
+  const pending = { observed: 'pending', why: 'no room' } as const
+  const rows = rowsOf([failed, ...Array.from({ length: 5_000 }, (_, at) => ({ slot: at + 2, ...(at >= 3_000 && pending) }))])
+  t.strictSame(
+    tilesOf(rows).map(({ count }) => count),
+    [1, 2_000, 3_000],
+  )
+})
+
+t.test('a slow reader gets one patch with only the net change', async (t) => {
+  const tables = new Tables()
+  const stop = new AbortController()
+  const rows = (ids: string) => [...ids].map((id) => ({ id, why: '' }))
+  const patches = tables.patches(stop.signal)
+  tables.replace('faults', rows('ab'))
+  t.strictSame((await patches.next()).value, { table: 'faults', set: rows('ab'), removed: [] })
+  tables.replace('faults', rows('abc'))
+  tables.replace('faults', rows('ad'))
+  t.strictSame((await patches.next()).value, { table: 'faults', set: rows('d'), removed: ['b'] })
+  tables.replace('faults', rows('ad'))
+  stop.abort()
+  await t.rejects(patches.next(), { name: 'AbortError' })
+})
+
+t.test('a key works once, expires, and is not a token', async (t) => {
+  let nowMs = 0
+  const admission = new Admission({ now: () => nowMs })
+  const [key, late] = [admission.newKey('read'), admission.newKey('operate')]
+  t.equal(admission.accessOf(key), undefined)
+  const { token } = admission.redeem(key) as { token: string }
+  t.equal(admission.redeem(key), 'unknown')
+  nowMs = linkLifeMs + 1
+  t.equal(admission.redeem(late), 'expired')
+  t.equal(admission.accessOf(token), 'read')
+})
+
+t.test('restarts count the failures of one version, and not its rollouts or moves', async (t) => {
+  const moved = { observed: 'shutdown', desired: 'shutdown' } as const
+  const cases: [specVersion: number, generation: number, earlier: Partial<Task>[], string][] = [
+    [1, 1, [], '0'],
+    [1, 3, [failed, moved], '1'],
+    [2, 3, [failed, { ...failed, specVersion: 1 }], '1'],
+    [1, 40, [failed, failed], '39'],
+    [2, 40, [failed, failed], '2+'],
+  ]
+  for (const [specVersion, generation, earlier, expected] of cases) {
+    const tasks = [{}, ...earlier].map((task, at) => ({ specVersion, generation: generation - at, ...task }))
+    t.equal(rowsOf(tasks)[0]?.restarts, expected)
+  }
+})
+
+function rowOf({ spec, ...state }: Omit<Partial<Service>, 'spec' | 'rollout'> & { spec?: object; rollout?: object }, wallMs = 0) {
+  const given = { id: state.name ?? 'web', name: 'web', desired: 2, running: 2, spec: { task: {}, ...spec }, ...state }
+  return serviceRow(given as Service, wallMs)
+}
+
+t.test('a service shows its present state, and offers only what the cluster would accept', async (t) => {
+  const scaled = { spec: { autoscale: { min: 0, max: 4 } }, scaling: { changedAt: new Date(0), reason: 'a request' } }
+  const undone = { phase: 'rolled-back', rollback: { isAutomatic: true } }
+  const cases: [Parameters<typeof rowOf>[0], string, wallMs?: number][] = [
+    [{}, 'ok running: scale restart'],
+    [{ desired: 0, running: 0 }, 'off stopped: scale'],
+    [{ spec: { mode: 'global' } }, 'ok running: restart'],
+    [{ spec: { mode: { job: {} } }, job: { state: 'scheduled', completed: 0 } }, 'off scheduled: run'],
+    [scaled, 'ok running: restart'],
+    [{ ...scaled, asleep: true, desired: 0, running: 0, rollout: undone }, 'off asleep:'],
+    [{ ...scaled, running: 0 }, 'busy waking: restart'],
+    [{ ...scaled, running: 0 }, 'bad not running: restart', 60_000],
+    [{ rollout: { phase: 'updating', canary: { state: 'waiting' } } }, 'busy canary: promote abort scale restart'],
+    [{ rollout: { phase: 'paused' } }, 'warn paused: resume scale restart'],
+    [{ rollout: undone }, 'warn rolled back: scale restart'],
+    [{ rollout: undone, running: 0 }, 'bad not running: scale restart'],
+  ]
+  for (const [state, expected, wallMs] of cases) {
+    const row = rowOf(state, wallMs)
+    t.equal([`${row.tone} ${row.state}:`, ...row.verbs].join(' '), expected)
+  }
+})
+
+t.test('services in trouble come first, also if all their tasks run', async (t) => {
+  const rows = [rowOf({ name: 'a', desired: 0 }), rowOf({ name: 'b' }), rowOf({ name: 'c', running: 0 }), rowOf({ name: 'd' })]
+  const problem = { id: 'route', rank: 0, tone: 'bad', title: '', detail: '', remedy: '', about: ['d'] } as const
+  t.equal(
+    sortedServices(rows, [problem])
+      .map(({ name }) => name)
+      .join(''),
+    'dcba',
+  )
+})
+
+t.test('a route’s URL has the scheme of its host, and the port of the peer', async (t) => {
+  const routes = [{ host: 'a.test', tls: 'acme' as const }, { host: 'a.test', path: '/api' }, { host: 'b.test' }]
+  t.strictSame(routeUrls(routes, { http: 8080, https: 443 }), ['https://a.test/', 'https://a.test/api', 'http://b.test:8080/'])
+})
+
+const isTrusted = (address: string): boolean => address === '10.0.0.1'
+
+t.test('a request is private over TLS, on loopback, or by the word of a trusted proxy', async (t) => {
+  const https = { host: 'ops.test', 'x-forwarded-proto': 'https' }
+  const cases: [from: string, headers: Record<string, string>, boolean, encrypted?: boolean][] = [
+    ['127.0.0.1', { host: '127.0.0.1:80' }, true],
+    ['::ffff:127.0.0.1', { host: 'localhost' }, true],
+    ['::1', { host: '[::1]:80' }, true],
+    ['10.0.0.2', { host: 'ops.test' }, true, true],
+    ['10.0.0.1', https, true],
+    ['10.0.0.2', { host: 'localhost' }, false],
+    ['10.0.0.2', https, false],
+    ['127.0.0.1', https, false],
+    ['127.0.0.1', { host: 'localhost.example.test' }, false],
+    ['127.0.0.1', { host: '127.0.0.1:80', 'x-forwarded-for': '10.0.0.2' }, false],
+    ['10.0.0.1', { host: 'ops.test' }, false],
+    ['10.0.0.1', { ...https, 'x-forwarded-proto': 'https, http' }, false],
+    ['10.0.0.1', { ...https, 'x-forwarded-proto': 'http' }, false, true],
+  ]
+  for (const [remoteAddress, headers, expected, encrypted = false] of cases)
+    t.equal(
+      isPrivate({ headers, socket: { remoteAddress, encrypted } }, isTrusted),
+      expected,
+      JSON.stringify([remoteAddress, headers]),
+    )
+})
+
+t.test('a WebSocket’s origin must be the page’s own, port included', async (t) => {
+  const behind = { host: '10.0.0.9:8800', origin: 'https://ops.test', 'x-forwarded-host': 'ops.test' }
+  const cases: [from: string, headers: Record<string, string>, boolean][] = [
+    ['::1', { host: 'localhost:8800', origin: 'http://localhost:8800' }, true],
+    ['::1', { host: 'ops.test:443', origin: 'https://ops.test' }, true],
+    ['10.0.0.1', behind, true],
+    ['10.0.0.2', behind, false],
+    ['::1', { host: 'localhost:8800', origin: 'http://localhost:8801' }, false],
+    ['::1', { host: 'localhost:8800', origin: 'null' }, false],
+    ['::1', { host: 'localhost:8800' }, false],
+  ]
+  for (const [remoteAddress, headers, expected] of cases)
+    t.equal(isOwnOrigin({ headers, socket: { remoteAddress } }, isTrusted), expected, JSON.stringify([remoteAddress, headers]))
+})
+
+t.test('only the secret part of an access key is used', async (t) => {
+  const texts = ['skein://SKN-A1-a-b@host:1', 'SKN-A1-a-b', 'skein://SKN-1-a-b@host:1', 'SKN-A1-a/b', 'link']
+  t.strictSame(texts.map(accessTokenIn), ['SKN-A1-a-b', 'SKN-A1-a-b', undefined, undefined, undefined])
+})

@@ -1,0 +1,66 @@
+import { readFileSync, statSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { formatAccessString, makeAccessSecret } from '../../../lib/protocol/security/index.js'
+import { fakeWorld, run } from './fake-world.js'
+
+const keyAt = async (address: string) =>
+  formatAccessString({ anchor: 'ab'.repeat(32), ...(await makeAccessSecret()), addresses: [address] })
+const [prod, test] = [await keyAt('10.0.0.1:7470'), await keyAt('10.0.0.2:7470')]
+const HOME = t.testdir()
+const file = join(HOME, '.config/skein/contexts.json')
+
+async function ran(line: string, env: Readonly<Record<string, string>> = {}) {
+  const world = fakeWorld({ env: { HOME, ...env }, readStdin: async () => Buffer.from(`${test}\n`) })
+  const code = await run(world, line)
+  const text = world.out() + world.err()
+  t.notMatch(text, /SKN-A1-\w/, line.slice(0, 20))
+  return { code, text, urls: world.urls, namespaces: world.state.namespacesAsked }
+}
+
+t.test('contexts lie in a file that only its owner reads', async (t) => {
+  t.match(await ran(`context add prod ${prod} --namespace shop`), { code: 0 })
+  t.match(await ran('context add test'), { code: 0 })
+  t.equal(statSync(file).mode & 0o777, 0o600)
+  t.match(await ran('service ls'), { code: 2, text: /no cluster to talk to/ })
+  t.match(await ran('context use prod'), { code: 0 })
+  t.match(await ran('context ls'), { text: /prod \* +access key +shop +10.0.0.1:7470\ntest +access key +10.0.0.2:7470/ })
+  t.match(await ran('context ls --format json'), { text: /"name":"prod","current":true/ })
+})
+
+t.test('flags win over variables, and variables over the context in use', async (t) => {
+  const cases = [
+    ['', {}, prod, ['shop']],
+    ['--namespace blog', {}, prod, ['blog']],
+    ['', { SKEIN_NAMESPACE: 'blog' }, prod, ['blog']],
+    ['', { SKEIN_CONTEXT: 'test' }, test, []],
+    ['--context test', { SKEIN_CONTEXT: 'prod', SKEIN_CONNECT: 'variable' }, test, []],
+    ['', { SKEIN_CONTEXT: 'prod', SKEIN_CONNECT: 'variable' }, 'variable', []],
+    ['--connect flag --context prod', {}, 'flag', []],
+  ] as const
+  for (const [flags, env, url, namespaces] of cases) {
+    const got = await ran(`service ls ${flags}`, env)
+    t.strictSame([got.urls, got.namespaces], [[url], namespaces], flags + JSON.stringify(env))
+  }
+  for (const got of [await ran('service ls --dir x'), await ran('service ls', { SKEIN_DIR: 'x' })])
+    t.match(got, { text: /x\/control.json/ })
+})
+
+t.test('bad input changes nothing, and no error shows a key', async (t) => {
+  const before = readFileSync(file, 'utf8')
+  t.match(await ran(`context add prod ${test}`), { code: 1, text: /--force/ })
+  t.match(await ran(`context add ${prod} prod`), { code: 2, text: /expected a name/ })
+  t.match(await ran(`context add typo ${prod.replace(/-(\w)(\w{53})@/, (_, a, b) => `-${a === '1' ? 2 : 1}${b}@`)}`), {
+    code: 2,
+    text: /mistyped/,
+  })
+  t.match(await ran('context use none'), { code: 2, text: /none named none/ })
+  t.match(await ran('context rm test none'), { code: 2 })
+  for (const variable of ['SKEIN_CONTEXT', 'SKEIN_CONNECT'])
+    t.match(await ran('service ls', { [variable]: '' }), { code: 2, urls: { length: 0 } })
+  t.equal(readFileSync(file, 'utf8'), before)
+  t.match(await ran('context rm prod'), { code: 0 })
+  t.match(await ran('service ls'), { code: 2, text: /no cluster to talk to/ })
+  writeFileSync(file, before.replace('"skein:', 'skein:'))
+  t.match(await ran('service ls'), { code: 1, text: /contexts.json: it is not a list of contexts/ })
+})

@@ -1,0 +1,286 @@
+import t from 'tap'
+import type { Facts } from '../../../lib/features/problems/doctor/findings.js'
+import { findSafety } from '../../../lib/features/problems/doctor/safety.js'
+import { limits } from '../../../lib/model/host-measures.js'
+import type { Check, Finding } from '../../../lib/protocol/contract/doctor.js'
+import type { Node, NodeLoad } from '../../../lib/protocol/contract/nodes.js'
+import { lifetimes } from '../../../lib/protocol/security/authority.js'
+import { renewalWindow } from '../../../lib/protocol/security/renewal.js'
+import { epochMs, fakeNode, fakeService, fakeState, fakeTask } from './fake-cluster.js'
+import { type FakeWorld, fakeWorld, run } from './fake-world.js'
+
+const dayMs = 86_400_000
+const mebibyte = 1024 ** 2
+const release = { version: '0.2.0', level: 2 }
+
+function well(more: Partial<NodeLoad> = {}): NodeLoad {
+  const machine = { cpu: 0.1, memoryFreeBytes: 1e9, lagMs: 1, diskFreeBytes: 50 * 1024 * mebibyte }
+  return { ...machine, datagrams: true, certificateEnds: new Date(epochMs + 60 * dayMs), clockAheadMs: 20, ...more }
+}
+
+function nodeOf(name: string, more: Partial<Node> = {}): Node {
+  const node = fakeNode(name, { load: well({ ...(name.startsWith('m') && { syncMs: 3 }) }) })
+  const { description = node.description, ...rest } = more
+  return { ...node, description: description && { software: release, ...description }, ...rest }
+}
+
+const [m1, m2, m3] = [nodeOf('m1', { leader: true, raft: 'leader' }), nodeOf('m2'), nodeOf('m3')]
+const w1 = nodeOf('w1', { role: 'worker', raft: undefined })
+const firstRelease = { ...fakeNode('old').description, software: { version: '0.1.0', level: 1 } } as Node['description']
+const busyOnly: NodeLoad = { cpu: 0.1, memoryFreeBytes: 1e9, lagMs: 1 }
+
+function factsWith(nodes: readonly Node[], more: Partial<Facts> = {}, reachable = 3, voters = 3): Facts {
+  const state = fakeState()
+  const quorum = { voters, reachable, mayLose: 0 }
+  const { authority } = state
+  return {
+    status: { ...state.status, level: 2, quorum },
+    nodes,
+    isStale: false,
+    authority,
+    dials: dialsAmong(nodes),
+    next: undefined,
+    nowMs: epochMs,
+    ...more,
+  }
+}
+
+/** Every node dials every other, and fails where `closed` has "FROM TO". */
+function dialsAmong(nodes: readonly Node[], ...closed: readonly string[]) {
+  const dials = nodes.flatMap((from) =>
+    nodes.map(({ id, name, address }) => ({
+      from: from.id,
+      to: id,
+      address,
+      ...(closed.includes(`${from.name} ${name}`) && { fault: 'no answer' }),
+    })),
+  )
+  return { dials, untried: [], answering: nodes.filter(({ raft, state }) => raft && state === 'ready').map(({ id }) => id) }
+}
+
+const all = [m1, m2, m3, w1]
+const withLoad = (node: Node, load: Partial<NodeLoad>): Node => ({ ...node, load: well(load) })
+const down = { state: 'down', load: undefined } as const
+
+t.test('findings are classified as fine, watch or stop', async (t) => {
+  type Row = readonly [what: string, facts: Facts, check: Check, state: Finding['state'], words: RegExp]
+  const rows: readonly Row[] = [
+    ['three managers', factsWith(all), 'quorum', 'fine', /^3 of 3 managers answer, and 2 are needed$/],
+    ['one is away', factsWith([m1, m2, { ...m3, ...down }], {}, 2), 'quorum', 'stop', /^2 of 3 .* bring back m3$/],
+    ['the one that is away is to stop', factsWith([m1, m2, { ...m3, ...down }], { next: m3.id }, 2), 'quorum', 'fine', /2 of 3/],
+    ['another one is to stop', factsWith([m1, m2, { ...m3, ...down }], { next: m2.id }, 2), 'quorum', 'stop', /bring back m3/],
+    ['a worker is to stop', factsWith([m1, w1], { next: w1.id }, 1, 1), 'quorum', 'fine', /1 of 1/],
+    ['the only manager is to stop', factsWith([m1, w1], {}, 1, 1), 'quorum', 'stop', /promote nodes until three managers vote/],
+    [
+      'one is still learning',
+      factsWith([m1, m2, { ...m3, raft: 'learner' }], {}, 2, 2),
+      'quorum',
+      'stop',
+      /wait until m3 may vote/,
+    ],
+    ['a learner is away', factsWith([m1, m2, { ...m3, ...down, raft: 'learner' }], {}, 2, 2), 'quorum', 'stop', /bring back m3/],
+    ['no quorum', factsWith(all, { isStale: true, next: w1.id }, 1), 'quorum', 'stop', /1 of 3/],
+    ['all are ready', factsWith(all), 'nodes', 'fine', /^4 of 4 are ready$/],
+    ['a worker is down', factsWith([m1, m2, m3, { ...w1, ...down }]), 'nodes', 'watch', /w1 is down: start/],
+    ['one just came', factsWith([m1, m2, m3, { ...w1, load: undefined }]), 'nodes', 'watch', /w1 is yet to report: ask again/],
+    [
+      'one of release 0.1.0',
+      factsWith([m1, m2, m3, { ...w1, description: firstRelease, load: busyOnly }]),
+      'nodes',
+      'watch',
+      /w1 is of a release .* yourself/,
+    ],
+    ['one release', factsWith(all), 'releases', 'fine', /^all run 0.2.0, level 2$/],
+    [
+      'two releases',
+      factsWith([m3, { ...m2, description: firstRelease }, m1]),
+      'releases',
+      'watch',
+      /^0.1.0 on m2, 0.2.0 on m1, m3: exchange the older ones too/,
+    ],
+    [
+      'the level is held',
+      factsWith([{ ...m1, labels: { 'skein.hold-level': '1' } }], { status: { ...fakeState().status, level: 1 } }),
+      'releases',
+      'watch',
+      /level 1 is held: skein level release/,
+    ],
+    ['certificates are young', factsWith(all), 'certificates', 'fine', /^the first ends in 60 days$/],
+    [
+      'one is not renewed',
+      factsWith([withLoad(m1, { certificateEnds: new Date(epochMs + 1.5 * dayMs) }), m2]),
+      'certificates',
+      'watch',
+      /m1 has one for 36 h: see why/,
+    ],
+    [
+      'one ends tonight',
+      factsWith([withLoad(m1, { certificateEnds: new Date(epochMs + dayMs / 4) }), m2]),
+      'certificates',
+      'stop',
+      /m1 has one for 6 h/,
+    ],
+    ['one ended', factsWith([withLoad(m1, { certificateEnds: new Date(0) })]), 'certificates', 'stop', /m1 has one that ended/],
+    [
+      'the root is being replaced',
+      factsWith(all, { authority: { roots: [], waitingFor: [w1.id] } }),
+      'certificates',
+      'watch',
+      /w1 must renew for a new root: wait/,
+    ],
+    ['clocks agree', factsWith(all), 'clocks', 'fine', /^within 20 ms of the leader's$/],
+    [
+      'one is behind',
+      factsWith([m1, withLoad(m2, { clockAheadMs: -15_000 })]),
+      'clocks',
+      'watch',
+      /m2 is 15 s behind: have it set/,
+    ],
+    ['one is hours ahead', factsWith([m1, withLoad(m2, { clockAheadMs: 3 * 3_600_000 })]), 'clocks', 'stop', /m2 is 3 h ahead/],
+    [
+      'one is not known yet',
+      factsWith([m1, { ...m2, load: { ...busyOnly, certificateEnds: new Date(epochMs + 60 * dayMs) } }]),
+      'clocks',
+      'watch',
+      /not compared yet with m2: ask again/,
+    ],
+    ['the log is fast', factsWith(all), 'log', 'fine', /within 3 ms$/],
+    ['a slow disk', factsWith([m1, withLoad(m2, { syncMs: 100 })]), 'log', 'watch', /m2 takes 100 ms to write and sync/],
+    ['too slow to elect', factsWith([m1, withLoad(m2, { syncMs: 1_500 })]), 'log', 'stop', /m2 takes 2 s/],
+    ['datagrams pass', factsWith(all), 'datagrams', 'fine', /^they pass$/],
+    [
+      'they are blocked',
+      factsWith([m1, withLoad(w1, { datagrams: false })]),
+      'datagrams',
+      'watch',
+      /blocked at w1: open UDP port 7946/,
+    ],
+    ['nobody says whether they pass', factsWith([{ ...m1, load: busyOnly }]), 'datagrams', 'watch', /not known of any node/],
+    ['room on all disks', factsWith(all), 'disks', 'fine', /^at least 50 GiB free$/],
+    [
+      'little room',
+      factsWith([m1, withLoad(m2, { diskFreeBytes: 1_000 * mebibyte })]),
+      'disks',
+      'watch',
+      /m2 has 1000 MiB free: make/,
+    ],
+    ['no room', factsWith([m1, withLoad(m2, { diskFreeBytes: 90 * mebibyte })]), 'disks', 'stop', /m2 has 90 MiB free/],
+    ['no room at a worker', factsWith([m1, withLoad(w1, { diskFreeBytes: 0 })]), 'disks', 'watch', /w1 has 0 B free/],
+    ['the same, and it is to stop', factsWith([m1, withLoad(w1, { diskFreeBytes: 0 })], { next: w1.id }), 'disks', 'stop', /w1/],
+    ['nobody says', factsWith([{ ...m1, load: busyOnly }]), 'disks', 'watch', /not known of any node/],
+  ]
+  for (const [what, facts, check, state, words] of rows) {
+    const found = findSafety(facts).find((finding) => finding.check === check) as Finding
+    t.equal(found.state, state, `${what}: ${found.text}`)
+    t.match([found.text, found.remedy].filter(Boolean).join(': '), words, what)
+  }
+})
+
+t.test('the thresholds match what the cluster tolerates', async (t) => {
+  const leastLeftMs = Math.min(lifetimes.nodeMs, lifetimes.ephemeralMs) * (1 - renewalWindow.to)
+  t.ok(limits.certificateLeftMs.watch < leastLeftMs, 'a certificate that is renewed in time is no alarm')
+  t.equal(limits.clockMs.stop, lifetimes.backdateMs)
+})
+
+t.test('many nodes with the same trouble are counted, the worst is named first', async (t) => {
+  const many = Array.from({ length: 8 }, (_, at) => withLoad(nodeOf(`m${at}`), { diskFreeBytes: (9 - at) * mebibyte }))
+  const found = findSafety(factsWith(many)).find(({ check }) => check === 'disks')
+  t.match(found?.text, /^m7 has 2 MiB free, .* and 3 more$/)
+})
+
+function worldOf(nodes: readonly Node[], reachable = 3): FakeWorld {
+  const world = fakeWorld()
+  world.state.nodes = [...nodes]
+  world.state.status = factsWith(nodes, {}, reachable).status
+  world.state.dials = dialsAmong(nodes)
+  return world
+}
+
+t.test('doctor prints a line for each check, and exits 0 when a manager may stop', async (t) => {
+  const world = worldOf([m1, m2, m3, withLoad(w1, { datagrams: false })])
+  t.equal(await run(world, 'doctor'), 0, world.err())
+  t.equal(
+    world.out(),
+    `✔ quorum        3 of 3 managers answer, and 2 are needed
+✔ nodes         4 of 4 are ready
+✔ addresses     the managers and the other nodes can dial each other
+✔ releases      all run 0.2.0, level 2
+✔ certificates  the first ends in 60 days
+✔ clocks        within 20 ms of the leader's
+✔ log           written and synced within 3 ms
+○ datagrams     blocked at w1: open UDP port 7946 there
+✔ disks         at least 50 GiB free
+`,
+  )
+})
+
+t.test('doctor names the services that lack tasks, with the reason, and still lets a manager stop', async (t) => {
+  const world = worldOf([m1, m2, m3])
+  world.state.services = [
+    fakeService('app', { desired: 2, running: 1 }),
+    fakeService('db', { running: 0 }),
+    fakeService('web', { running: 0, why: 'waits for app' }),
+    fakeService('well'),
+    fakeService('nightly', { running: 0, job: { state: 'scheduled', completed: 0 } }),
+  ]
+  world.state.tasks = [fakeTask('app', 1), fakeTask('app', 2, { away: true }), fakeTask('db', 1, { observed: 'preparing' })]
+  world.state.why = { text: 'db.1 waits for its data', history: [] }
+  t.equal(await run(world, 'doctor'), 0, world.err())
+  t.same(world.out().match(/^. services.*/gm), [
+    '○ services      db runs 0 of 1: db.1 waits for its data',
+    '○ services      web runs 0 of 1: waits for app',
+    '○ services      app runs 1 of 2: app.2 is on m1, which is down',
+  ])
+  world.state.why = { text: 'db.1 waits 5 s', history: [fakeTask('db', 1, { observed: 'failed', why: 'exited with code 1' })] }
+  await run(world, 'doctor')
+  t.match(world.out(), 'db.1 waits 5 s; the last attempt: exited with code 1 (skein task logs id-db.1.1)')
+})
+
+t.test('doctor exits 1 when no manager may stop, and 0 for the one that is away already', async (t) => {
+  const nodes = [m1, m2, { ...m3, ...down }]
+  const world = worldOf(nodes, 2)
+  t.equal(await run(world, 'doctor --format json'), 1)
+  const answer = JSON.parse(world.out()) as { safe: boolean; findings: Finding[] }
+  t.equal(answer.safe, false)
+  t.match(answer.findings[0], { check: 'quorum', state: 'stop', remedy: 'bring back m3' })
+  t.equal(await run(worldOf(nodes, 2), 'doctor m3'), 0)
+  t.equal(await run(worldOf(nodes, 2), 'doctor m2 -q'), 1)
+  t.equal(await run(worldOf(nodes, 2), 'doctor nobody'), 1)
+})
+
+t.test('doctor judges by who can dial whom, and gives no tick to what it has not checked', async (t) => {
+  const apart = dialsAmong(all, 'm2 m3', 'm3 m2')
+  const tied = dialsAmong(all, 'w1 m2', 'w1 m3')
+  const older = { why: 'older', remedy: 'upgrade', isLasting: true }
+  const silent = [m1, m2, m3, { ...w1, load: undefined }]
+  const behindNat = [m1, m2, m3, withLoad(w1, { datagrams: false })]
+  const rows: readonly (readonly [Partial<Facts>, Check, string, RegExp])[] = [
+    [{ dials: apart }, 'quorum', 'stop', /m2 and m3 cannot dial each other: open port 7946/],
+    [{ dials: apart, next: m1.id }, 'quorum', 'stop', /m2 and m3/],
+    [{ dials: apart, next: m2.id }, 'quorum', 'fine', /3 of 3/],
+    [{ dials: apart, next: w1.id }, 'quorum', 'fine', /3 of 3/],
+    [{ dials: dialsAmong(all, 'm1 m3', 'm2 m3') }, 'quorum', 'fine', /3 of 3/],
+    [{ dials: { ...apart, dials: [] } }, 'quorum', 'stop unknown', /not checked .*: ask again/],
+    [{ dials: older }, 'quorum', 'watch unknown', /not checked/],
+    [{ dials: { ...older, isLasting: false } }, 'quorum', 'stop unknown', /not checked/],
+    [{ dials: tied, next: m1.id }, 'addresses', 'stop', /^w1 can dial no manager but m1/],
+    [{ dials: tied, next: m2.id }, 'addresses', 'watch', /^m2 cannot be dialled at \S+ \(by w1\)/],
+    [{ dials: { ...dialsAmong(all), untried: [w1.id] } }, 'addresses', 'watch unknown', /w1/],
+    [{ dials: dialsAmong(all, 'm1 w1'), nodes: behindNat }, 'datagrams', 'watch', /TCP is closed too/],
+    [{ nodes: silent }, 'disks', 'watch unknown', /not known of w1/],
+    [{ nodes: silent }, 'log', 'fine', /3 ms/],
+    [{ isStale: true }, 'nodes', 'watch unknown', /without a leader/],
+  ]
+  for (const [more, check, state, words] of rows) {
+    const found = findSafety(factsWith(all, more)).find((finding) => finding.check === check) as Finding
+    t.equal(`${found.state}${found.unknown ? ' unknown' : ''}`, state, found.text)
+    t.match(`${found.text}: ${found.remedy}`, words)
+  }
+})
+
+t.test('a manager of an older release leaves the addresses unknown, and an upgrade may begin', async (t) => {
+  const world = worldOf(all)
+  delete world.state.dials
+  t.equal(await run(world, 'doctor m1'), 0)
+  t.same(world.out().match(/^\? \w+/gm), ['? quorum', '? addresses'])
+})

@@ -1,0 +1,552 @@
+import type { Clock } from '../../../lib/base/clock.js'
+import { SkeinError } from '../../../lib/base/errors.js'
+import { silentLogger } from '../../../lib/base/logger.js'
+import { callsOver } from '../../../lib/control/client/calls.js'
+import type { PlainServices } from '../../../lib/control/client/services.js'
+import { workflowsOver } from '../../../lib/control/client/workflows.js'
+import { diagnose } from '../../../lib/features/problems/doctor/doctor.js'
+import { stacksClient } from '../../../lib/features/stacks/client.js'
+import type { DialReport } from '../../../lib/model/dials.js'
+import { OptionWarnings } from '../../../lib/model/option-warnings.js'
+import type { ServiceSpec } from '../../../lib/model/service.js'
+import type { CertificateAuthority } from '../../../lib/protocol/contract/authority.js'
+import type { Cluster } from '../../../lib/protocol/contract/cluster.js'
+import type { ControlCaller } from '../../../lib/protocol/contract/control.js'
+import type { LogLine } from '../../../lib/protocol/contract/logs.js'
+import type { Endpoint, Network } from '../../../lib/protocol/contract/networks.js'
+import type { Node } from '../../../lib/protocol/contract/nodes.js'
+import type { List } from '../../../lib/protocol/contract/objects.js'
+import type { ConfigWithData, Secret } from '../../../lib/protocol/contract/payloads.js'
+import type { Problem } from '../../../lib/protocol/contract/problems.js'
+import type { Service } from '../../../lib/protocol/contract/service-state.js'
+import type { Status } from '../../../lib/protocol/contract/status.js'
+import type { Task, Why } from '../../../lib/protocol/contract/tasks.js'
+import type { Progress } from '../../../lib/protocol/contract/watch.js'
+import { clusterOver } from '../../support/cluster-over.js'
+
+/** What a fake cluster holds and what was asked of it. Every answer is made from `state`; tests change it freely. */
+export interface FakeState {
+  services: Service[]
+  tasks: Task[]
+  nodes: Node[]
+  secrets: Secret[]
+  configs: ConfigWithData[]
+  networks: Network[]
+  endpoints: Endpoint[]
+  kv: Map<string, { value: Uint8Array; version: number }>
+  authority: CertificateAuthority
+  logs: LogLine[]
+  backup: Uint8Array[]
+  /** Replaces `logs` when set. */
+  logLines: (() => AsyncIterable<LogLine>) | undefined
+  status: Status
+  dials?: DialReport
+  problems: Problem[]
+  why: Omit<Why, 'task'>
+  stale: boolean
+  /** What converge yields, by service name; an error at the end is thrown. */
+  converge: (service: string, signal: AbortSignal | undefined) => AsyncIterable<Progress>
+  /** The progress of a removed service or a drained node, by id. */
+  ends: (id: string) => AsyncIterable<Progress>
+  /** Thrown by the call of this name, as `services.create`. */
+  failures: Map<string, Error>
+  readonly calls: { readonly verb: string; readonly args: readonly unknown[] }[]
+  /** The fake has the same objects in every namespace. */
+  readonly namespacesAsked: string[]
+}
+
+const unmeasured = () => Promise.reject(new Error('the fake cluster measures nothing'))
+
+const day = new Date('2026-01-31T12:00:00.000Z')
+export const epochMs = day.getTime()
+
+export function meta(id: string, version = 1): { id: string; version: number; createdAt: Date; updatedAt: Date } {
+  return { id, version, createdAt: day, updatedAt: day }
+}
+
+export function fakeService(name: string, more: Partial<Service> = {}): Service {
+  const spec: ServiceSpec = { name, task: { command: ['node', 'server.mjs'] } }
+  return { ...meta(`id-${name}`), name, spec, specVersion: 1, desired: 1, running: 1, ...more }
+}
+
+export function fakeTask(service: string, slot: number, more: Partial<Task> = {}): Task {
+  return {
+    ...meta(`id-${service}.${slot}.${more.generation ?? 1}`),
+    name: `${service}.${slot}`,
+    service: `id-${service}`,
+    serviceName: service,
+    slot,
+    generation: 1,
+    specVersion: 1,
+    node: 'id-m1',
+    nodeName: 'm1',
+    desired: 'running',
+    observed: 'running',
+    why: 'started',
+    exitCode: undefined,
+    current: true,
+    exhausted: false,
+    finished: false,
+    away: false,
+    ...more,
+  }
+}
+
+export function fakeNode(name: string, more: Partial<Node> = {}): Node {
+  return {
+    ...meta(`id-${name}`),
+    name,
+    role: 'manager',
+    becoming: undefined,
+    availability: 'active',
+    state: 'ready',
+    why: '',
+    leader: false,
+    raft: 'voter',
+    address: '127.0.0.1:7946',
+    labels: {},
+    description: {
+      hostname: 'host',
+      os: 'linux',
+      arch: 'x64',
+      pid: 1,
+      resources: { cpuNanos: 4e9, memoryBytes: 8 * 1024 ** 3 },
+      drivers: ['process'],
+    },
+    reserved: { cpus: 0.5, memoryBytes: 64 * 1024 ** 2 },
+    tasks: 1,
+    load: undefined,
+    ...more,
+  }
+}
+
+export function fakeState(): FakeState {
+  return {
+    services: [],
+    tasks: [],
+    nodes: [],
+    secrets: [],
+    configs: [],
+    endpoints: [],
+    networks: [{ ...meta('default'), name: 'default', labels: {} }],
+    kv: new Map(),
+    authority: { roots: [{ digest: 'ab'.repeat(32), state: 'trusted', notAfter: new Date(0) }], waitingFor: [] },
+    logs: [],
+    problems: [],
+    backup: [],
+    logLines: undefined,
+    status: {
+      cluster: 'cluster1',
+      node: 'id-m1',
+      name: 'm1',
+      role: 'manager',
+      leading: true,
+      term: 3,
+      leader: 'id-m1',
+      leaderName: 'm1',
+      commitIndex: 40,
+      appliedIndex: 39,
+      quorum: { voters: 3, reachable: 3, mayLose: 1 },
+      stale: false,
+    },
+    why: { text: 'it runs', history: [] },
+    stale: false,
+    async *converge() {
+      yield { desired: 1, running: 0, phase: 'rolling', slots: [{ slot: 1, state: 'starting', node: 'm1', why: '' }] }
+      yield { desired: 1, running: 1, phase: 'verifying', slots: [{ slot: 1, state: 'running', node: 'm1', why: 'started' }] }
+      yield { desired: 1, running: 1, phase: 'converged', slots: [{ slot: 1, state: 'running', node: 'm1', why: 'started' }] }
+    },
+    async *ends() {},
+    failures: new Map(),
+    calls: [],
+    namespacesAsked: [],
+  }
+}
+
+function needsPeers(): never {
+  throw new Error('this call is tested against real peers')
+}
+
+/** The fake keeps no releases, like a manager of release 0.4.0. */
+async function tooOld(): Promise<never> {
+  throw new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', 'no such method', { method: 'releases' })
+}
+
+/** An in-memory Cluster that is realistic enough to test the command line without peers. */
+export function fakeCluster(state: FakeState, clock: Clock): Cluster {
+  const [caller, faked] = [fakeCaller(state), fakeMembers(state)]
+  const world = {
+    ...callsOver(caller, clock, new OptionWarnings(silentLogger)),
+    logger: silentLogger,
+    get cluster(): Cluster {
+      return cluster
+    },
+  }
+  const cluster: Cluster = {
+    ...clusterOver(caller, clock),
+    ...faked,
+    ...workflowsOver(world, faked.services),
+    ...stacksClient(world),
+    doctor: (o) => diagnose(world, o, { ...cluster, transfers: tooOld, problems: tooOld }),
+    namespace(name) {
+      state.namespacesAsked.push(name)
+      return fakeCluster(state, clock) as ReturnType<Cluster['namespace']>
+    },
+    locks: { acquire: needsPeers, tryAcquire: needsPeers, with: needsPeers, list: needsPeers },
+    duties: { list: needsPeers, run: needsPeers, evict: needsPeers },
+    singleton: needsPeers,
+    cron: needsPeers,
+  }
+  return cluster
+}
+
+/** Answers the members that are not faked. */
+function fakeCaller(state: FakeState): ControlCaller {
+  return {
+    async call(verb, params) {
+      // The fake has no registry, so every tag stays as it is.
+      if (verb === 'images.pin' && 'spec' in params) return params.spec as never
+      if (verb === 'volumes.reserve') return null as never
+      if (verb === 'nodes.dials') return (state.dials ?? tooOld()) as never
+      if (/^(releases\.|stacks\.history|blobs\.check)/.test(verb)) return await tooOld()
+      if (verb.startsWith('queues.')) return await unmeasured()
+      throw new Error(`the fake cluster has no ${verb}`)
+    },
+    stream: needsPeers,
+  }
+}
+
+function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { readonly services: PlainServices } {
+  const heard = (verb: string, ...args: readonly unknown[]): void => {
+    state.calls.push({ verb, args })
+    const failure = state.failures.get(verb)
+    if (failure !== undefined) throw failure
+  }
+  const listOf = <T>(items: readonly T[]): List<T> => ({ items, version: 7, stale: state.stale })
+  const find = <T extends { readonly id: string; readonly name: string }>(kind: string, items: readonly T[], ref: string): T => {
+    const found = items.find(({ id, name }) => id === ref || name === ref)
+    if (found === undefined) throw new SkeinError('ERR_SKEIN_NOT_FOUND', `no ${kind} "${ref}"`, { kind, ref })
+    return found
+  }
+  const put = (service: Service): Service => {
+    state.services = [...state.services.filter(({ id }) => id !== service.id), service]
+    return service
+  }
+  const lines = async function* (): AsyncGenerator<LogLine> {
+    yield* state.logLines?.() ?? state.logs
+  }
+  return {
+    blobs: { put: needsPeers, missing: needsPeers },
+    why: needsPeers,
+    access: { create: needsPeers, list: needsPeers, self: needsPeers, revoke: needsPeers },
+    audit: needsPeers,
+    namespaces: {
+      contents: tooOld,
+      check: async () => tooOld(),
+      create: needsPeers,
+      get: needsPeers,
+      list: needsPeers,
+      update: needsPeers,
+      remove: needsPeers,
+    },
+    async *backup({ passphrase }) {
+      heard('backup', passphrase)
+      yield* state.backup
+    },
+    services: {
+      ensure: needsPeers,
+      sendFiles: async (spec) => spec,
+      rollback: needsPeers,
+      pauseRollout: needsPeers,
+      rebalance: needsPeers,
+      planRebalance: needsPeers,
+      promoteRollout: needsPeers,
+      abortRollout: needsPeers,
+      hold: needsPeers,
+      release: needsPeers,
+      resumeRollout: needsPeers,
+      plan: needsPeers,
+      planAll: needsPeers,
+      apply: needsPeers,
+      versions: async () => [],
+      async create(spec) {
+        heard('services.create', spec)
+        return put(fakeService(spec.name, { spec, desired: spec.mode?.replicas ?? 1, running: 0 }))
+      },
+      async get(ref) {
+        heard('services.get', ref)
+        return find('service', state.services, ref)
+      },
+      async list(filter) {
+        heard('services.list', filter)
+        const wanted = Object.entries(filter?.labels ?? {})
+        return listOf(state.services.filter(({ spec }) => wanted.every(([key, value]) => spec.labels?.[key] === value)))
+      },
+      async remove(ref) {
+        heard('services.remove', ref)
+        const { id } = find('service', state.services, ref)
+        state.services = state.services.filter((service) => service.id !== id)
+      },
+      async update(ref, change) {
+        const service = find('service', state.services, ref)
+        return put({ ...service, spec: change(service.spec) })
+      },
+      async replace(ref, spec, version) {
+        heard('services.replace', ref, spec, version)
+        return put({ ...find('service', state.services, ref), spec, desired: spec.mode?.replicas ?? 1 })
+      },
+      async scale(ref, replicas) {
+        heard('services.scale', ref, replicas)
+        return put({ ...find('service', state.services, ref), desired: replicas })
+      },
+      async restart(ref) {
+        heard('services.restart', ref)
+        return find('service', state.services, ref)
+      },
+      converge(ref, o) {
+        heard('services.converge', ref, o)
+        return state.converge(find('service', state.services, ref).name, o?.signal)
+      },
+      logs(ref, o) {
+        heard('services.logs', ref, o)
+        return lines()
+      },
+      async endpoints(ref) {
+        heard('services.endpoints', ref)
+        const { id } = find('service', state.services, ref)
+        return listOf(state.endpoints.filter(({ service }) => service === id))
+      },
+    },
+    usage: { get: unmeasured, tasks: unmeasured, history: unmeasured },
+    jobs: {
+      run() {
+        throw new Error('test/system/jobs.test.ts runs jobs on a real cluster')
+      },
+    },
+    tasks: {
+      exec: () => Promise.reject(new Error('the fake cluster runs no commands')),
+      stats: unmeasured,
+      addresses: unmeasured,
+      async get(ref) {
+        heard('tasks.get', ref)
+        return find('task', state.tasks, ref)
+      },
+      async list(filter) {
+        heard('tasks.list', filter)
+        return listOf(
+          state.tasks.filter(({ service, node }) => service === (filter?.service ?? service) && node === (filter?.node ?? node)),
+        )
+      },
+      async why(ref) {
+        heard('tasks.why', ref)
+        return { task: find('task', state.tasks, ref), ...state.why }
+      },
+      logs(ref, o) {
+        heard('tasks.logs', ref, o)
+        return lines()
+      },
+    },
+    tokens: {
+      async rotate(role) {
+        heard('tokens.rotate', role)
+        return `skein://SKN-1-next-${role}@127.0.0.1:7946`
+      },
+    },
+    certificates: {
+      list: async () => ({ items: [], version: 1, stale: false }),
+      async renew(host, o) {
+        heard('certificates.renew', host, o?.wait)
+        return { host, service: 'web', source: 'acme', state: 'valid' }
+      },
+    },
+    ca: {
+      async show() {
+        heard('ca.show')
+        return state.authority
+      },
+      async rotate() {
+        heard('ca.rotate')
+        return state.authority
+      },
+    },
+    nodes: {
+      async get(ref) {
+        heard('nodes.get', ref)
+        return find('node', state.nodes, ref)
+      },
+      async list() {
+        heard('nodes.list')
+        return listOf(state.nodes)
+      },
+      checkHosts: async () => [],
+      planDrain: needsPeers,
+      async drain(ref) {
+        heard('nodes.drain', ref)
+        return { ...find('node', state.nodes, ref), availability: 'drain' }
+      },
+      async pause(ref) {
+        heard('nodes.pause', ref)
+        return { ...find('node', state.nodes, ref), availability: 'pause' }
+      },
+      async activate(ref) {
+        heard('nodes.activate', ref)
+        return { ...find('node', state.nodes, ref), availability: 'active' }
+      },
+      async promote(ref) {
+        heard('nodes.promote', ref)
+        return { ...find('node', state.nodes, ref), becoming: 'manager' }
+      },
+      async demote(ref) {
+        heard('nodes.demote', ref)
+        return { ...find('node', state.nodes, ref), role: 'worker' }
+      },
+      async label(ref, labels) {
+        heard('nodes.label', ref, labels)
+        const kept = Object.entries(labels).filter((entry): entry is [string, string] => entry[1] !== null)
+        return { ...find('node', state.nodes, ref), labels: Object.fromEntries(kept) }
+      },
+      async remove(ref, o) {
+        heard('nodes.remove', ref, o?.force)
+        find('node', state.nodes, ref)
+      },
+    },
+    secrets: {
+      async create({ name, data, labels = {} }) {
+        heard('secrets.create', name, Buffer.from(data).toString(), labels)
+        const secret = { ...meta(`id-${name}`), name, labels }
+        state.secrets = [...state.secrets, secret]
+        return secret
+      },
+      async get(ref) {
+        heard('secrets.get', ref)
+        return find('secret', state.secrets, ref)
+      },
+      async matches(ref, data) {
+        const { name } = find('secret', state.secrets, ref)
+        const created = state.calls.findLast(({ verb, args }) => verb === 'secrets.create' && args[0] === name)
+        return created?.args[1] === Buffer.from(data).toString()
+      },
+      async list(filter) {
+        heard('secrets.list', filter)
+        return listOf(state.secrets)
+      },
+      async update(ref, change) {
+        heard('secrets.update', ref, change)
+        return find('secret', state.secrets, ref)
+      },
+      async remove(ref) {
+        heard('secrets.remove', ref)
+        const { id } = find('secret', state.secrets, ref)
+        state.secrets = state.secrets.filter((secret) => secret.id !== id)
+      },
+    },
+    configs: {
+      async create({ name, data, labels = {} }) {
+        heard('configs.create', name, Buffer.from(data).toString(), labels)
+        const bytes = Buffer.from(data)
+        const config = { ...meta(`id-${name}`), name, labels, sizeBytes: bytes.length, data: bytes }
+        state.configs = [...state.configs, config]
+        return config
+      },
+      async get(ref) {
+        heard('configs.get', ref)
+        return find('config', state.configs, ref)
+      },
+      async list(filter) {
+        heard('configs.list', filter)
+        const wanted = Object.entries(filter?.labels ?? {})
+        return listOf(state.configs.filter(({ labels }) => wanted.every(([key, value]) => labels[key] === value)))
+      },
+      async update(ref, change) {
+        heard('configs.update', ref, change)
+        return find('config', state.configs, ref)
+      },
+      async remove(ref) {
+        heard('configs.remove', ref)
+        const { id } = find('config', state.configs, ref)
+        state.configs = state.configs.filter((config) => config.id !== id)
+      },
+    },
+    networks: {
+      async create({ name, labels = {} }) {
+        heard('networks.create', name, labels)
+        const network = { ...meta(`id-${name}`), name, labels }
+        state.networks = [...state.networks, network]
+        return network
+      },
+      async get(ref) {
+        heard('networks.get', ref)
+        return find('network', state.networks, ref)
+      },
+      async list(filter) {
+        heard('networks.list', filter)
+        const wanted = Object.entries(filter?.labels ?? {})
+        return listOf(state.networks.filter(({ labels }) => wanted.every(([key, value]) => labels[key] === value)))
+      },
+      async remove(ref) {
+        heard('networks.remove', ref)
+        const { id } = find('network', state.networks, ref)
+        state.networks = state.networks.filter((network) => network.id !== id)
+      },
+    },
+    kv: {
+      onLost: needsPeers,
+      async get(key, o) {
+        heard('kv.get', key, o?.stale)
+        return state.kv.get(key)
+      },
+      async put(key, value, o) {
+        heard('kv.put', key, value, o?.ifVersion)
+        return 8
+      },
+      async delete(key) {
+        heard('kv.delete', key)
+      },
+      list: (prefix) => ({
+        version: Promise.resolve(7),
+        async *[Symbol.asyncIterator]() {
+          heard('kv.list', prefix)
+          for (const [key, entry] of state.kv) if (key.startsWith(prefix)) yield { key, ...entry }
+        },
+      }),
+      read: needsPeers,
+      watch: needsPeers,
+      transaction: needsPeers,
+      increment: needsPeers,
+      getText: needsPeers,
+      getJson: needsPeers,
+      putJson: needsPeers,
+      touch: needsPeers,
+    },
+    broadcast: needsPeers,
+    subscribe: needsPeers,
+    events: needsPeers,
+    async *watch() {},
+    async *follow(goals, o) {
+      heard('follow', goals, o)
+      for (const goal of goals) {
+        let progress: Progress = { desired: 0, running: 0, phase: 'converged', slots: [] }
+        try {
+          const steps =
+            goal.type === 'converged'
+              ? state.converge(find('service', state.services, goal.service).name, o?.signal)
+              : state.ends(goal.type === 'drained' ? goal.node : goal.service)
+          for await (progress of steps) yield { goal, state: 'under way', progress }
+          yield { goal, state: 'reached', progress }
+        } catch (error) {
+          yield { goal, state: 'failed', error: error as Error, progress }
+        }
+      }
+    },
+    webhook: { set: needsPeers, get: needsPeers, test: needsPeers, remove: needsPeers },
+    problems: async () => ({ items: state.problems, omitted: 0, stale: state.stale }),
+    async clusterStatus() {
+      heard('status')
+      return state.status
+    },
+    async invite(role) {
+      heard('invite', role)
+      return `skein://${role}-token@127.0.0.1:7946`
+    },
+  }
+}

@@ -1,0 +1,11 @@
+import { spawnSync } from 'node:child_process'
+import t from 'tap'
+import { growthPercentOf } from '../../../lib/frontends/cli/heap-room.js'
+
+t.test('only a small heap that is collected again and again gets more room', async (t) => {
+  t.same([growthPercentOf(100, 25e6), growthPercentOf(5_000, 25e6), growthPercentOf(100, 500e6)], [200, 0, 0])
+})
+
+t.test('this version of V8 has the flag', async (t) => {
+  t.has(spawnSync(process.execPath, ['--heap-growing-percent=200', '-e', '0'], { encoding: 'utf8' }), { status: 0, stderr: '' })
+})

@@ -1,0 +1,22 @@
+import t from 'tap'
+import { holdLabel } from '../../../lib/model/level.js'
+import { fakeNode } from './fake-cluster.js'
+import { fakeWorld, run } from './fake-world.js'
+
+t.test('level hold and release label only the managers that need it, and then show the level', async (t) => {
+  for (const [verb, labelled] of [
+    ['show', []],
+    ['hold', [['id-m1', { [holdLabel]: '4' }]]],
+    ['release', [['id-m2', { [holdLabel]: null }]]],
+  ] as const) {
+    const world = fakeWorld()
+    world.state.status = { ...world.state.status, level: 4 }
+    world.state.nodes = [fakeNode('m1'), fakeNode('m2', { labels: { [holdLabel]: '4' } }), fakeNode('w1', { role: 'worker' })]
+    t.equal(await run(world, `level ${verb} --format json`), 0, world.err())
+    t.strictSame(
+      world.state.calls.filter((call) => call.verb === 'nodes.label').map(({ args }) => args),
+      labelled,
+    )
+    t.match(JSON.parse(world.out()), { level: 4, waitsFor: [{ name: 'm1' }, { name: 'm2' }] })
+  }
+})

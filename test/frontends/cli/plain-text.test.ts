@@ -1,0 +1,75 @@
+/** Users' text can neither drive the terminal nor forge a line, whichever command prints it. */
+import t from 'tap'
+import { logLine } from '../../../lib/base/loggers.js'
+import { seededRandom } from '../../../lib/base/random.js'
+import { visible, visibleJson, visibleMessage } from '../../../lib/base/visible.js'
+import { fakeNode } from './fake-cluster.js'
+import { fakeWorld, run } from './fake-world.js'
+
+const text = 'a\x1b[2Jb\x9b\r\nFORGED\u202e'
+const raw = /[^\P{Cc}\n\t]|\u202e|^FORGED/mu
+const entryOf = (value: string) => ({ value: Buffer.from(value), version: 1 })
+
+t.test('no command prints a control character or a line of the user', async (t) => {
+  const cwd = t.testdir({ 's.yml': `services:\n  a:\n    command: x\n    ${visibleJson(JSON.stringify(text))}: 1\n` })
+  const world = fakeWorld({ cwd })
+  world.state.nodes.push(fakeNode('m1'))
+  world.state.kv.set(text, entryOf(text))
+  for (const [line, ...words] of [
+    ['service create -d --name old --', 'sh', text],
+    ['service inspect old'],
+    ['service update old -d -- true'],
+    ['service create -d --name', text, '--', 'x'],
+    ['service inspect', text],
+    ['service create --replicas', text],
+    ['node label m1', `note=${text}`],
+    ['kv put', text, 'value'],
+    ['kv ls --quiet'],
+    ['kv ls --format json'],
+    ['kv rm', text],
+    ['stack config -c s.yml demo'],
+    ['', text],
+  ] as const) {
+    const [out, err] = [world.out().length, world.err().length]
+    await run(world, line, ...words)
+    const printed = world.out().slice(out) + world.err().slice(err)
+    if (line !== 'service create -d --name old --') t.match(printed, 'FORGED', `${line} shows the text`)
+    t.notMatch(printed, raw, line)
+  }
+})
+
+t.test('a value reaches a pipe unchanged, and a terminal as text', async (t) => {
+  for (const [tty, expected] of [
+    [false, 'a\x1b[2J\nb'],
+    [true, 'a^[[2J\nb'],
+  ] as const) {
+    const world = fakeWorld({ tty })
+    world.state.kv.set('key', entryOf('a\x1b[2J\nb'))
+    await run(world, 'kv get key')
+    t.equal(world.out(), expected)
+  }
+})
+
+t.test('any text comes out without controls, and JSON keeps its value', async (t) => {
+  const random = seededRandom(1)
+  const character = () => String.fromCharCode(Math.floor(random() * 0xa8) + (random() < 0.2 ? 0x2000 : 0))
+  for (let round = 0; round < 500; round++) {
+    const given = Array.from({ length: 30 }, character).join('')
+    const json = visibleJson(JSON.stringify(given))
+    const isSafe =
+      !/[^\P{Cc}\t]/u.test(visible(given) + json + logLine({ given }, given)) &&
+      !/[^\P{Cc}\t\n]|\n(?! {2})/u.test(visibleMessage(given))
+    if (!isSafe || JSON.parse(json) !== given) t.fail(json)
+  }
+  t.equal(visible('März 報告\t👩‍💻'), 'März 報告\t👩‍💻')
+})
+
+t.test('a log line carries its subject and its cause, once', async (t) => {
+  for (const [fields, message, line] of [
+    [{ host: 'a.test', error: 'refused' }, 'no certificate', 'no certificate (host a.test): refused'],
+    [{ task: 't1', attempt: 2, why: 'busy\n  engine' }, 'could not stop', 'could not stop (task t1): busy engine'],
+    [{ why: 'full', ignored: ['a', 'b'] }, 'full; a; b', 'full; a; b'],
+    [{ error: new Error('gone'), node: undefined }, 'failed', 'failed: gone'],
+  ] as const)
+    t.equal(logLine(fields, message), line)
+})

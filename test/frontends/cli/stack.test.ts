@@ -1,0 +1,316 @@
+import { stripVTControlCharacters } from 'node:util'
+import t from 'tap'
+import { SkeinError } from '../../../lib/base/errors.js'
+import { namespaceLabel } from '../../../lib/features/stacks/compose/index.js'
+import type { ServiceSpec } from '../../../lib/model/service.js'
+import { stackLabel } from '../../../lib/model/stack-label.js'
+import { fakeService, fakeTask, meta } from './fake-cluster.js'
+import { type FakeWorld, fakeWorld, run } from './fake-world.js'
+
+const file = `services:
+  new:
+    command: node new.mjs
+    tty: true
+  changed:
+    command: node changed.mjs
+    deploy: {replicas: 2}
+  same:
+    command: node same.mjs
+`
+
+function worldIn(cwd: string): FakeWorld {
+  const world = fakeWorld({ cwd })
+  const member = (name: string, command: string) =>
+    fakeService(`shop_${name}`, {
+      version: 5,
+      spec: { name: `shop_${name}`, labels: { [namespaceLabel]: 'shop' }, task: { command: ['node', command] } },
+    })
+  world.state.services = [
+    member('changed', 'changed.mjs'),
+    member('same', 'same.mjs'),
+    member('gone', 'gone.mjs'),
+    fakeService('alien'),
+  ]
+  return world
+}
+
+const writes = (world: FakeWorld): readonly string[] =>
+  world.state.calls
+    .map(({ verb, args }) => `${verb} ${typeof args[0] === 'object' ? (args[0] as { name?: string }).name : String(args[0])}`)
+    .filter((call) => /create|replace|remove/.test(call))
+
+t.test('the CLI and the stack reader use the same stack label', async (t) => {
+  t.equal(stackLabel, namespaceLabel)
+})
+
+t.test('deploy creates, updates against the version it saw, leaves the rest, and waits for all', async (t) => {
+  const world = worldIn(t.testdir({ 'stack.yaml': file }))
+  t.equal(await run(world, 'stack deploy -c stack.yaml shop'), 0, world.err())
+  t.strictSame(writes(world), ['services.create shop_new', 'services.replace id-shop_changed'])
+  t.equal(world.state.calls.find(({ verb }) => verb === 'services.replace')?.args[2], 5)
+  t.equal(
+    world.out(),
+    `+ shop_new created
+~ shop_changed updated
+= shop_same unchanged
+✔ shop_new converged: 1/1 in 0.0s
+✔ shop_changed converged: 1/1 in 0.0s
+✔ shop_same converged: 1/1 in 0.0s
+`,
+  )
+  t.match(
+    world.err(),
+    /^stack\.yaml:4 {2}services\.new\.tty: not honoured by this version: the process driver runs `command` without it\n/,
+  )
+})
+
+t.test('--prune removes what the file no longer names; --detach does not wait for its end', async (t) => {
+  const world = worldIn(t.testdir({ 'stack.yaml': file }))
+  t.equal(await run(world, 'stack deploy --prune --detach -c stack.yaml shop --format json'), 0)
+  t.strictSame(writes(world), ['services.create shop_new', 'services.replace id-shop_changed', 'services.remove id-shop_gone'])
+  t.match(JSON.parse(world.out()), {
+    stack: 'shop',
+    created: ['shop_new'],
+    updated: ['shop_changed'],
+    unchanged: ['shop_same'],
+    removed: ['shop_gone'],
+    notHonoured: [{ path: 'services.new.tty', line: 4, why: 'not honoured by this version' }],
+    warnings: [],
+    converged: true,
+  })
+  t.strictSame(
+    world.state.calls.map(({ verb }) => verb).filter((verb) => verb === 'follow' || verb === 'services.remove'),
+    ['follow', 'services.remove'],
+  )
+  const plain = worldIn(world.cwd)
+  t.equal(await run(plain, 'stack deploy --detach -c stack.yaml shop --format json'), 0)
+  t.match(JSON.parse(plain.out()), { converged: false, services: [{ name: 'shop_new', outcome: 'under-way' }] })
+  t.notOk(plain.state.calls.some(({ verb }) => verb === 'follow'))
+})
+
+t.test('a bad file creates nothing, and asks no cluster', async (t) => {
+  const cases: readonly (readonly [text: string, words: RegExp])[] = [
+    ['services: {web: {comand: x}}', /services\.web\.comand: unknown key; did you mean `command`\?/],
+    [
+      'services: {ok: {command: x}, web: {command: x, deploy: {replicas: no}}}',
+      /services\.web\.deploy\.replicas: expected a whole number/,
+    ],
+    ['services: {web: {image: nginx, volumes: [data:/data]}}', /no volume data at the top level/],
+    ['services: {web: {command: x}', /YAML: /],
+  ]
+  for (const [text, words] of cases) {
+    const world = worldIn(t.testdir({ 'stack.yaml': text }))
+    t.equal(await run(world, 'stack deploy -c stack.yaml shop'), 1, text)
+    t.match(world.err(), /✖ ERR_SKEIN_INVALID_STACK: .*stack\.yaml: \d problems?, nothing was created\n {2}stack\.yaml:1 /)
+    t.match(world.err(), words)
+    t.strictSame(world.urls, [])
+  }
+  const missing = worldIn(t.testdir({ 'stack.yaml': file }))
+  t.equal(await run(missing, 'stack deploy -c nowhere.yaml shop'), 1)
+  t.match(missing.err(), /nowhere\.yaml: cannot be read \(there is no such file\)/)
+})
+
+t.test('a name taken outside the stack stops the deploy before anything is changed', async (t) => {
+  const world = worldIn(t.testdir({ 'stack.yaml': file }))
+  world.state.services.push(fakeService('shop_new'))
+  t.equal(await run(world, 'stack deploy -c stack.yaml shop'), 1)
+  t.match(world.err(), /ERR_SKEIN_ALREADY_EXISTS: shop_new: a service outside the stack has this name/)
+  t.strictSame(writes(world), [])
+})
+
+t.test('a deploy that stops half way says what was done', async (t) => {
+  const world = worldIn(t.testdir({ 'stack.yaml': file }))
+  world.state.failures.set(
+    'services.replace',
+    new SkeinError('ERR_SKEIN_VERSION_CONFLICT', 'changed', { expected: 5, current: 6 }),
+  )
+  t.equal(await run(world, 'stack deploy -c stack.yaml shop'), 1)
+  t.match(world.err(), /the deploy stopped half way; confirmed so far: \+ shop_new created;[\s\S]*ERR_SKEIN_VERSION_CONFLICT/)
+})
+
+t.test('all services are waited for together, in the time that is left; removed ones until they have ended', async (t) => {
+  const world = worldIn(t.testdir({ 'stack.yaml': file }))
+  t.equal(await run(world, 'stack deploy --prune --timeout 30s -c stack.yaml shop'), 0, world.err())
+  t.strictSame(
+    world.state.calls
+      .filter(({ verb }) => verb === 'follow')
+      .map(({ args }) => args.map((arg) => ({ ...(arg as object), signal: undefined }))),
+    [
+      [
+        {
+          0: { type: 'converged', service: 'id-shop_new', specVersion: 1 },
+          1: { type: 'converged', service: 'id-shop_changed', specVersion: 1 },
+          2: { type: 'converged', service: 'id-shop_same', specVersion: 1 },
+          signal: undefined,
+        },
+        { timeoutMs: 30_000, signal: undefined },
+      ],
+      [
+        { 0: { type: 'removed', service: 'id-shop_gone' }, signal: undefined },
+        { timeoutMs: 30_000, signal: undefined },
+      ],
+    ],
+  )
+  t.match(world.out(), /✔ shop_gone: its processes have ended\n$/)
+})
+
+t.test('all failing services are reported, and exhausted restarts decide the exit code', async (t) => {
+  const world = worldIn(t.testdir({ 'stack.yaml': file }))
+  const failures: Readonly<Record<string, SkeinError>> = {
+    shop_new: new SkeinError('ERR_SKEIN_NOT_CONVERGED', 'shop_new: 0 of 1 run', { service: 'shop_new', running: 0, desired: 1 }),
+    shop_same: new SkeinError('ERR_SKEIN_TASKS_EXHAUSTED', 'shop_same: gave up', { task: fakeTask('shop_same', 1) }),
+  }
+  world.state.converge = async function* (name) {
+    if (failures[name] !== undefined) throw failures[name]
+    yield { desired: 2, running: 2, phase: 'converged', slots: [] }
+  }
+  t.equal(await run(world, 'stack deploy -c stack.yaml shop'), 4)
+  t.match(world.err(), /✔ shop_changed converged: 2\/2/)
+  t.match(world.err(), /✖ ERR_SKEIN_NOT_CONVERGED: shop_new: 0 of 1 run\n✖ ERR_SKEIN_TASKS_EXHAUSTED: shop_same: gave up\n$/)
+  const only = worldIn(world.cwd)
+  only.state.converge = async function* (name) {
+    if (name === 'shop_new') throw failures.shop_new
+    yield { desired: 1, running: 1, phase: 'converged', slots: [] }
+  }
+  t.equal(await run(only, 'stack deploy -c stack.yaml shop'), 124)
+  t.match(only.err(), /✖ ERR_SKEIN_NOT_CONVERGED: shop_new: 0 of 1 run\n$/)
+})
+
+t.test('a terminal shows all services at once, drawn over themselves', async (t) => {
+  const world = fakeWorld({
+    cwd: t.testdir({ 'stack.yaml': 'services: {a: {command: x}, b: {command: x}}' }),
+    tty: true,
+    columns: 60,
+  })
+  world.state.converge = async function* (name) {
+    const why = 'no node fits'
+    if (name === 'shop_b')
+      yield { desired: 1, running: 0, phase: 'rolling', slots: [{ slot: 1, state: 'pending', node: undefined, why }] }
+    const ending = [{ task: 't', name: `${name}.9`, node: 'n', state: 'running' as const }]
+    yield { desired: 1, running: 1, phase: 'converged', slots: [], ending }
+  }
+  t.equal(await run(world, 'stack deploy -c stack.yaml shop'), 0, world.err())
+  t.match(world.err(), '\u001b[2A', 'drawn over itself')
+  t.match(
+    stripVTControlCharacters(world.err()),
+    /\nshop_a {2}1\/1 .* converged\n.*shop_a\.9.*\nshop_b {2}0\/1 .* rolling\n {2}shop_b\.1 {2}pending: no node fits\n/,
+  )
+})
+
+t.test('an unchanged service that does not run is given a new try', async (t) => {
+  const world = worldIn(t.testdir({ 'stack.yaml': file }))
+  world.state.services = world.state.services.map((each) =>
+    each.name === 'shop_same' ? { ...each, running: 0, desired: 1 } : each,
+  )
+  t.equal(await run(world, 'stack deploy --detach -c stack.yaml shop'), 0, world.err())
+  const replaced = world.state.calls.filter(({ verb, args }) => verb === 'services.replace' && args[0] === 'id-shop_same')
+  t.match(replaced, [{ args: ['id-shop_same', { task: { command: ['node', 'same.mjs'] } }, 5] }])
+  t.match(world.out(), /= shop_same unchanged/)
+})
+
+t.test('several files are merged, also in one flag; - is stdin', async (t) => {
+  const cwd = t.testdir({
+    'base.yml': 'services:\n  api: {command: x, environment: {MODE: base}}\n  queue: {command: y}\n',
+    'prod.yml': 'services:\n  api:\n    environment: {LOG: json}\n    tty: true\n',
+    'a,b.yml': 'services: {c: {command: z}}',
+  })
+  const created = async (line: string, stdin = ''): Promise<readonly unknown[]> => {
+    const world = fakeWorld({ cwd, readStdin: async () => Buffer.from(stdin) })
+    t.equal(await run(world, `stack deploy --detach shop ${line}`), 0, world.err())
+    if (line.includes('prod')) t.match(world.err(), /^prod\.yml:4 {2}services\.api\.tty: not honoured/)
+    const specs = world.state.calls.filter(({ verb }) => verb === 'services.create').map(({ args }) => args[0] as ServiceSpec)
+    return specs.map(({ name, task }) => [name, task.env])
+  }
+  const merged = [
+    ['shop_api', { MODE: 'base', LOG: 'json' }],
+    ['shop_queue', undefined],
+  ]
+  t.strictSame(await created('-c base.yml -c prod.yml'), merged)
+  t.strictSame(await created('-c base.yml,prod.yml'), merged)
+  t.strictSame(await created('-c a,b.yml'), [['shop_c', undefined]])
+  t.strictSame(await created('-c -', 'services: {d: {command: x, environment: {A: 1}}}'), [['shop_d', { A: '1' }]])
+})
+
+t.test('variables come from the shell', async (t) => {
+  const world = worldIn(t.testdir({ 'stack.yaml': 'services: {web: {command: "run $WHAT"}}' }))
+  Object.assign(world.env, { WHAT: 'this' })
+  t.equal(await run(world, 'stack deploy --detach -c stack.yaml other'), 0)
+  t.match(world.state.calls.find(({ verb }) => verb === 'services.create')?.args, [{ task: { command: ['run', 'this'] } }])
+})
+
+t.test('rm removes every service of the stacks, and nothing when one of them is not there', async (t) => {
+  const world = worldIn(t.testdir({ 'stack.yaml': file }))
+  t.equal(await run(world, 'stack rm shop'), 0)
+  t.strictSame(
+    world.state.services.map(({ name }) => name),
+    ['alien'],
+  )
+  t.match(
+    world.out(),
+    /^- shop_changed removed\n- shop_gone removed\n- shop_same removed\n✔ shop_changed: its processes have ended\n/,
+  )
+  const detached = worldIn(t.testdir({ 'stack.yaml': file }))
+  t.equal(await run(detached, 'stack rm --detach shop'), 0)
+  t.equal(detached.out(), '- shop_changed removed\n- shop_gone removed\n- shop_same removed\n')
+  const typo = worldIn(t.testdir({ 'stack.yaml': file }))
+  t.equal(await run(typo, 'stack rm shop shpo'), 1)
+  t.match(typo.err(), /ERR_SKEIN_NOT_FOUND: no stack "shpo"/)
+  t.strictSame(writes(typo), [])
+})
+
+t.test(
+  'networks of the file are made before its services and go with them; one that others have come to use stays',
+  async (t) => {
+    const text = `services:
+  web:
+    command: node web.mjs
+    networks: [front, back]
+networks:
+  front: {}
+  back: {name: shared}
+`
+    const world = fakeWorld({ cwd: t.testdir({ 'stack.yaml': text }) })
+    t.equal(await run(world, 'stack deploy --detach -c stack.yaml shop'), 0, world.err())
+    t.strictSame(writes(world), ['networks.create shop_front', 'networks.create shared', 'services.create shop_web'])
+    t.equal(world.out(), '+ network shop_front created\n+ network shared created\n+ shop_web created\n')
+
+    const again = fakeWorld({ cwd: world.cwd })
+    again.state.networks = [...world.state.networks]
+    again.state.services = [...world.state.services]
+    t.equal(await run(again, 'stack rm shop --format json'), 0, again.err())
+    t.match(JSON.parse(again.out()), { removed: ['shop_web'], configsRemoved: [], networksRemoved: ['shop_front', 'shared'] })
+    t.strictSame(
+      again.state.networks.map(({ name }) => name),
+      ['default'],
+    )
+
+    const used = fakeWorld({ cwd: world.cwd })
+    used.state.networks = [...world.state.networks]
+    used.state.failures.set(
+      'networks.remove',
+      new SkeinError('ERR_SKEIN_PRECONDITION', 'used by other', { what: 'network is used' }),
+    )
+    t.equal(await run(used, 'stack rm shop'), 0, 'an interrupted deploy may leave only networks')
+    t.match(used.err(), /network shared stays: used by other/)
+    t.notMatch(used.out(), /shared removed/)
+  },
+)
+
+t.test('a deploy that names a secret the cluster does not have changes nothing', async (t) => {
+  const text = `services:
+  web:
+    command: node web.mjs
+    secrets: [password]
+secrets:
+  password: {external: true}
+`
+  const cwd = t.testdir({ 'stack.yaml': text })
+  const world = worldIn(cwd)
+  t.equal(await run(world, 'stack deploy -c stack.yaml shop'), 1)
+  t.match(world.err(), /ERR_SKEIN_NOT_FOUND.*shop_web: the cluster has no secret password;.*nothing was changed/)
+  t.strictSame(writes(world), [])
+  const ready = worldIn(cwd)
+  ready.state.secrets = [{ ...meta('id-password'), name: 'password', labels: {} }]
+  t.equal(await run(ready, 'stack deploy -c stack.yaml shop'), 0, ready.err())
+  t.match(ready.state.calls.find(({ verb }) => verb === 'services.create')?.args, [{ task: { secrets: ['password'] } }])
+})

@@ -1,0 +1,57 @@
+import { setImmediate as turn } from 'node:timers/promises'
+import t from 'tap'
+import { topLines } from '../../../lib/frontends/cli/top-view.js'
+import type { Usage } from '../../../lib/index.js'
+import { fakeCluster } from './fake-cluster.js'
+import { type FakeWorld, fakeWorld, run } from './fake-world.js'
+
+const services = [
+  { id: 'a', name: 'api', tasks: 1 },
+  { id: 'w', name: 'web', tasks: 3, cpus: 0.415, memoryBytes: 2 ** 27, requestsPerSecond: 212.4, errorsPerSecond: 0 },
+]
+const figures = { services, nodes: [], unreported: [], stale: false }
+
+function worldWith(get: Usage['get'], tty: boolean): FakeWorld {
+  const world: FakeWorld = fakeWorld({
+    tty,
+    connect: async () => ({
+      ...fakeCluster(world.state, world.clock),
+      usage: { get } as Usage,
+      async [Symbol.asyncDispose]() {},
+    }),
+  })
+  return world
+}
+
+t.test('in a pipe, top prints once: the busiest first, and a dash for what is not known', async (t) => {
+  const world = worldWith(async () => figures, false)
+  t.equal(await run(world, 'top services'), 0)
+  t.strictSame(world.out().split('\n'), [
+    'SERVICE  TASKS  CPU    MEMORY   REQ/S  ERR/S  P95  OPEN',
+    'web      3      41.5%  128 MiB  212    0      -    -',
+    'api      1      -      -        -      -      -    -',
+    '',
+  ])
+})
+
+t.test('on a terminal, top redraws until Ctrl-C, and shows no old figures after a failure', async (t) => {
+  let calls = 0
+  const world = worldWith(async () => (++calls === 2 ? Promise.reject(new Error('no \x1b[31mleader')) : figures), true)
+  const ended = run(world, 'top services')
+  const frames = () => world.out().split('\x1b[H').slice(1)
+  while (frames().length < 3) {
+    await turn()
+    world.clock.advance(2_000)
+  }
+  world.signal('SIGINT')
+  t.equal(await ended, 130)
+  t.match(frames(), [/web/, 'no figures: no  [31mleader', /web/])
+  t.notMatch(frames()[1], 'web')
+})
+
+t.test('the tables fit the screen, and say how many rows they leave out', async (t) => {
+  const tasks = Array.from({ length: 50 }, (_, at) => ({ id: '', name: `web.${at}`, service: '', node: '', nodeName: 'm1' }))
+  const lines = topLines({ services, tasks, unreported: ['w1'], stale: false }, { width: 30, height: 12 })
+  t.strictSame([lines.length, lines[0], lines.at(-1)], [12, 'no figures from w1', '… and 46 more'])
+  t.ok(lines.every((line) => line.length <= 30))
+})

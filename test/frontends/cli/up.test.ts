@@ -1,0 +1,315 @@
+import t from 'tap'
+import { type Deferred, deferred } from '../../../lib/base/deferred.js'
+import { SkeinError } from '../../../lib/base/errors.js'
+import type { DemoOptions, PeerHandle } from '../../../lib/frontends/cli/index.js'
+import type { PeerOptions } from '../../../lib/peer/options.js'
+import type { Meta } from '../../../lib/protocol/contract/objects.js'
+import { type FakeWorld, fakeWorld, run } from './fake-world.js'
+
+interface FakePeer {
+  readonly world: FakeWorld
+  readonly options: PeerOptions[]
+  readonly ended: Deferred<unknown>
+  /** Resolves when the first line was written. */
+  readonly ready: Promise<void>
+  readonly stops: () => number
+}
+
+function peerWorld(more: Partial<PeerHandle> = {}, worldMore: Parameters<typeof fakeWorld>[0] = {}): FakePeer {
+  const options: PeerOptions[] = []
+  const ended = deferred<unknown>()
+  const ready = deferred()
+  let stops = 0
+  const peer: PeerHandle = {
+    id: 'id-m1',
+    name: 'm1',
+    role: 'manager',
+    address: '127.0.0.1:4001',
+    ended: ended.promise,
+    status: () => ({ cluster: 'cluster1' }),
+    invite: async (role) => `skein://${role}@127.0.0.1:4001`,
+    namespace: () => ({ watch: async function* () {} }),
+    on: () => undefined,
+    doctor: () => Promise.reject(new Error('this peer is not examined')),
+    async stop() {
+      stops += 1
+      ended.resolve(undefined)
+    },
+    ...more,
+  }
+  const world = fakeWorld({
+    env: {},
+    cwd: '/srv',
+    createPeer: async (given) => {
+      options.push(given)
+      return peer
+    },
+    ...worldMore,
+  })
+  const { write } = world.stdout
+  Object.assign(world.stdout, {
+    write(text: string) {
+      write(text)
+      ready.resolve()
+    },
+  })
+  return { world, options, ended, ready: ready.promise, stops: () => stops }
+}
+
+t.test('up prints its identity and join strings in one JSON line, and stops its peer on a signal', async (t) => {
+  const { world, options, ready, stops } = peerWorld()
+  const code = run(
+    world,
+    'up --dir d --listen 127.0.0.1:0 --advertise h:1 --name m1 --label zone=eu --availability pause --managers 3 --join skein://t@a:1 --invite --format json',
+  )
+  await ready
+  t.strictSame(JSON.parse(world.out()), {
+    event: 'ready',
+    id: 'id-m1',
+    name: 'm1',
+    address: '127.0.0.1:4001',
+    role: 'manager',
+    cluster: 'cluster1',
+    pid: 4711,
+    invite: { manager: 'skein://manager@127.0.0.1:4001', worker: 'skein://worker@127.0.0.1:4001' },
+  })
+  t.equal(stops(), 0)
+  world.signal('SIGTERM')
+  t.equal(await code, 0)
+  t.equal(stops(), 1)
+  t.strictSame(JSON.parse(world.out().split('\n')[1] ?? ''), { event: 'stopped', id: 'id-m1' })
+  const { signal, logger: _, ...plain } = options[0] as PeerOptions
+  t.ok(signal instanceof AbortSignal)
+  t.strictSame(plain, {
+    dir: '/srv/d',
+    join: 'skein://t@a:1',
+    listen: '127.0.0.1:0',
+    advertise: 'h:1',
+    name: 'm1',
+    labels: { zone: 'eu' },
+    availability: 'pause',
+    managers: 3,
+  })
+})
+
+t.test(
+  'the text says the same to a terminal; the directory is ./.skein and the join string SKEIN_JOIN unless given',
+  async (t) => {
+    const { world, options, ready } = peerWorld({}, { env: { SKEIN_JOIN: 'skein://env@a:1' }, tty: true })
+    const code = run(world, 'up')
+    await ready
+    world.signal('SIGINT')
+    t.equal(await code, 0)
+    t.equal(
+      world.out(),
+      `✔ m1 (id-m1) is a manager of cluster cluster1 at 127.0.0.1:4001, pid 4711
+  a worker:         skein up --dir DIR --join skein://worker@127.0.0.1:4001
+  another manager:  skein up --dir DIR --join skein://manager@127.0.0.1:4001
+  ask it:           skein status --dir /srv/.skein
+`,
+    )
+    t.match(options, [{ dir: '/srv/.skein', join: 'skein://env@a:1' }])
+  },
+)
+
+t.test('join strings are not written to a log without --invite', async (t) => {
+  const start = async (line: string, tty: boolean): Promise<string> => {
+    const { world, ready } = peerWorld({}, { tty })
+    const code = run(world, line)
+    await ready
+    world.signal('SIGTERM')
+    t.equal(await code, 0)
+    return world.out()
+  }
+  const text = await start('up --dir d', false)
+  t.notMatch(text, 'skein://')
+  t.match(text, 'skein invite manager --dir /srv/d ')
+  t.notMatch(await start('up --format json', false), 'skein://')
+  t.notMatch(await start('up --format json', true), 'skein://')
+  t.match(await start('up --invite', false), '--join skein://manager@')
+})
+
+t.test('a peer with a passphrase and no memory file system suggests only commands that can reach it', async (t) => {
+  const env = { SKEIN_PASSPHRASE: 'open sesame' }
+  const cases: readonly (readonly [tty: boolean, role: 'manager' | 'worker', words: RegExp])[] = [
+    [true, 'manager', /skein status --connect skein:\/\/manager@/],
+    [false, 'manager', /join string: +start it again with --invite\n.*skein status --connect JOIN-STRING/],
+    [false, 'worker', /skein status --connect JOIN-STRING/],
+  ]
+  for (const [tty, role, words] of cases) {
+    const { world, ready } = peerWorld({ role }, { env, tty, hasMemory: async () => false })
+    const code = run(world, 'up')
+    await ready
+    world.signal('SIGTERM')
+    t.equal(await code, 0)
+    t.match(world.out(), words)
+    t.notMatch(world.out(), '--dir /')
+  }
+})
+
+t.test('an empty SKEIN_JOIN is refused instead of founding a cluster', async (t) => {
+  const { world, options } = peerWorld({}, { env: { SKEIN_JOIN: '' } })
+  t.equal(await run(world, 'up'), 2)
+  t.match(world.err(), /SKEIN_JOIN is set and empty/)
+  t.same(options, [])
+})
+
+t.test('an empty SKEIN_PASSPHRASE is refused instead of leaving the keys unencrypted', async (t) => {
+  const { world, options } = peerWorld({}, { env: { SKEIN_PASSPHRASE: '' } })
+  t.equal(await run(world, 'up'), 2)
+  t.match(world.err(), /SKEIN_PASSPHRASE is set and empty/)
+  t.same(options, [])
+  for (const line of ['lock', 'unlock', 'raft dump d', 'raft recover d']) {
+    const other = fakeWorld({ env: { SKEIN_PASSPHRASE: '' } })
+    t.equal(await run(other, line), 2, line)
+    t.match(other.err(), /SKEIN_PASSPHRASE is set and empty/, line)
+  }
+})
+
+t.test('a worker gives no join strings; neither does a manager that has none yet', async (t) => {
+  const noQuorum = (): Promise<string> =>
+    Promise.reject(new SkeinError('ERR_SKEIN_NO_QUORUM', 'alone', { voters: 3, reachable: 1 }))
+  for (const more of [{ role: 'worker' as const }, { invite: noQuorum }]) {
+    const { world, ready } = peerWorld(more)
+    const code = run(world, 'up --invite --format json')
+    await ready
+    t.notOk('invite' in (JSON.parse(world.out()) as object))
+    world.signal('SIGTERM')
+    t.equal(await code, 0)
+  }
+})
+
+t.test('a second signal does not wait for the peer to stop', async (t) => {
+  const { world, ready } = peerWorld({ stop: () => new Promise(() => undefined) })
+  const code = run(world, 'up')
+  await ready
+  world.signal('SIGINT')
+  world.signal('SIGINT')
+  t.equal(await code, 130)
+  t.match(world.err(), /SIGINT: stopping; once more to stop at once/)
+})
+
+t.test('a failed start prints its code and message, and exits 1, or 78 if no restart can help', async (t) => {
+  const failures = [
+    new SkeinError('ERR_SKEIN_PORT_IN_USE', 'taken', { address: 'a:1' }),
+    new SkeinError('ERR_SKEIN_DIR_IN_USE', 'held', { dir: 'd' }),
+    new SkeinError('ERR_SKEIN_OTHER_CLUSTER', 'other', { ours: 'a', theirs: 'b' }),
+    new SkeinError('ERR_SKEIN_BAD_JOIN_SECRET', 'wrong', {}),
+    new SkeinError('ERR_SKEIN_WIRE_VERSION', 'newer', { ours: 1, theirs: 2 }),
+    new SkeinError('ERR_SKEIN_UNREACHABLE', 'nobody', { address: 'a:1' }),
+  ]
+  for (const failure of failures) {
+    const { world } = peerWorld({}, { createPeer: () => Promise.reject(failure) })
+    const isLasting = /OTHER_CLUSTER|SECRET|WIRE/.test(failure.code)
+    t.equal(await run(world, 'up --format json'), isLasting ? 78 : 1, failure.code)
+    t.equal(world.err(), `✖ ${failure.code}: ${failure.message}\n`)
+    t.strictSame(JSON.parse(world.out()), { error: { code: failure.code, message: failure.message } })
+  }
+})
+
+t.test('a peer that fails later ends the command with its error', async (t) => {
+  const { world, ready, ended } = peerWorld()
+  const code = run(world, 'up')
+  await ready
+  ended.resolve(new SkeinError('ERR_SKEIN_STORAGE', 'disk is gone', { file: 'wal' }))
+  t.equal(await code, 1)
+  t.match(world.err(), /ERR_SKEIN_STORAGE: disk is gone/)
+})
+
+t.test('a signal during startup aborts the start and exits 130', async (t) => {
+  const asked = deferred<AbortSignal>()
+  const { world } = peerWorld(
+    {},
+    {
+      createPeer: ({ signal }) =>
+        new Promise((_resolve, reject) => {
+          signal?.addEventListener('abort', () => reject(new Error('aborted')))
+          asked.resolve(signal as AbortSignal)
+        }),
+    },
+  )
+  const code = run(world, 'up')
+  await asked.promise
+  world.signal('SIGTERM')
+  t.equal(await code, 130)
+  t.equal(world.err(), '')
+})
+
+t.test('demo hands over its flags and its exit code', async (t) => {
+  const cases: readonly (readonly [line: string, options: DemoOptions])[] = [
+    ['demo', { script: false, keep: false, format: 'text' }],
+    ['demo --script --format json', { script: true, keep: false, format: 'json' }],
+    ['--format json demo --script --keep', { script: true, keep: true, format: 'json' }],
+  ]
+  for (const [line, options] of cases) {
+    const seen: DemoOptions[] = []
+    const world = fakeWorld({
+      runDemo: async (given) => {
+        seen.push(given)
+        return 7
+      },
+    })
+    t.equal(await run(world, line), 7)
+    t.strictSame(seen, [options])
+  }
+})
+
+t.test('the warnings of a peer are printed on stderr', async (t) => {
+  const { world, options, ready } = peerWorld()
+  const code = run(world, 'up --dir d --format json')
+  await ready
+  options[0]?.logger?.info({}, 'nothing to say')
+  options[0]?.logger?.warn({ waitedSeconds: 5 }, 'still waiting: a leader is known; 127.0.0.1:1: connection refused')
+  t.equal(world.err(), 'warning: still waiting: a leader is known; 127.0.0.1:1: connection refused\n')
+  world.signal('SIGTERM')
+  t.equal(await code, 0)
+})
+
+t.test('a manager logs leader changes, node changes and task failures with timestamps', async (t) => {
+  const told = deferred()
+  const node = { name: 'w1', role: 'worker', state: 'down', why: 'its process died' } as unknown as Meta
+  const { world, ready } = peerWorld({
+    namespace: () => ({
+      watch: async function* () {
+        yield { type: 'set', kind: 'node', version: 1, object: node, was: { ...node, state: 'ready' } as unknown as Meta }
+        told.resolve()
+      },
+    }),
+    on: (_, listener) => listener({ leader: 'id-m2', term: 3 }),
+  })
+  const code = run(world, 'up')
+  await Promise.all([ready, told.promise])
+  world.signal('SIGTERM')
+  t.equal(await code, 0)
+  t.match(world.err(), /^\d{4}-\d\d-\d\dT\S+Z id-m2 leads \(term 3\)\n\S+Z node w1 is down: its process died$/m)
+})
+
+t.test('wrong flags exit 2 wherever they are detected, including an empty --dir', async (t) => {
+  const refusal = new SkeinError('ERR_SKEIN_INVALID_OPTION', 'managers: expected 1 or more', { option: 'managers', got: 0 })
+  const { world } = peerWorld({}, { createPeer: () => Promise.reject(refusal) })
+  t.equal(await run(world, 'up --dir d --managers 0'), 2)
+  t.equal(await run(peerWorld().world, 'up --dir', ''), 2)
+})
+
+t.test('up --kubernetes needs its offer, and no other node takes one', async (t) => {
+  const cases = {
+    '--kubernetes --cpus 2': '--cpus 8 --memory 16G',
+    '--memory 1G': '--memory needs --kubernetes',
+    '--kubernetes --cpus 2 --memory 1G --docker /engine.sock': '--docker cannot be used with --kubernetes',
+  }
+  for (const [flags, words] of Object.entries(cases)) {
+    const { world } = peerWorld({})
+    t.equal(await run(world, `up ${flags}`), 2, flags)
+    t.match(world.err(), words)
+  }
+})
+
+t.test('up warns of a credential helper that is not installed', async (t) => {
+  const { world, ready } = peerWorld({}, { env: { PATH: t.testdir({ 'docker-credential-there': '' }) } })
+  const code = run(world, 'up --docker /engine.sock --credential-helper a.test=there --credential-helper b.test=typo')
+  await ready
+  world.signal('SIGTERM')
+  t.equal(await code, 0)
+  t.match(world.err(), 'warning: docker-credential-typo is not on the PATH; this node cannot pull from b.test')
+  t.notMatch(world.err(), 'docker-credential-there')
+})

@@ -1,0 +1,194 @@
+import { join } from 'node:path'
+import t from 'tap'
+import { SkeinError } from '../../../lib/base/errors.js'
+import { Session } from '../../../lib/frontends/cli/session.js'
+import { fakeWorld, run } from './fake-world.js'
+
+t.test('wrong usage exits 2, says what was expected on stderr, and asks no cluster', async (t) => {
+  const cases: readonly (readonly [line: string, words: RegExp])[] = [
+    ['', /Usage: skein/],
+    ['serv', /unknown command 'serv'[\s\S]*Did you mean one of secret, service\?/],
+    ['node', /Usage: skein node/],
+    ['node lss', /Did you mean ls\?/],
+    ['node ls extra', /too many arguments/],
+    ['node ls --bogus', /unknown option '--bogus'/],
+    ['node ls --format xml', /Allowed choices are table, json, jsonl/],
+    ['node ls --timeout 5', /Expected a duration above 0, as 30s|Expected a duration with a unit/],
+    ['node ls --timeout 0s', /Expected a duration above 0/],
+    ['node drain', /missing required argument 'node'/],
+    ['node label m1', /give at least one KEY=VALUE or --remove KEY/],
+    ['node label m1 zone', /expected KEY=VALUE, got "zone"/],
+    ['invite boss', /Allowed choices are worker, manager/],
+    ['service create', /missing required argument 'command'/],
+    ['service create --replicas many -- x', /--replicas <n>' argument 'many' is invalid. Expected a whole number from 0/],
+    ['service create --replicas -1 -- x', /Expected a whole number/],
+    ['service create --stop-grace-period 10 -- x', /duration with a unit/],
+    ['service create --reserve-cpu 0 -- x', /number of CPUs above 0/],
+    ['service create --reserve-memory 5X -- x', /amount of memory/],
+    ['service create --restart-condition always -- x', /any, on-failure, none/],
+    ['service create --placement-pref zone -- x', /Expected spread=ATTRIBUTE/],
+    ['service create --label tier -- x', /Expected KEY=VALUE/],
+    ['network create n --label __proto__=x', /Expected another KEY than __proto__/],
+    ['service create --env-file nowhere.env -- x', /--env-file nowhere\.env: .*no such file/],
+    ['service update -- x', /update: expected --name, the service to change/],
+    ['service scale web', /expected SERVICE=N with a whole number from 0, got "web"/],
+    ['service scale web=-1', /got "web=-1"/],
+    ['service logs web --tail some', /whole number/],
+    ['service logs web --since yesterday', /--since: expected a duration as 10m or a date/],
+    ['stack deploy shop', /required option '-c, --compose-file <file>' not specified/],
+    ['stack deploy -c stack.yaml a/b', /stack: expected letters, digits/],
+    ['kv put a', /missing required argument 'value'/],
+    ['kv put a b --if-version newest', /version number or absent/],
+    ['up --listen nonsense', /Expected HOST:PORT/],
+    ['up --listen 127.0.0.1:70000', /port up to 65535/],
+    ['up --label zone', /Expected KEY=VALUE/],
+    ['up --availability off', /active, pause, drain/],
+  ]
+  for (const [line, words] of cases) {
+    const world = fakeWorld()
+    t.equal(await run(world, line), 2, `exit code of: ${line}`)
+    t.match(world.err(), words, `words of: ${line}`)
+    t.equal(world.out(), '', `stdout of: ${line}`)
+    t.strictSame(
+      world.state.calls.filter(({ verb }) => verb !== 'services.get'),
+      [],
+      `calls of: ${line}`,
+    )
+  }
+})
+
+t.test('Docker commands and flags either work or get a hint at their equivalent', async (t) => {
+  const cases: readonly (readonly [line: string, words: RegExp])[] = [
+    ['service stop web', /unknown command 'stop'[\s\S]*here: skein service scale NAME=0/],
+    ['kv delete a', /here: rm removes/],
+    ['service create --restart always -- x', /unknown option '--restart'[\s\S]*here: --restart-condition/],
+    ['service update web --env-remove=A', /here: --env-rm/],
+  ]
+  for (const [line, words] of cases) {
+    const world = fakeWorld()
+    t.equal(await run(world, line), 2, line)
+    t.match(world.err(), words, line)
+  }
+  t.equal(await run(fakeWorld(), 'node list'), 0)
+  t.equal(await run(fakeWorld(), 'kv remove a'), 1, 'there is no such key')
+})
+
+t.test('in JSON mode wrong usage is one JSON value on stdout too', async (t) => {
+  for (const line of [
+    'node lss --format json',
+    'node ls extra --format=json',
+    '--format json node label m1',
+    'node ls --bogus --format jsonl',
+  ]) {
+    const world = fakeWorld()
+    t.equal(await run(world, line), 2, line)
+    t.match(JSON.parse(world.out()), { error: { code: 'ERR_SKEIN_INVALID_OPTION', message: /./ } }, line)
+  }
+})
+
+t.test('--format after -- belongs to the service', async (t) => {
+  const world = fakeWorld()
+  t.equal(await run(world, 'service create --replicas x -- tool --format json'), 2)
+  t.equal(world.out(), '')
+})
+
+t.test('--help names the exit codes and --version the version, on stdout, with 0', async (t) => {
+  const help = fakeWorld()
+  t.equal(await run(help, '--help'), 0)
+  for (const code of [0, 1, 2, 4, 5, 124, 130]) t.match(help.out(), new RegExp(`^ {2}${code} +\\w`, 'm'), `exit code ${code}`)
+  const version = fakeWorld()
+  t.equal(await run(version, '--version'), 0)
+  t.equal(version.out(), '1.2.3\n')
+})
+
+t.test('help lists the flags of the command itself first, then those of every command', async (t) => {
+  const world = fakeWorld()
+  t.equal(await run(world, 'stack deploy --help'), 0)
+  t.match(world.out(), /\nOptions:\n {2}-c, --compose-file[\s\S]*--help[\s\S]*\nOptions of every command[\s\S]*--connect/)
+})
+
+t.test(
+  'where to connect: --connect, then control.json of --dir, then SKEIN_CONNECT, then that of SKEIN_DIR or ./.skein',
+  async (t) => {
+    const control = (url: string) => ({ 'control.json': JSON.stringify({ url }) })
+    const cwd = t.testdir({ '.skein': control('skein://default'), flag: control('skein://flag'), env: control('skein://env') })
+    const cases: readonly (readonly [line: string, env: Record<string, string>, url: string])[] = [
+      ['status --connect skein://given', { SKEIN_CONNECT: 'skein://shell' }, 'skein://given'],
+      ['--connect skein://before status', {}, 'skein://before'],
+      ['status --dir flag', { SKEIN_CONNECT: 'skein://shell' }, 'skein://flag'],
+      ['status --dir flag', { SKEIN_DIR: 'env', SKEIN_CONNECT: '' }, 'skein://flag'],
+      ['status', { SKEIN_DIR: join(cwd, 'env') }, 'skein://env'],
+      ['status', {}, 'skein://default'],
+    ]
+    for (const [line, env, url] of cases) {
+      const world = fakeWorld({ cwd, env })
+      t.equal(await run(world, line), 0, line)
+      t.strictSame(world.urls, [url])
+      t.equal(world.open(), 0, 'the connection is closed again')
+    }
+  },
+)
+
+t.test('a join string given as an argument is hidden from the process list', async (t) => {
+  const titles: string[] = []
+  const world = fakeWorld({ setTitle: (title) => void titles.push(title) })
+  await run(world, 'status')
+  t.same(titles, [], 'what the environment says is not in it')
+  await run(world, 'status --connect skein://given')
+  t.same(titles, ['skein'])
+})
+
+t.test('with nowhere to connect to, it says every way to name a cluster', async (t) => {
+  const cwd = t.testdir({ bad: { 'control.json': '{"url": 5}' } })
+  const none = fakeWorld({ cwd, env: {} })
+  t.equal(await run(none, 'node ls'), 2)
+  t.match(
+    none.err(),
+    /ERR_SKEIN_INVALID_OPTION: no cluster to talk to: .*\.skein\/control\.json: no peer runs there, or a passphrase keeps its key off the disk; .*skein up.*--connect.*SKEIN_CONNECT.*--dir/,
+  )
+  const bad = fakeWorld({ cwd, env: {} })
+  t.equal(await run(bad, 'node ls --dir bad'), 1)
+  t.match(bad.err(), /ERR_SKEIN_CORRUPT: .*control\.json: expected/)
+})
+
+t.test('a peer that was killed is named, with how to start it again', async (t) => {
+  const cwd = t.testdir({ gone: { 'control.json': '{"url": "skein://gone"}' } })
+  const connect = async () => {
+    throw new SkeinError('ERR_SKEIN_UNREACHABLE', 'a:1 cannot be reached: connect ECONNREFUSED', { address: 'a:1' })
+  }
+  const world = fakeWorld({ cwd, env: {}, connect })
+  t.equal(await run(world, 'node ls --dir gone'), 5)
+  t.match(
+    world.err(),
+    /ECONNREFUSED; the peer of .*gone does not run any more, it seems: start it again with `skein up --dir .*gone`/,
+  )
+  const given = fakeWorld({ cwd, env: {}, connect })
+  await run(given, 'node ls --connect skein://x')
+  t.notMatch(given.err(), /start it again/)
+})
+
+t.test('logs lead to the files of a node whose peer cannot be asked', async (t) => {
+  const cwd = t.testdir({ w: { tasks: { logs: {} } } })
+  for (const line of ['service logs web', 'task logs web.1']) {
+    const world = fakeWorld({ cwd, env: {} })
+    t.equal(await run(world, `${line} --dir w`), 2)
+    t.match(world.err(), `text files in ${join(cwd, 'w', 'tasks', 'logs')}`)
+  }
+})
+
+t.test('a command may be given more time than one call may', async (t) => {
+  await using session = new Session(fakeWorld(), { timeout: 7_200_000 })
+  t.equal(session.call.deadlineMs, 3_600_000)
+})
+
+t.test('neither a closed stdout nor requested help is a failure', async (t) => {
+  const world = fakeWorld({
+    connect: (_url, { signal }) =>
+      new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason as Error))),
+  })
+  const code = run(world, 'status')
+  await new Promise((resolve) => setImmediate(resolve))
+  world.signal('SIGPIPE')
+  t.same([await code, world.err()], [0, ''])
+  t.equal(await run(fakeWorld(), 'help'), 0)
+})

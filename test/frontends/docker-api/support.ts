@@ -1,0 +1,64 @@
+/** Starts Docker's API on a cluster, and asks it as a client would. */
+import { once } from 'node:events'
+import { type IncomingMessage, request } from 'node:http'
+import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import { silentLogger } from '../../../lib/base/logger.js'
+import { serveDockerApi } from '../../../lib/frontends/docker-api/index.js'
+import type { Cluster } from '../../../lib/index.js'
+import { freshDir, type Teardown } from '../../cluster/support.js'
+import { departures } from './schema.js'
+
+export interface Reply {
+  readonly status: number
+  readonly headers: IncomingMessage['headers']
+  /** Parsed if it is JSON. */
+  // biome-ignore lint/suspicious/noExplicitAny: tests reach deep into answers that the definition has checked
+  readonly body: any
+}
+
+export interface TestApi {
+  readonly path: string
+  /** For DOCKER_HOST. */
+  readonly host: string
+  /** Takes a line such as `GET /nodes`. A string is sent as it is. @throws if the answer departs from Docker's definition */
+  ask(line: string, body?: unknown, headers?: Readonly<Record<string, string>>): Promise<Reply>
+  /** Resolves with the headers of a stream. */
+  open(line: string, body?: unknown, headers?: Readonly<Record<string, string>>): Promise<IncomingMessage>
+}
+
+/** The server stops after the test. It gives tasks no addresses, because those change the firewall of the host. */
+export async function startApi(t: Teardown, cluster: Cluster): Promise<TestApi> {
+  const path = join(freshDir(t), 'docker.sock')
+  const api = await serveDockerApi(cluster, { path, node: null, logger: silentLogger })
+  t.teardown(() => api.stop())
+  return apiAt(path)
+}
+
+export function apiAt(socketPath: string): TestApi {
+  const open: TestApi['open'] = async (line, body, headers) => {
+    const [method, path] = line.split(' ')
+    const sent = request({ socketPath, method, path, agent: false, headers: { 'content-type': 'application/json', ...headers } })
+    sent.end(typeof body === 'string' ? body : JSON.stringify(body))
+    const [response] = await once(sent, 'response')
+    sent.on('error', () => undefined) // the server may end a stream, or refuse a body that is still being sent
+    return response
+  }
+  const ask: TestApi['ask'] = async (line, sent, given) => {
+    const response = await open(line, sent, given)
+    const { statusCode: status = 0, headers } = response
+    const answer = await text(response)
+    const isJson = headers['content-type'] === 'application/json' && answer !== ''
+    const body: unknown = isJson ? JSON.parse(answer) : answer
+    const [method = '', url = ''] = line.split(' ')
+    const found = departures(method, url, status, isJson ? body : undefined)
+    if (found.length > 0) throw new Error(`${line} departs from Docker's definition: ${[...new Set(found)].join('; ')}`)
+    return { status, headers, body }
+  }
+  return { path: socketPath, host: `unix://${socketPath}`, ask, open }
+}
+
+/** The query for Docker's filters, in the shape of lists. */
+export function filtered(filters: Readonly<Record<string, readonly string[]>>): string {
+  return `filters=${encodeURIComponent(JSON.stringify(filters))}`
+}

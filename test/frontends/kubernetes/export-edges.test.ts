@@ -1,0 +1,155 @@
+/** Stacks whose export once leaked a secret, lost a port, or failed under kubectl. */
+import { spawnSync } from 'node:child_process'
+import t, { type Test } from 'tap'
+import { stackLabel } from '../../../lib/model/stack-label.js'
+import type { Json } from '../../support/kube.js'
+import { fakeService, meta } from '../cli/fake-cluster.js'
+import { fakeWorld } from '../cli/fake-world.js'
+import { exportIn } from './support.js'
+
+const image = 'a:1'
+const dirOf = (t: Test, stack: object, files: object = {}) =>
+  t.testdir({ 'compose.yaml': JSON.stringify({ name: 's', ...stack }), ...files })
+
+t.test("a secret's value is printed nowhere, whatever repeats it", async (t) => {
+  const a = {
+    build: { context: '.', args: { DSN: '$TOKEN' } },
+    env_file: ['./envs'],
+    environment: { URL: 'db://u:$TOKEN@db', PLAIN: 'kept' },
+    configs: ['file', 'variable', 'text'],
+    volumes: ['./copy:/copy:ro'],
+  }
+  const secrets = { short: { file: './short' }, token: { environment: 'TOKEN' }, envs: { file: './envs' } }
+  const configs = { file: { file: './short' }, variable: { environment: 'TOKEN' }, text: { content: 'key = $TOKEN' } }
+  const files = { '.env': 'TOKEN=hush-hush-hush', short: 'hush\n', copy: 'hush', envs: 'A=hush1\nB=hush2\n' }
+  const { yaml, said, get } = await exportIn(dirOf(t, { services: { a }, secrets, configs }, files), '--registry', 'r.test')
+  t.notMatch(yaml + said, 'hush')
+  t.match(get('Deployment/a').spec.template.spec.containers[0].env, [
+    { name: 'PLAIN', value: 'kept' },
+    { valueFrom: { secretKeyRef: { name: 'a-env' } } },
+  ])
+  t.match(said, 'kubectl create secret generic file --from-file=file=./short')
+})
+
+t.test('a command that holds a secret is refused', async (t) => {
+  const stack = {
+    services: { a: { image, command: ['serve', '--pass=hush-hush-hush'] } },
+    secrets: { s: { content: 'hush-hush-hush' } },
+  }
+  t.match(await exportIn(dirOf(t, stack)), { code: 1, yaml: /^$/, said: /a command of s_a holds the value of a secret/ })
+})
+
+t.test('the commands pass odd paths to kubectl, and no unset variable', async (t) => {
+  const file = `a,b="c'`
+  const secrets = { odd: { file }, token: { environment: 'TOKEN' } }
+  const cwd = dirOf(t, { services: { a: { image, secrets: ['odd', 'token'] } }, secrets }, { [file]: 'value', '.env': 'TOKEN=x' })
+  const [odd, token] = (await exportIn(cwd)).said.match(/kubectl create.*/g) ?? []
+  const run = (line = '') =>
+    spawnSync('sh', ['-c', `unset TOKEN; kubectl() { cat "\${5##*=}"; }; ${line}`], { cwd, encoding: 'utf8' })
+  t.equal(run(odd).stdout, 'value')
+  t.match(run(token).stderr, 'TOKEN')
+})
+
+t.test('a changed job has another name', async (t) => {
+  const stack = { services: { migrate: { image: 'a:$V', deploy: { mode: 'replicated-job' } } } }
+  const dir = dirOf(t, stack, { one: 'V=1', two: 'V=2' })
+  const idsOf = async (file: string) => (await exportIn(dir, '--env-file', file)).ids.join()
+  t.match(await idsOf('one'), /^Job\/migrate-[\da-f]{8}$/)
+  t.equal(await idsOf('one'), await idsOf('one'))
+  t.not(await idsOf('one'), await idsOf('two'))
+})
+
+t.test('a cluster address passes every port that the stack uses', async (t) => {
+  const environment = { A: 'http://Api/', B: 'Api:9090', C: 'statsd:8125', DB_HOST: 'db', D: 'db:9187' }
+  const { get } = await exportIn(
+    dirOf(t, { services: { a: { image, environment }, Api: { image }, statsd: { image }, db: { image } } }),
+  )
+  const portsOf = (name: string) => get(`Service/${name}`).spec.ports.map((port: Json) => port.name)
+  t.same(portsOf('api'), ['tcp-9090', 'tcp-80'])
+  t.same(portsOf('statsd'), ['tcp-8125', 'udp-8125'])
+  t.equal(get('Service/db').spec.clusterIP, 'None')
+})
+
+t.test('zones, large configs, guards, images and shared volumes', async (t) => {
+  const route = { host: 'example.com', port: 80 }
+  const services = {
+    web: { image, configs: ['page'], volumes: ['both:/both'], 'x-skein-routes': [route] },
+    admin: { image, 'x-skein-routes': [{ ...route, path: '/admin', allow: ['10.0.0.0/8'] }] },
+    agent: { image, volumes: ['both:/both'], deploy: { mode: 'global' } },
+    job: { image, deploy: { mode: 'replicated-job', 'x-skein-schedule': { cron: '@daily', timezone: 'asia/kolkata' } } },
+    one: { build: '.', image: 'r.test/team/b:1' },
+    two: { build: '.', image: 'b:1' },
+  }
+  const stack = { services, volumes: { both: {} }, configs: { page: { file: './page' } } }
+  const { ids, get, said } = await exportIn(dirOf(t, stack, { page: '<p>'.repeat(25_000) }), '--registry', 'r.test/team')
+  t.match(get('CronJob/job').spec.timeZone, /^Asia\/(?:Kolkata|Calcutta)$/)
+  t.match(said, 'needs kubectl apply --server-side')
+  t.notOk(ids.includes('Ingress/web'))
+  t.match(said, 'no longer shared with web')
+  t.same(said.match(/(?<=docker push ).*/g), ['r.test/team/b:1', 'r.test/team/b-2:1'])
+})
+
+t.test('a running stack has the names of its file, and its sent files come from ConfigMaps', async (t) => {
+  const world = fakeWorld()
+  const mounts = [
+    { type: 'files', source: '/s/nginx.conf', target: '/etc/nginx.conf', digest: `sha256:${'a'.repeat(64)}`, readOnly: true },
+  ] as const
+  const task = { image, configs: [{ config: 's_page-2', target: '/page' }], mounts }
+  world.state.services = [fakeService('s_web', { spec: { name: 's_web', labels: { [stackLabel]: 's' }, task } })]
+  const labels = { 'skein.generation-of': 's_page' }
+  world.state.configs = [{ ...meta('page'), name: 's_page-2', labels, sizeBytes: 2, data: Buffer.from('hi') }]
+  const { ids, said } = await exportIn(world, 's')
+  t.same(ids, ['ConfigMap/page', 'Deployment/web', 'Service/web'])
+  t.match(said, 'kubectl create configmap web-nginx-conf --from-file=nginx.conf=/s/nginx.conf')
+})
+
+t.test('replicas keep sharing a volume, and a single replica keeps its own claim', async (t) => {
+  const on = (volume: string, replicas: number) => ({ image, volumes: [`${volume}:/data`], deploy: { replicas } })
+  const volumes = { a: {}, b: {}, c: { name: 'c-{{.Task.Slot}}' } }
+  const { ids, get, said } = await exportIn(
+    dirOf(t, { services: { one: on('a', 1), two: on('b', 2), each: on('c', 2) }, volumes }),
+  )
+  t.same(
+    ids.filter((id) => !id.startsWith('Service/')),
+    ['StatefulSet/one', 'PersistentVolumeClaim/b', 'Deployment/two', 'StatefulSet/each'],
+  )
+  t.equal(get('StatefulSet/one').spec.volumeClaimTemplates[0].metadata.name, 'a')
+  t.match(said, /a claim b-two-N; to carry that data over/)
+})
+
+t.test('a user without root can write its volumes', async (t) => {
+  const services = {
+    plain: { image, volumes: ['a:/data'] },
+    owner: { image, user: '7:8', volumes: ['b:/data'] },
+    all: { image, user: '7', volumes: ['c:/data'], deploy: { mode: 'global' } },
+    root: { image, user: 'root', volumes: ['d:/data'] },
+    dump: { image, volumes: ['e:/data:ro'] },
+    db: { image, user: '5', volumes: ['e:/data'] },
+    other: { image, user: '6', volumes: ['e:/data'] },
+  }
+  const { get } = await exportIn(dirOf(t, { services, volumes: { a: {}, b: {}, c: {}, d: {}, e: {} } }))
+  const accessOf = (id: string) => {
+    const { securityContext, initContainers: [init] = [] } = get(id).spec.template.spec
+    return [securityContext.fsGroup, init && `${init.securityContext.runAsUser}: ${init.command.join(' ')}`]
+  }
+  t.strictSame(accessOf('StatefulSet/plain'), [1000, undefined])
+  t.strictSame(accessOf('StatefulSet/owner'), [8, '7: mkdir -p -m 775 /volumes/b/data'])
+  t.strictSame(accessOf('DaemonSet/all'), [undefined, '0: chown 7:7 /volumes/c'])
+  t.strictSame(accessOf('StatefulSet/root'), [undefined, undefined])
+  for (const name of ['dump', 'db', 'other'])
+    t.strictSame(accessOf(`Deployment/${name}`), [5, '5: mkdir -p -m 775 /volumes/e/data'], `${name} may start first`)
+  t.match(get('DaemonSet/all').spec.template.spec.initContainers[0].image, 'library/busybox', 'the image may be distroless')
+})
+
+t.test('a running stack hides the variables that repeat a secret, and promises no Ingress without a route', async (t) => {
+  const world = fakeWorld()
+  world.state.secrets = [{ ...meta('key'), name: 's_key', labels: {} }]
+  world.state.calls.push({ verb: 'secrets.create', args: ['s_key', 'hush-hush-hush\n'] })
+  const task = { image, secrets: ['s_key'], env: { URL: 'db://u:hush-hush-hush@db', SAME: 'hush-hush-hush', PLAIN: 'kept' } }
+  const labels = { [stackLabel]: 's', 'traefik.enable': 'true' }
+  world.state.services = [fakeService('s_web', { spec: { name: 's_web', labels, task, note: '{}' } })]
+  const { yaml, said } = await exportIn(world, 's')
+  t.notMatch(yaml + said, 'hush')
+  t.match(yaml, 'kept')
+  t.match(said, /gets no Ingress.*with -c/)
+})

@@ -1,0 +1,199 @@
+import { join } from 'node:path'
+import fc from 'fast-check'
+import t, { type Test } from 'tap'
+import { parseAllDocuments } from 'yaml'
+import { printManifests } from '../../../lib/frontends/kubernetes/index.js'
+import { hiddenValue } from '../../../lib/model/hidden.js'
+import type { TaskTemplate } from '../../../lib/model/service.js'
+import { stackLabel } from '../../../lib/model/stack-label.js'
+import { isDnsLabel, literal, uniqueName } from '../../../lib/runtime/drivers/kubernetes/pod-names.js'
+import { root } from '../../documents.js'
+import type { Json } from '../../support/kube.js'
+import { fakeService, meta } from '../cli/fake-cluster.js'
+import { fakeWorld } from '../cli/fake-world.js'
+import { awkward, exportIn, wideStack } from './support.js'
+
+const registry = ['--registry', 'ghcr.io/team']
+const podOf = (workload: Json): Json => workload.spec.template.spec
+const exportOf = (t: Test, services: object, more: object = {}, files: object = {}) =>
+  exportIn(t.testdir({ 'compose.yaml': JSON.stringify({ name: 's', services, ...more }), ...files }))
+
+t.test('the shop', async (t) => {
+  const shop = join(root, 'examples/shop')
+  const { ids, get, said } = await exportIn(shop, ...registry)
+  t.same(
+    ids.map((id) => id.replace(/-[\da-f]{8}$/, '')).join(' '),
+    'ConfigMap/nginx ConfigMap/page Deployment/web Service/web Ingress/web Job/app-pre-deploy Deployment/app Service/app ' +
+      'CronJob/report StatefulSet/db Service/db StatefulSet/cache Service/cache',
+  )
+  t.equal(podOf(get('Deployment/app')).containers[0].image, 'ghcr.io/team/shop:latest')
+  t.equal(
+    podOf(get('CronJob/report').spec.jobTemplate).containers[0].image,
+    'ghcr.io/team/shop:latest',
+    'also where it is not built',
+  )
+  t.same([get('Service/app').spec.clusterIP, get('Service/db').spec.clusterIP], [undefined, 'None'])
+  t.match(said, 'compose.yaml:10  services.web.depends_on: ')
+  t.match(said, '\n  kubectl create secret generic db-password --from-file=db_password=./secrets/db_password\n')
+  t.match(await exportIn(shop), { code: 2, yaml: /^$/, said: /shop_app runs shop, which no registry has.*--registry/ })
+  t.match(await exportIn(shop, '--registry', 'https://ghcr.io'), { code: 2, said: /expected a host/ })
+  t.match(JSON.parse((await exportIn(shop, ...registry, '--format', 'json')).yaml), {
+    kind: 'List',
+    items: { length: ids.length },
+  })
+})
+
+t.test('a stack with every kind of object', async (t) => {
+  const { yaml, said, ids, get } = await exportIn(t.testdir(wideStack), ...registry)
+  t.notMatch(yaml + said, 'hush', 'no secret is printed')
+  t.equal(new Set(ids).size, ids.length, 'no two objects have one name')
+  t.same(get('Service/front').spec.selector, get('Deployment/web').spec.selector.matchLabels, 'an alias')
+  t.same(
+    get('Service/web-public').spec.ports.map(({ port }: Json) => port),
+    [80, 53],
+    'a port on loopback stays private',
+  )
+  t.same(
+    get('Ingress/web').spec.rules.map(({ host }: Json) => host),
+    ['example.com', '*.example.org'],
+    'no guard is lost',
+  )
+  t.equal(get('Deployment/api').spec.replicas, undefined, 'the autoscaler owns the count')
+  t.match(get('HorizontalPodAutoscaler/api').spec, {
+    scaleTargetRef: { kind: 'Deployment', name: 'api' },
+    minReplicas: 2,
+    maxReplicas: 9,
+  })
+  t.equal(get('PodDisruptionBudget/api').spec.minAvailable, 1)
+  t.same(podOf(get('Deployment/api')).containers[0].resources, {
+    requests: { cpu: '250m', memory: '0' },
+    limits: { memory: '256Mi' },
+  })
+  t.match(podOf(get('StatefulSet/my-db-2')).containers[0].env, [{ name: 'SKEIN_POD_INDEX' }, { value: 'db-$(SKEIN_POD_INDEX)' }])
+  t.match(get('StatefulSet/my-db-2').spec, { serviceName: 'my-db-2-pods', ordinals: { start: 1 } })
+  t.same(get('ConfigMap/logo').binaryData, { logo: 'AP8B' })
+  const [reader, writer] = [podOf(get('Deployment/web')), podOf(get('Deployment/my-db'))]
+  t.match(reader.containers[0].volumeMounts[3], { name: 'web-uploads', subPath: 'data/public' })
+  t.same(
+    writer.volumes,
+    [{ name: 'web-uploads', persistentVolumeClaim: { claimName: 'web-uploads' } }],
+    'one folder is one claim',
+  )
+  t.ok(writer.affinity.podAffinity)
+  t.same(reader.affinity, writer.affinity, 'and its pods share a node')
+  t.match(said, /compose.yaml:\d+ {2}services.script: left out/)
+})
+
+t.test('a setting without a counterpart is named with its line', async (t) => {
+  const settings = [
+    'user: node',
+    'group_add: [audio]',
+    'hostname: a.b',
+    'stop_signal: SIGINT',
+    'pids_limit: 5',
+    'oom_score_adj: 5',
+    'devices: [/dev/fuse]',
+    'dns: 192.0.2.1',
+    'logging: { driver: syslog }',
+    'security_opt: ["label=disable"]',
+    'network_mode: none',
+    'restart: on-failure',
+    'gpus: all',
+    'cpuset: "0"',
+    'healthcheck: { interval: 5s }',
+    'labels: { "a b": c }',
+    'x-skein-drain: 5s',
+    'x-skein-self-fence-after: 20s',
+  ]
+  const deploy = ['x-skein-priority: 5', 'rollback_config: { parallelism: 2 }', 'update_config: { failure_action: rollback }']
+  const lines = [
+    'services:',
+    '  a:',
+    '    image: a:1',
+    ...settings.map((each) => `    ${each}`),
+    '    deploy:',
+    ...deploy.map((each) => `      ${each}`),
+  ]
+  const { said } = await exportIn(t.testdir({ 'compose.yaml': lines.join('\n') }), 's', '-c', 'compose.yaml')
+  for (const setting of [...settings, ...deploy]) {
+    const line = lines.findIndex((each) => each.trim() === setting) + 1
+    t.match(said, new RegExp(`^compose.yaml:${line} {2}\\S*${setting.split(':')[0]}`, 'm'), setting)
+  }
+})
+
+t.test('schedules', async (t) => {
+  const cases = {
+    '@daily': '@daily',
+    '0 30 3 * * 7': '30 3 * * 0',
+    '*/5 * ? * fri-sun': '*/5 * * * FRI-6,0',
+    '0 0 L * *': undefined,
+  }
+  const jobs = Object.keys(cases).map((cron, at) => [
+    `j${at}`,
+    { image: 'a:1', deploy: { mode: 'replicated-job', 'x-skein-schedule': cron } },
+  ])
+  const { objects, said } = await exportOf(t, Object.fromEntries(jobs))
+  t.same(
+    objects.map(({ spec }) => (spec.suspend ? undefined : spec.schedule)),
+    Object.values(cases),
+  )
+  t.match(said, 'cannot express "0 0 L * *"')
+})
+
+t.test('an awaited service becomes a Job that outlasts the start of its database', async (t) => {
+  const { objects } = await exportOf(t, {
+    db: { image: 'db:1' },
+    migrate: { image: 'a:1', restart: 'no', depends_on: ['db'] },
+    web: { image: 'a:1', depends_on: { migrate: { condition: 'service_completed_successfully' } } },
+  })
+  t.equal(objects.find(({ kind }) => kind === 'Job').spec.backoffLimit, 6)
+})
+
+t.test("a mounted folder with a secret's file stays out of the manifests", async (t) => {
+  const services = { a: { image: 'a:1', volumes: ['./keys:/keys:ro', './.env:/app/.env'] } }
+  const { yaml } = await exportOf(
+    t,
+    services,
+    { secrets: { k: { file: './keys/k' } } },
+    { keys: { k: 'hush' }, '.env': 'A=hush' },
+  )
+  t.notMatch(yaml, 'hush')
+  t.match(yaml, 'kubectl create secret generic a-keys --from-file=k=keys/k')
+})
+
+t.test('a running stack', async (t) => {
+  const worldWith = (task: TaskTemplate) => {
+    const world = fakeWorld()
+    world.state.services = [fakeService('s_web', { spec: { name: 's_web', labels: { [stackLabel]: 's' }, task } })]
+    world.state.configs = [{ ...meta('page'), name: 's_page', labels: {}, sizeBytes: 2, data: Buffer.from('hi') }]
+    return world
+  }
+  const task = {
+    image: 'web:2',
+    localImage: { name: 'web:2', ids: {} },
+    configs: ['s_page'],
+    secrets: ['s_key'],
+    stopSignal: 'SIGINT',
+  }
+  const { get, said } = await exportIn(worldWith(task), 's', ...registry)
+  t.same(get('ConfigMap/page').data, { s_page: 'hi' })
+  t.match(said, /s_web {2}task.stopSignal: .*docker tag web:2 ghcr.io\/team\/web:2.*--from-file=key=path\/to\/key/s)
+  t.match(await exportIn(worldWith({ image: 'a:1', env: { A: hiddenValue } }), 's'), { code: 2, said: /may not read the values/ })
+  t.match(await exportIn(worldWith({ command: ['node'] }), 's'), { code: 1, said: /no service of s has an image/ })
+  t.match(await exportIn(worldWith(task), 'other'), { code: 1, said: /no stack "other"/ })
+})
+
+t.test('texts survive YAML, the expansion of variables, and the rules for names', async (t) => {
+  const text = fc.array(fc.oneof(fc.constantFrom(...awkward, '$', '(', '\n'), fc.string({ unit: 'binary', maxLength: 3 })), {
+    maxLength: 5,
+  })
+  const property = fc.property(text, (parts) => {
+    const given = parts.join('')
+    const object = { apiVersion: 'v1', kind: 'X', metadata: { name: 'x', labels: {} }, args: [given], value: given }
+    const printed = printManifests({ stack: 's', manifests: [{ object }], commands: [given], notes: [] })
+    const read = parseAllDocuments(printed, { version: '1.1' }).map((document) => document.toJS())
+    const expanded = literal(given).replace(/\$\$|\$\([^)]*\)/g, (found) => (found === '$$' ? '$' : 'expanded'))
+    return JSON.stringify(read) === JSON.stringify([object]) && expanded === given && isDnsLabel(uniqueName(given.repeat(9)))
+  })
+  t.doesNotThrow(() => fc.assert(property, { numRuns: 200, seed: 1 }))
+})

@@ -1,0 +1,26 @@
+import t from 'tap'
+import { checkLink } from '../../../lib/lab/raft-lab/check-link.js'
+import { lessons } from '../../../lib/lab/raft-lab/lessons.js'
+import { page } from '../../documents.js'
+
+const linksOf = (name: string): string[] => page(name).match(/(?<=\]\()http:\/\/127\.0\.0\.1:7238\/[^)]*/g) ?? []
+const fieldsOf = (link: string): URLSearchParams => new URLSearchParams(new URL(link).hash.slice(1))
+const challengesOf = (name: string): Set<string> => new Set(linksOf(name).flatMap((link) => fieldsOf(link).getAll('challenge')))
+
+t.test('every challenge of the course has an answer, and every answer solves its challenge', async (t) => {
+  t.equal(challengesOf('guides/course').size, 7)
+  t.strictSame([...challengesOf('guides/course-answers')], [...challengesOf('guides/course')])
+  for (const link of linksOf('guides/course-answers')) t.match(checkLink(link), { outcome: /^solved$/ }, link)
+})
+
+t.test('the lectures show every lesson, and switch off only the rule of that lesson', async (t) => {
+  const shown = linksOf('guides/course')
+    .map(fieldsOf)
+    .filter((fields) => fields.has('lesson'))
+  t.equal(new Set(shown.map((fields) => fields.get('lesson'))).size, lessons.length)
+  for (const fields of shown) {
+    const lesson = lessons[Number(fields.get('lesson'))]
+    t.ok(lesson, String(fields))
+    if (fields.has('off')) t.match(JSON.stringify(lesson?.contrast?.link), fields.get('off') as string, String(fields))
+  }
+})

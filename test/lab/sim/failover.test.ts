@@ -1,0 +1,46 @@
+/** The effect of one broken link, paused node or death on an otherwise healthy group. */
+import t from 'tap'
+import { type FailoverOptions, type Incident, type SimCoreConfig, simulateFailover } from '../../../lib/lab/sim/index.js'
+import { RawNode } from '../../../lib/raft/core/index.js'
+
+/** Seeds that failed once, besides the first ones. */
+const failedOnce: Readonly<Record<Incident, readonly number[]>> = {
+  'broken-link': [],
+  sleeper: [],
+  // 3: a heartbeat arrived after the death report. 5: votes stayed split. 902: a node deposed the leader it had just voted for.
+  'leader-dies': [3, 5, 462, 902, 1361],
+}
+
+function failures(incident: Incident, seeds: number, options: Partial<FailoverOptions> = {}): readonly string[] {
+  const found: string[] = []
+  for (const seed of [...Array.from({ length: seeds }, (_, at) => at + 1), ...failedOnce[incident]]) {
+    const verdict = simulateFailover({ ...options, seed, incident })
+    if (verdict.outcome === 'violated') found.push(`seed ${seed} step ${verdict.step} ${verdict.check}: ${verdict.message}`)
+  }
+  return found
+}
+
+const bold = { createCore: (config: SimCoreConfig) => new RawNode({ ...config, preVote: false, checkQuorum: false }) }
+
+t.test('a leader with a quorum survives one permanently broken link, one-way or two-way, despite false death reports', (t) => {
+  t.same(failures('broken-link', 200), [])
+  t.not(failures('broken-link', 20, { hooks: bold }).length, 0, 'without pre-vote and check-quorum it does not')
+  t.end()
+})
+
+t.test('a follower that sleeps for elections, again and again, changes no term', (t) => {
+  t.same(failures('sleeper', 200), [])
+  t.end()
+})
+
+t.test('missing pre-vote is caught only when resumed nodes process their missed ticks first', (t) => {
+  t.not(failures('sleeper', 20, { hooks: bold }).length, 0)
+  t.same(failures('sleeper', 20, { hooks: bold, hastyTimersRate: 0 }), [])
+  t.end()
+})
+
+t.test('a dead leader is replaced within a few ticks of the report, regardless of the election timeout', (t) => {
+  t.same(failures('leader-dies', 500), [])
+  t.equal(failures('leader-dies', 10, { hooks: { evidence: 'ignored' } }).length, 10 + failedOnce['leader-dies'].length)
+  t.end()
+})

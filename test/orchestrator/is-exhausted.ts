@@ -1,8 +1,0 @@
-import { isTerminal, type Task } from '../../lib/model/task.js'
-import { exhausted } from '../../lib/orchestrator/slot-end.js'
-import type { View } from '../../lib/store/view.js'
-
-/** True for the failing task of an exhausted slot. */
-export function isExhausted(view: View, task: Task): boolean {
-  return isTerminal(task.observed) && exhausted(view, task.service, task.slot)?.handle === task.handle
-}

@@ -1,0 +1,65 @@
+import t from 'tap'
+import { below, seededRandom } from '../../../lib/base/random.js'
+import {
+  credentialsOfKey,
+  fingerprint,
+  formatAccessString,
+  identify,
+  isAccessString,
+  makeAccessSecret,
+  parseAccessString,
+  parseJoinString,
+} from '../../../lib/protocol/security/index.js'
+
+const random = seededRandom(1)
+const bytes = () => Buffer.from(Array.from({ length: 32 }, (_, at) => (at < below(random, 3) ? 0 : below(random, 256))))
+const sample = () => ({ anchor: bytes().toString('hex'), secret: bytes(), addresses: ['10.0.0.1:7470', '[::1]:7470'] })
+
+t.test('a key reads back as it was written, also in quotes or in another case', async (t) => {
+  for (let turn = 0; turn < 50; turn++) {
+    const key = sample()
+    const text = formatAccessString(key)
+    const given = [text, ` "${text}"\n`, text.toLowerCase()][turn % 3] as string
+    t.strictSame([isAccessString(given), parseAccessString(given)], [true, key])
+  }
+})
+
+t.test('a key with a changed, lost or added character is refused without being shown', async (t) => {
+  const text = formatAccessString(sample())
+  const [from, to] = ['skein://SKN-A1-'.length, text.indexOf('@')]
+  const passed: string[] = []
+  for (let turn = 0; turn < 2_000; turn++) {
+    const at = from + below(random, to - from)
+    const damaged = text.slice(0, at) + ['a', '7', '-', 'é', '', ' '][below(random, 6)] + text.slice(at + below(random, 2))
+    try {
+      if (damaged !== text) passed.push(formatAccessString(parseAccessString(damaged)))
+    } catch (error) {
+      if (
+        !/^access key, (key|checksum): .*copy the key again/.test((error as Error).message) ||
+        /\w{20}/.test((error as Error).message)
+      )
+        throw error
+    }
+  }
+  t.same(passed, [])
+  t.throws(() => parseJoinString(text), { message: /this is an access key/ })
+  t.throws(() => credentialsOfKey({ ...sample(), secret: Buffer.alloc(32) }), { code: 'ERR_SKEIN_BAD_JOIN_STRING' })
+})
+
+t.test('a key’s certificate proves only its fingerprint, and only to a manager that it dials', async (t) => {
+  const made = await makeAccessSecret()
+  const { own } = credentialsOfKey({ ...sample(), secret: made.secret })
+  t.equal(fingerprint(own?.keys.publicKey as Uint8Array), made.fingerprint)
+  const [shown, nowMs] = [{ certificate: own?.certificate, chain: [] }, Date.UTC(2030, 0)]
+  const trust = { type: 'roots', cluster: 'c', roots: [], retired: [], crosses: [] } as const
+  const desk = { chainFor: () => undefined, namespaceOf: () => 'shop' }
+  t.strictSame(identify(trust, shown, 'dialler', nowMs, undefined, desk), {
+    node: '',
+    role: 'key',
+    cluster: 'c',
+    key: made.fingerprint,
+    namespace: 'shop',
+  })
+  t.throws(() => identify(trust, shown, 'dialler', nowMs), { code: 'ERR_SKEIN_OTHER_CLUSTER' })
+  t.throws(() => identify(trust, shown, 'acceptor', nowMs, undefined, desk), { code: 'ERR_SKEIN_OTHER_CLUSTER' })
+})

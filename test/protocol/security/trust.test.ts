@@ -1,0 +1,236 @@
+import t from 'tap'
+import { seededRandom } from '../../../lib/base/random.js'
+import { TestAuthority } from '../../../lib/lab/testing/test-authority.js'
+import {
+  addRoot,
+  type CertifiedRole,
+  type Credentials,
+  foundAccess,
+  identify,
+  issueFrom,
+  type LinkSide,
+  makeKeyPair,
+  retireRoots,
+  type Shown,
+  type Trust,
+  trustOf,
+} from '../../../lib/protocol/security/index.js'
+
+const hourMs = 3_600_000
+const dayMs = 24 * hourMs
+const nowMs = Date.now()
+const authority = await TestAuthority.make('cluster00001')
+const { trust } = authority
+
+const subject = { cluster: 'cluster00001', role: 'worker', id: 'node00000001' } as const
+
+const shown = (who: Credentials): Shown => ({ certificate: who.certificate?.der, chain: who.chain })
+const judge = (by: Trust, who: Credentials, side: LinkSide = 'dialler', atMs = nowMs) => identify(by, shown(who), side, atMs)
+const make = (role: CertifiedRole, id = 'node00000001', agoMs = 0): Credentials =>
+  authority.credentials(role, id, { issuedMs: nowMs - agoMs })
+
+t.test('a certificate of the cluster says who its holder is', async (t) => {
+  t.match(judge(trust, make('manager')), {
+    node: 'node00000001',
+    role: 'manager',
+    cluster: 'cluster00001',
+    key: /^[0-9a-f]{64}$/,
+  })
+  t.match(judge(trust, make('worker')), { node: 'node00000001', role: 'worker' })
+  t.match(judge(trust, make('operator')), { node: '', role: 'operator' }, 'a client has no node id')
+  t.match(judge(trust, make('app')), { node: '', role: 'app' })
+})
+
+t.test('a dialler without a certificate is a newcomer, and an acceptor without one is refused', async (t) => {
+  t.strictSame(judge(trust, authority.newcomer()), { node: '', role: 'newcomer', cluster: 'cluster00001', key: '' })
+  t.throws(() => judge(trust, authority.newcomer(), 'acceptor'), {
+    code: 'ERR_SKEIN_BAD_CERTIFICATE',
+    detail: { reason: 'missing' },
+  })
+  t.throws(() => judge(authority.pin, authority.newcomer(), 'acceptor'), {
+    code: 'ERR_SKEIN_BAD_CERTIFICATE',
+    detail: { reason: 'missing' },
+  })
+})
+
+t.test('a token holder trusts only certificates from the pinned root', async (t) => {
+  t.match(judge(authority.pin, make('manager'), 'acceptor'), { role: 'manager', cluster: 'cluster00001' })
+  const other = await TestAuthority.make('cluster00001') // of the same name, and another key
+  t.throws(() => judge(authority.pin, other.credentials('manager', 'node00000001'), 'acceptor'), {
+    code: 'ERR_SKEIN_BAD_CERTIFICATE',
+    detail: { reason: 'unknown-root' },
+  })
+  const { certificate } = other.credentials('manager', 'node00000001')
+  t.throws(
+    () => identify(authority.pin, { certificate: certificate?.der, chain: make('manager').chain }, 'acceptor', nowMs),
+    { code: 'ERR_SKEIN_BAD_CERTIFICATE', detail: { reason: 'unknown-root' } },
+    'nor one who sends our root along with a certificate of another',
+  )
+})
+
+t.test('a client certificate cannot accept links', async (t) => {
+  for (const role of ['operator', 'app'] as const)
+    t.throws(() => judge(trust, make(role), 'acceptor'), { code: 'ERR_SKEIN_BAD_CERTIFICATE', detail: { reason: 'wrong-role' } })
+})
+
+t.test('a root cannot act as a peer, and a node cannot issue certificates', async (t) => {
+  const [root] = trust.type === 'roots' ? trust.roots : []
+  t.throws(() => identify(trust, { certificate: root, chain: [] }, 'dialler', nowMs), {
+    code: 'ERR_SKEIN_BAD_CERTIFICATE',
+    detail: { reason: 'wrong-role' },
+  })
+})
+
+t.test('expired, not yet valid and foreign certificates each get their own error and remedy', async (t) => {
+  t.throws(() => judge(trust, make('worker', 'node00000001', 91 * dayMs)), {
+    code: 'ERR_SKEIN_BAD_CERTIFICATE',
+    detail: { reason: 'expired' },
+    message: /ended at .*clock says .*a worker joins again/,
+  })
+  t.throws(() => judge(trust, make('worker', 'node00000001', -25 * hourMs)), {
+    code: 'ERR_SKEIN_BAD_CERTIFICATE',
+    detail: { reason: 'not-yet-valid' },
+    message: /begins at .*set the clocks right/,
+  })
+  const other = await TestAuthority.make('otherother00')
+  t.throws(() => judge(trust, other.credentials('worker', 'node00000001')), {
+    code: 'ERR_SKEIN_OTHER_CLUSTER',
+    detail: { ours: 'cluster00001', theirs: 'otherother00' },
+  })
+})
+
+t.test('a certificate is accepted with a clock a day behind the issuer’s or hours ahead', async (t) => {
+  const fresh = make('worker')
+  t.match(judge(trust, fresh, 'dialler', nowMs - 24 * hourMs + 1000), { role: 'worker' })
+  t.match(judge(trust, fresh, 'dialler', nowMs + 9 * hourMs), { role: 'worker' })
+  t.throws(() => judge(trust, fresh, 'dialler', nowMs - 24 * hourMs - 1000), {
+    code: 'ERR_SKEIN_BAD_CERTIFICATE',
+    detail: { reason: 'not-yet-valid' },
+  })
+})
+
+t.test('a clock that was years off when a root was made locks nobody out', async (t) => {
+  const random = seededRandom(5)
+  for (const offMs of [-50 * 365 * dayMs, 10 * 365 * dayMs]) {
+    const off = { ...authority.world(), nowMs: nowMs + offMs }
+    const founded = await foundAccess(off, random)
+    const rotated = await addRoot(founded, off, random)
+    for (const access of [founded, rotated]) {
+      const certificate = issueFrom(access, authority.world(nowMs), subject, (await makeKeyPair()).publicKey, dayMs)
+      t.match(identify(trustOf('cluster00001', access), { certificate, chain: [] }, 'dialler', nowMs), { role: 'worker' })
+      const chain = trustOf('cluster00001', access).crosses
+      t.match(identify(trustOf('cluster00001', founded), { certificate, chain }, 'dialler', nowMs), { role: 'worker' })
+    }
+  }
+})
+
+t.test('junk in place of a certificate or its chain is refused by name', async (t) => {
+  for (const certificate of [new Uint8Array(), Uint8Array.of(48, 0), new Uint8Array(2000)])
+    t.throws(() => identify(trust, { certificate, chain: [] }, 'dialler', nowMs), {
+      code: 'ERR_SKEIN_BAD_CERTIFICATE',
+      detail: { reason: 'malformed' },
+    })
+  t.throws(
+    () =>
+      identify(authority.pin, { certificate: make('manager').certificate?.der, chain: [Uint8Array.of(1)] }, 'acceptor', nowMs),
+    {
+      code: 'ERR_SKEIN_BAD_CERTIFICATE',
+    },
+  )
+})
+
+t.test('under a retired root, only a manager whose key is on record keeps its role, until its certificate expires', async (t) => {
+  const rotating = await TestAuthority.make('cluster00003')
+  const [manager, worker] = [rotating.credentials('manager', 'sleptmanager'), rotating.credentials('worker', 'sleptworker0')]
+  const operator = rotating.credentials('operator', 'someoperator')
+  rotating.access = retireRoots(await addRoot(rotating.access, rotating.world(), seededRandom(4)))
+  const key = manager.certificate?.fingerprint
+  const asked: string[] = []
+  const records = (node: string, shownKey: string): boolean => {
+    asked.push(node)
+    return shownKey === key
+  }
+  const meet = (who: Credentials, isOnRecord = records, atMs = nowMs) =>
+    identify(rotating.trust, shown(who), 'dialler', atMs, isOnRecord)
+  t.match(meet(manager), { node: 'sleptmanager', role: 'manager', key })
+  t.match(
+    meet(manager, () => false),
+    { role: 'returning' },
+    'another key is on record: the root’s may be in wrong hands',
+  )
+  t.match(meet(worker), { role: 'returning' }, 'no quorum needs a worker')
+  t.match(meet(operator), { node: '', role: 'returning' })
+  t.strictSame(asked, ['sleptmanager'])
+  t.throws(() => meet(manager, records, nowMs + 91 * dayMs), {
+    code: 'ERR_SKEIN_BAD_CERTIFICATE',
+    detail: { reason: 'expired' },
+  })
+})
+
+t.test('an operator certificate needs the newest known root, and other certificates need any trusted root', async (t) => {
+  const rotating = await TestAuthority.make('cluster00004')
+  const make = () => ({
+    operator: rotating.credentials('operator', 'someoperator'),
+    app: rotating.credentials('app', 'someapp00000'),
+    worker: rotating.credentials('worker', 'someworker00'),
+    manager: rotating.credentials('manager', 'somemanager0'),
+  })
+  const [before, old] = [rotating.trust, make()]
+  rotating.access = await addRoot(rotating.access, rotating.world(), seededRandom(6))
+  const [during, fresh] = [rotating.trust, make()]
+  rotating.access = retireRoots(rotating.access)
+  const { trust: after } = rotating
+  const roles = (by: Trust, who: ReturnType<typeof make>): string =>
+    [who.operator, who.app, who.worker, who.manager].map((each) => judge(by, each).role).join(' ')
+  const all = 'operator app worker manager'
+  t.equal(roles(before, old), all)
+  t.equal(roles(before, fresh), all, 'a peer without the new root uses the cross-certificate')
+  t.equal(roles(during, old), 'returning app worker manager')
+  t.equal(roles(during, fresh), all)
+  t.equal(roles(after, old), 'returning returning returning returning')
+  t.equal(roles(after, fresh), all)
+})
+
+t.test('all peers trust each other during a root rotation, and afterwards the old root only permits renewal', async (t) => {
+  const rotating = await TestAuthority.make('cluster00002')
+  const random = seededRandom(3)
+  const sleeper = rotating.credentials('worker', 'sleepingnode')
+  const oldTrust = rotating.trust
+  rotating.access = await addRoot(rotating.access, rotating.world(), random)
+  const early = rotating.credentials('manager', 'earlierenews')
+  t.match(
+    judge(rotating.trust, sleeper),
+    { node: 'sleepingnode', role: 'worker' },
+    'the new trust data accepts the old certificate',
+  )
+  t.match(
+    judge(oldTrust, early, 'acceptor'),
+    { node: 'earlierenews', role: 'manager' },
+    'the old trust data accepts the new certificate through the cross-certificate',
+  )
+  rotating.access = retireRoots(rotating.access)
+  const late = rotating.credentials('manager', 'laterrenewed')
+  t.match(judge(rotating.trust, sleeper), { node: 'sleepingnode', role: 'returning' })
+  t.match(
+    judge(oldTrust, late, 'acceptor'),
+    { node: 'laterrenewed', role: 'manager' },
+    'a node that was offline uses the cross-certificate',
+  )
+  // The node misses two more rotations.
+  for (let turn = 0; turn < 2; turn++) rotating.access = retireRoots(await addRoot(rotating.access, rotating.world(), random))
+  t.match(judge(oldTrust, rotating.credentials('manager', 'laterrenewed'), 'acceptor'), { role: 'manager' }, 'by three crosses')
+  t.match(judge(rotating.trust, sleeper), { role: 'returning' })
+  const forged = await TestAuthority.make('cluster00002')
+  t.throws(() => judge(rotating.trust, forged.credentials('worker', 'sleepingnode')), {
+    code: 'ERR_SKEIN_BAD_CERTIFICATE',
+    detail: { reason: 'unknown-root' },
+  })
+  // Once its root is no longer kept, the node is refused.
+  for (let turn = 0; turn < 3; turn++) rotating.access = retireRoots(await addRoot(rotating.access, rotating.world(), random))
+  t.throws(() => judge(rotating.trust, sleeper), {
+    code: 'ERR_SKEIN_BAD_CERTIFICATE',
+    detail: { reason: 'unknown-root' },
+    message: /joins again as a new one, with an empty directory/,
+  })
+  t.ok(trustOf('cluster00002', rotating.access).retired.length <= 4)
+})

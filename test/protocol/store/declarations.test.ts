@@ -1,0 +1,32 @@
+// The compiler checks this file: each line marked as an error stops the build if it ever compiles.
+import t from 'tap'
+import { natural, optional, string } from '../../../lib/base/wire/decode.js'
+import { text } from '../../../lib/protocol/store/forms.js'
+import { kindOfRow, noun } from '../../../lib/protocol/store/noun.js'
+import { operation } from '../../../lib/protocol/store/operation.js'
+
+const kinds = { note: kindOfRow({ code: 0, key: string, form: text, backup: 'dropped' }) }
+
+/** Never called. */
+function _incomplete(): void {
+  // @ts-expect-error no rule for backups
+  kindOfRow({ code: 0, key: string, form: text })
+  // @ts-expect-error no rule for a restore
+  kindOfRow({ code: 0, key: string, form: text, backup: { save: (record) => record } })
+  // @ts-expect-error no stored form
+  kindOfRow({ code: 0, key: string, backup: 'dropped' })
+  // @ts-expect-error no table
+  noun({ kinds, open: () => ({ tables: {}, view: {} }) })
+  // @ts-expect-error no level
+  operation({ fields: { id: string } }, () => undefined)
+  // @ts-expect-error no fields
+  operation({ level: 5 }, () => undefined)
+  // @ts-expect-error no apply
+  operation({ level: 5, fields: { id: string } })
+}
+
+t.test('the fields of an operation are its codec', async (t) => {
+  const { read } = operation({ level: 5, fields: { id: string, count: optional(natural) } }, () => undefined)
+  t.strictSame(read({ id: 'a', later: 1 }, 'op'), { id: 'a' })
+  t.throws(() => read({ id: 'a', count: -1 }, 'op'), { code: 'ERR_SKEIN_BAD_MESSAGE', detail: { path: 'op.count' } })
+})

@@ -1,0 +1,112 @@
+import t from 'tap'
+import { nodesBytesMax, nodesMax } from '../../../lib/model/node.js'
+import type { Op } from '../../../lib/protocol/store/command.js'
+import { snapshotChunks, type Tables, tablesFromChunks } from '../../../lib/protocol/store/index.js'
+import { clusterWrites, description, found, node, openHarness } from './harness.js'
+
+const idOf = (at: number): string => `n${String(at).padStart(11, '0')}`
+
+function create(at: number, labels: Readonly<Record<string, string>> = {}): Op {
+  const id = idOf(at)
+  return { op: 'node.create', id, name: id, role: 'worker', availability: 'active', labels, address: '', raftId: undefined }
+}
+
+t.test('the number of nodes is limited, and removing a node makes room', async (t) => {
+  const { store, submit } = await openHarness()
+  await submit(found)
+  for (let from = 0; from < nodesMax; from += 5_000) await submit(...Array.from({ length: 5_000 }, (_, at) => create(from + at)))
+  const refused = { code: 'ERR_SKEIN_TOO_LARGE', message: /has 15000 nodes already.*remove/, detail: { limit: nodesMax } }
+  await t.rejects(submit(create(nodesMax)), refused)
+  t.equal(store.view().node(idOf(nodesMax)), undefined)
+  await submit({ op: 'node.remove', id: idOf(0) }, create(nodesMax))
+  await t.rejects(submit(create(nodesMax + 1)), refused)
+})
+
+t.test('down ephemeral workers are deleted to make room for a new node, oldest first', async (t) => {
+  const { store, submit, clock } = await openHarness()
+  await submit(found)
+  const short = (at: number): Op => ({ ...create(at), isEphemeral: true }) as Op
+  for (let from = 0; from < nodesMax; from += 5_000) await submit(...Array.from({ length: 5_000 }, (_, at) => short(from + at)))
+  for (const at of [7, 3]) {
+    clock.advance(1_000)
+    await submit({ op: 'node.status', id: idOf(at), state: 'down', message: '' })
+  }
+  await submit(create(nodesMax))
+  t.same(
+    [7, 3].map((at) => store.view().node(idOf(at)) !== undefined),
+    [false, true],
+  )
+  await submit(create(nodesMax + 1))
+  await t.rejects(submit(create(nodesMax + 2)), { code: 'ERR_SKEIN_TOO_LARGE' }, 'the others are up')
+})
+
+t.test('the total size of node records is limited, but a record may always shrink', async (t) => {
+  const { store, submit } = await openHarness()
+  const many = (letter: string, count: number) =>
+    Object.fromEntries(Array.from({ length: count }, (_, at) => [`${letter}${at}`, 'x'.repeat(4_000)]))
+  await submit(found, ...node('aaaa00000000'))
+  const full = Math.floor(nodesBytesMax / (16 * 4_012))
+  for (let at = 0; at < full; at++) await submit(create(at, many('a', 16)))
+  const refused = { code: 'ERR_SKEIN_TOO_LARGE', message: /remove nodes/, detail: { what: 'all nodes together' } }
+  await t.rejects(submit(create(full, many('a', 16))), refused, 'who joins')
+  await t.rejects(submit({ op: 'node.update', id: 'aaaa00000000', labels: many('b', 16) }), refused, 'an operator')
+
+  const left = Array.from({ length: 64 }, (_, at) => `${at}`.padStart(63, 'd'))
+  const says: Op = { op: 'node.status', id: 'aaaa00000000', state: 'ready', message: 'ready', description }
+  const boasts: Op = { ...says, description: { ...description, drivers: left } }
+  await submit(says)
+  for (let at = 0; at < 16; at++) await submit({ ...boasts, id: idOf(at) })
+  await submit({ ...says, state: 'degraded' }, boasts)
+  const kept = store.view().node('aaaa00000000')
+  t.match(
+    kept,
+    { state: 'ready', message: /no room/, description: { drivers: ['process'] } },
+    'a report counts without its words',
+  )
+  await submit(says)
+  t.match(store.view().node('aaaa00000000'), { message: 'ready' }, 'the previous description still fits')
+
+  await submit({
+    op: 'node.update',
+    id: idOf(0),
+    labels: Object.fromEntries(Object.keys(many('a', 16)).map((key) => [key, null])),
+  })
+  await submit(create(full, many('a', 15)))
+})
+
+t.test('deleting many nodes to make room writes the cluster record once', async (t) => {
+  const harness = await openHarness()
+  const { store, submit } = harness
+  const short = Array.from({ length: 100 }, (_, at) => ({ ...create(at), isEphemeral: true }) as Op)
+  const certify = short.map((_, at): Op => ({ op: 'node.certify', id: idOf(at), key: `${at}`, root: 'r', notAfterMs: 2 ** 50 }))
+  await submit(found, ...short, ...certify)
+  const labels = Object.fromEntries(Array.from({ length: 15 }, (_, at) => [`${at}`, 'x'.repeat(1_000)]))
+  let at = short.length
+  const tables = store.view() as Tables
+  while (tables.nodesBytes < nodesBytesMax - 16 * 1024) await submit(create(at++, labels))
+  await submit(...short.map((_, at): Op => ({ op: 'node.status', id: idOf(at), state: 'down', message: '' })))
+  const writes = clusterWrites(harness)
+  await submit(create(at))
+  const gone = store.view().cluster?.formerNodes.length ?? 0
+  t.ok(gone > 1 && gone < short.length, `${gone} gave way`)
+  t.equal(writes(), 1)
+})
+
+t.test('the size of node records stays correct after refusals and a restore', async (t) => {
+  const { store, submit } = await openHarness()
+  await submit(found, ...node('aaaa00000000'), { op: 'node.update', id: 'aaaa00000000', labels: { zone: 'eu' } })
+  await t.rejects(
+    submit({ op: 'node.update', id: 'aaaa00000000', labels: { zone: 'us' } }, { op: 'kv.put', key: '', value: Buffer.of() }),
+  )
+  const tables = store.view() as Tables
+  const other = await tablesFromChunks(
+    (async function* () {
+      yield* snapshotChunks(tables)
+    })(),
+  )
+  t.ok(tables.nodesBytes > 0)
+  t.equal(other.nodesBytes, tables.nodesBytes)
+  t.equal(other.nodeCount(), 1)
+  await submit({ op: 'node.remove', id: 'aaaa00000000' })
+  t.equal(tables.nodesBytes, 0)
+})

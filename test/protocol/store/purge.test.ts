@@ -1,0 +1,28 @@
+import t from 'tap'
+import type { Facts } from '../../../lib/control/manager/problem-facts.js'
+import { findPurges } from '../../../lib/features/namespaces/problems.js'
+import { awaitedNodes, nextPurgeOps } from '../../../lib/features/namespaces/purge-plan.js'
+import { scopedData } from '../../../lib/model/volume.js'
+import { TenantCluster } from './tenant-cluster.js'
+
+t.test('a purge awaits the deletion of copies, and unbound volumes on a node that is down', async (t) => {
+  const [cluster, namespace, namespaceId] = [new TenantCluster({}, 6), 'shop', 'abcdefghijkl']
+  const [{ tables }, node, name] = [cluster, cluster.node('w1'), scopedData({ namespace, namespaceId }, 'data')]
+  const awaited = (afterMs = 0) => awaitedNodes(tables, namespace, cluster.nowMs + afterMs).map(({ name }) => name)
+  cluster.apply(
+    { op: 'namespace.create', id: namespaceId, name: namespace, labels: {} },
+    { op: 'spare.found', id: 'copy', node, names: [name], sources: [name], sizeBytes: 1, atMs: 0 },
+    { op: 'disk.measured', node, changed: [{ name, sizeBytes: 1 }], gone: [], holds: [] },
+    { op: 'namespace.purge', name: namespace },
+  )
+  const drop = { op: 'spare.drop', id: 'copy', kind: 'copy' } as const
+  t.strictSame(nextPurgeOps(tables, namespace, 0), [drop])
+  cluster.apply(drop)
+  t.strictSame([nextPurgeOps(tables, namespace, 0), awaited()], [[], ['w1']])
+  cluster.apply({ op: 'spare.forget', id: 'copy' })
+  t.strictSame(awaited(), [])
+  cluster.apply({ op: 'node.status', id: node, state: 'down', message: '' })
+  t.strictSame([awaited(), awaited(24 * 3_600_000)], [['w1'], []])
+  const facts: Pick<Facts, 'view' | 'nowMs'> = { view: tables, nowMs: cluster.nowMs }
+  t.match([...findPurges(facts as Facts)], [{ title: /purge of namespace shop/, detail: 'data on w1 which is down' }])
+})

@@ -1,0 +1,48 @@
+/** A simulated cluster with namespaces. Its writes pass the leader's decision, as real ones do. */
+import type { SettingsChange } from '../../../lib/model/namespace-settings.js'
+import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../lib/model/service.js'
+import type { Op } from '../../../lib/protocol/store/command.js'
+import { decide } from '../../../lib/protocol/store/nouns/service/decide.js'
+import { BenchCluster, type NodeShape } from '../../control/orchestrator/bench-cluster.js'
+
+export const gib = 2 ** 30
+
+export class TenantCluster extends BenchCluster {
+  constructor(namespaces: Readonly<Record<string, SettingsChange>>, level = 5) {
+    super({ level })
+    for (const [name, settings] of Object.entries(namespaces))
+      this.apply({ op: 'namespace.create', id: `ns-${name}`, name, labels: {}, settings })
+  }
+
+  override apply(...ops: readonly Op[]): void {
+    super.apply(...decide(this.tables, ops))
+  }
+
+  override node(name: string, shape: NodeShape = {}): string {
+    const id = super.node(name, { drivers: ['docker', 'process'], ...shape })
+    const description = { ...this.tables.node(id)!.description!, software: { version: '0.5.0', level: 5 } }
+    this.apply({ op: 'node.status', id, state: 'ready', message: '', description })
+    return id
+  }
+
+  change(name: string, settings: SettingsChange): void {
+    this.apply({ op: 'namespace.update', name, labels: {}, settings })
+  }
+
+  /** Creates or replaces the service `NAMESPACE/NAME`, and returns its id. */
+  write(path: string, more: Partial<ServiceSpec> = {}): string {
+    const [namespace, name] = path.split('/') as [string, string]
+    const [id, spec] = [`${namespace}-${name}`.padEnd(12, '0'), { name, task: { image: 'app' }, ...more }]
+    if (this.tables.service(id) !== undefined) this.apply({ op: 'service.update', id, spec })
+    else this.apply({ op: 'service.create', id, spec, ...(namespace !== 'default' && { namespace }) })
+    return id
+  }
+
+  resolved(id: string): ResolvedServiceSpec {
+    return this.tables.spec(id, (this.tables.service(id) as Service).specVersion) as ResolvedServiceSpec
+  }
+}
+
+export function reserving(replicas: number, cpus: number, gibibytes = 0): Pick<ServiceSpec, 'mode' | 'task'> {
+  return { mode: { replicas }, task: { image: 'app', resources: { reserve: { cpus, memoryBytes: gibibytes * gib } } } }
+}

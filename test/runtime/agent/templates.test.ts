@@ -1,0 +1,19 @@
+import { hostname } from 'node:os'
+import t from 'tap'
+import { resolveServiceSpec } from '../../../lib/model/resolve-service.js'
+import { assignedOf } from '../../../lib/runtime/agent/task-runner.js'
+
+t.test('a driver gets the variables of a task with their templates filled in', (t) => {
+  const env = {
+    WHO: '{{.Service.Name}}-{{ .Task.Slot }}',
+    ON: '{{.Node.Hostname}}/{{.Node.ID}}',
+    ID: '{{.Task.ID}}/{{.Service.ID}}',
+    OWN: '{{.Names}} {{x}}',
+  }
+  const { resolved } = resolveServiceSpec({ name: 'web', task: { command: ['x'], env } })
+  const id = 'aaaaaaaaaaaa.3.1'
+  const task = { id, service: 'aaaaaaaaaaaa', serviceName: 'web', slot: 3, desired: 'running', spec: resolved.task } as const
+  const { spec } = assignedOf(task, 'nnnnnnnnnnnn')
+  t.strictSame(spec.env, { WHO: 'web-3', ON: `${hostname()}/nnnnnnnnnnnn`, ID: `${id}/aaaaaaaaaaaa`, OWN: '{{.Names}} {{x}}' })
+  t.end()
+})

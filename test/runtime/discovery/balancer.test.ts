@@ -1,0 +1,66 @@
+import t from 'tap'
+import { seededRandom } from '../../../lib/base/random.js'
+import { emptyCatalog } from '../../../lib/model/catalog.js'
+import { Balancer, Catalog, type Choice, findPort } from '../../../lib/runtime/discovery/index.js'
+
+function balancerOver(ids: string) {
+  const catalog = new Catalog()
+  catalog.apply({ ...emptyCatalog, tasks: [...ids].map((id) => ({ id, service: 'web', node: id, address: '', state: 'ready' })) })
+  const balancer = new Balancer(catalog, seededRandom(1))
+  const picks = (count: number, choice: Partial<Choice> = {}, nowMs = 0): string =>
+    Array.from(
+      { length: count },
+      (_, at) => balancer.pick({ service: 'web', source: `10.0.0.${at}`, ...choice }, nowMs)?.id,
+    ).join('')
+  return { balancer, picks, used: (nowMs = 0) => [...new Set(picks(100, {}, nowMs))].sort().join('') }
+}
+
+t.test('the busiest task is never the less busy of two', async (t) => {
+  const { balancer, used } = balancerOver('abc')
+  balancer.count('b', 1)
+  t.equal(used(), 'ac')
+  balancer.count('b', -1)
+  t.equal(used(), 'abc')
+})
+
+t.test('round robin takes each task in turn', async (t) => {
+  t.equal(balancerOver('abc').picks(7, { balance: 'round-robin' }), 'abcabca')
+})
+
+t.test('by source, all nodes agree, and losing a task moves only its own clients', async (t) => {
+  const picks = (ids: string): string => balancerOver(ids).picks(240, { balance: 'source' })
+  t.equal(picks('abc'), picks('cab'))
+  t.match(picks('ab'), new RegExp(`^${picks('abc').replaceAll('c', '[ab]')}$`))
+  for (const id of 'abc') t.ok(picks('abc').split(id).length > 55)
+})
+
+t.test('failed tasks and silent nodes are the last resort, and a withdrawn task is none', async (t) => {
+  const { balancer, used } = balancerOver('abc')
+  balancer.avoid('b', 10)
+  balancer.silentNodes = new Set('c')
+  for (const id of 'abc') {
+    t.equal(used(), id)
+    balancer.withdraw(id)
+  }
+  t.equal(used(), '')
+})
+
+t.test('a failed task returns after the longest of its penalties', async (t) => {
+  const { balancer, used } = balancerOver('ab')
+  balancer.avoid('b', 10)
+  balancer.avoid('b', 5)
+  t.strictSame([used(9), used(10)], ['a', 'ab'])
+})
+
+t.test('a task of an earlier version finds its own number for a port', async (t) => {
+  const protocol = 'tcp'
+  const [http, admin] = [
+    { protocol, name: 'http', target: 80 },
+    { protocol, target: 81 },
+  ] as const
+  t.equal(findPort([http, admin], { protocol, name: 'http', target: 81 }), http)
+  t.equal(findPort([http, admin], { protocol, name: 'admin', target: 81 }), admin)
+  t.equal(findPort([http], { protocol, target: 8080, isOnly: true }), http)
+  t.equal(findPort([http], { protocol, target: 8080 }), undefined)
+  t.equal(findPort([http], { protocol: 'udp', target: 80, isOnly: true }), undefined)
+})

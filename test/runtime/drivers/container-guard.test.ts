@@ -1,0 +1,39 @@
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import { tmpdir } from 'node:os'
+import { setTimeout as sleep } from 'node:timers/promises'
+import t from 'tap'
+import { ContainerGuard, removeGuarded } from '../../../lib/runtime/drivers/docker/container-guard.js'
+import { Engine } from '../../../lib/runtime/drivers/docker/engine.js'
+import { Pauses } from '../../../lib/runtime/drivers/docker/pauses.js'
+
+t.test('a container that is paused when its peer hangs or ends is resumed, and not removed', async (t) => {
+  const dir = t.testdir()
+  const socket = `${tmpdir()}/skein-guard-${process.pid}`
+  const asked: string[] = []
+  const server = createServer(({ method, url = '' }, response) => {
+    if (url.includes('/containers/')) asked.push(`${method} ${url.split('/containers/')[1]}`)
+    response.writeHead(204, { 'api-version': '1.41' }).end()
+  }).listen(socket)
+  await once(server, 'listening')
+  const [engine, guard] = [new Engine(socket), new ContainerGuard(socket, dir, 500)]
+  t.teardown(() => {
+    engine.close()
+    server.close().closeAllConnections()
+  })
+  const pauses = new Pauses(guard)
+  await pauses.set(engine, 'done', true)
+  await pauses.set(engine, 'done', false)
+  await pauses.set(engine, 'db', true)
+  asked.length = 0
+  // The helper may still be starting, so the peer hangs until that has taken effect.
+  while (asked.length === 0) {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 700)
+    await sleep(50)
+  }
+  t.same([...new Set(asked.splice(0))], ['POST db/unpause'], 'while the peer hangs')
+  await guard.close()
+  t.same([...new Set(asked.splice(0))], ['POST db/unpause'], 'by the helper')
+  t.same(await removeGuarded(dir), [])
+  t.same(asked, ['POST db/unpause'], 'by skein fence')
+})

@@ -1,0 +1,82 @@
+import t from 'tap'
+import { seccompFileOf, seccompOptionOf } from '../../../../lib/features/stacks/compose/seccomp.js'
+import { endedWithNode, engineLostMessage } from '../../../../lib/model/task.js'
+import { imagePathsOf } from '../../../../lib/model/volume.js'
+import { observe } from '../../../../lib/runtime/agent/task-states.js'
+import { endedBeforeEngineStart } from '../../../../lib/runtime/drivers/docker/host-end.js'
+import { markOf } from '../../../../lib/runtime/drivers/docker/inspect-data.js'
+import { chooseVolumes } from '../../../../lib/runtime/drivers/docker/slot-volumes.js'
+import { engineMounts } from '../../../../lib/runtime/drivers/docker/volume-mounts.js'
+
+const at = (seconds: number): string => new Date(seconds * 1000).toISOString()
+
+t.test('a container ended with its engine only if it began under an earlier one and did not survive it', async (t) => {
+  const cases = [
+    ['stopped by the shutdown', 10, 90, 0, true],
+    ['found dead after a power cut', 10, 101, 255, true],
+    ['survived by live-restore, and finished', 10, 200, 0, false],
+    ['finished under this engine', 110, 200, 0, false],
+    ['killed under this engine', 110, 200, 137, false],
+  ] as const
+  for (const [name, started, finished, ExitCode, expected] of cases)
+    t.equal(endedBeforeEngineStart({ StartedAt: at(started), FinishedAt: at(finished), ExitCode }, 100_000), expected, name)
+})
+
+t.test('a clean exit on the signal of a stopping engine completes nothing and uses no attempt', async (t) => {
+  const { state = 'new', message = '', exitCode } = observe('running', { type: 'ended', code: 0, why: engineLostMessage }) ?? {}
+  t.same([state, exitCode, endedWithNode({ observed: state, message })], ['failed', 0, true])
+})
+
+t.test('a volume is known by its labels, and without skein’s id also by its time or its directory', async (t) => {
+  const plain = { Labels: {}, CreatedAt: '1970-01-01T02:00:05+02:00' }
+  const ours = (id: string): string => markOf({ ...plain, Labels: { 'skein.volume.id': id } }, { Version: '28.5.2' }, 'inode:1')
+  t.not(ours('a'), ours('b'))
+  t.match(ours('a'), /^labels:\w+$/)
+  t.match(markOf(plain, { Version: '28.5.2' }, 'inode:1'), /^labels:\w+ created:5$/)
+  t.match(markOf(plain, { Version: '20.10.24+dfsg1' }, 'inode:1'), /^labels:\w+ inode:1$/)
+  t.match(markOf(plain, { Version: '20.10.24+dfsg1' }, undefined), /^labels:\w+$/)
+})
+
+t.test('only a mount at exactly the path replaces an image’s VOLUME', async (t) => {
+  const declared = { '/db/data/': {}, '/named': {}, '/anonymous': {}, '/memory': {} }
+  const paths = imagePathsOf(Object.keys(declared), [
+    { type: 'volume', source: 'parent', target: '/db' },
+    { type: 'volume', source: 'named', target: '/named/' },
+    { type: 'volume', target: '/anonymous' },
+    { type: 'tmpfs', target: '/memory' },
+  ])
+  t.same(paths, ['/db/data', '/anonymous'])
+})
+
+t.test('a slot’s volume passes on, except to a container that starts beside its holder', async (t) => {
+  const ofSlot = [{ Name: 'old', CreatedAt: at(1), Labels: { 'skein.slot.path': '/data' } }]
+  const holder = {
+    Mounts: [{ Name: 'old', Type: 'volume', Source: '', Destination: '/data', Mode: '', RW: true, Propagation: '' }],
+  }
+  const isPassedOn = (isHeld: boolean, running: readonly (typeof holder)[]): boolean =>
+    chooseVolumes({ id: 's.1.2', isHeld }, { cluster: 'c', node: 'n', slot: 's.1' }, ['/data'], ofSlot, running)[0]?.source ===
+    'old'
+  t.same([isPassedOn(false, []), isPassedOn(true, [holder]), isPassedOn(false, [holder])], [true, true, false])
+})
+
+t.test('a path that has data is never created again, and a tmpfs keeps its options', async (t) => {
+  const mounts = engineMounts(
+    [
+      { type: 'bind', source: '/used', target: '/a', createSource: true },
+      { type: 'bind', source: '/new', target: '/b', createSource: true },
+      { type: 'tmpfs', target: '/c', mode: 0o700, sizeBytes: 4096, options: ['exec', 'uid=7'] },
+    ],
+    { cluster: 'c', volumeId: 'v', existing: ['/used'] },
+  )
+  t.same(mounts, {
+    Mounts: [{ Type: 'bind', Source: '/used', Target: '/a', ReadOnly: false }],
+    Binds: ['/new:/b:rw'],
+    Tmpfs: { '/c': 'size=4096,mode=700,exec,uid=7' },
+  })
+})
+
+t.test('a seccomp option names a file unless it names a profile of the engine, or holds one', async (t) => {
+  const options = ['seccomp=./a.json', 'seccomp:a.json', 'seccomp=unconfined', 'seccomp:builtin', 'seccomp={}', 'label=disable']
+  t.strictSame(options.map(seccompFileOf), ['./a.json', 'a.json', undefined, undefined, undefined, undefined])
+  t.strictSame(['{ "a": 1 }\n', '[]', '{'].map(seccompOptionOf), ['seccomp={"a":1}', undefined, undefined])
+})

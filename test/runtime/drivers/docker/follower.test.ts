@@ -1,0 +1,32 @@
+import t from 'tap'
+import { Follower } from '../../../../lib/runtime/drivers/docker/follower.js'
+
+/** Each line is a file of its own, named by its time. The first line is received at 1,000 ms, long after the burst. */
+async function follow(answers: number[][], { canOpen = true, lineBytes = 70_000 } = {}): Promise<string> {
+  let nowMs = 0
+  const follower = new Follower({
+    async *open() {
+      for (const atMs of answers.shift() ?? []) {
+        nowMs = 1_000
+        yield { stream: 'stdout', at: new Date(atMs), lines: [Buffer.from(`${atMs}`.padEnd(lineBytes))] }
+      }
+    },
+    canOpen: () => canOpen,
+    wallMs: () => nowMs,
+  })
+  const texts: string[] = []
+  for await (const { lines } of follower.read()) texts.push(Buffer.concat(lines).toString().trim())
+  return texts.join(' ').replace(/\[skein: lines are missing.*?\]/g, 'gap')
+}
+
+t.test('a follower that is behind fetches skipped lines, or marks their place', async (t) => {
+  const skipping = [100, 300]
+  t.equal(await follow([skipping, [100, 200, 300]]), '100 200 300')
+  t.equal(await follow([skipping, [200, 300]]), '100 gap 200 300', 'the engine has deleted the place')
+  t.equal(await follow([skipping], { canOpen: false }), '100 gap 300')
+})
+
+t.test('a pause of the container causes no new request', async (t) => {
+  t.equal(await follow([[100, 300]], { lineBytes: 10 }), '100 300')
+  t.equal(await follow([[100, 110, 1_500]]), '100 110 1500')
+})

@@ -1,0 +1,95 @@
+import { execFileSync } from 'node:child_process'
+import * as fs from 'node:fs'
+import t from 'tap'
+import { seededRandom } from '../../../lib/base/random.js'
+import { Picture } from '../../../lib/runtime/files/mirror/picture.js'
+import { Receiver } from '../../../lib/runtime/files/mirror/receiver.js'
+import { archiveEnd, headerOf } from '../../../lib/runtime/files/tar.js'
+import { changesOfTar } from '../../../lib/runtime/files/tar-to-mirror.js'
+import { archiveOf, imported, pass, stateOf } from './trees.js'
+
+const tar = (dir: string, ...names: string[]) => execFileSync('tar', ['-cf', '-', '-C', dir, ...names])
+const read = (...chunks: Buffer[]) => Picture.of(changesOfTar(chunks, new Picture(), { allowsOutsideLinks: false }))
+const top = { holds: 'files', mode: 0o710, uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 } as const
+
+t.test('an export is a plain tar, and is refused after any damage', async (t) => {
+  const archive = await archiveOf(t.testdir({ a: 'a'.repeat(3_000), b: 'b'.repeat(3_000) }))
+  t.equal(execFileSync('tar', ['-tf', '-'], { input: archive }).toString(), './\n./a\n./b\n')
+  const random = seededRandom(1)
+  for (let round = 0; round < 100; round++) {
+    const at = Math.floor(random() * archive.length)
+    await read(archive.subarray(0, at), archive.subarray(at))
+    const flipped = Buffer.from(archive).fill(archive.readUint8(at) ^ 1, at, at + 1)
+    const zeroed = Buffer.from(archive).fill(0, at - (at % 512))
+    for (const bad of [flipped, zeroed, archive.subarray(0, at)]) await t.rejects(read(bad), /the archive is (damaged|empty)/)
+  }
+})
+
+t.test('zeros in the place of a header do not end an archive that has no checksum', async (t) => {
+  const file = (path: string) => headerOf({ path, type: 'file', mode: 0o644, sizeBytes: 0, modifiedMs: 0 })
+  await read(file('a'), file('c'), archiveEnd)
+  await t.rejects(read(file('a'), Buffer.alloc(4_096), file('c'), archiveEnd), /goes on after an empty block at byte 512/)
+})
+
+t.test('an archive without files replaces no files', async (t) => {
+  const dir = t.testdir({ empty: {} })
+  await t.rejects(imported(`${dir}/to`, tar(`${dir}/empty`, '.'), { isSent: false, top }), /the archive is empty/)
+  await t.resolves(imported(`${dir}/to`, tar(`${dir}/empty`, '.'), { isSent: false, top: { ...top, holds: 'nothing' } }))
+})
+
+t.test('an archive without its top directory leaves the owner and the mode', async (t) => {
+  const dir = t.testdir({ from: { a: '' } })
+  await imported(`${dir}/to`, tar(`${dir}/from`, 'a'), { isSent: false, top })
+  t.match(stateOf(`${dir}/to`)[0], { mode: 0o710, uid: top.uid })
+})
+
+t.test('plain archives and exports of sent files arrive where the tasks look', async (t) => {
+  const dir = t.testdir({ 'sent-0.json': '{}', 'skein-content': { a: '1' } })
+  fs.linkSync(`${dir}/skein-content/a`, `${dir}/skein-content/b`)
+  fs.chmodSync(`${dir}/sent-0.json`, 0o600)
+  fs.utimesSync(`${dir}/sent-0.json`, 0, 0)
+  const [plain, sent] = [await archiveOf(`${dir}/skein-content`), await archiveOf(dir)]
+  const laidOut = async (archive: Buffer, isSent: boolean) => {
+    const names: string[] = []
+    for await (const change of changesOfTar([archive], new Picture(), { allowsOutsideLinks: false, destination: { isSent } }))
+      if (change.type === 'entry') names.push(change.entry.path + (change.entry.link && `=${change.entry.link}`))
+    return names.join(' ').replaceAll('skein-content', 'C')
+  }
+  t.equal(await laidOut(plain, true), '0 0/C 0/C/a 0/C/b=0/C/a')
+  t.equal(await laidOut(sent, true), '0 0/sent-0.json 0/C 0/C/a 0/C/b=0/C/a')
+  t.equal(await laidOut(sent, false), '0 0/a 0/b=0/a')
+  await t.rejects(imported(`${dir}/to`, plain, { isSent: true, top: { ...top, holds: 'one-file' } }), /a single file/)
+})
+
+t.test("an archive's ACLs are named, and their mask does not become the group's rights", async (t) => {
+  const binary = ['02000000', '01000600ffffffff', '0200060021000000', '04000400ffffffff', '10000600ffffffff'].join('')
+  for (const [key, value, mode] of [
+    ['acl.access', 'user::rw-\nuser:www:rw-\ngroup::---\nmask::rw-\nother::---\n', 0o600],
+    ['xattr.system.posix_acl_access', Buffer.from(binary, 'hex').toString('latin1'), 0o640],
+    ['xattr.user.origin', 'web', 0o660],
+  ] as const) {
+    const header = headerOf({
+      path: 'f',
+      type: 'file',
+      mode: 0o660,
+      sizeBytes: 0,
+      modifiedMs: 0,
+      more: { [`SCHILY.${key}`]: value },
+    })
+    const seen: unknown[] = []
+    const rules = { allowsOutsideLinks: false, onWarning: (text: string) => seen.push(text) }
+    for await (const change of changesOfTar([header, archiveEnd], new Picture(), rules))
+      if (change.type === 'entry' && change.entry.type === 'file') seen.push(change.entry.mode)
+    t.match(seen, [mode, '"./f" are not kept'])
+  }
+})
+
+t.test('an import cannot complete an upload that a later import has taken over', async (t) => {
+  const dir = t.testdir({ from: { a: '1' } })
+  const receiver = new Receiver([`${dir}/to`])
+  const [first, second] = [await Picture.of(receiver.inventory()), await Picture.of(receiver.inventory())]
+  const feed = (picture: Picture) =>
+    pass(receiver, changesOfTar([tar(`${dir}/from`, '.')], picture, { allowsOutsideLinks: false }))
+  await t.rejects(feed(first), /another import/)
+  t.equal(await feed(second), 1)
+})

@@ -1,0 +1,33 @@
+import * as fs from 'node:fs'
+import { type Change, changesIn, type Destination, framesOf } from '../../../lib/runtime/files/mirror/changes.js'
+import { Picture } from '../../../lib/runtime/files/mirror/picture.js'
+import { Receiver } from '../../../lib/runtime/files/mirror/receiver.js'
+import { send } from '../../../lib/runtime/files/mirror/send.js'
+import { walk } from '../../../lib/runtime/files/mirror/walk.js'
+import { tarOf } from '../../../lib/runtime/files/mirror-to-tar.js'
+import { changesOfTar } from '../../../lib/runtime/files/tar-to-mirror.js'
+
+export const stateOf = (root: string) =>
+  Array.from(walk([root]), ({ entry }) => ({
+    ...entry,
+    isSparse: false,
+    content: entry.type === 'file' ? fs.readFileSync(root + entry.path.slice(1), 'latin1') : '',
+  }))
+
+/** Resolves with the bytes that had changed. */
+export async function pass(receiver: Receiver, changes: Iterable<Change> | AsyncIterable<Change>): Promise<number> {
+  let changedBytes = -1
+  for await (const change of receiver.receive(changesIn(framesOf(changes))))
+    if (change.type === 'end') changedBytes = change.changedBytes
+  return changedBytes
+}
+
+export async function archiveOf(root: string): Promise<Buffer> {
+  const pieces: Buffer[] = []
+  for await (const change of tarOf(send([root], new Picture(), { withExtents: true }), new Uint8Array()))
+    if (change.type === 'data') pieces.push(change.bytes)
+  return Buffer.concat(pieces)
+}
+
+export const imported = (root: string, archive: Buffer, destination: Destination = { isSent: false }) =>
+  pass(new Receiver([root]), changesOfTar([archive], new Picture(), { allowsOutsideLinks: true, destination }))

@@ -1,0 +1,22 @@
+import t from 'tap'
+import { BodyCopy } from '../../../lib/runtime/ingress/proxy/http/body-copy.js'
+import { httpLimits } from '../../../lib/runtime/ingress/proxy/http/limits.js'
+
+t.test('a copy is whole or dropped, returns its room, and a small copy always fits', async (t) => {
+  const { copyBytes, allCopiesBytes } = httpLimits
+  for (const [usedBytes, sizes, fits] of [
+    [0, [0, 1, 2, 70_000, 3], true],
+    [0, [1, copyBytes - 1], true],
+    [0, [copyBytes, 1, 1], false],
+    [allCopiesBytes, [10_000, 6_000], true],
+    [allCopiesBytes, [10_000, 7_000, 1], false],
+  ] as const) {
+    const budget = { usedBytes }
+    const [copy, chunks] = [new BodyCopy(budget), sizes.map((size, at) => Buffer.alloc(size, at))]
+    for (const chunk of chunks) copy.add(chunk)
+    t.equal(copy.bytes?.equals(Buffer.concat(chunks)), fits || undefined)
+    copy.drop()
+    copy.drop()
+    t.same(budget, { usedBytes })
+  }
+})

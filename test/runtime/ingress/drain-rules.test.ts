@@ -1,0 +1,77 @@
+import t from 'tap'
+import { deferred } from '../../../lib/base/deferred.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
+import { watchProxy } from '../../../lib/runtime/ingress/peer/watchdog.js'
+import { closesStreams, waitsFor } from '../../../lib/runtime/ingress/proxy/drain-rules.js'
+import { whyNotServing } from '../../../lib/runtime/ingress/proxy/serving.js'
+import type { StartedProxy } from '../../../lib/runtime/ingress/start-proxy.js'
+
+t.test('a drain waits for a connection by its kind, its silence and the outage', async (t) => {
+  for (const [drainMs, isOutage, elapsedMs, carries, silentMs, waits, closes] of [
+    [undefined, false, 29_999, 'tcp', 60_000, true, false],
+    [undefined, false, 30_000, 'http', 0, false, false],
+    [undefined, true, 0, 'tcp', 2_000, false, false],
+    [undefined, true, 29_999, 'tcp', 1_999, true, true],
+    [undefined, true, 30_000, 'tcp', 0, false, true],
+    [undefined, true, 1_000, 'http', 60_000, true, true],
+    [60_000, true, 59_999, 'tcp', 60_000, true, false],
+    [5_000, false, 5_000, 'http', 0, false, false],
+    [0, true, 0, 'http', 0, false, false],
+  ] as const) {
+    const drain = { drainMs, isOutage, elapsedMs }
+    t.same(
+      [waitsFor(drain, carries, { silentMs, exchangeMs: Infinity }), closesStreams(drain)],
+      [waits, closes],
+      JSON.stringify([drain, carries, silentMs]),
+    )
+  }
+})
+
+t.test('in an outage pools and subscriptions get 3 s, and a transfer on a published port its whole time', async (t) => {
+  for (const [drainMs, isOutage, elapsedMs, carries, exchangeMs, waits] of [
+    [undefined, true, 2_999, 'tcp', 10, true],
+    [undefined, true, 3_000, 'tcp', 10, false],
+    [undefined, true, 3_000, 'tcp', 3_000, false],
+    [undefined, true, 29_999, 'tcp', 3_001, true],
+    [undefined, true, 2_999, 'session', Infinity, true],
+    [undefined, true, 3_000, 'session', Infinity, false],
+    [undefined, false, 29_999, 'session', 10, true],
+    [undefined, true, 29_999, 'http', 10, true],
+    [undefined, false, 29_999, 'tcp', 10, true],
+    [60_000, true, 59_999, 'tcp', 10, true],
+  ] as const) {
+    const drain = { drainMs, isOutage, elapsedMs }
+    t.equal(waitsFor(drain, carries, { silentMs: 5, exchangeMs }), waits, JSON.stringify([drain, carries, exchangeMs]))
+  }
+})
+
+t.test('a node serves unless an HTTP port or every port has failed', async (t) => {
+  const failed = { state: 'failed', why: 'taken', code: 'EADDRINUSE' } as const
+  const open = { owner: 'published', status: { state: 'shared' } } as const
+  t.same(whyNotServing([], undefined), [])
+  t.same(whyNotServing([], 'port 0'), ['port 0'])
+  t.same(whyNotServing([open], 'port 0'), [])
+  t.same(whyNotServing([open, { owner: 'published', status: failed }], undefined), [])
+  t.same(whyNotServing([{ owner: 'published', status: failed }], undefined), ['taken'])
+  t.same(whyNotServing([open, { owner: 'http', status: failed }], undefined), ['taken'])
+})
+
+t.test('the watchdog accuses a proxy that stays silent, but not after a stall of the peer', async (t) => {
+  const [clock, ended] = [new ManualClock(), deferred<string>()]
+  let [answer, accusations] = [deferred<void>(), 0]
+  const proxy = { call: (() => answer.promise) as StartedProxy['call'], ended: ended.promise }
+  watchProxy(proxy, clock, () => accusations++)
+  clock.advance(14_000)
+  answer.resolve()
+  await answer.promise
+  answer = deferred()
+  clock.stall(600_000)
+  clock.advance(10_000)
+  t.equal(accusations, 0)
+  clock.advance(60_000)
+  t.same([accusations, clock.pending], [1, 0])
+  watchProxy(proxy, clock, () => accusations++)
+  ended.resolve('exit code 0')
+  await ended.promise
+  t.equal(clock.pending, 0, 'an ended proxy leaves no timer')
+})

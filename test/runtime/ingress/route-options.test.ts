@@ -1,0 +1,110 @@
+import fc from 'fast-check'
+import t from 'tap'
+import { withGuardsHidden } from '../../../lib/control/dispatcher/guarded-routes.js'
+import type { CatalogService } from '../../../lib/model/catalog.js'
+import { readUsers } from '../../../lib/model/htpasswd.js'
+import { RouteIndex } from '../../../lib/model/http-route.js'
+import { Catalog } from '../../../lib/runtime/discovery/index.js'
+import { chooseCoding } from '../../../lib/runtime/ingress/proxy/http/options/compress.js'
+import { findService } from '../../../lib/runtime/ingress/proxy/http/options/forward-auth.js'
+import { loosePath } from '../../../lib/runtime/ingress/proxy/http/options/other-spellings.js'
+import { passwordChecks } from '../../../lib/runtime/ingress/proxy/http/options/password-checks.js'
+
+const service = (name: string, more: Partial<CatalogService> = {}): CatalogService => ({
+  id: `${more.namespace ?? ''}${name}`,
+  name,
+  networks: [{ id: 'net', name: 'net' }],
+  ports: [],
+  ...more,
+})
+
+function catalogOf(services: readonly CatalogService[]): Catalog {
+  const catalog = new Catalog()
+  catalog.apply({ isComplete: true, services, tasks: [], removed: [] })
+  return catalog
+}
+
+t.test('a node that knows no options finds a service without tasks behind a guarded host', async (t) => {
+  const routes = [
+    { host: 'a.test', path: '/', portIndex: 0 },
+    { host: 'a.test', path: '/admin', portIndex: 0, allow: ['::1'] },
+    { host: 'b.test', path: '/', portIndex: 0, compress: true },
+  ]
+  const wide = service('wide', { routes: [{ host: '*', path: '/', portIndex: 0 }] })
+  const sent = [...withGuardsHidden(service('web', { routes })), ...withGuardsHidden(wide)].filter((each) => each !== undefined)
+  const old = new RouteIndex(sent.flatMap(({ id, routes = [] }) => routes.map((route) => ({ ...route, id }))))
+  t.same(
+    [old.find('a.test', '/admin')?.id, old.find('a.test', '/ADMIN')?.id, old.find('b.test', '/')?.id],
+    ['web-guarded', 'web-guarded', 'web'],
+  )
+  const copy = catalogOf(catalogOf(sent).snapshot().services)
+  t.same(
+    copy.services().map((each) => each.routes),
+    [routes, wide.routes],
+  )
+})
+
+t.test("forward auth finds its stack's service first, and none of another namespace", async (t) => {
+  const inStack = (stack: string, name: string) => service(`${stack}_${name}`, { stack })
+  const [asker, tenant] = [inStack('shop', 'web'), service('web', { namespace: 'team' })]
+  const catalog = catalogOf([
+    service('auth'),
+    inStack('shop', 'auth'),
+    inStack('sso', 'gate'),
+    inStack('a', 'two'),
+    inStack('b', 'two'),
+  ])
+  t.same(
+    ['auth', 'gate', 'gate.sso'].map((name) => findService(catalog, asker, name).name),
+    ['shop_auth', 'sso_gate', 'sso_gate'],
+  )
+  t.throws(() => findService(catalog, asker, 'two'), /several services/)
+  for (const name of ['auth', 'gate', 'gate.sso']) t.throws(() => findService(catalog, tenant, name), /no service/)
+})
+
+t.test('every spelling of a path reads as that path, or as one that may lead anywhere', async (t) => {
+  const escaped = (text: string) => text.replace(/./g, (each) => `%${each.charCodeAt(0).toString(16)}`)
+  const letter = (each: string) => fc.constantFrom(each, each.toUpperCase(), escaped(each), escaped(escaped(each)))
+  const slash = fc.constantFrom('/', '//', '\\', '%2f', '%5C', ';a=b/', '/./', '/x/..%2f')
+  const spelled = fc.tuple(...[...'/api/key'].map((each) => (each === '/' ? slash : letter(each))))
+  const holds = fc.property(spelled, (parts) => (loosePath(`/${parts.join('')}`) ?? '/api/key') === '/api/key')
+  t.doesNotThrow(() => fc.assert(holds, { seed: 1, numRuns: 500 }))
+})
+
+t.test('the coding follows the weights of the client', async (t) => {
+  const cases = {
+    'gzip, br': 'br',
+    'br;q=0.5, GZIP': 'gzip',
+    '*': 'gzip',
+    'gzip;q=0, *': undefined,
+    identity: undefined,
+    'br;q=x': undefined,
+  }
+  for (const [accepted, coding] of Object.entries(cases)) t.equal(chooseCoding(accepted), coding, accepted)
+})
+
+t.test('a list of users takes only hashes that can be checked, and no fault repeats a line', async (t) => {
+  const bcrypt = (cost: string) => `$2y$${cost}$${'a'.repeat(53)}`
+  t.same(readUsers(`# team\r\nann:${bcrypt('05')}:comment\r\n\r\n`), {
+    hashes: new Map([['ann', bcrypt('05')]]),
+    fault: undefined,
+  })
+  t.match(readUsers(`ann:${bcrypt('31')}`).fault, 'use at most 14')
+  const holds = fc.property(fc.string({ unit: fc.constantFrom(...':$\n #', 'hush', '$apr1$', '{SHA}') }), (text) => {
+    const { hashes, fault } = readUsers(text)
+    return hashes.size === 0 && fault?.includes('hush') === false
+  })
+  t.doesNotThrow(() => fc.assert(holds, { seed: 1, numRuns: 500 }))
+})
+
+t.test('guesses at one route are bounded, and another route waits for only one of them', async (t) => {
+  const order: string[] = []
+  const check = (owner: string, client: string) =>
+    passwordChecks
+      .check({ owner, client, password: Buffer.from('x'), hash: `$2y$04$${'a'.repeat(53)}` })
+      ?.then(() => order.push(owner))
+  const guesses = Array.from({ length: 20 }, () => check('flooded', 'one')).filter((each) => each !== undefined)
+  t.equal(guesses.length, 8)
+  await Promise.all([...guesses, check('other', 'two'), check('flooded', 'two')])
+  t.same([order.indexOf('other'), order.length], [1, 10])
+})

@@ -1,0 +1,74 @@
+import t from 'tap'
+import type { CatalogService } from '../../../lib/model/catalog.js'
+import { formatSubnet } from '../../../lib/model/subnet.js'
+import { taskAddressesMax } from '../../../lib/model/task-addresses.js'
+import { virtualRangeOf } from '../../../lib/runtime/drivers/container-names.js'
+import { deviceForm } from '../../../lib/runtime/ingress/proxy/names/firewall.js'
+import { installScript } from '../../../lib/runtime/ingress/proxy/names/rules.js'
+import {
+  bridgeOfClient,
+  Shares,
+  sharesNetwork,
+  targetOfPublished,
+  taskRangeOf,
+} from '../../../lib/runtime/ingress/proxy/names/task-range-rules.js'
+import { walledIn, wallScript } from '../../../lib/runtime/ingress/proxy/names/wall-rules.js'
+
+const bridgeOf = (network: string, third: number) => ({
+  network,
+  device: `br-${network}`,
+  subnet: { first: 10 * 2 ** 24 + third * 256, size: 256 },
+})
+const [front, back] = [bridgeOf('front', 1), bridgeOf('back', 2)]
+const port = (target: number, published: number) => ({ target, published, protocol: 'tcp', mode: 'ingress' }) as const
+const db: CatalogService = {
+  id: 'd',
+  name: 'db',
+  networks: [{ id: 'back', name: 'back' }],
+  ports: [port(80, 8080), port(81, 80)],
+}
+
+t.test('the range of every node is a reserved /16 with a valid device', async (t) => {
+  const ranges = Array.from({ length: 5_000 }, (_, at) => taskRangeOf(`node${at}`))
+  const form = /^2(?:4\d|5[0-4])\.\d+\.0\.0\/16$/
+  t.same(
+    ranges.filter((range) => !deviceForm.test(range.device) || !form.test(formatSubnet(virtualRangeOf(range)))),
+    [],
+  )
+})
+
+t.test('tenants leave addresses to each other and to default, until the pool ends', async (t) => {
+  const shares = new Shares([])
+  const takeAll = (namespace: string | undefined): number => {
+    let count = 0
+    while (shares.take(namespace) === undefined) count++
+    return count
+  }
+  t.same(['a', 'b', 'c', 'd', undefined].map(takeAll), [1_024, 1_024, 1_024, 0, 1_024])
+  t.equal(shares.take(undefined), `all ${taskAddressesMax} addresses for tasks are in use`)
+  t.match(new Shares(Array(1_024).fill('a')).take('a'), 'namespace a has used its share')
+})
+
+t.test('a container reaches only the tasks of its own networks', async (t) => {
+  t.equal(bridgeOfClient('10.0.2.9', [front, back]), back)
+  t.equal(bridgeOfClient('240.1.0.7', [front, back]), undefined, 'the host')
+  t.notOk(sharesNetwork(front, [front], db))
+  t.ok(sharesNetwork(front, [front, back], db), 'whichever bridge holds its default route')
+  t.ok(sharesNetwork(back, undefined, db), 'a foreign container on the network')
+  t.notOk(sharesNetwork({ ...back, isShared: true }, undefined, db), 'a foreign container on the default bridge')
+})
+
+t.test('a published port leads to its target, unless a task listens on that number', async (t) => {
+  const targets = [8080, 80, 9100].map((number) => targetOfPublished(db, { protocol: 'tcp', address: '', port: number }))
+  t.same(targets, [80, 80, undefined])
+})
+
+t.test('the firewall admits each bridge with its own subnet only, also through the wall', async (t) => {
+  const range = taskRangeOf('n1')
+  const script = installScript(range, { owners: new Map(), redirects: [], admitted: [front] }, '')
+  t.match(script, /-s 10\.0\.1\.0\/24 -i br-front -j ACCEPT\n.* -i lo -j ACCEPT\n.* -j DROP\n/)
+  const walled = [{ device: 'br-back', range: '10.0.2.128/25' }]
+  const wall = wallScript('n1', { walled, others: [], nodes: [], open: [], taskRange: '240.1.0.0/16' }, '')
+  t.match(wall, /_OUT -d 240\.1\.0\.0\/16 -j RETURN\n.*_OUT -m addrtype/)
+  t.same(walledIn('n1', wall.replaceAll('-I ', '-A ')), walled)
+})

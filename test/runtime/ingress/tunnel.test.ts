@@ -1,0 +1,110 @@
+import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { Duplex } from 'node:stream'
+import { setImmediate } from 'node:timers/promises'
+import t from 'tap'
+import { seededRandom } from '../../../lib/base/random.js'
+import { frame, headerOf, payloadBytesMax } from '../../../lib/runtime/ingress/proxy/tunnel/frames.js'
+import { windowBytes } from '../../../lib/runtime/ingress/proxy/tunnel/stream.js'
+import { Tunnel, type TunnelUser } from '../../../lib/runtime/ingress/proxy/tunnel/tunnel.js'
+
+const requestFor = (task: string) => ({ task, port: { protocol: 'tcp' }, isLastResort: false }) as const
+
+/** Two ends over a wire that cuts the bytes anywhere. The task `echo` echoes, `deaf` never reads, and all others refuse. */
+function pair() {
+  const random = seededRandom(1)
+  const endOfWire = (other: () => Duplex): Duplex =>
+    new Duplex({
+      read: () => undefined,
+      write(chunk: Buffer, _encoding, done) {
+        const cut = Math.floor(random() * chunk.length)
+        for (const piece of [chunk.subarray(0, cut), chunk.subarray(cut)]) other().push(piece)
+        done()
+      },
+    })
+  const left: Duplex = endOfWire(() => right)
+  const right = endOfWire(() => left)
+  const seen = { malformed: 0, served: [] as Duplex[] }
+  const user: TunnelUser = {
+    notice: () => undefined,
+    malformed: () => seen.malformed++,
+    serve({ task }, stream, accept) {
+      seen.served.push(stream)
+      if (task === 'echo' || task === 'deaf') accept()
+      else stream.destroy(new Error('no such task'))
+      if (task === 'echo') stream.pipe(stream)
+    },
+  }
+  return { near: new Tunnel(left, 'dialler', user), far: new Tunnel(right, 'listener', user), left, right, seen }
+}
+
+async function open(tunnel: Tunnel, task: string): Promise<Duplex> {
+  const stream = tunnel.open(requestFor(task))
+  await once(stream, 'connect')
+  return stream
+}
+
+async function echoes(tunnel: Tunnel, size: number): Promise<boolean> {
+  const bytes = randomBytes(size)
+  return bytes.equals(Buffer.concat(await (await open(tunnel, 'echo')).end(bytes).toArray()))
+}
+
+t.test('streams from both ends carry their own bytes', async (t) => {
+  const { near, far } = pair()
+  const sizes = [0, 1, payloadBytesMax, payloadBytesMax + 1, windowBytes, 5 * windowBytes + 3]
+  t.notOk((await Promise.all(sizes.flatMap((size) => [echoes(near, size), echoes(far, size)]))).includes(false))
+})
+
+t.test('a stream that nobody reads holds one window and delays no other stream', async (t) => {
+  const { near, seen } = pair()
+  const unread = await open(near, 'deaf')
+  unread.write(Buffer.alloc(10 * windowBytes))
+  t.ok(await echoes(near, 4 * windowBytes))
+  t.equal(seen.served[0]?.readableLength, windowBytes)
+})
+
+t.test('a refusal and the loss of the tunnel are errors, not ends', async (t) => {
+  const { near, left } = pair()
+  await t.rejects(open(near, 'other'), { message: 'no such task' })
+  const stream = await open(near, 'echo')
+  left.destroy()
+  await t.rejects(stream.toArray(), { message: /was lost/ })
+})
+
+t.test('a malformed frame closes the tunnel and is counted', async (t) => {
+  const framed = (type: number, payload: string): Buffer =>
+    Buffer.concat([headerOf(type, 1, payload.length), Buffer.from(payload)])
+  const opening = framed(frame.open, JSON.stringify(requestFor('deaf')))
+  const cases = {
+    oversized: [headerOf(frame.data, 1, 2 ** 31)],
+    'not JSON': [framed(frame.open, '{')],
+    'no port': [framed(frame.open, '{"task":"echo"}')],
+    'opened twice': [opening, opening],
+    'short credit': [opening, framed(frame.credit, '')],
+    'past the window': [
+      opening,
+      ...Array<Buffer>(windowBytes / payloadBytesMax + 1).fill(framed(frame.data, 'x'.repeat(payloadBytesMax))),
+    ],
+  }
+  for (const [name, frames] of Object.entries(cases)) {
+    const { right, seen } = pair()
+    right.push(Buffer.concat(frames))
+    await once(right, 'close')
+    t.equal(seen.malformed, 1, name)
+  }
+})
+
+t.test('only ticks without an answer count against the other end', async (t) => {
+  const { near, right } = pair()
+  await open(near, 'echo')
+  const afterTicks = async (count: number): Promise<number> => {
+    for (let tick = 0; tick < count; tick++) {
+      near.tick()
+      for (let turn = 0; turn < 3; turn++) await setImmediate()
+    }
+    return near.unansweredTicks
+  }
+  t.equal(await afterTicks(10), 0)
+  right.pause()
+  t.equal(await afterTicks(10), 9)
+})
