@@ -11,7 +11,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:f
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { deferred } from '../lib/base/deferred.js'
+import { deferred } from '../lib/base/async/deferred.js'
 import { seededRandom } from '../lib/base/random.js'
 import { systemClock, systemRandom } from '../lib/base/system.js'
 import { tablesOfLog } from '../lib/control/manager/index.js'

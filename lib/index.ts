@@ -7,20 +7,26 @@
 
 export { type ErrorCode, type ErrorDetail, isSkeinError, type Logger, SkeinError } from './base/index.js'
 export { writeBackup } from './features/backup/backup-file.js'
-export type { KeyRole } from './model/access-key.js'
-export type { Autoscale, AutoscaleMetric, AutoscaleQueue, ScalingObstacle } from './model/autoscale.js'
-export type { CanaryPolicy, RequestCount, VersionCounts } from './model/canary.js'
 export type { DashboardOptions } from './model/dashboard-options.js'
-export type { HealthCheck, ReadyCheck } from './model/health.js'
-export type { AcmeOptions, Route } from './model/http-route.js'
-export type { Schedule, ServiceMode } from './model/mode.js'
-export type { BindMount, FilesMount, Mount, TmpfsMount, VolumeMount } from './model/mount.js'
-export type { NamespaceSettings, ResourceDefaults, SettingsChange } from './model/namespace-settings.js'
-export type { Dependency, PreDeploy } from './model/order.js'
-export type { Port, ResolvedPort } from './model/port.js'
-export type { Quota, QuotaUse } from './model/quota.js'
-export type { PlannedMove, Rebalance, RebalancePlan } from './model/rebalance.js'
-export type { AvailabilityBudget, RollbackPolicy, UpdatePolicy } from './model/rollout-policy.js'
+export type { BindMount, FilesMount, Mount, TmpfsMount, VolumeMount } from './model/data/mount.js'
+export type { RestoreLeg, TransferKind, TransferPhase } from './model/data/transfer.js'
+export type { VolumeBackup } from './model/data/volume-backup.js'
+export type { Autoscale, AutoscaleMetric, AutoscaleQueue, ScalingObstacle } from './model/spec/autoscale.js'
+export type { HealthCheck, ReadyCheck } from './model/spec/health.js'
+export type { Schedule, ServiceMode } from './model/spec/mode.js'
+export type { Dependency, PreDeploy } from './model/spec/order.js'
+export type { ConfigUse, Placement, RestartPolicy, SecretUse, ServiceSpec, TaskTemplate } from './model/spec/service.js'
+export type { CanaryPolicy, RequestCount, VersionCounts } from './model/tasks/canary.js'
+export type { PlannedMove, Rebalance, RebalancePlan } from './model/tasks/rebalance.js'
+export type { AvailabilityBudget, RollbackPolicy, UpdatePolicy } from './model/tasks/rollout-policy.js'
+export type { DrainedService, FieldChange, PlannedStep, ServicePlan } from './model/tasks/service-plan.js'
+export type { Shortage } from './model/tasks/shortage.js'
+export type { KeyRole } from './model/tenants/access-key.js'
+export type { NamespaceSettings, ResourceDefaults, SettingsChange } from './model/tenants/namespace-settings.js'
+export type { Quota, QuotaUse } from './model/tenants/quota.js'
+export type { SettingGroup } from './model/tenants/tenant.js'
+export type { AcmeOptions, Route } from './model/traffic/http-route.js'
+export type { Port, ResolvedPort } from './model/traffic/port.js'
 export type {
   BasicAuth,
   Compression,
@@ -30,13 +36,7 @@ export type {
   RouteOptions,
   RouteTimeouts,
   StickyCookie,
-} from './model/route-options.js'
-export type { ConfigUse, Placement, RestartPolicy, SecretUse, ServiceSpec, TaskTemplate } from './model/service.js'
-export type { DrainedService, FieldChange, PlannedStep, ServicePlan } from './model/service-plan.js'
-export type { Shortage } from './model/shortage.js'
-export type { SettingGroup } from './model/tenant.js'
-export type { RestoreLeg, TransferKind, TransferPhase } from './model/transfer.js'
-export type { VolumeBackup } from './model/volume-backup.js'
+} from './model/traffic/route-options.js'
 export {
   type ConnectOptions,
   connect,
@@ -51,16 +51,6 @@ export {
 } from './peer/index.js'
 export { type RestoredCluster, type RestoreOptions, restoreBackup } from './peer/offline/index.js'
 export type { AccessKey, AccessKeySpec, AccessKeys, NewAccessKey } from './protocol/contract/access.js'
-export type { AuditEntry } from './protocol/contract/audit.js'
-export type { Authority, CertificateAuthority, Tokens } from './protocol/contract/authority.js'
-export type { BackupOptions } from './protocol/contract/backup.js'
-export type { Blobs, PutBlobOptions, SentBlob, TransferOptions } from './protocol/contract/blobs.js'
-export type { Call, WaitingCall } from './protocol/contract/call.js'
-export type { Client, Cluster } from './protocol/contract/cluster.js'
-export type { Diagnosis, DoctorOptions, Finding } from './protocol/contract/doctor.js'
-export type { ClusterEvent, EventOptions } from './protocol/contract/events.js'
-export type { BuildOptions, BuildSpec, BuiltImage, Images, LoginSpec, Registries, Registry } from './protocol/contract/images.js'
-export type { JobEvent, JobExit, JobRun, JobRunOptions, JobSpec, Jobs } from './protocol/contract/jobs.js'
 export type {
   KeyChange,
   KeyCheck,
@@ -71,7 +61,7 @@ export type {
   KeyReading,
   KeyWrite,
   KV,
-} from './protocol/contract/kv.js'
+} from './protocol/contract/apps/kv.js'
 export type {
   Claimant,
   CronOptions,
@@ -85,9 +75,7 @@ export type {
   Registration,
   ScheduledTurn,
   Turn,
-} from './protocol/contract/leases.js'
-export type { Level, LevelStatus } from './protocol/contract/level.js'
-export type { LogLine, LogSearchOptions } from './protocol/contract/logs.js'
+} from './protocol/contract/apps/leases.js'
 export type {
   Codec,
   CopyFault,
@@ -98,7 +86,77 @@ export type {
   Replicated,
   Replication,
   StateMachine,
-} from './protocol/contract/machines.js'
+} from './protocol/contract/apps/machines.js'
+export type {
+  QueueJob,
+  QueueJobError,
+  QueueJobFilter,
+  QueueJobPage,
+  QueueJobState,
+  QueueJobSummary,
+  QueuePurge,
+  QueueSettings,
+  QueueStatus,
+  Queues,
+  QueueTotals,
+} from './protocol/contract/apps/queues.js'
+export type { SubscribeOptions, Subscription, Topics } from './protocol/contract/apps/topics.js'
+export type { Authority, CertificateAuthority, Tokens } from './protocol/contract/authority.js'
+export type { Call, WaitingCall } from './protocol/contract/call.js'
+export type { Client, Cluster } from './protocol/contract/cluster.js'
+export type { BackupOptions } from './protocol/contract/data/backup.js'
+export type { Blobs, PutBlobOptions, SentBlob, TransferOptions } from './protocol/contract/data/blobs.js'
+export type {
+  BuildOptions,
+  BuildSpec,
+  BuiltImage,
+  Images,
+  LoginSpec,
+  Registries,
+  Registry,
+} from './protocol/contract/data/images.js'
+export type {
+  Config,
+  ConfigSpec,
+  Configs,
+  ConfigWithData,
+  PayloadSpec,
+  Secret,
+  SecretSpec,
+  Secrets,
+} from './protocol/contract/data/payloads.js'
+export type { PushOptions, StoredImage } from './protocol/contract/data/stored-images.js'
+export type {
+  ExportCall,
+  ImportCall,
+  RestoreCall,
+  SpareCopy,
+  TransferCall,
+  VolumeTransfer,
+  VolumeTransfers,
+} from './protocol/contract/data/transfers.js'
+export type { Volume, VolumeCopy, Volumes } from './protocol/contract/data/volumes.js'
+export type { AuditEntry } from './protocol/contract/insight/audit.js'
+export type { Diagnosis, DoctorOptions, Finding } from './protocol/contract/insight/doctor.js'
+export type { ClusterEvent, EventOptions } from './protocol/contract/insight/events.js'
+export type { LogLine, LogSearchOptions } from './protocol/contract/insight/logs.js'
+export type { Problem, ProblemList, Webhook, WebhookSpec, Webhooks } from './protocol/contract/insight/problems.js'
+export type {
+  ClusterUsage,
+  GaugeUsage,
+  HostUsage,
+  LiveUsage,
+  NodeUsage,
+  ServiceUsage,
+  TaskUsage,
+  TaskUsageList,
+  Usage,
+  UsageFigures,
+  UsageHistory,
+  UsagePoint,
+} from './protocol/contract/insight/usage.js'
+export type { JobEvent, JobExit, JobRun, JobRunOptions, JobSpec, Jobs } from './protocol/contract/jobs.js'
+export type { Level, LevelStatus } from './protocol/contract/level.js'
 export type {
   CheckedChange,
   ClosedSetting,
@@ -123,30 +181,6 @@ export type {
 } from './protocol/contract/networks.js'
 export type { DrainCall, HostReport, Node, NodeLoad, Nodes } from './protocol/contract/nodes.js'
 export type { Filter, List, Meta, Version } from './protocol/contract/objects.js'
-export type {
-  Config,
-  ConfigSpec,
-  Configs,
-  ConfigWithData,
-  PayloadSpec,
-  Secret,
-  SecretSpec,
-  Secrets,
-} from './protocol/contract/payloads.js'
-export type { Problem, ProblemList, Webhook, WebhookSpec, Webhooks } from './protocol/contract/problems.js'
-export type {
-  QueueJob,
-  QueueJobError,
-  QueueJobFilter,
-  QueueJobPage,
-  QueueJobState,
-  QueueJobSummary,
-  QueuePurge,
-  QueueSettings,
-  QueueStatus,
-  Queues,
-  QueueTotals,
-} from './protocol/contract/queues.js'
 export type { StackChange, StackRelease } from './protocol/contract/releases.js'
 export type { ServiceVersion } from './protocol/contract/rollouts.js'
 export type { Certificate, Certificates, Hold, PathStep, RouteCertificate, UrlWhy } from './protocol/contract/routes.js'
@@ -180,33 +214,7 @@ export type {
   Stacks,
 } from './protocol/contract/stacks.js'
 export type { Status } from './protocol/contract/status.js'
-export type { PushOptions, StoredImage } from './protocol/contract/stored-images.js'
 export type { Task, TaskAddresses, Tasks, Why } from './protocol/contract/tasks.js'
-export type { SubscribeOptions, Subscription, Topics } from './protocol/contract/topics.js'
-export type {
-  ExportCall,
-  ImportCall,
-  RestoreCall,
-  SpareCopy,
-  TransferCall,
-  VolumeTransfer,
-  VolumeTransfers,
-} from './protocol/contract/transfers.js'
-export type {
-  ClusterUsage,
-  GaugeUsage,
-  HostUsage,
-  LiveUsage,
-  NodeUsage,
-  ServiceUsage,
-  TaskUsage,
-  TaskUsageList,
-  Usage,
-  UsageFigures,
-  UsageHistory,
-  UsagePoint,
-} from './protocol/contract/usage.js'
-export type { Volume, VolumeCopy, Volumes } from './protocol/contract/volumes.js'
 export type {
   GoalOutcome,
   LongCall,

@@ -210,7 +210,8 @@ t.test('no file imports itself through others, not even for a type', async (t) =
 
 t.test('outside drivers/, only model/driver-abilities knows a driver by its name', async (t) => {
   const naming = /(['"`])docker\1|driverStatus\??\.docker\b|\bdriver(?:\.name)? [!=]== '(?:process|inline)'/
-  const isAllowed = (path: string): boolean => path.startsWith('runtime/drivers/docker/') || path === 'model/driver-abilities.ts'
+  const isAllowed = (path: string): boolean =>
+    path.startsWith('runtime/drivers/docker/') || path === 'model/nodes/driver-abilities.ts'
   const found = files.flatMap((file) => {
     const path = relative(lib, file).replaceAll('\\', '/')
     const lines = isAllowed(path) ? [] : readFileSync(file, 'utf8').split('\n')
@@ -298,10 +299,10 @@ t.test('no code tests the name of a verb', async (t) => {
 
 t.test('the check detects an upward import and a cycle', async (t) => {
   const at = { typeOnly: true, line: 1 }
-  t.notOk(allowed({ ...at, from: 'base/ids.ts', to: 'model/task.ts' }))
+  t.notOk(allowed({ ...at, from: 'base/ids.ts', to: 'model/tasks/task.ts' }))
   t.notOk(allowed({ ...at, from: 'runtime/agent/agent.ts', to: 'protocol/store/store.ts' }))
   t.notOk(allowed({ ...at, from: 'peer/peer.ts', to: 'frontends/cli/main.ts' }))
-  t.ok(allowed({ ...at, from: 'model/task.ts', to: 'base/ids.ts' }))
+  t.ok(allowed({ ...at, from: 'model/tasks/task.ts', to: 'base/ids.ts' }))
   const loop = new Map([
     ['a', ['b']],
     ['b', ['c']],

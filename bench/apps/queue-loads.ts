@@ -1,5 +1,5 @@
 /** The loads on a job queue, the same for skein and for its rival. */
-import { deferred } from '../../lib/base/deferred.js'
+import { deferred } from '../../lib/base/async/deferred.js'
 import type { Queue } from '../../lib/features/queues/index.js'
 
 export const inFlight = 64

@@ -1,6 +1,6 @@
 /** The figures of `skein/queue`. The app is a client, as an app of Redis is. */
 import { setTimeout } from 'node:timers/promises'
-import { deferred } from '../../lib/base/deferred.js'
+import { deferred } from '../../lib/base/async/deferred.js'
 import { AppProcesses } from '../../test/features/coordination/app-processes.js'
 import { atMost, median, type Row, skipped, timesRival } from '../report.js'
 import type { Commands } from './app.js'

@@ -2,7 +2,7 @@
 import type { NodeId } from '../../lib/base/ids.js'
 import { silentLogger } from '../../lib/base/logger.js'
 import { systemClock, systemRandom } from '../../lib/base/system.js'
-import { foundKeyring } from '../../lib/model/keyring.js'
+import { foundKeyring } from '../../lib/model/nodes/keyring.js'
 import { DatagramLane, sealBytes, UdpSocket } from '../../lib/overlay/datagram/index.js'
 import { SwimRunner, tcpTriage } from '../../lib/overlay/swim/index.js'
 import { LinkPool } from '../../lib/overlay/transport/index.js'

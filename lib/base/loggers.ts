@@ -2,8 +2,8 @@ import { inspect } from 'node:util'
 import createDebug from 'debug'
 import { isError, messageOf } from './errors.js'
 import type { Logger } from './logger.js'
+import { visible } from './text/visible.js'
 import { real } from './timers.js'
-import { visible } from './visible.js'
 
 /** Everything goes to `DEBUG=skein:*`; nothing is printed unless asked for. */
 export function debugLogger(): Logger {

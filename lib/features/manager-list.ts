@@ -2,7 +2,7 @@
 
 import { type CompleteFeatures, type FeatureWorld, featureList } from '../control/manager/feature-list.js'
 import type { Manager } from '../control/manager/index.js'
-import type { AcmeOptions } from '../model/http-route.js'
+import type { AcmeOptions } from '../model/traffic/http-route.js'
 import type { Bulk } from '../protocol/contract/peers/bulk.js'
 import type { AskShelf } from '../protocol/contract/peers/shelf.js'
 import { autoscaleManager } from './autoscale/manager.js'

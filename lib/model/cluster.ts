@@ -1,4 +1,4 @@
-import type { Access } from './access.js'
+import type { Access } from './nodes/access.js'
 import { check, number, object, plainData, wholeNumber } from './validate.js'
 
 /** The one record about the cluster itself. */

@@ -1,6 +1,7 @@
 /** What a log entry says besides its operations, and what applying it gives. The operations are in `protocol/store/nouns`. */
-import type { AuditFacts } from './audit.js'
-import type { TaskState } from './task.js'
+
+import type { TaskState } from './tasks/task.js'
+import type { AuditFacts } from './tenants/audit.js'
 
 export interface CommandHead {
   /** Makes retries safe. A command whose id was applied recently returns the first outcome and changes nothing. */

@@ -2,7 +2,7 @@
 import * as v from 'valibot'
 import { SkeinError } from '../base/errors.js'
 import { parseHostPort } from '../base/host-port.js'
-import { isAddressRange } from './address-ranges.js'
+import { isAddressRange } from './traffic/address-ranges.js'
 
 /** Where the dashboard listens, with which certificate, and behind which proxies. */
 export interface DashboardOptions {

@@ -1,7 +1,7 @@
 /** The record of something that happened in the cluster. Events need level 3 and hold no `undefined`. */
 
-import type { InNamespace } from './namespace.js'
-import type { Shortage } from './shortage.js'
+import type { Shortage } from './tasks/shortage.js'
+import type { InNamespace } from './tenants/namespace.js'
 
 export const eventKinds = [
   'service',

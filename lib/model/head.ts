@@ -1,5 +1,5 @@
 /** Fields shared by the records that users name: secrets, configs and networks. */
-import type { InNamespace } from './namespace.js'
+import type { InNamespace } from './tenants/namespace.js'
 
 export interface NamedHead extends InNamespace {
   readonly id: string

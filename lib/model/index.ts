@@ -5,9 +5,10 @@
  * Source: Docker Swarm's objects.
  * @module
  */
-export type { Access } from './access.js'
-export { checkLabels, checkNodeDescription, checkNodeName } from './check-node.js'
+
 export { checkClusterSettings, defaultClusterSettings } from './cluster.js'
-export { replicasMax } from './mode.js'
-export { checkName, resolveServiceSpec } from './resolve-service.js'
-export { canAdvance, isTerminal, parseTaskId, rank, taskId, taskStates } from './task.js'
+export type { Access } from './nodes/access.js'
+export { checkLabels, checkNodeDescription, checkNodeName } from './nodes/check-node.js'
+export { replicasMax } from './spec/mode.js'
+export { checkName, resolveServiceSpec } from './spec/resolve-service.js'
+export { canAdvance, isTerminal, parseTaskId, rank, taskId, taskStates } from './tasks/task.js'

@@ -6,7 +6,7 @@
 import { SkeinError } from '../base/errors.js'
 import { releaseLevel, releaseVersion } from '../base/version.js'
 import type { Cluster } from './cluster.js'
-import type { Node, Software } from './node.js'
+import type { Node, Software } from './nodes/node.js'
 
 export const ownSoftware: Software = { version: releaseVersion, level: releaseLevel }
 

@@ -2,8 +2,8 @@
 
 import { inspect } from 'node:util'
 import type { Logger } from '../base/logger.js'
-import { ignoredReplicasText } from './autoscale.js'
-import type { ServiceSpec } from './service.js'
+import { ignoredReplicasText } from './spec/autoscale.js'
+import type { ServiceSpec } from './spec/service.js'
 
 /** Warns once for each call and option, so that a call in a loop cannot flood the log. */
 export class OptionWarnings {

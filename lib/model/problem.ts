@@ -1,6 +1,6 @@
 /** The replicated records behind the list of problems and its webhook. They need level 5. */
 
-import type { InNamespace } from './namespace.js'
+import type { InNamespace } from './tenants/namespace.js'
 
 export const webhookId = 'webhook'
 

@@ -1,7 +1,7 @@
-import type { NodeRole } from '../model/node.js'
+import type { NodeRole } from '../model/nodes/node.js'
+import type { Replication } from '../protocol/contract/apps/machines.js'
 import type { Call } from '../protocol/contract/call.js'
 import type { Cluster } from '../protocol/contract/cluster.js'
-import type { Replication } from '../protocol/contract/machines.js'
 import type { AppSide } from './client/app-side.js'
 
 export interface ClusterMembers extends Cluster, Replication {}

@@ -1,7 +1,7 @@
 /** Produces the events of `peer.on` that no other part emits. */
 
 import type { Clock } from '../base/clock.js'
-import type { NodeRole } from '../model/node.js'
+import type { NodeRole } from '../model/nodes/node.js'
 import type { Status } from '../protocol/contract/status.js'
 import type { AppEvents } from './app-events.js'
 import type { PeerMembership } from './membership/peer-membership.js'

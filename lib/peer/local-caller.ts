@@ -1,7 +1,7 @@
+import { Rounds } from '../base/async/rounds.js'
 import type { Clock } from '../base/clock.js'
 import { isSkeinError } from '../base/errors.js'
 import { pause } from '../base/pause.js'
-import { Rounds } from '../base/rounds.js'
 import { isInconclusive } from '../control/client/connection/link-caller.js'
 import type { CallHead, StreamHead } from '../protocol/contract/call.js'
 import {

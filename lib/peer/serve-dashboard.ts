@@ -1,6 +1,6 @@
 import { systemClock } from '../base/system.js'
 import { checkDashboardOptions, type DashboardOptions } from '../model/dashboard-options.js'
-import { allNamespaces } from '../model/namespace.js'
+import { allNamespaces } from '../model/tenants/namespace.js'
 import type { Cluster } from '../protocol/contract/cluster.js'
 import { connect } from './client/connect.js'
 import { namespaceOfApi } from './client/namespace-apis.js'

@@ -2,8 +2,8 @@
  * The rules `placement.with` and `placement.apartFrom`. They name services of the same namespace, and are read from the services'
  * current specs. `apartFrom` binds both services. `with` binds only the follower, which is the service that has the rule. Pure.
  */
-import type { ResolvedServiceSpec, Service } from '../model/service.js'
-import { isTerminal } from '../model/task.js'
+import type { ResolvedServiceSpec, Service } from '../model/spec/service.js'
+import { isTerminal } from '../model/tasks/task.js'
 import { type Share, sharesOf } from '../protocol/store/nouns/task/census.js'
 import type { View } from '../protocol/store/view.js'
 

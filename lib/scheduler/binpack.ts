@@ -2,7 +2,7 @@
  * Packs a group by best fit: tasks go to the node that they leave the fullest, and it takes all that fit before the next node gets
  * any. A node is as full as its emptier resource, so that a task does not use up the memory and strand the processors.
  */
-import type { Resources } from '../model/resources.js'
+import type { Resources } from '../model/spec/resources.js'
 import type { NodeTable } from './node-table.js'
 
 /** Favours a node whose two resources run out together. Without it, Google's cluster trace strands more processors. */

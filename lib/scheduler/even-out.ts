@@ -2,9 +2,9 @@
  * Finds the fewest moves that spread a service evenly. The movable tasks are taken off their nodes and poured back by water-filling.
  * Where that leaves a choice, the nodes that have the most tasks now keep one more. Pure.
  */
-import { readSpread } from '../model/constraints.js'
-import type { ResolvedServiceSpec, Service } from '../model/service.js'
-import type { Task } from '../model/task.js'
+import { readSpread } from '../model/spec/constraints.js'
+import type { ResolvedServiceSpec, Service } from '../model/spec/service.js'
+import type { Task } from '../model/tasks/task.js'
 import { sharesOf, steadyTaskOf } from '../protocol/store/nouns/task/census.js'
 import type { View } from '../protocol/store/view.js'
 import { nodesOfFollowers } from './affinity.js'

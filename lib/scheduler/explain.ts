@@ -1,9 +1,9 @@
 /** Explains why tasks found no node, by counting nodes per reason. `task why` shows the data, and `service ps` a summary line. */
 
 import { assert } from '../base/assert.js'
-import { formatClaim } from '../model/port.js'
-import type { Resources } from '../model/resources.js'
-import { dataWords } from '../model/volume.js'
+import { dataWords } from '../model/data/volume.js'
+import type { Resources } from '../model/spec/resources.js'
+import { formatClaim } from '../model/traffic/port.js'
 import type { VolumeHome } from '../protocol/store/nouns/volume/queries.js'
 import type { Rule } from './affinity.js'
 import { type Filters, refusal, type Scarcity } from './filters.js'

@@ -4,9 +4,9 @@
  * Source: Ghodsi et al., "Dominant Resource Fairness", NSDI 2011, algorithm 1 and §4.3.
  */
 
-import { defaultNamespace, namespaceOf } from '../model/namespace.js'
-import type { Resources } from '../model/resources.js'
-import { dataOf } from '../model/volume.js'
+import { dataOf } from '../model/data/volume.js'
+import type { Resources } from '../model/spec/resources.js'
+import { defaultNamespace, namespaceOf } from '../model/tenants/namespace.js'
 import type { View } from '../protocol/store/view.js'
 import type { Group } from './groups.js'
 import type { NodeTable } from './node-table.js'

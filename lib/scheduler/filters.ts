@@ -1,7 +1,7 @@
 /** Decides how many tasks of a group each node can take, or why a node can take none. */
 
-import { driverObstacle } from '../model/driver-status.js'
-import { claimsOfTask, type PortClaim } from '../model/port.js'
+import { driverObstacle } from '../model/nodes/driver-status.js'
+import { claimsOfTask, type PortClaim } from '../model/traffic/port.js'
 import type { VolumeHome } from '../protocol/store/nouns/volume/queries.js'
 import { breaks, type Rule } from './affinity.js'
 import type { Group } from './groups.js'

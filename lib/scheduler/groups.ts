@@ -1,9 +1,9 @@
 /** Identical tasks are placed together: a group is the pending tasks of one (service, spec version). */
 
-import { meetsConstraints } from '../model/constraints.js'
-import type { Node } from '../model/node.js'
-import type { ResolvedServiceSpec } from '../model/service.js'
-import { isTerminal, rank, type Task, wasDisplaced } from '../model/task.js'
+import type { Node } from '../model/nodes/node.js'
+import { meetsConstraints } from '../model/spec/constraints.js'
+import type { ResolvedServiceSpec } from '../model/spec/service.js'
+import { isTerminal, rank, type Task, wasDisplaced } from '../model/tasks/task.js'
 import type { VolumeHome } from '../protocol/store/nouns/volume/queries.js'
 import type { View } from '../protocol/store/view.js'
 

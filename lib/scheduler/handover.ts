@@ -1,8 +1,8 @@
 /** Keeps the room of a renamed service while it has no task, for its successor or for its own return. Pure. */
 
-import { qualifiedName } from '../model/namespace.js'
-import type { Amounts } from '../model/release.js'
-import type { ResolvedServiceSpec } from '../model/service.js'
+import type { ResolvedServiceSpec } from '../model/spec/service.js'
+import type { Amounts } from '../model/stacks/release.js'
+import { qualifiedName } from '../model/tenants/namespace.js'
 import { withTasks } from '../protocol/store/nouns/release/handover-room.js'
 import type { View } from '../protocol/store/view.js'
 import type { NodeTable } from './node-table.js'

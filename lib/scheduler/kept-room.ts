@@ -1,7 +1,8 @@
 /** Keeps the room of the tasks that a move or a restore has stopped, until their successors have a node. Pure. */
-import type { Task } from '../model/task.js'
-import { isHolding } from '../model/transfer.js'
-import { dataOf } from '../model/volume.js'
+
+import { isHolding } from '../model/data/transfer.js'
+import { dataOf } from '../model/data/volume.js'
+import type { Task } from '../model/tasks/task.js'
 import { usesData } from '../protocol/store/nouns/transfer/queries.js'
 import { homeOf } from '../protocol/store/nouns/volume/queries.js'
 import type { View } from '../protocol/store/view.js'

@@ -1,6 +1,7 @@
 /** Finds the node for a task that has no binding yet, but whose data belongs with bound data. Pure. */
-import { meetsConstraints } from '../model/constraints.js'
-import { boundVolumesOf, isPath, keyOf } from '../model/volume.js'
+
+import { boundVolumesOf, isPath, keyOf } from '../model/data/volume.js'
+import { meetsConstraints } from '../model/spec/constraints.js'
 import { dataOfTask, hasMarks, homeOf, lastRunOf, type SlotRef, type VolumeHome } from '../protocol/store/nouns/volume/queries.js'
 import type { View } from '../protocol/store/view.js'
 

@@ -3,7 +3,7 @@
  * tasks of the service, then the fewest tasks overall, then the lowest node id. As in Swarm, resources only filter and do not
  * rank.
  */
-import { endedWithNode, ranAtMostMs, settledMs, type Task } from '../model/task.js'
+import { endedWithNode, ranAtMostMs, settledMs, type Task } from '../model/tasks/task.js'
 import type { Group } from './groups.js'
 import type { NodeTable } from './node-table.js'
 import { rejectedByNode } from './suitable.js'

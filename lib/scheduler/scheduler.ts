@@ -3,8 +3,8 @@
  * The store checks each assignment again during apply.
  */
 
-import { readSpread } from '../model/constraints.js'
-import type { ResolvedServiceSpec, Service } from '../model/service.js'
+import { readSpread } from '../model/spec/constraints.js'
+import type { ResolvedServiceSpec, Service } from '../model/spec/service.js'
 import type { Op } from '../protocol/store/command.js'
 import { type Census, sharesOf } from '../protocol/store/nouns/task/census.js'
 import type { View } from '../protocol/store/view.js'

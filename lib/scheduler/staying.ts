@@ -1,8 +1,8 @@
 /** Returns tasks to the nodes that have their slot's image volume, or their service's followers, if those nodes have room. Pure. */
 
-import { fits, noResources } from '../model/resources.js'
-import type { ResolvedServiceSpec } from '../model/service.js'
-import { isTerminal, type Task } from '../model/task.js'
+import { fits, noResources } from '../model/spec/resources.js'
+import type { ResolvedServiceSpec } from '../model/spec/service.js'
+import { isTerminal, type Task } from '../model/tasks/task.js'
 import { lastRunOf } from '../protocol/store/nouns/volume/queries.js'
 import type { View } from '../protocol/store/view.js'
 import { nodesOfFollowers } from './affinity.js'

@@ -1,6 +1,7 @@
 /** Places the tasks that have volumes or created paths: each goes to the node that has its data. Pure. */
-import type { Task } from '../model/task.js'
-import { dataOf, keyOf } from '../model/volume.js'
+
+import { dataOf, keyOf } from '../model/data/volume.js'
+import type { Task } from '../model/tasks/task.js'
 import { transferHolding } from '../protocol/store/nouns/transfer/queries.js'
 import { boundVolumesOfTask, homeOf, homesOfTask, type VolumeHome } from '../protocol/store/nouns/volume/queries.js'
 import type { View } from '../protocol/store/view.js'

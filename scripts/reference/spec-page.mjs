@@ -2,7 +2,7 @@
 import { inspect } from 'node:util'
 import ts from 'typescript'
 
-import { specFields } from '../../dist/lib/model/spec-fields.js'
+import { specFields } from '../../dist/lib/model/spec/spec-fields.js'
 import { generatedNote, pageOf, prose, table } from './markdown.mjs'
 import { commentOf, isOurs } from './program.mjs'
 

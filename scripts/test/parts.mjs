@@ -12,7 +12,7 @@ const features = {
   jobs: [],
   kv: ['app-state', 'ephemeral-keys', 'user-keys', 'put-gatherer'],
   logs: [],
-  namespaces: ['access-keys', 'tenants', 'model/wall', 'paas'],
+  namespaces: ['access-keys', 'tenants', 'model/tenants/wall', 'paas'],
   ports: [],
   problems: ['doctor'],
   rollouts: ['canary', 'update', 'outlook'],

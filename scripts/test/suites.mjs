@@ -70,7 +70,7 @@ const impure = [
 
 /** Seeded simulations, properties and fuzzing that take several seconds a file. */
 const simulations = [
-  'features/stacks/compose/budget',
+  'features/stacks/compose/source/budget',
   'features/coordination/chaos',
   'deploys/',
   'control/dispatcher/leader-change',
@@ -100,7 +100,7 @@ const simulations = [
 ]
 
 /** The impure files that `npm test` runs: real peers with real tasks and routes, and the layers. */
-const smoke = ['architecture', 'cluster/audit', 'cluster/http', 'cluster/waiting']
+const smoke = ['architecture', 'cluster/security/audit', 'cluster/traffic/http', 'cluster/services/waiting']
 
 /** The files of each of these folders share a process. */
 const batched = [
@@ -119,32 +119,32 @@ const pureBatches = ['a-c', 'd-m', 'n-o', 'p-r', 's-z']
 
 /** These files share a process, and so its engines. The others stop, fill or configure their engines or their hosts. */
 const onSharedEngines = [
-  'system/compose',
-  'system/docker-containers',
-  'system/docker-contract',
-  'system/docker-files',
-  'system/docker-health',
-  'system/docker-logs',
-  'system/http-containers',
+  'system/engine/compose',
+  'system/engine/docker-containers',
+  'system/engine/docker-contract',
+  'system/engine/docker-files',
+  'system/engine/docker-health',
+  'system/engine/docker-logs',
+  'system/traffic/http-containers',
   'system/packed',
-  'system/ports-machines',
+  'system/traffic/ports-machines',
   'system/quick-start-container',
 ]
 
 /** The tests of images, builds, names and restores. They depend on the engine's version and on its image store. */
 const onEachEngine = [
-  'system/builds',
-  'system/docker-files',
-  'system/image-pins',
-  'system/images',
-  'system/names-containers',
-  'system/names-hosts',
-  'system/travel',
+  'system/engine/builds',
+  'system/engine/docker-files',
+  'system/engine/image-pins',
+  'system/engine/images',
+  'system/traffic/names-containers',
+  'system/traffic/names-hosts',
+  'system/engine/travel',
   ...restoreKills,
 ]
 
 /** These files run on other versions of Node too, as the pure ones do. They depend on Node's native handles and its HTTP/2. */
-export const onEachNode = ['cluster/http2', 'cluster/kept-proxy']
+export const onEachNode = ['cluster/traffic/http2', 'cluster/traffic/kept-proxy']
 
 /** These files judge times on a whole cluster, so nothing runs beside them. They run last. */
 export const solitary = ['drill/drill', 'system/one-kubernetes']
@@ -152,7 +152,7 @@ export const solitary = ['drill/drill', 'system/one-kubernetes']
 /** The files that run on the second engine. A whole tier repeats only those of images and builds, and `release` runs all. */
 export function onSecondEngine({ names, whole }) {
   if (whole.includes('release')) return onEachEngine
-  const repeated = whole.length > 0 ? ['system/builds', 'system/images'] : onEachEngine
+  const repeated = whole.length > 0 ? ['system/engine/builds', 'system/engine/images'] : onEachEngine
   return names.filter((name) => repeated.includes(name))
 }
 

@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { deferred } from '../../lib/base/deferred.js'
+import { deferred } from '../../lib/base/async/deferred.js'
 import { processDriver } from '../../lib/index.js'
 import { files, good, json, peer, services, skein, stack } from './script-support.js'
 import { eventually, freshDir, startPeer } from './support.js'

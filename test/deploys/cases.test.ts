@@ -1,6 +1,6 @@
 import { rejects } from 'node:assert'
 import t from 'tap'
-import { deferred } from '../../lib/base/deferred.js'
+import { deferred } from '../../lib/base/async/deferred.js'
 import { SkeinError } from '../../lib/base/errors.js'
 import type { Verb } from '../../lib/protocol/contract/control.js'
 import type { Stacks } from '../../lib/protocol/contract/stacks.js'

@@ -1,6 +1,6 @@
 /** Two or three deploys of one stack at once, with slow builds, prunes, renames, bad versions and killed clients. */
 import { deepStrictEqual, ok } from 'node:assert'
-import { deferred } from '../../lib/base/deferred.js'
+import { deferred } from '../../lib/base/async/deferred.js'
 import { SkeinError } from '../../lib/base/errors.js'
 import { below } from '../../lib/base/random.js'
 import { isOvertaken } from '../../lib/features/stacks/deploy/place.js'

@@ -1,7 +1,7 @@
 /** The drill's three hosts, with clients that deploy one stack. The same seed always gives the same story. */
 import '../../lib/features/images/index.js'
 import { createHash } from 'node:crypto'
-import { deferred } from '../../lib/base/deferred.js'
+import { deferred } from '../../lib/base/async/deferred.js'
 import { messageOf } from '../../lib/base/errors.js'
 import { pause } from '../../lib/base/pause.js'
 import { seededRandom } from '../../lib/base/random.js'

@@ -16,7 +16,7 @@ t.setTimeout(timeout)
 
 t.test('the shop keeps its five promises through the fixed steps', { skip, timeout }, async (t) => {
   const main = fileURLToPath(new URL('main.js', import.meta.url))
-  // Builds would add to CI's longest test, and test/system/travel proves them.
+  // Builds would add to CI's longest test, and test/system/engine/travel proves them.
   const flags = ['--pushed', '--steps', join(projectDir, 'test', 'drill', 'ci.steps'), '--engine', dirname(dockerd ?? '')]
   const drill = spawn(process.execPath, [main, ...flags])
   const [story, errors, [code]] = await Promise.all([text(drill.stdout), text(drill.stderr), once(drill, 'close')])

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { releaseLevel, releaseVersion } from '../../lib/base/version.js'
 import { findLevel, holdLabel, ownSoftware, refuseOldManager } from '../../lib/model/level.js'
-import type { Node } from '../../lib/model/node.js'
+import type { Node } from '../../lib/model/nodes/node.js'
 import { refuseAbove } from '../../lib/protocol/store/level-reached.js'
 
 const description = { hostname: 'h', os: 'linux', arch: 'x64', pid: 1, resources: { cpuNanos: 1, memoryBytes: 1 }, drivers: [] }

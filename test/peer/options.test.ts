@@ -3,7 +3,7 @@ import { inspect } from 'node:util'
 import t from 'tap'
 import { seededRandom } from '../../lib/base/random.js'
 import { createPeer } from '../../lib/index.js'
-import { checkNodeName } from '../../lib/model/check-node.js'
+import { checkNodeName } from '../../lib/model/nodes/check-node.js'
 import { askedJoin, type PeerOptions, resolvePeerOptions } from '../../lib/peer/options.js'
 import { inlineDriver } from '../../lib/runtime/drivers/index.js'
 

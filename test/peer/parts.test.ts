@@ -1,5 +1,5 @@
 import t from 'tap'
-import { deferred } from '../../lib/base/deferred.js'
+import { deferred } from '../../lib/base/async/deferred.js'
 import { type Part, Parts } from '../../lib/peer/parts.js'
 
 function recorder() {

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { NodeRole } from '../../lib/model/node.js'
+import type { NodeRole } from '../../lib/model/nodes/node.js'
 import type { StoredIdentity } from '../../lib/peer/directory/state-dir.js'
 import type { ManagerPart } from '../../lib/peer/manager-part.js'
 import { RoleChange, type RoleChangeWorld } from '../../lib/peer/role-change.js'

@@ -1,4 +1,4 @@
-import { deferred } from '../../lib/base/deferred.js'
+import { deferred } from '../../lib/base/async/deferred.js'
 import { Raft, type RaftId, type RaftPeerOptions, type RaftTransport, type StateMachine } from '../../lib/raft/index.js'
 
 export type Act = { readonly add: number } | { readonly boom: string }

@@ -1,6 +1,6 @@
 /** A simulated cluster whose services mount data. */
 import assert from 'node:assert/strict'
-import type { Mount } from '../../lib/model/mount.js'
+import type { Mount } from '../../lib/model/data/mount.js'
 import { BenchCluster } from '../control/orchestrator/bench-cluster.js'
 
 export function clusterOfThree(level = 3): { cluster: BenchCluster; nodes: string[] } {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
-import type { Task } from '../../lib/model/task.js'
+import type { Task } from '../../lib/model/tasks/task.js'
 import type { Op } from '../../lib/protocol/store/command.js'
 import { describeReason, groupKeyOf, type PlacementReport, summaryOf } from '../../lib/scheduler/index.js'
 import { BenchCluster, type ServiceShape } from '../control/orchestrator/bench-cluster.js'

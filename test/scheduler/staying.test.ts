@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { Task } from '../../lib/model/task.js'
+import type { Task } from '../../lib/model/tasks/task.js'
 import { failuresMany } from '../../lib/scheduler/rank.js'
 import type { ServiceShape } from '../control/orchestrator/bench-cluster.js'
 import { clusterOfThree } from './data-cluster.js'

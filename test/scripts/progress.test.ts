@@ -1,5 +1,5 @@
 import t from 'tap'
-import { deferred } from '../../lib/base/deferred.js'
+import { deferred } from '../../lib/base/async/deferred.js'
 
 const { Progress } = await import(new URL('../../../scripts/test/progress.mjs', import.meta.url).href)
 

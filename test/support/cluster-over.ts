@@ -3,9 +3,9 @@ import { type Logger, silentLogger } from '../../lib/base/logger.js'
 import { systemRandom } from '../../lib/base/system.js'
 import { callerIn } from '../../lib/control/client/namespaces.js'
 import { apiOver } from '../../lib/peer/client/namespace-apis.js'
+import type { Replication } from '../../lib/protocol/contract/apps/machines.js'
 import type { Cluster } from '../../lib/protocol/contract/cluster.js'
 import type { ControlCaller } from '../../lib/protocol/contract/control.js'
-import type { Replication } from '../../lib/protocol/contract/machines.js'
 
 /** The public object directly on a caller, without the queue and the gathering of puts that a client has. */
 export function clusterOver(caller: ControlCaller, clock: Clock, logger?: Pick<Logger, 'warn'>): Cluster & Replication {

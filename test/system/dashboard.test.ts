@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import t from 'tap'
-import { dir, invite, manager, markup, skein, task, undo, up, worker } from '../cluster/dashboard-site.js'
+import { dir, invite, manager, markup, skein, task, undo, up, worker } from '../cluster/insight/dashboard-site.js'
 import { launchBrowser, noBrowser, openPage } from '../support/browser.js'
 
 t.test('in a browser', { skip: noBrowser }, async (t) => {

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import t, { type Test } from 'tap'
-import { deferred } from '../../lib/base/deferred.js'
+import { deferred } from '../../lib/base/async/deferred.js'
 import { createPeer, processDriver } from '../../lib/index.js'
 import { eventually } from '../cluster/support.js'
 import { launchBrowser, noBrowser, openPage } from '../support/browser.js'

@@ -1,7 +1,7 @@
 /** State machines while the app's code changes: versions, digests, and managers without a working copy. */
 import { cpSync } from 'node:fs'
 import t from 'tap'
-import { deferred } from '../../lib/base/deferred.js'
+import { deferred } from '../../lib/base/async/deferred.js'
 import { silentLogger } from '../../lib/base/logger.js'
 import { makeFoundingToken, type Peer, type StateMachine } from '../../lib/index.js'
 import { connect, createPeer, eventually, freePorts, freshDir, type Teardown } from './support.js'

@@ -1,7 +1,7 @@
 /** Queues on one cluster: three managers, a worker and a client. test/features/queues has the cases that need virtual time. */
 import { once } from 'node:events'
 import t from 'tap'
-import { deferred } from '../../lib/base/deferred.js'
+import { deferred } from '../../lib/base/async/deferred.js'
 import { createQueue, FinalError } from '../../lib/features/queues/index.js'
 import { connect, eventually, startPeer } from './support.js'
 

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import t from 'tap'
 import { type Cluster, inlineDriver, type StackRelease } from '../../lib/index.js'
-import { releasesKept } from '../../lib/model/release.js'
+import { releasesKept } from '../../lib/model/stacks/release.js'
 import { eventually, pass, startPeer } from './support.js'
 
 function driversCounting(runs: string[] = []) {

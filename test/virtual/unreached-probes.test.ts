@@ -1,10 +1,10 @@
 /** What the agent makes of a driver's commands, and what the driver learns of `minRunning`. */
 import { once } from 'node:events'
 import t from 'tap'
-import { deferred } from '../../lib/base/deferred.js'
+import { deferred } from '../../lib/base/async/deferred.js'
 import { inlineDriver, type RuntimeDriver } from '../../lib/index.js'
-import { evictedWords } from '../../lib/model/task.js'
-import type { ExecOptions } from '../../lib/model/task-io.js'
+import { evictedWords } from '../../lib/model/tasks/task.js'
+import type { ExecOptions } from '../../lib/model/tasks/task-io.js'
 import type { UnitEnd } from '../../lib/runtime/drivers/driver.js'
 import { blamed } from '../../lib/runtime/drivers/probe-failure.js'
 import { eventually, pass, startCluster, startPeer, type Teardown } from './support.js'

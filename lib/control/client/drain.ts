@@ -1,5 +1,5 @@
 import { isSkeinError, SkeinError } from '../../base/errors.js'
-import { defaultDrainTimeoutMs } from '../../model/rollout.js'
+import { defaultDrainTimeoutMs } from '../../model/tasks/rollout.js'
 import { deadlineMsMax } from '../../protocol/contract/call.js'
 import { headOf } from '../../protocol/contract/call-options.js'
 import type { ControlCaller } from '../../protocol/contract/control.js'

@@ -5,12 +5,12 @@ import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
-import { type NamespaceRef, namespaceRemoved } from '../../model/namespace.js'
+import { type NamespaceRef, namespaceRemoved } from '../../model/tenants/namespace.js'
 import type { CallHead } from '../../protocol/contract/call.js'
 import { headOf, invalidOption, refuseUnknown, sharedOptions, withoutRequestId } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { ControlCaller, Params } from '../../protocol/contract/control.js'
-import type { EventOptions } from '../../protocol/contract/events.js'
+import type { EventOptions } from '../../protocol/contract/insight/events.js'
 
 /** How often a follower asks. An empty answer costs the leader one round of heartbeats. */
 const followEveryMs = 300

@@ -1,4 +1,4 @@
-import { allNamespaces, namespaceForm, namespaceWords } from '../../model/namespace.js'
+import { allNamespaces, namespaceForm, namespaceWords } from '../../model/tenants/namespace.js'
 import { invalidOption, refuseUnknown } from '../../protocol/contract/call-options.js'
 import type { ControlCaller, Params } from '../../protocol/contract/control.js'
 import type { Namespaces } from '../../protocol/contract/namespaces.js'

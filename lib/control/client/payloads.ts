@@ -2,11 +2,11 @@
 
 import { toBytes } from '../../base/bytes.js'
 import { SkeinError } from '../../base/errors.js'
-import { checkPayload, type PayloadKind } from '../../model/payload.js'
+import { checkPayload, type PayloadKind } from '../../model/data/payload.js'
 import { refuseUnknown, withoutRequestId } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { Params } from '../../protocol/contract/control.js'
-import type { PayloadSpec } from '../../protocol/contract/payloads.js'
+import type { PayloadSpec } from '../../protocol/contract/data/payloads.js'
 import { type Calls, filterOf, shownKeys } from './calls.js'
 
 export function payloadsOver({ call }: Calls): Pick<Cluster, 'secrets' | 'configs'> {

@@ -2,7 +2,7 @@
 
 import { isOneOf, isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
-import { contentLine } from '../../model/namespace.js'
+import { contentLine } from '../../model/tenants/namespace.js'
 import type { Call } from '../../protocol/contract/call.js'
 import { signalOf } from '../../protocol/contract/call-options.js'
 import type { Namespaces, PurgeOptions } from '../../protocol/contract/namespaces.js'

@@ -2,7 +2,7 @@
 import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
-import { type RebalancePlan, tasksText, underWay } from '../../model/rebalance.js'
+import { type RebalancePlan, tasksText, underWay } from '../../model/tasks/rebalance.js'
 import type { WaitingCall } from '../../protocol/contract/call.js'
 import { signalOf } from '../../protocol/contract/call-options.js'
 import type { Service } from '../../protocol/contract/service-state.js'

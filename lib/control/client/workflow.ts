@@ -1,6 +1,6 @@
 /** What the steps of one long call share: the cluster, one signal, one deadline, and the listener for progress. */
 
-import { abortable } from '../../base/abort.js'
+import { abortable } from '../../base/async/abort.js'
 import { type Clock, timerMaxMs } from '../../base/clock.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'

@@ -1,6 +1,6 @@
 /** The core's calls that are made of other public calls. */
 
-import { oneOffSpec } from '../../model/one-off.js'
+import { oneOffSpec } from '../../model/spec/one-off.js'
 import type { Call } from '../../protocol/contract/call.js'
 import { headOf, invalidOption, withoutRequestId } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'

@@ -4,12 +4,12 @@
  */
 
 import { assert } from '../../base/assert.js'
-import type { CatalogUpdate } from '../../model/catalog.js'
-import { isContainer } from '../../model/driver-abilities.js'
-import type { PayloadKind } from '../../model/payload.js'
-import type { ResolvedServiceSpec } from '../../model/service.js'
-import { type DesiredState, isTerminal, type Task, taskId } from '../../model/task.js'
-import { withServiceFacts } from '../../model/task-templates.js'
+import type { PayloadKind } from '../../model/data/payload.js'
+import { isContainer } from '../../model/nodes/driver-abilities.js'
+import type { ResolvedServiceSpec } from '../../model/spec/service.js'
+import { type DesiredState, isTerminal, type Task, taskId } from '../../model/tasks/task.js'
+import { withServiceFacts } from '../../model/tasks/task-templates.js'
+import type { CatalogUpdate } from '../../model/traffic/catalog.js'
 import type {
   AssignedPayload,
   AssignedTask,

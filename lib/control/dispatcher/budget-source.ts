@@ -1,7 +1,7 @@
 /** The `minRunning` of the services whose driver is not built in. Another system may evict their tasks, and must know it. Pure. */
 
-import { abilitiesOf, driverOf } from '../../model/driver-abilities.js'
-import type { ServiceSpec } from '../../model/service.js'
+import { abilitiesOf, driverOf } from '../../model/nodes/driver-abilities.js'
+import type { ServiceSpec } from '../../model/spec/service.js'
 import type { ServiceBudget } from '../../protocol/contract/peers/session.js'
 import type { Change } from '../../protocol/store/index.js'
 

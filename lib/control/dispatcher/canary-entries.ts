@@ -1,10 +1,11 @@
 /** What the catalog says of a canary, so that proxies can weigh the versions and count their requests. Pure. */
-import { openCanaryOf, periodOf } from '../../model/canary.js'
-import type { CatalogService, CatalogTask } from '../../model/catalog.js'
-import { hasEnded } from '../../model/rollout.js'
-import type { Service } from '../../model/service.js'
-import { haveSameProgram } from '../../model/spec-change.js'
-import type { Task } from '../../model/task.js'
+
+import type { Service } from '../../model/spec/service.js'
+import { haveSameProgram } from '../../model/spec/spec-change.js'
+import { openCanaryOf, periodOf } from '../../model/tasks/canary.js'
+import { hasEnded } from '../../model/tasks/rollout.js'
+import type { Task } from '../../model/tasks/task.js'
+import type { CatalogService, CatalogTask } from '../../model/traffic/catalog.js'
 import type { View } from '../../protocol/store/view.js'
 
 export function canaryEntryOf(service: Service): Pick<CatalogService, 'canary'> {

@@ -3,9 +3,9 @@
  * that they do not know. In its place they get a service without tasks, and answer 503. Without that stand-in, a wider route would
  * take the requests. Pure.
  */
-import type { CatalogService } from '../../model/catalog.js'
-import { type ResolvedRoute, sharesHost } from '../../model/http-route.js'
-import { isGuarded } from '../../model/route-options.js'
+import type { CatalogService } from '../../model/traffic/catalog.js'
+import { type ResolvedRoute, sharesHost } from '../../model/traffic/http-route.js'
+import { isGuarded } from '../../model/traffic/route-options.js'
 
 export function standInId(service: string): string {
   return `${service}-guarded`

@@ -11,7 +11,7 @@
  */
 
 import { earlier } from '../../base/clock.js'
-import { diedNodeMessage, lateDeath, leftNodeMessage, type Node, type NodeState } from '../../model/node.js'
+import { diedNodeMessage, lateDeath, leftNodeMessage, type Node, type NodeState } from '../../model/nodes/node.js'
 import type { Evidence } from '../../overlay/transport/transport.js'
 import { graceMs, type HeartbeatSettings, lostAfterMs, provenDeadMs } from './heartbeat.js'
 

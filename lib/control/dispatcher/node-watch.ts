@@ -1,6 +1,6 @@
 /** Runs `judgeNodes` during a term: schedules the checks, records the verdicts and retries failed writes. */
 import type { Clock } from '../../base/clock.js'
-import type { NodeState } from '../../model/node.js'
+import type { NodeState } from '../../model/nodes/node.js'
 import type { Evidence } from '../../overlay/transport/transport.js'
 import type { View } from '../../protocol/store/view.js'
 import type { AwakeTime } from './awake-time.js'

@@ -12,7 +12,7 @@
  */
 
 import type { TaskObservation } from '../../model/command.js'
-import { canAdvance } from '../../model/task.js'
+import { canAdvance } from '../../model/tasks/task.js'
 import { type LoadRow, loadPeriodMs, type TaskRow } from '../../protocol/contract/peers/worker-rows.js'
 import type { View } from '../../protocol/store/view.js'
 

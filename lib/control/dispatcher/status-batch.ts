@@ -1,6 +1,7 @@
 /** Batches status reports into few proposals. Reports with the same key are merged while they wait. */
+
+import { type Deferred, deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
-import { type Deferred, deferred } from '../../base/deferred.js'
 import { SkeinError } from '../../base/errors.js'
 
 export interface StatusBatchOptions<Status> {

@@ -1,16 +1,16 @@
 /** The dispatcher's state for one leader term: sessions, timers, assignments and reports. A term cannot be restarted. */
 
+import { type Deferred, deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
-import { type Deferred, deferred } from '../../base/deferred.js'
 import { SkeinError } from '../../base/errors.js'
 import type { Random } from '../../base/random.js'
-import { checkNodeDescription } from '../../model/check-node.js'
 import { isRefused } from '../../model/cluster.js'
 import type { TaskObservation } from '../../model/command.js'
-import { changesHealth, isDelayed } from '../../model/health.js'
 import { levelOf } from '../../model/level.js'
-import { keptNodeMessage, type NodeDescription, stoppedNodeMessage } from '../../model/node.js'
-import { canAdvance, type TaskState, taskId } from '../../model/task.js'
+import { checkNodeDescription } from '../../model/nodes/check-node.js'
+import { keptNodeMessage, type NodeDescription, stoppedNodeMessage } from '../../model/nodes/node.js'
+import { changesHealth, isDelayed } from '../../model/spec/health.js'
+import { canAdvance, type TaskState, taskId } from '../../model/tasks/task.js'
 import type { Evidence } from '../../overlay/transport/transport.js'
 import type { Endpoints } from '../../protocol/contract/networks.js'
 import {

@@ -1,8 +1,8 @@
 /** What a feature adds to a manager. `features/manager-list` names the features; the core imports none of them. */
 
-import type { Node } from '../../model/node.js'
-import type { ServiceSpec } from '../../model/service.js'
-import type { Task } from '../../model/task.js'
+import type { Node } from '../../model/nodes/node.js'
+import type { ServiceSpec } from '../../model/spec/service.js'
+import type { Task } from '../../model/tasks/task.js'
 import type { AnyVerb } from '../../protocol/contract/control.js'
 import type { RouteCertificate } from '../../protocol/contract/routes.js'
 import type { Op } from '../../protocol/store/command.js'

@@ -1,9 +1,9 @@
 /** What it means that a finder no longer finds a problem. Absence alone is no evidence. Pure. */
 
-import { isEphemeralWorker, type Node } from '../../model/node.js'
-import type { Service } from '../../model/service.js'
+import { isEphemeralWorker, type Node } from '../../model/nodes/node.js'
+import type { Service } from '../../model/spec/service.js'
 import type { Service as Shown } from '../../protocol/contract/service-state.js'
-import { presentService } from './api/present.js'
+import { presentService } from './api/present/present.js'
 import { type Facts, nodeProblemId } from './problem-facts.js'
 
 export type End = { readonly is: 'recovered' } | { readonly is: 'closed'; readonly reason: string }

@@ -1,10 +1,10 @@
 /** What the finders of problems read, and what they return. */
 
-import type { Dial } from '../../model/dials.js'
-import type { Node } from '../../model/node.js'
-import { isTerminal, type Task, taskId } from '../../model/task.js'
+import type { Dial } from '../../model/nodes/dials.js'
+import type { Node } from '../../model/nodes/node.js'
+import { isTerminal, type Task, taskId } from '../../model/tasks/task.js'
+import type { Problem } from '../../protocol/contract/insight/problems.js'
 import type { ReportedLoad } from '../../protocol/contract/nodes.js'
-import type { Problem } from '../../protocol/contract/problems.js'
 import type { RouteCertificate } from '../../protocol/contract/routes.js'
 import type { View } from '../../protocol/store/view.js'
 import type { KeeperHealth } from './keepers/health.js'

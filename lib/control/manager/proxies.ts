@@ -1,8 +1,8 @@
 import * as v from 'valibot'
-import { abortable } from '../../base/abort.js'
+import { abortable } from '../../base/async/abort.js'
 import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
-import type { Node } from '../../model/node.js'
+import type { Node } from '../../model/nodes/node.js'
 import type { AskProxy, ProxyAnswer, ProxyRequest } from '../../protocol/contract/peers/proxy.js'
 import type { View } from '../../protocol/store/view.js'
 

@@ -1,7 +1,7 @@
 /** A rejected task is tried on every suitable node before its restart policy may end the slot. Pure. */
 
-import type { ResolvedServiceSpec, Service } from '../../model/service.js'
-import type { Task } from '../../model/task.js'
+import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
+import type { Task } from '../../model/tasks/task.js'
 import type { View } from '../../protocol/store/view.js'
 import { couldRun, homesFor, speaksAgainstNode } from '../../scheduler/index.js'
 import { ViewCache } from './view-cache.js'

@@ -6,10 +6,10 @@
  */
 
 import type { TaskObservation } from '../../model/command.js'
-import { type GenericNeeds, scarceKindOf } from '../../model/generic.js'
-import type { Node } from '../../model/node.js'
-import { addResources, fits, noResources, type Resources, subtractResources } from '../../model/resources.js'
-import { displacedMessage, isTerminal, type Task } from '../../model/task.js'
+import { type GenericNeeds, scarceKindOf } from '../../model/nodes/generic.js'
+import type { Node } from '../../model/nodes/node.js'
+import { addResources, fits, noResources, type Resources, subtractResources } from '../../model/spec/resources.js'
+import { displacedMessage, isTerminal, type Task } from '../../model/tasks/task.js'
 import type { Op } from '../../protocol/store/command.js'
 import type { View } from '../../protocol/store/view.js'
 import { maySuit, type SpecReader, specReader } from '../../scheduler/index.js'

@@ -2,8 +2,8 @@
  * Computes when a self-fencing task on an unreachable node has certainly stopped. The node must have been silent for
  * `selfFenceAfterMs`, plus the stop grace period, plus margins for clock drift and the kill. Pure.
  */
-import type { ResolvedServiceSpec } from '../../model/service.js'
-import { isTerminal, type Task } from '../../model/task.js'
+import type { ResolvedServiceSpec } from '../../model/spec/service.js'
+import { isTerminal, type Task } from '../../model/tasks/task.js'
 import type { View } from '../../protocol/store/view.js'
 
 /**

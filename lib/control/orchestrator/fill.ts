@@ -1,7 +1,7 @@
 /** Turns the decisions about a service's slots into changes to their tasks. Pure. */
 
 import { earlier } from '../../base/clock.js'
-import { isTerminal, type Task, wasDisplaced } from '../../model/task.js'
+import { isTerminal, type Task, wasDisplaced } from '../../model/tasks/task.js'
 import type { View } from '../../protocol/store/view.js'
 import { fencedUntilMs, type Silence } from './fencing.js'
 import { delayAfterQuarantineMs, isQuarantined } from './node-death.js'

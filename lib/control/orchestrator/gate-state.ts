@@ -1,5 +1,5 @@
 /** Whether a version's first task may start. `gate` and the pre-deploy job decide it. */
-import type { Task } from '../../model/task.js'
+import type { Task } from '../../model/tasks/task.js'
 import type { Op } from '../../protocol/store/command.js'
 
 export type Gate =

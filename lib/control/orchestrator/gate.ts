@@ -3,13 +3,13 @@
  * Once the version has a task, the gate stays open: restarts and scaling never wait for another service. Pure.
  */
 
-import { openCanaryOf } from '../../model/canary.js'
-import { isFailing, isUnready, reportedDeadlineMs } from '../../model/health.js'
-import { type Dependency, resolveDependency } from '../../model/order.js'
-import { hasEnded, isProven, isUnderWay } from '../../model/rollout.js'
-import type { ResolvedServiceSpec, Service } from '../../model/service.js'
-import type { Task } from '../../model/task.js'
-import { waitsForData } from '../../model/volume.js'
+import { waitsForData } from '../../model/data/volume.js'
+import { isFailing, isUnready, reportedDeadlineMs } from '../../model/spec/health.js'
+import { type Dependency, resolveDependency } from '../../model/spec/order.js'
+import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
+import { openCanaryOf } from '../../model/tasks/canary.js'
+import { hasEnded, isProven, isUnderWay } from '../../model/tasks/rollout.js'
+import type { Task } from '../../model/tasks/task.js'
 import type { View } from '../../protocol/store/view.js'
 import type { Gate } from './gate-state.js'
 import { desiredOf, isIdle } from './global.js'

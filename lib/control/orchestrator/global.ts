@@ -3,10 +3,10 @@
  * Source: SwarmKit's global orchestrator. Here global slots have numbers, so restarts and rollouts treat all slots alike.
  */
 
-import { meetsConstraints } from '../../model/constraints.js'
-import type { Node } from '../../model/node.js'
-import type { ResolvedServiceSpec } from '../../model/service.js'
-import type { Task } from '../../model/task.js'
+import type { Node } from '../../model/nodes/node.js'
+import { meetsConstraints } from '../../model/spec/constraints.js'
+import type { ResolvedServiceSpec } from '../../model/spec/service.js'
+import type { Task } from '../../model/tasks/task.js'
 import type { View } from '../../protocol/store/view.js'
 import { breaks, rulesForStaying } from '../../scheduler/index.js'
 import { isLingering } from './task-facts.js'

@@ -1,5 +1,5 @@
 /** Explains why a running task is not updated when no node can take the new version. Pure. */
-import { isTerminal, notReplacedWords, type Task } from '../../model/task.js'
+import { isTerminal, notReplacedWords, type Task } from '../../model/tasks/task.js'
 import type { View } from '../../protocol/store/view.js'
 import { obstacleFor, summaryOf } from '../../scheduler/index.js'
 import { freshnessOf } from './update.js'

@@ -1,7 +1,7 @@
 /** Decides which slots a service has: one per replica, or one per suitable node. Pure. */
 
 import { levelOf } from '../../model/level.js'
-import type { Task } from '../../model/task.js'
+import type { Task } from '../../model/tasks/task.js'
 import { parkedBeside } from './autoscale/parking.js'
 import { globalPlaces } from './global.js'
 import { inSteps, nothing, type PlanStep } from './plan.js'

@@ -1,7 +1,7 @@
 /** Lets a deploy retry failed slots even if the spec is unchanged. Pure. */
 
 import { levelOf } from '../../model/level.js'
-import { isScaledOrRelabelled, type Service, type ServiceSpec } from '../../model/service.js'
+import { isScaledOrRelabelled, type Service, type ServiceSpec } from '../../model/spec/service.js'
 import type { Op } from '../../protocol/store/command.js'
 import type { View } from '../../protocol/store/view.js'
 import { preDeployGate } from './jobs/pre-deploy.js'

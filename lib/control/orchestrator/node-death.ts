@@ -2,9 +2,9 @@
  * Delays a task that may be killing its nodes, for example by exhausting their memory or by throwing inside the peer's process.
  * Tasks that merely ran on failing nodes must still move at once, so a delay needs evidence against the task. Pure.
  */
-import { keptNodeMessage, type Node, stoppedNodeMessage } from '../../model/node.js'
-import type { ResolvedServiceSpec } from '../../model/service.js'
-import { endedWithNode, isTerminal, settledMs, type Task } from '../../model/task.js'
+import { keptNodeMessage, type Node, stoppedNodeMessage } from '../../model/nodes/node.js'
+import type { ResolvedServiceSpec } from '../../model/spec/service.js'
+import { endedWithNode, isTerminal, settledMs, type Task } from '../../model/tasks/task.js'
 import type { View } from '../../protocol/store/view.js'
 import { delayMostMs, nextDelayMs, runTimeMs } from './restart-delay.js'
 import { ViewCache } from './view-cache.js'

@@ -1,6 +1,6 @@
 /** The result types of planners, and helpers that build compact operations. */
 
-import { isTerminal, type Task } from '../../model/task.js'
+import { isTerminal, type Task } from '../../model/tasks/task.js'
 import type { Op } from '../../protocol/store/command.js'
 import type { View } from '../../protocol/store/view.js'
 

@@ -1,7 +1,7 @@
 /** Compares a task's template with the current template of its service. Pure. */
 
-import type { ResolvedServiceSpec, Service } from '../../model/service.js'
-import { haveSameProgram } from '../../model/spec-change.js'
+import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
+import { haveSameProgram } from '../../model/spec/spec-change.js'
 import type { View } from '../../protocol/store/view.js'
 
 /**

@@ -5,8 +5,8 @@
 
 import { earlier } from '../../base/clock.js'
 import { defaultClusterSettings } from '../../model/cluster.js'
-import type { ResolvedServiceSpec } from '../../model/service.js'
-import { isTerminal, settledMs, type Task } from '../../model/task.js'
+import type { ResolvedServiceSpec } from '../../model/spec/service.js'
+import { isTerminal, settledMs, type Task } from '../../model/tasks/task.js'
 import type { View } from '../../protocol/store/view.js'
 import { speaksAgainstNode } from '../../scheduler/index.js'
 import { fencedInMs, noSilence, type Silence } from './fencing.js'

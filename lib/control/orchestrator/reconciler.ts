@@ -4,9 +4,9 @@
  */
 
 import { assert } from '../../base/assert.js'
+import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { type BackoffOptions, backoffMs } from '../../base/backoff.js'
 import { type Clock, earlier } from '../../base/clock.js'
-import { type Deferred, deferred } from '../../base/deferred.js'
 import { isSkeinError, messageOf } from '../../base/errors.js'
 import type { Op } from '../../protocol/store/command.js'
 import type { View } from '../../protocol/store/view.js'

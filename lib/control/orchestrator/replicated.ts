@@ -5,11 +5,11 @@
  */
 
 import { earlier } from '../../base/clock.js'
-import { openCanaryOf } from '../../model/canary.js'
 import { levelOf } from '../../model/level.js'
-import { isUnderWay } from '../../model/rollout.js'
-import type { Service } from '../../model/service.js'
-import type { Task } from '../../model/task.js'
+import type { Service } from '../../model/spec/service.js'
+import { openCanaryOf } from '../../model/tasks/canary.js'
+import { isUnderWay } from '../../model/tasks/rollout.js'
+import type { Task } from '../../model/tasks/task.js'
 import { portWaitOf } from '../../protocol/store/nouns/service/port-wait.js'
 import type { View } from '../../protocol/store/view.js'
 import { parkingOps } from './autoscale/parking.js'

@@ -3,8 +3,8 @@
  * backoff. Pure.
  * Source: the crash-loop delays of Kubernetes' kubelet.
  */
-import type { ResolvedServiceSpec } from '../../model/service.js'
-import { isTerminal, settledMs, type Task } from '../../model/task.js'
+import type { ResolvedServiceSpec } from '../../model/spec/service.js'
+import { isTerminal, settledMs, type Task } from '../../model/tasks/task.js'
 
 /** The backoff limit. A larger value keeps a service down long after a fix; a smaller value makes crash loops expensive. */
 export const delayMostMs = 60_000

@@ -4,11 +4,11 @@
  * Source: SwarmKit's restart supervisor. Unlike in SwarmKit, losing a node costs no delay and no attempt.
  */
 
-import { meetsConstraints } from '../../model/constraints.js'
-import { awaitedUntilMs } from '../../model/outliving.js'
-import { defaultDrainMs, isReachable } from '../../model/port.js'
-import type { ResolvedServiceSpec, Service } from '../../model/service.js'
-import { endedByNodeDeathOrStop, endedWithNode, isTerminal, type Task, wasDisplaced } from '../../model/task.js'
+import { meetsConstraints } from '../../model/spec/constraints.js'
+import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
+import { awaitedUntilMs } from '../../model/tasks/outliving.js'
+import { endedByNodeDeathOrStop, endedWithNode, isTerminal, type Task, wasDisplaced } from '../../model/tasks/task.js'
+import { defaultDrainMs, isReachable } from '../../model/traffic/port.js'
 import type { View } from '../../protocol/store/view.js'
 import { nodeIsLost } from '../../scheduler/index.js'
 import { nextNode } from './elsewhere.js'

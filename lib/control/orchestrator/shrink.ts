@@ -3,7 +3,7 @@
  * Source: SwarmKit's replicated/slot.go, and the preference of Kubernetes' ReplicaSets for old pods.
  */
 
-import { endedWithNode, settledMs, type Task, wasDisplaced } from '../../model/task.js'
+import { endedWithNode, settledMs, type Task, wasDisplaced } from '../../model/tasks/task.js'
 import { hasSlotData } from './autoscale/parking.js'
 import { inSteps, nothing, type PlanStep } from './plan.js'
 import type { Course } from './rollout/course.js'

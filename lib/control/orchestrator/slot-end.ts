@@ -1,6 +1,6 @@
 /** Explains why a slot gets no more tasks, for `converge`, `service ps` and `task why`. Pure. */
 
-import type { Task } from '../../model/task.js'
+import type { Task } from '../../model/tasks/task.js'
 import type { View } from '../../protocol/store/view.js'
 import { runVersionOf } from './jobs/run.js'
 import { occupancyOf } from './slots.js'

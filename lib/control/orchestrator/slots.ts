@@ -1,6 +1,6 @@
 /** Groups a service's tasks by slot and determines what each slot needs. Source: Swarm's slots. */
-import type { ResolvedServiceSpec, Service } from '../../model/service.js'
-import { isTerminal, rank, type Task } from '../../model/task.js'
+import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
+import { isTerminal, rank, type Task } from '../../model/tasks/task.js'
 import type { View } from '../../protocol/store/view.js'
 import { nodeIsLost } from '../../scheduler/index.js'
 import { isSameProgram } from './program.js'

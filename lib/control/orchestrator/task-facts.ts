@@ -1,7 +1,8 @@
 /** Predicates on tasks and their nodes that several planners share. */
-import { isUnready } from '../../model/health.js'
-import type { Node } from '../../model/node.js'
-import { isTerminal, rank, type Task, wasDisplaced } from '../../model/task.js'
+
+import type { Node } from '../../model/nodes/node.js'
+import { isUnready } from '../../model/spec/health.js'
+import { isTerminal, rank, type Task, wasDisplaced } from '../../model/tasks/task.js'
 import type { View } from '../../protocol/store/view.js'
 import { maySuit } from '../../scheduler/index.js'
 

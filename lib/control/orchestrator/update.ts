@@ -6,10 +6,10 @@
  */
 
 import { earlier } from '../../base/clock.js'
-import { meetsConstraints } from '../../model/constraints.js'
-import type { Node } from '../../model/node.js'
-import type { ResolvedServiceSpec, Service } from '../../model/service.js'
-import { isTerminal, type Task } from '../../model/task.js'
+import type { Node } from '../../model/nodes/node.js'
+import { meetsConstraints } from '../../model/spec/constraints.js'
+import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
+import { isTerminal, type Task } from '../../model/tasks/task.js'
 import type { View } from '../../protocol/store/view.js'
 import { breaks, hasRoomFor, hasRoomInPlaceOf, isHomeless, type Rule, rulesForStaying } from '../../scheduler/index.js'
 import { isSameProgram } from './program.js'

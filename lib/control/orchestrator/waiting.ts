@@ -1,7 +1,7 @@
 /** Explains why a task is held in desired state `ready`. Pure. */
 
-import { isTerminal, type Task, taskId } from '../../model/task.js'
-import { dataWords, waitsForData } from '../../model/volume.js'
+import { dataWords, waitsForData } from '../../model/data/volume.js'
+import { isTerminal, type Task, taskId } from '../../model/tasks/task.js'
 import { transferHolding } from '../../protocol/store/nouns/transfer/queries.js'
 import { homesOfTask } from '../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../protocol/store/view.js'

@@ -2,9 +2,9 @@
 
 import { type Answer, askService, closed, recovered, unknown } from '../../control/manager/problem-answer.js'
 import { type Facts, type Found, tasksProblemId } from '../../control/manager/problem-facts.js'
-import type { ScalingObstacle } from '../../model/autoscale.js'
-import { namespaceOf, qualifiedName } from '../../model/namespace.js'
-import type { Service } from '../../model/service.js'
+import type { ScalingObstacle } from '../../model/spec/autoscale.js'
+import type { Service } from '../../model/spec/service.js'
+import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 
 /** The remedies take the service's name. */
 const obstacleWords = {

@@ -2,10 +2,10 @@ import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { isDisconnect } from '../../base/retry.js'
 import type { Calls } from '../../control/client/calls.js'
 import { refuseNonFlags } from '../../control/client/workflow.js'
-import type { BackupOptions } from '../../protocol/contract/backup.js'
 import { refuseUnknown } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { ControlCaller } from '../../protocol/contract/control.js'
+import type { BackupOptions } from '../../protocol/contract/data/backup.js'
 import { keyFromPassphrase } from '../../protocol/security/index.js'
 
 /** Attempts before the first byte. Managers stop one after another in a rolling upgrade, which must not fail a backup. */

@@ -4,11 +4,11 @@ import { SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import type { Random } from '../../base/random.js'
 import { releaseLevel } from '../../base/version.js'
-import type { Access, NodeCertificate } from '../../model/access.js'
 import { type Cluster, type ClusterSettings, defaultClusterSettings } from '../../model/cluster.js'
-import type { Node } from '../../model/node.js'
-import { restoredNodeMessage } from '../../model/restored-node.js'
-import { dataOf, isPath, marksLevel, unknownNode, type VolumeBinding } from '../../model/volume.js'
+import { dataOf, isPath, marksLevel, unknownNode, type VolumeBinding } from '../../model/data/volume.js'
+import type { Access, NodeCertificate } from '../../model/nodes/access.js'
+import type { Node } from '../../model/nodes/node.js'
+import { restoredNodeMessage } from '../../model/nodes/restored-node.js'
 import { applyCommand } from '../../protocol/store/apply.js'
 import type { Restoring } from '../../protocol/store/backup-rule.js'
 import type { Op } from '../../protocol/store/command.js'
@@ -36,7 +36,7 @@ export interface Founder {
 /**
  * Minimum gap between the old and the new cluster's log indexes: over two years at 1,000 writes a second. Clients use versions as
  * fencing tokens, so new versions must exceed all old ones, including those written after the backup. Past 2^40, the positions
- * that `protocol/store/watch` assigns to the changes of one command would collide.
+ * that `protocol/store/watch/watch` assigns to the changes of one command would collide.
  */
 const leastJump = 2 ** 36
 /** Upper bound on a log's append rate. The old cluster may have kept writing since the backup. */
@@ -53,7 +53,7 @@ export function indexJump({ created }: Pick<BackupHead, 'created'>, nowMs: numbe
 
 /**
  * Restores services, keys, secrets, configs, networks and settings with higher versions. A node with labels or a non-default
- * availability gets a placeholder record under its name: see `model/restored-node`.
+ * availability gets a placeholder record under its name: see `model/nodes/restored-node`.
  */
 export class FoundedTables {
   readonly #founder: Founder

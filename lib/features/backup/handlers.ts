@@ -3,7 +3,7 @@
 import { SkeinError } from '../../base/errors.js'
 import { setImmediate } from '../../base/timers.js'
 import type { ControlWorld } from '../../control/manager/api/world.js'
-import type { StoredBlob } from '../../model/blob.js'
+import type { StoredBlob } from '../../model/data/blob.js'
 import type { Bulk } from '../../protocol/contract/peers/bulk.js'
 import type { PassphraseKey } from '../../protocol/security/index.js'
 import { blobUses } from '../../protocol/store/nouns/blob/queries.js'

@@ -3,10 +3,10 @@
 import { stat } from 'node:fs/promises'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { Calls } from '../../control/client/calls.js'
-import { blobsLevel, shortDigest } from '../../model/blob.js'
-import { type Blobs, digestsPerCallMax, type TransferOptions } from '../../protocol/contract/blobs.js'
+import { blobsLevel, shortDigest } from '../../model/data/blob.js'
 import { invalidOption, refuseUnknown, sharedOptions, stepOf } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
+import { type Blobs, digestsPerCallMax, type TransferOptions } from '../../protocol/contract/data/blobs.js'
 import { type BlobSource, type Source, sendBlobs, sourceOfBytes, sourceOfFile } from './index.js'
 
 /** The deadline of each call. A new leader first reads what an upload has so far, which may be gigabytes. */

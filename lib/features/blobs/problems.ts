@@ -2,8 +2,8 @@
 
 import { type Answer, closed, headOf, recovered, unknown } from '../../control/manager/problem-answer.js'
 import { type Facts, type Found, nodeProblemId, type ProblemId } from '../../control/manager/problem-facts.js'
-import { listOf } from '../../model/host-measures.js'
-import { namespaceOf } from '../../model/namespace.js'
+import { listOf } from '../../model/nodes/host-measures.js'
+import { namespaceOf } from '../../model/tenants/namespace.js'
 import { type BlobUse, blobUses, wordsOfUses } from '../../protocol/store/nouns/blob/queries.js'
 import { liveHolders, shelvesOf, takersOf } from './leader/placement.js'
 

@@ -2,8 +2,8 @@
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
-import { type TransferOptions, writeBytesMax } from '../../protocol/contract/blobs.js'
 import type { Params, Result } from '../../protocol/contract/control.js'
+import { type TransferOptions, writeBytesMax } from '../../protocol/contract/data/blobs.js'
 import { pieceBytes } from './pieces.js'
 
 export interface BlobSource {

@@ -1,5 +1,5 @@
 /** The public `locks`, `duties`, `singleton` and `cron`. */
-import type { Coordination } from '../../protocol/contract/leases.js'
+import type { Coordination } from '../../protocol/contract/apps/leases.js'
 import type { Coordinator } from './coordinator.js'
 
 export interface Coordinated {

@@ -1,14 +1,22 @@
 /** The locks and duties of one peer or client. Sets no timer and sends nothing until the app uses one of them. */
 
 import { setMaxListeners } from 'node:events'
-import { abortable, whenAborted } from '../../base/abort.js'
+import { abortable, whenAborted } from '../../base/async/abort.js'
 import { SkeinError } from '../../base/errors.js'
 import { pause, settlesWithin } from '../../base/pause.js'
-import { leaderDuty } from '../../model/lease.js'
+import { leaderDuty } from '../../model/apps/lease.js'
 import { OptionWarnings } from '../../model/option-warnings.js'
+import type {
+  Coordination,
+  Duty,
+  LeaseOptions,
+  Lock,
+  LockOptions,
+  Registration,
+  Turn,
+} from '../../protocol/contract/apps/leases.js'
 import type { Call, CallHead } from '../../protocol/contract/call.js'
 import { countdown, headOf, refuseUnknown } from '../../protocol/contract/call-options.js'
-import type { Coordination, Duty, LeaseOptions, Lock, LockOptions, Registration, Turn } from '../../protocol/contract/leases.js'
 import type { List } from '../../protocol/contract/objects.js'
 import { defaultTerms, labelOf, leaderTerms, termsOf, timeLimitOf, timetableOf, unexpected } from './duty-options.js'
 import { DutyRunner, holdForWork, type Offer } from './duty-runner.js'

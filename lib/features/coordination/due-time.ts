@@ -1,6 +1,6 @@
 /** Finds the time of a schedule that is due. Pure. */
-import { nextCronMs } from '../../model/cron.js'
-import type { Timetable } from '../../model/lease.js'
+import { nextCronMs } from '../../model/apps/cron.js'
+import type { Timetable } from '../../model/apps/lease.js'
 
 /** The latest scheduled time in (afterMs, nowMs]. Bisects, so a long outage costs no more than a few dozen steps. */
 export function latestTime({ expression, timezone }: Timetable, afterMs: number, nowMs: number): number | undefined {

@@ -2,10 +2,10 @@
 import { inspect } from 'node:util'
 import { timerMaxMs } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
-import { cronFault, defaultTimezone, nextCronMs, timezoneFault } from '../../model/cron.js'
-import { type ClaimKind, leaderDuty, leaseMsMax, leaseMsMin, type Timetable } from '../../model/lease.js'
-import type { CronOptions, LeaseOptions } from '../../protocol/contract/leases.js'
-import { claimNameWords, isClaimName } from '../../protocol/contract/leases.js'
+import { cronFault, defaultTimezone, nextCronMs, timezoneFault } from '../../model/apps/cron.js'
+import { type ClaimKind, leaderDuty, leaseMsMax, leaseMsMin, type Timetable } from '../../model/apps/lease.js'
+import type { CronOptions, LeaseOptions } from '../../protocol/contract/apps/leases.js'
+import { claimNameWords, isClaimName } from '../../protocol/contract/apps/leases.js'
 import type { LeaseTerms } from './lease-pool.js'
 
 export const defaultTerms: LeaseTerms = { ttlMs: 10_000, mayExtend: true }

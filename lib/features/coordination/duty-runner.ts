@@ -1,14 +1,14 @@
 /** Keeps one offer of work in the cluster's queue, and calls the work during this process's turns. */
 
-import { abortable, whenAborted } from '../../base/abort.js'
+import { abortable, whenAborted } from '../../base/async/abort.js'
+import { deferred } from '../../base/async/deferred.js'
 import { backoffMs } from '../../base/backoff.js'
-import { deferred } from '../../base/deferred.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
-import { runErrorCharsMax } from '../../model/lease.js'
-import type { Grant, Turn } from '../../protocol/contract/leases.js'
+import { runErrorCharsMax } from '../../model/apps/lease.js'
+import type { Grant, Turn } from '../../protocol/contract/apps/leases.js'
 import { reportLateSuccess } from './late-success.js'
 import type { LeasePool, LeaseTerms } from './lease-pool.js'
 import { guarded, OwnClaim, type Wanted } from './own-claim.js'

@@ -1,9 +1,9 @@
 /** Reads a stream of the leader across elections and broken links. */
-import { whenAborted } from '../../base/abort.js'
+import { whenAborted } from '../../base/async/abort.js'
 import { backoffMs } from '../../base/backoff.js'
 import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
-import { queueMarkMs } from '../../protocol/contract/queues.js'
+import { queueMarkMs } from '../../protocol/contract/apps/queues.js'
 import type { HolderWorld } from './world.js'
 
 /** A stream through a paused manager stays open, but delivers not even marks. */

@@ -1,15 +1,15 @@
 /** The holder's side of a lease: its claims, and the writes that are made under it. */
 
 import { setMaxListeners } from 'node:events'
-import { abortable } from '../../base/abort.js'
+import { abortable } from '../../base/async/abort.js'
+import type { Turnstile } from '../../base/async/turnstile.js'
 import { backoffMs } from '../../base/backoff.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { pause } from '../../base/pause.js'
 import { retry, retryClassOf } from '../../base/retry.js'
-import type { Turnstile } from '../../base/turnstile.js'
+import type { Grant } from '../../protocol/contract/apps/leases.js'
 import type { Params, Result, Verb } from '../../protocol/contract/control.js'
-import type { Grant } from '../../protocol/contract/leases.js'
 import { callDeadlineMs } from './renewer.js'
 import { leaseLost, type Upkeep } from './upkeep.js'
 import type { HolderWorld } from './world.js'

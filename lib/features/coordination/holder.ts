@@ -1,5 +1,5 @@
 /** What a peer or client lends to `skein/queue`, which is a separate entry and gets only the public object. */
-import type { Coordination } from '../../protocol/contract/leases.js'
+import type { Coordination } from '../../protocol/contract/apps/leases.js'
 import type { HeldLease } from './held-lease.js'
 import type { LeaseTerms } from './lease-pool.js'
 import type { HolderWorld } from './world.js'

@@ -1,11 +1,11 @@
 /** Acquires one lock. */
 
-import { abortable, whenAborted } from '../../base/abort.js'
+import { abortable, whenAborted } from '../../base/async/abort.js'
 import { timerMaxMs } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
+import type { Lock, LockOptions } from '../../protocol/contract/apps/leases.js'
 import { headOf } from '../../protocol/contract/call-options.js'
-import type { Lock, LockOptions } from '../../protocol/contract/leases.js'
 import { labelOf, termsOf, unexpected } from './duty-options.js'
 import type { LeasePool } from './lease-pool.js'
 import { OwnClaim } from './own-claim.js'

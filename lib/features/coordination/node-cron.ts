@@ -4,7 +4,7 @@
  */
 
 import { isSkeinError } from '../../base/errors.js'
-import { ttlMsMax } from '../../model/kv.js'
+import { ttlMsMax } from '../../model/apps/kv.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 
 /** What node-cron's `setRunCoordinator` takes. `key` names a task and one of its times. */

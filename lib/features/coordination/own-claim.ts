@@ -1,8 +1,8 @@
 /** One claim of this process, from asking until release. */
 
-import { deferred } from '../../base/deferred.js'
-import type { ClaimRequest } from '../../model/lease.js'
-import type { Grant } from '../../protocol/contract/leases.js'
+import { deferred } from '../../base/async/deferred.js'
+import type { ClaimRequest } from '../../model/apps/lease.js'
+import type { Grant } from '../../protocol/contract/apps/leases.js'
 import type { ClaimListener, HeldLease } from './held-lease.js'
 
 export type Wanted = Omit<ClaimRequest, 'ticket' | 'lease'>

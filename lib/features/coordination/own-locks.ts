@@ -1,5 +1,5 @@
 /** The locks that one process holds or waits for, and their orderly end when the process stops. */
-import { deferred } from '../../base/deferred.js'
+import { deferred } from '../../base/async/deferred.js'
 import { settlesWithin } from '../../base/pause.js'
 import { settleMs } from './duty-runner.js'
 import type { OwnClaim } from './own-claim.js'

@@ -1,7 +1,7 @@
 /** Lets the offers that the cluster has refused try again one at a time. Each attempt costs the managers a log entry. */
-import { abortable } from '../../base/abort.js'
+import { abortable } from '../../base/async/abort.js'
+import { deferred } from '../../base/async/deferred.js'
 import { backoffMs } from '../../base/backoff.js'
-import { deferred } from '../../base/deferred.js'
 import { pause } from '../../base/pause.js'
 import type { HolderWorld } from './world.js'
 

@@ -1,11 +1,11 @@
 /** Opens a lease, renews it, receives its grants, and gives it up before the leader can end it. */
 import { setMaxListeners } from 'node:events'
-import { whenAborted } from '../../base/abort.js'
+import { whenAborted } from '../../base/async/abort.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { pause } from '../../base/pause.js'
 import { retry, retryClassOf } from '../../base/retry.js'
-import { deathGraceMs } from '../../model/lease.js'
+import { deathGraceMs } from '../../model/apps/lease.js'
 import type { ControlCaller, Result } from '../../protocol/contract/control.js'
 import { follow } from './follow.js'
 import { type LeaseTerms, leaseLost, type Renewal, type Upkeep, type UpkeepListener } from './upkeep.js'

@@ -1,10 +1,10 @@
 /** The turn of a schedule's holder: waits for each time, records the start in the log, and only then calls the work. */
 
-import { whenAborted } from '../../base/abort.js'
+import { whenAborted } from '../../base/async/abort.js'
 import { pause } from '../../base/pause.js'
-import { nextCronMs } from '../../model/cron.js'
-import type { Timetable } from '../../model/lease.js'
-import type { ScheduledTurn } from '../../protocol/contract/leases.js'
+import { nextCronMs } from '../../model/apps/cron.js'
+import type { Timetable } from '../../model/apps/lease.js'
+import type { ScheduledTurn } from '../../protocol/contract/apps/leases.js'
 import { latestTime } from './due-time.js'
 import type { Offer } from './duty-runner.js'
 import type { HeldLease } from './held-lease.js'

@@ -1,6 +1,6 @@
 /** Logs and records the times of a schedule that pass without a run, during one turn of its holder. */
-import { nextCronMs } from '../../model/cron.js'
-import { type Skip, skipReasons, type Timetable } from '../../model/lease.js'
+import { nextCronMs } from '../../model/apps/cron.js'
+import { type Skip, skipReasons, type Timetable } from '../../model/apps/lease.js'
 import { latestTime } from './due-time.js'
 import type { DutyRunner } from './duty-runner.js'
 import type { OwnClaim } from './own-claim.js'

@@ -1,7 +1,7 @@
 /** What keeps one lease alive. It runs beside the app, or in the thread of a peer or client. */
 import { SkeinError } from '../../base/errors.js'
+import type { Grant } from '../../protocol/contract/apps/leases.js'
 import type { Params, Result, StreamVerb } from '../../protocol/contract/control.js'
-import type { Grant } from '../../protocol/contract/leases.js'
 
 export interface LeaseTerms {
   readonly ttlMs: number

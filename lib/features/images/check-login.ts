@@ -1,7 +1,7 @@
 /** Checks a login with its registry before the login is stored. */
 
 import type { Engines } from '../../control/manager/engines/engines.js'
-import type { Credentials } from '../../model/image.js'
+import type { Credentials } from '../../model/data/image.js'
 import { isInsecure } from './pin-image.js'
 
 /** For each of the two attempts. */

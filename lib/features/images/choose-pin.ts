@@ -1,7 +1,7 @@
 /** Decides what a tag is pinned to, from the answers of the registry and the engines. Pure. */
 
-import { canonicalImage, type LocalImage, readImage } from '../../model/image.js'
-import type { TaskTemplate } from '../../model/service.js'
+import { canonicalImage, type LocalImage, readImage } from '../../model/data/image.js'
+import type { TaskTemplate } from '../../model/spec/service.js'
 import type { EngineCalls, RegistryAnswer } from '../../runtime/drivers/engine-store.js'
 
 /** What each engine has under the tag, by node name. */

@@ -2,16 +2,16 @@
 
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { Calls } from '../../control/client/calls.js'
-import { blobsLevel } from '../../model/blob.js'
-import { dockerHub } from '../../model/image.js'
-import type { SavedBuild } from '../../model/image-build.js'
-import type { ServiceSpec } from '../../model/service.js'
+import { blobsLevel } from '../../model/data/blob.js'
+import { dockerHub } from '../../model/data/image.js'
+import type { SavedBuild } from '../../model/data/image-build.js'
+import type { ServiceSpec } from '../../model/spec/service.js'
 import { invalid } from '../../model/validate.js'
 import { refuseUnknown, sharedOptions, signalOf, stepOf } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { Params } from '../../protocol/contract/control.js'
-import type { BuildOptions, BuildSpec, BuiltImage, Images } from '../../protocol/contract/images.js'
-import { passwordCharsMax } from '../../protocol/contract/images.js'
+import type { BuildOptions, BuildSpec, BuiltImage, Images } from '../../protocol/contract/data/images.js'
+import { passwordCharsMax } from '../../protocol/contract/data/images.js'
 import { send, stepMs as transferStepMs } from '../blobs/client.js'
 
 type Caller = Calls['call']

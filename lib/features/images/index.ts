@@ -4,5 +4,5 @@
  * May import: base, model, drivers. Must never know: the tables, sessions, which node runs what.
  * @module
  */
-export { checkLogin, lookUpTag } from '../../runtime/drivers/docker/registry-client.js'
+export { checkLogin, lookUpTag } from '../../runtime/drivers/docker/images/registry-client.js'
 export { openContext } from './build-context.js'

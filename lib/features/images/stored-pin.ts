@@ -1,9 +1,9 @@
 /** Resolves a name in the built-in registry, which comes before every engine and outside registry. */
 
-import type { SavedBuild } from '../../model/image-build.js'
-import type { Node } from '../../model/node.js'
-import type { TaskTemplate } from '../../model/service.js'
-import { refusePlatform, tagName } from '../../model/stored-image.js'
+import type { SavedBuild } from '../../model/data/image-build.js'
+import { refusePlatform, tagName } from '../../model/data/stored-image.js'
+import type { Node } from '../../model/nodes/node.js'
+import type { TaskTemplate } from '../../model/spec/service.js'
 import { withLayers } from '../../protocol/store/nouns/blob/queries.js'
 import type { View } from '../../protocol/store/view.js'
 import { liveHolders } from '../blobs/leader/placement.js'

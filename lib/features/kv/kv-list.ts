@@ -1,9 +1,9 @@
 /** `kv.list`: reads the entries page by page. */
 
+import type { KeyEntry, KeyList, KeyListOptions } from '../../protocol/contract/apps/kv.js'
 import type { CallHead } from '../../protocol/contract/call.js'
 import { headOf, invalidOption } from '../../protocol/contract/call-options.js'
 import type { Params, Result } from '../../protocol/contract/control.js'
-import type { KeyEntry, KeyList, KeyListOptions } from '../../protocol/contract/kv.js'
 
 type Page = Result<'kv.list'>
 

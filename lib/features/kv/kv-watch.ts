@@ -3,9 +3,9 @@
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError } from '../../base/errors.js'
 import { settlesWithin } from '../../base/pause.js'
-import { inNamespace } from '../../model/namespace.js'
+import { inNamespace } from '../../model/tenants/namespace.js'
+import type { KeyChange } from '../../protocol/contract/apps/kv.js'
 import type { ControlCaller, Params } from '../../protocol/contract/control.js'
-import type { KeyChange } from '../../protocol/contract/kv.js'
 import type { Change, KeyObject } from '../../protocol/contract/watch.js'
 
 type Watch = Params<'watch'>

@@ -1,8 +1,8 @@
 /** Validates the machines that an app passes. */
 import { types } from 'node:util'
-import { isMachineName, machineNameWords, machinesMax } from '../../model/machine.js'
+import { isMachineName, machineNameWords, machinesMax } from '../../model/apps/machine.js'
 import { invalidOption } from '../../model/options.js'
-import type { Codec, MachineMaker, StateMachine } from '../../protocol/contract/machines.js'
+import type { Codec, MachineMaker, StateMachine } from '../../protocol/contract/apps/machines.js'
 
 type AnyMachine = StateMachine<unknown, unknown>
 type Unchecked = Partial<Record<keyof AnyMachine, unknown>> | null | undefined

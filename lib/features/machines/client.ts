@@ -1,10 +1,10 @@
 /** Builds the public `replicate` and `machines` of a peer or client. */
 
 import type { Logger } from '../../base/logger.js'
-import { allNamespaces } from '../../model/namespace.js'
+import { allNamespaces } from '../../model/tenants/namespace.js'
+import type { Replicated, Replication } from '../../protocol/contract/apps/machines.js'
 import type { Call } from '../../protocol/contract/call.js'
 import { headOf, invalidOption } from '../../protocol/contract/call-options.js'
-import type { Replicated, Replication } from '../../protocol/contract/machines.js'
 import { readParams } from '../../protocol/contract/read-params.js'
 import { checkCodec, checkMachine, checkName, isWhole } from './check-machine.js'
 import { versionWarner } from './codec-version.js'

@@ -1,7 +1,7 @@
 /** Reads `codec.version`. A codec may be a library's object, whose `version` is its release, such as '1.2.3'. */
 
 import type { Logger } from '../../base/logger.js'
-import type { Codec } from '../../protocol/contract/machines.js'
+import type { Codec } from '../../protocol/contract/apps/machines.js'
 
 /** Undefined unless the version is a whole number from 1. */
 export function versionOf({ version }: Codec<unknown>): number | undefined {

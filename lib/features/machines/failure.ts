@@ -1,7 +1,7 @@
 /** The error for an app's machine that misbehaves. */
 
 import { type ErrorDetail, messageOf, SkeinError } from '../../base/errors.js'
-import { plainName } from '../../model/machine.js'
+import { plainName } from '../../model/apps/machine.js'
 
 export type MachineStep = ErrorDetail['ERR_SKEIN_MACHINE_FAILED']['step']
 

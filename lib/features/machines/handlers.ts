@@ -2,10 +2,10 @@
 
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
 import type { Writer } from '../../control/manager/api/writer.js'
-import { type Machine, machineKey, plainName } from '../../model/machine.js'
-import { inNamespace, type Sight } from '../../model/namespace.js'
+import { type Machine, machineKey, plainName } from '../../model/apps/machine.js'
+import { inNamespace, type Sight } from '../../model/tenants/namespace.js'
+import type { MachineInfo, machineVerbs } from '../../protocol/contract/apps/machines.js'
 import type { CallHead } from '../../protocol/contract/call.js'
-import type { MachineInfo, machineVerbs } from '../../protocol/contract/machines.js'
 import type { Store } from '../../protocol/store/store.js'
 import type { Router } from './hub/router.js'
 

@@ -1,5 +1,5 @@
 /** Decides what a manager's copy of a machine does next. Pure. */
-import type { Checkpoint, Machine } from '../../model/machine.js'
+import type { Checkpoint, Machine } from '../../model/apps/machine.js'
 
 export interface CopyState {
   /** The machine's id, and the log index that the app's object has reached. Undefined while the object is as the app made it. */

@@ -1,7 +1,7 @@
 /** Plain data is what arrives unchanged in another process. The wire codec would silently alter anything else. Pure. */
 import { types } from 'node:util'
 import { decode, encode } from '../../base/wire/codec.js'
-import { messageBytesMax } from '../../model/machine.js'
+import { messageBytesMax } from '../../model/apps/machine.js'
 
 /** Below the wire's limit, and ends the walk of a cycle. */
 const depthMax = 32

@@ -1,6 +1,6 @@
 /** The errors of a copy that cannot reach the state that the cluster has acknowledged. Pure. */
 import type { SkeinError } from '../../base/errors.js'
-import type { Digest, Machine } from '../../model/machine.js'
+import type { Digest, Machine } from '../../model/apps/machine.js'
 import { machineFailed } from './failure.js'
 import { newestVersion } from './next-step.js'
 

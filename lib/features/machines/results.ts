@@ -2,8 +2,8 @@
 
 import { isError } from '../../base/errors.js'
 import { decode, encode } from '../../base/wire/codec.js'
-import { messageBytesMax } from '../../model/machine.js'
-import type { MachineAnswer } from '../../protocol/contract/machines.js'
+import { messageBytesMax } from '../../model/apps/machine.js'
+import type { MachineAnswer } from '../../protocol/contract/apps/machines.js'
 import { dismissPromise, wordsOf } from './failure.js'
 import { copyPlain, encodePlain, plainDataWords } from './plain-data.js'
 

@@ -1,10 +1,10 @@
 /** Calls an app's `snapshot` and `restore` without blocking the event loop for long. */
 import { types } from 'node:util'
-import { abortable, whenAborted } from '../../base/abort.js'
+import { abortable, whenAborted } from '../../base/async/abort.js'
 import type { Clock } from '../../base/clock.js'
 import { setImmediate } from '../../base/timers.js'
-import { checkpointBytesMax } from '../../model/machine.js'
-import type { StateMachine } from '../../protocol/contract/machines.js'
+import { checkpointBytesMax } from '../../model/apps/machine.js'
+import type { StateMachine } from '../../protocol/contract/apps/machines.js'
 import { dismissPromise } from './failure.js'
 import { chunksOf, lengthBytes, PieceWriter } from './pieces.js'
 import { Results } from './results.js'

@@ -1,6 +1,6 @@
 /** Calls that wait for a log index, each with its own deadline and signal. */
 
-import { whenAborted } from '../../base/abort.js'
+import { whenAborted } from '../../base/async/abort.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import type { CallHead } from '../../protocol/contract/call.js'

@@ -5,7 +5,7 @@ import { withoutUndefined } from '../../base/filled.js'
 import type { ClientWorld } from '../../control/client/calls.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
-import type { Problem } from '../../protocol/contract/problems.js'
+import type { Problem } from '../../protocol/contract/insight/problems.js'
 
 const silences = ['ERR_SKEIN_UNREACHABLE', 'ERR_SKEIN_LINK_LOST', 'ERR_SKEIN_TIMEOUT'] as const
 

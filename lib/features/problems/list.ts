@@ -2,9 +2,9 @@
 
 import type { ManagerFeature } from '../../control/manager/feature.js'
 import { type Facts, type Found, joined } from '../../control/manager/problem-facts.js'
-import { inNamespace } from '../../model/namespace.js'
-import { withNamespaceFlag } from '../../model/namespace-flag.js'
-import type { Problem } from '../../protocol/contract/problems.js'
+import { inNamespace } from '../../model/tenants/namespace.js'
+import { withNamespaceFlag } from '../../model/tenants/namespace-flag.js'
+import type { Problem } from '../../protocol/contract/insight/problems.js'
 
 export type Dated = Found & { readonly sinceMs: number }
 

@@ -5,7 +5,7 @@ import { makeId } from '../../base/ids.js'
 import { pause, settlesWithin } from '../../base/pause.js'
 import { systemRandom } from '../../base/system.js'
 import { checkHosts } from '../../control/manager/engines/check-hosts.js'
-import type { AlarmState, WebhookSpec } from '../../protocol/contract/problems.js'
+import type { AlarmState, WebhookSpec } from '../../protocol/contract/insight/problems.js'
 import { type DeskWorld, ProblemDesk } from './desk.js'
 import type { Reporter } from './webhook/reporter.js'
 

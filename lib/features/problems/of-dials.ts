@@ -2,9 +2,9 @@
 
 import { askNode, closed, type Ending, recovered, unknown } from '../../control/manager/problem-answer.js'
 import type { Facts, Found } from '../../control/manager/problem-facts.js'
-import { closedRemedy, dialLevel } from '../../model/dials.js'
 import { nodeLevelOf } from '../../model/level.js'
-import type { Node } from '../../model/node.js'
+import { closedRemedy, dialLevel } from '../../model/nodes/dials.js'
+import type { Node } from '../../model/nodes/node.js'
 
 /** A new failure is tried again within this time. */
 const graceMs = 10_000

@@ -2,11 +2,11 @@
 
 import { type Answer, askNode, closed, headOf, isRetired, recovered, unknown } from '../../control/manager/problem-answer.js'
 import { type Facts, type Found, joined, nodeProblemId } from '../../control/manager/problem-facts.js'
-import { closedRemedy, portsOf } from '../../model/dials.js'
-import { driverTroubles } from '../../model/driver-status.js'
-import { type HostMeasure, hostMeasures, isPast, listOf, span } from '../../model/host-measures.js'
 import { findLevel, softwareOf } from '../../model/level.js'
-import type { Node } from '../../model/node.js'
+import { closedRemedy, portsOf } from '../../model/nodes/dials.js'
+import { driverTroubles } from '../../model/nodes/driver-status.js'
+import { type HostMeasure, hostMeasures, isPast, listOf, span } from '../../model/nodes/host-measures.js'
+import type { Node } from '../../model/nodes/node.js'
 
 /** A new leader needs a moment to hear from every node. */
 const newLeaderMs = 3_000

@@ -1,6 +1,6 @@
 /** Finds the ports that nodes cannot open, and the services that visitors cannot connect to. Pure. */
 
-import { presentService } from '../../control/manager/api/present.js'
+import { presentService } from '../../control/manager/api/present/present.js'
 import {
   type Answer,
   askNode,
@@ -12,8 +12,8 @@ import {
   unknown,
 } from '../../control/manager/problem-answer.js'
 import { type Facts, type Found, joined } from '../../control/manager/problem-facts.js'
-import { type ClosedPort, closedPortsMax, everyPort, publishedName } from '../../model/closed-port.js'
-import { namespaceOf, qualifiedName } from '../../model/namespace.js'
+import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
+import { type ClosedPort, closedPortsMax, everyPort, publishedName } from '../../model/traffic/closed-port.js'
 import type { Service as Shown } from '../../protocol/contract/service-state.js'
 import { isWatched } from './listener-watch.js'
 

@@ -1,12 +1,12 @@
 /** Finds the problems of services: of their rollouts, jobs, tasks and traffic. Pure. */
 
-import { presentService } from '../../control/manager/api/present.js'
+import { presentService } from '../../control/manager/api/present/present.js'
 import { type Answer, askService, closed, recovered, unknown } from '../../control/manager/problem-answer.js'
 import { crashOf, type Facts, type Found, joined, tasksProblemId } from '../../control/manager/problem-facts.js'
-import { namespaceOf, qualifiedName } from '../../model/namespace.js'
-import { isOneOff } from '../../model/one-off.js'
-import { resolveDependency } from '../../model/order.js'
-import type { Service } from '../../model/service.js'
+import { isOneOff } from '../../model/spec/one-off.js'
+import { resolveDependency } from '../../model/spec/order.js'
+import type { Service } from '../../model/spec/service.js'
+import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import type { Service as Shown } from '../../protocol/contract/service-state.js'
 import { closedEverywhere, ofListener, ofReach } from './of-ports.js'
 import { endOfTasks, ofTasks } from './of-tasks.js'

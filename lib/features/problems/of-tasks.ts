@@ -10,10 +10,10 @@ import {
   nodeProblemId,
   tasksProblemId,
 } from '../../control/manager/problem-facts.js'
-import { namespaceOf, qualifiedName } from '../../model/namespace.js'
-import { keptNodeMessage } from '../../model/node.js'
-import type { Service } from '../../model/service.js'
-import { taskId } from '../../model/task.js'
+import { keptNodeMessage } from '../../model/nodes/node.js'
+import type { Service } from '../../model/spec/service.js'
+import { taskId } from '../../model/tasks/task.js'
+import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import type { Service as Shown } from '../../protocol/contract/service-state.js'
 import { activeTransferOf } from '../../protocol/store/nouns/transfer/queries.js'
 import { boundVolumesOfTask } from '../../protocol/store/nouns/volume/queries.js'

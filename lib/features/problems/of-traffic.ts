@@ -10,9 +10,9 @@ import {
   unknownMsMax,
 } from '../../control/manager/problem-answer.js'
 import { type Facts, type Found, nodeProblemId, tasksProblemId } from '../../control/manager/problem-facts.js'
-import { listOf, span } from '../../model/host-measures.js'
-import { namespaceOf, qualifiedName } from '../../model/namespace.js'
-import type { Service } from '../../model/service.js'
+import { listOf, span } from '../../model/nodes/host-measures.js'
+import type { Service } from '../../model/spec/service.js'
+import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import type { Service as Shown } from '../../protocol/contract/service-state.js'
 import { servedMin } from '../usage/last-requests.js'
 import { entrancesOf } from './of-ports.js'

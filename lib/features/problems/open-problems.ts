@@ -10,9 +10,9 @@ import {
   unknownMsMax,
 } from '../../control/manager/problem-answer.js'
 import type { Facts, Found, ProblemId, Topic } from '../../control/manager/problem-facts.js'
-import { namespaceOf } from '../../model/namespace.js'
 import type { Notice } from '../../model/problem.js'
-import type { Problem } from '../../protocol/contract/problems.js'
+import { namespaceOf } from '../../model/tenants/namespace.js'
+import type { Problem } from '../../protocol/contract/insight/problems.js'
 import { type Dated, dated } from './list.js'
 
 interface Open {

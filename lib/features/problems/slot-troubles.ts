@@ -2,10 +2,10 @@
 
 import type { Facts } from '../../control/manager/problem-facts.js'
 import { isCurrent, isSuspended, slotEnd } from '../../control/orchestrator/index.js'
-import { isFailing } from '../../model/health.js'
-import type { Service } from '../../model/service.js'
-import { endedWithNode, isTerminal, ranAtMostMs, rank, settledMs, type Task, wasDisplaced } from '../../model/task.js'
-import { waitsForData } from '../../model/volume.js'
+import { waitsForData } from '../../model/data/volume.js'
+import { isFailing } from '../../model/spec/health.js'
+import type { Service } from '../../model/spec/service.js'
+import { endedWithNode, isTerminal, ranAtMostMs, rank, settledMs, type Task, wasDisplaced } from '../../model/tasks/task.js'
 import { homesOfTask } from '../../protocol/store/nouns/volume/queries.js'
 
 /** The most telling first. `looping`: the task runs now, but its last attempts have crashed. `node`: a node is the cause. */

@@ -1,8 +1,8 @@
 /** Sends the jobs of one queue object. One call is in flight at a time, which keeps their order and gathers the next call. */
-import { whenAborted } from '../../base/abort.js'
+import { whenAborted } from '../../base/async/abort.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
-import type { NewJob } from '../../model/queue.js'
+import type { NewJob } from '../../model/apps/queue.js'
 import type { CallHead } from '../../protocol/contract/call.js'
 import type { Result } from '../../protocol/contract/control.js'
 import { callClockOf, type HolderWorld } from '../coordination/world.js'

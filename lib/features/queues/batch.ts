@@ -1,8 +1,8 @@
 /** How the parts of a request are gathered. */
 
 import { queueMicrotask, real } from '../../base/timers.js'
-import { transactionBytesMax } from '../../model/kv.js'
-import { jobsPerCommand } from '../../model/queue.js'
+import { transactionBytesMax } from '../../model/apps/kv.js'
+import { jobsPerCommand } from '../../model/apps/queue.js'
 import type { Weight } from './input.js'
 
 /** Runs `act` after the promises that can settle now, without the delay of a timer. */

@@ -2,12 +2,12 @@
 
 import { unpackData } from '../../base/wire/job-data.js'
 import type { Calls } from '../../control/client/calls.js'
-import { settingNames } from '../../model/queue.js'
+import { settingNames } from '../../model/apps/queue.js'
+import type { QueueStatus, Queues } from '../../protocol/contract/apps/queues.js'
 import type { Call } from '../../protocol/contract/call.js'
 import { invalidOption, refuseUnknown } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { Params } from '../../protocol/contract/control.js'
-import type { QueueStatus, Queues } from '../../protocol/contract/queues.js'
 
 /** A million jobs take a thousand commands. */
 const wholeQueueMs = 300_000

@@ -1,7 +1,7 @@
 /** Turns what a handler threw into the text that is kept with its job. Pure. */
 import { inspect } from 'node:util'
 import { isError } from '../../base/errors.js'
-import { errorCharsMax, stackCharsMax } from '../../model/queue.js'
+import { errorCharsMax, stackCharsMax } from '../../model/apps/queue.js'
 
 /** Ends a chain of causes that is circular. */
 const causesMax = 4

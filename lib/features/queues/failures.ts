@@ -2,7 +2,7 @@
 import { isError, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { unpackData } from '../../base/wire/job-data.js'
-import { isFailure } from '../../model/queue.js'
+import { isFailure } from '../../model/apps/queue.js'
 import type { HolderWorld } from '../coordination/world.js'
 import type { Attempt, AttemptWorld, Ending } from './attempt.js'
 import { errorText, stackText } from './error-text.js'

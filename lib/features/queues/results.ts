@@ -1,9 +1,9 @@
 /** Awaits the results of one queue's jobs. Waits that begin together share a stream. */
 
-import { whenAborted } from '../../base/abort.js'
+import { whenAborted } from '../../base/async/abort.js'
 import { SkeinError } from '../../base/errors.js'
 import { unpackData } from '../../base/wire/job-data.js'
-import { awaitedIdsMax, type JobEnding } from '../../protocol/contract/queues.js'
+import { awaitedIdsMax, type JobEnding } from '../../protocol/contract/apps/queues.js'
 import { follow } from '../coordination/follow.js'
 import type { Holder } from '../coordination/holder.js'
 import { callClockOf } from '../coordination/world.js'

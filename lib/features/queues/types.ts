@@ -1,6 +1,6 @@
 /** The public types of `skein/queue`. */
-import type { Call } from '../../protocol/contract/call.js'
-import type { KeyCheck } from '../../protocol/contract/kv.js'
+
+import type { KeyCheck } from '../../protocol/contract/apps/kv.js'
 import type {
   QueueJob,
   QueueJobFilter,
@@ -8,7 +8,8 @@ import type {
   QueuePurge,
   QueueSettings,
   QueueStatus,
-} from '../../protocol/contract/queues.js'
+} from '../../protocol/contract/apps/queues.js'
+import type { Call } from '../../protocol/contract/call.js'
 
 /** As `Call`. */
 export interface QueueCall {

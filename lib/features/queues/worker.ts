@@ -1,5 +1,5 @@
 /** Keeps a worker under a lease and connected to the leader, and stops it gracefully. */
-import { abortable } from '../../base/abort.js'
+import { abortable } from '../../base/async/abort.js'
 import { backoffMs } from '../../base/backoff.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { pause, settlesWithin } from '../../base/pause.js'

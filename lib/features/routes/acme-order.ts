@@ -1,7 +1,7 @@
 /** Orders one certificate (RFC 8555 §7.4): a wildcard with the challenge dns-01, any other host with http-01. */
 import { generateKeyPairSync } from 'node:crypto'
 import type { Client, Order } from 'acme-client'
-import { type AcmeOptions, isWildcard } from '../../model/http-route.js'
+import { type AcmeOptions, isWildcard } from '../../model/traffic/http-route.js'
 
 export interface OrderWorld extends AcmeOptions {
   /** PEM. */

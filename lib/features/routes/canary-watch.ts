@@ -1,11 +1,11 @@
-import { abortable } from '../../base/abort.js'
+import { abortable } from '../../base/async/abort.js'
 import { type KeeperLoop, type KeeperWorld, keeper, type Next, type Round } from '../../control/manager/keepers/keeper.js'
 import type { Proxies } from '../../control/manager/proxies.js'
 import type { Traffic } from '../../control/orchestrator/index.js'
-import { type CanaryReport, openCanaryOf, periodOf, promotionAtMs, type RequestCount } from '../../model/canary.js'
-import { trafficFault } from '../../model/canary-traffic.js'
-import { isUnderWay } from '../../model/rollout.js'
-import type { Service } from '../../model/service.js'
+import type { Service } from '../../model/spec/service.js'
+import { type CanaryReport, openCanaryOf, periodOf, promotionAtMs, type RequestCount } from '../../model/tasks/canary.js'
+import { trafficFault } from '../../model/tasks/canary-traffic.js'
+import { isUnderWay } from '../../model/tasks/rollout.js'
 import type { Store } from '../../protocol/store/store.js'
 
 interface CanaryWatchWorld extends KeeperWorld {

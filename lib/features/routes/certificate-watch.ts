@@ -1,6 +1,6 @@
 import { type KeeperLoop, type KeeperWorld, keeper } from '../../control/manager/keepers/keeper.js'
 import { clipped, type EventFacts } from '../../model/event.js'
-import { inNamespace } from '../../model/namespace.js'
+import { inNamespace } from '../../model/tenants/namespace.js'
 import type { Judged } from './route-certificates.js'
 
 /** Timers do not follow a wall clock that is set, so no wait is longer than this. */

@@ -1,7 +1,7 @@
 /** The public `certificates` and `why`. */
 
 import type { Calls } from '../../control/client/calls.js'
-import { targetOf } from '../../model/url-target.js'
+import { targetOf } from '../../model/traffic/url-target.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { certificatesOver } from './certificate-calls.js'
 

@@ -1,12 +1,12 @@
 /** What `skein why` says about the options that may answer a request before a task gets it. Pure. */
 
-import { isFailing } from '../../model/health.js'
 import { nodeLevelOf } from '../../model/level.js'
-import { namespaceOf } from '../../model/namespace.js'
-import { routeOptionFields } from '../../model/route-option-fields.js'
-import { isOutside, type RateLimit, resolveRateLimit } from '../../model/route-options.js'
-import type { Service } from '../../model/service.js'
-import { stackLabel } from '../../model/stack-label.js'
+import { isFailing } from '../../model/spec/health.js'
+import type { Service } from '../../model/spec/service.js'
+import { stackLabel } from '../../model/stacks/stack-label.js'
+import { namespaceOf } from '../../model/tenants/namespace.js'
+import { routeOptionFields } from '../../model/traffic/route-option-fields.js'
+import { isOutside, type RateLimit, resolveRateLimit } from '../../model/traffic/route-options.js'
 import type { PathStep } from '../../protocol/contract/routes.js'
 import type { OwnedRoute } from '../../protocol/store/nouns/service/http-routes.js'
 import type { View } from '../../protocol/store/view.js'

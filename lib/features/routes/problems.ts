@@ -2,7 +2,7 @@
 
 import { type Answer, closed, headOf, recovered, unknown } from '../../control/manager/problem-answer.js'
 import type { Facts, Found } from '../../control/manager/problem-facts.js'
-import { namespaceOf } from '../../model/namespace.js'
+import { namespaceOf } from '../../model/tenants/namespace.js'
 import { renewalMs } from './certificates.js'
 
 export const certificateProblems = { finders: [findCertificates], endings: { certificate: endOfCertificate } }

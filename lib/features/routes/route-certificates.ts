@@ -1,6 +1,6 @@
 /** The state of each certificate that a route needs. Events, gauges and `doctor` all report it. Pure. */
 
-import { inNamespace } from '../../model/namespace.js'
+import { inNamespace } from '../../model/tenants/namespace.js'
 import type { RouteCertificate } from '../../protocol/contract/routes.js'
 import { allRoutes, pemOf } from '../../protocol/store/nouns/service/http-routes.js'
 import { type CertificateWorld, readValidity, type Validity } from './certificates.js'

@@ -1,11 +1,11 @@
 /** The step of `skein why` between the node that takes a request and the node of its task. */
 
 import type { NodeAnswer, Proxies } from '../../control/manager/proxies.js'
-import { dialLevel, dialRemedy } from '../../model/dials.js'
-import { listOf } from '../../model/host-measures.js'
 import { nodeLevelOf } from '../../model/level.js'
-import type { Node } from '../../model/node.js'
-import type { TaskPort } from '../../model/port.js'
+import { dialLevel, dialRemedy } from '../../model/nodes/dials.js'
+import { listOf } from '../../model/nodes/host-measures.js'
+import type { Node } from '../../model/nodes/node.js'
+import type { TaskPort } from '../../model/traffic/port.js'
 import type { PathStep } from '../../protocol/contract/routes.js'
 
 export interface TunnelWorld {

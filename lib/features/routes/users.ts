@@ -1,6 +1,6 @@
 /** Judges the secrets that routes name for basic auth. */
-import { readUsers } from '../../model/htpasswd.js'
-import type { Route } from '../../model/http-route.js'
+import { readUsers } from '../../model/traffic/htpasswd.js'
+import type { Route } from '../../model/traffic/http-route.js'
 import { invalid } from '../../model/validate.js'
 import type { CertificateWorld } from './certificates.js'
 

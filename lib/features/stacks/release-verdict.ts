@@ -1,8 +1,8 @@
 /** Judges the newest release of a stack from its services, because its deploy may not have waited for them. Pure. */
 
-import { presentService } from '../../control/manager/api/present.js'
-import { isClaimed, type Release, type ReleasedService, type ReleaseOutcome } from '../../model/release.js'
-import { isProven, isUnderWay } from '../../model/rollout.js'
+import { presentService } from '../../control/manager/api/present/present.js'
+import { isClaimed, type Release, type ReleasedService, type ReleaseOutcome } from '../../model/stacks/release.js'
+import { isProven, isUnderWay } from '../../model/tasks/rollout.js'
 import { verdictOnReplaced } from '../../protocol/store/nouns/service/version-verdict.js'
 import type { View } from '../../protocol/store/view.js'
 

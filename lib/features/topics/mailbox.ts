@@ -1,8 +1,8 @@
-import { deferred } from '../../base/deferred.js'
+import { deferred } from '../../base/async/deferred.js'
 import { decode } from '../../base/wire/codec.js'
-import { messageBytesMax, type RelayedMessage, type TopicPosition } from '../../model/topic.js'
-import { Backlog } from '../../model/topic-backlog.js'
-import type { SubscribeOptions, Subscription } from '../../protocol/contract/topics.js'
+import { messageBytesMax, type RelayedMessage, type TopicPosition } from '../../model/apps/topic.js'
+import { Backlog } from '../../model/apps/topic-backlog.js'
+import type { SubscribeOptions, Subscription } from '../../protocol/contract/apps/topics.js'
 
 /** Queued where messages may be missing. */
 const gap = { data: new Uint8Array() }

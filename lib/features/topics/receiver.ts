@@ -3,10 +3,10 @@ import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
-import { namespaceRemoved } from '../../model/namespace.js'
-import { pollMs, type RelayedMessage, type TopicPage, type TopicPosition, topicsMax } from '../../model/topic.js'
+import { pollMs, type RelayedMessage, type TopicPage, type TopicPosition, topicsMax } from '../../model/apps/topic.js'
+import { namespaceRemoved } from '../../model/tenants/namespace.js'
+import type { SubscribeOptions, Subscription } from '../../protocol/contract/apps/topics.js'
 import type { ControlCaller } from '../../protocol/contract/control.js'
-import type { SubscribeOptions, Subscription } from '../../protocol/contract/topics.js'
 import { Mailbox } from './mailbox.js'
 
 const retryMs = 200

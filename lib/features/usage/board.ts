@@ -1,6 +1,6 @@
 /** The latest usage rows of all nodes, and what they have added up to since the last step of the hour. Pure. */
 
-import { addKnown, addTraffic, noTraffic, type Traffic, totalOf, type UsageRow } from '../../model/usage.js'
+import { addKnown, addTraffic, noTraffic, type Traffic, totalOf, type UsageRow } from '../../model/tasks/usage.js'
 import type { MeterRow } from '../../protocol/contract/peers/usage-rows.js'
 
 export interface FreshRow {

@@ -3,7 +3,7 @@
 import { withoutUndefined } from '../../base/filled.js'
 import type { Calls } from '../../control/client/calls.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
-import type { Usage } from '../../protocol/contract/usage.js'
+import type { Usage } from '../../protocol/contract/insight/usage.js'
 
 export function usageClient({ call }: Calls): Pick<Cluster, 'usage'> {
   const usage: Usage = {

@@ -1,10 +1,10 @@
 /** Turns sums into the figures that users see. Pure. */
 
-import type { Node } from '../../model/node.js'
-import type { Service } from '../../model/service.js'
-import { known, meanLatencyOf, p95Of, type Traffic, totalOf, type UsageRow } from '../../model/usage.js'
+import type { Node } from '../../model/nodes/node.js'
+import type { Service } from '../../model/spec/service.js'
+import { known, meanLatencyOf, p95Of, type Traffic, totalOf, type UsageRow } from '../../model/tasks/usage.js'
+import type { HostUsage, LiveUsage, UsageFigures } from '../../protocol/contract/insight/usage.js'
 import type { NodeLoad } from '../../protocol/contract/nodes.js'
-import type { HostUsage, LiveUsage, UsageFigures } from '../../protocol/contract/usage.js'
 import type { View } from '../../protocol/store/view.js'
 
 export function trafficFigures(traffic: Traffic | undefined): UsageFigures {

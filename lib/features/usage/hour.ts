@@ -1,7 +1,7 @@
 /** The last hour of figures, in memory of a fixed size for each service or node. Pure. */
 
-import { addKnown, known } from '../../model/usage.js'
-import type { UsagePoint } from '../../protocol/contract/usage.js'
+import { addKnown, known } from '../../model/tasks/usage.js'
+import type { UsagePoint } from '../../protocol/contract/insight/usage.js'
 
 export type Figures = Omit<UsagePoint, 'at'>
 type Figure = keyof Figures

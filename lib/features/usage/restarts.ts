@@ -1,7 +1,7 @@
 /** Counts the restarts of each service since this manager started. Pure. */
-import type { TaskState } from '../../model/task.js'
-import type { Change } from '../../protocol/store/changes.js'
+import type { TaskState } from '../../model/tasks/task.js'
 import type { View } from '../../protocol/store/view.js'
+import type { Change } from '../../protocol/store/watch/changes.js'
 
 /** A task that was stopped, by an update, a drain or a smaller count, is `shutdown`. */
 const ownEnds: ReadonlySet<TaskState> = new Set(['complete', 'failed', 'rejected'])

@@ -1,8 +1,8 @@
 /** Follows the usage rows of all nodes. It runs on every manager, so a new leader has the figures and their last hour at once. */
 import type { Clock } from '../../base/clock.js'
 import type { LastRequests } from '../../control/manager/problem-facts.js'
-import type { Node } from '../../model/node.js'
-import { addKnown, addRows, addTraffic, known, noTraffic, totalOf, type UsageOf, type UsageRow } from '../../model/usage.js'
+import type { Node } from '../../model/nodes/node.js'
+import { addKnown, addRows, addTraffic, known, noTraffic, totalOf, type UsageOf, type UsageRow } from '../../model/tasks/usage.js'
 import type { NodeLoad } from '../../protocol/contract/nodes.js'
 import type { AskUsage, MeterRow, ObservedRows, UsageRequest } from '../../protocol/contract/peers/usage-rows.js'
 import type { View } from '../../protocol/store/view.js'

@@ -5,12 +5,8 @@ import type { CallContext, Handlers } from '../../control/manager/api/handlers.j
 import type { ControlWorld } from '../../control/manager/api/world.js'
 import type { Writer } from '../../control/manager/api/writer.js'
 import { figuresOfData } from '../../control/orchestrator/volumes/figures.js'
-import { holdsCopy } from '../../model/copy-volume.js'
-import { engineDriverOf } from '../../model/driver-status.js'
-import { volumeNameForm } from '../../model/mount.js'
-import { inNamespace, namespaceOf, type Sight, sees } from '../../model/namespace.js'
-import { newServiceSpec } from '../../model/new-spec.js'
-import { isTerminal } from '../../model/task.js'
+import { holdsCopy } from '../../model/data/copy-volume.js'
+import { volumeNameForm } from '../../model/data/mount.js'
 import {
   clusterLabel,
   dataOf,
@@ -23,8 +19,12 @@ import {
   sourceOf,
   unscopedData,
   volumesOf,
-} from '../../model/volume.js'
-import type { Volume, VolumeCopy, volumeVerbs } from '../../protocol/contract/volumes.js'
+} from '../../model/data/volume.js'
+import { engineDriverOf } from '../../model/nodes/driver-status.js'
+import { newServiceSpec } from '../../model/spec/new-spec.js'
+import { isTerminal } from '../../model/tasks/task.js'
+import { inNamespace, namespaceOf, type Sight, sees } from '../../model/tenants/namespace.js'
+import type { Volume, VolumeCopy, volumeVerbs } from '../../protocol/contract/data/volumes.js'
 import type { Op } from '../../protocol/store/command.js'
 import { findNode } from '../../protocol/store/index.js'
 import { scopedIn } from '../../protocol/store/nouns/namespace/queries.js'

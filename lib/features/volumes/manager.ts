@@ -1,6 +1,6 @@
 import { managerFeature } from '../../control/manager/feature.js'
 import type { FeatureWorld } from '../../control/manager/feature-list.js'
-import type { Task } from '../../model/task.js'
+import type { Task } from '../../model/tasks/task.js'
 import type { Bulk } from '../../protocol/contract/peers/bulk.js'
 import { DiskKeeper } from './disks/disk-keeper.js'
 import { volumeHandlers } from './handlers.js'

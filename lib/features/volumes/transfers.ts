@@ -3,11 +3,11 @@ import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
 import type { Calls } from '../../control/client/calls.js'
-import { undoWords } from '../../model/restore.js'
-import { shellName } from '../../model/volume.js'
+import { undoWords } from '../../model/data/restore.js'
+import { shellName } from '../../model/data/volume.js'
 import type { Call } from '../../protocol/contract/call.js'
 import { headOf, signalOf } from '../../protocol/contract/call-options.js'
-import type { TransferCall, VolumeTransfer, VolumeTransfers } from '../../protocol/contract/transfers.js'
+import type { TransferCall, VolumeTransfer, VolumeTransfers } from '../../protocol/contract/data/transfers.js'
 
 /** The engines are asked before a transfer begins, which may start containers. */
 export const beginWithinMs = 120_000

@@ -4,7 +4,7 @@ import { pipeline, Readable } from 'node:stream'
 import { createGunzip } from 'node:zlib'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { Calls } from '../../control/client/calls.js'
-import { isCopyPath } from '../../model/files.js'
+import { isCopyPath } from '../../model/data/files.js'
 import { refuseUnknown, sharedOptions, signalOf } from '../../protocol/contract/call-options.js'
 import {
   type ExportCall,
@@ -13,7 +13,7 @@ import {
   type TransferCall,
   type VolumeTransfer,
   type VolumeTransfers,
-} from '../../protocol/contract/transfers.js'
+} from '../../protocol/contract/data/transfers.js'
 import { type Change, changesIn, framesOf, Refusal } from '../../runtime/files/mirror/changes.js'
 import { Picture } from '../../runtime/files/mirror/picture.js'
 import { exportPieceBytes, pieceDigestBytes, pieceDigestOf } from '../../runtime/files/mirror-to-tar.js'

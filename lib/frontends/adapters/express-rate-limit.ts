@@ -5,7 +5,7 @@
 
 import type { Store } from 'express-rate-limit'
 import { SkeinError } from '../../base/errors.js'
-import { ttlMsMax } from '../../model/kv.js'
+import { ttlMsMax } from '../../model/apps/kv.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { HitCounts, type Hits } from './hit-counts.js'
 import { KeySpace } from './key-space.js'

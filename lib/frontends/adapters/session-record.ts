@@ -1,7 +1,7 @@
 /** How a session is stored, and when it needs a write. Pure. */
 
 import { isDeepStrictEqual } from 'node:util'
-import { ttlMsMax } from '../../model/kv.js'
+import { ttlMsMax } from '../../model/apps/kv.js'
 
 type Fields = Readonly<Record<string, unknown>>
 

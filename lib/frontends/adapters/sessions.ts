@@ -2,9 +2,9 @@
 
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { real } from '../../base/timers.js'
-import { ttlMsMax } from '../../model/kv.js'
+import { ttlMsMax } from '../../model/apps/kv.js'
+import type { KeyEntry } from '../../protocol/contract/apps/kv.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
-import type { KeyEntry } from '../../protocol/contract/kv.js'
 import { KeySpace } from './key-space.js'
 import { checkArguments, checkWhole } from './options.js'
 import type { SessionStoreOptions } from './session-options.js'

@@ -5,7 +5,7 @@ import { dirname, isAbsolute, join } from 'node:path'
 import * as v from 'valibot'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { writeWhole } from '../../base/storage/whole-file.js'
-import { namespaceForm } from '../../model/namespace.js'
+import { namespaceForm } from '../../model/tenants/namespace.js'
 import type { CliWorld } from './world.js'
 
 export interface Context {

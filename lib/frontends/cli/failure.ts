@@ -1,6 +1,6 @@
 import { messageOf, SkeinError } from '../../base/errors.js'
-import { visibleJson, visibleMessage } from '../../base/visible.js'
-import { withNamespaceFlag } from '../../model/namespace-flag.js'
+import { visibleJson, visibleMessage } from '../../base/text/visible.js'
+import { withNamespaceFlag } from '../../model/tenants/namespace-flag.js'
 import type { CliWorld } from './world.js'
 
 /** The error's code (see `base/errors`), or UNEXPECTED if it has none. */

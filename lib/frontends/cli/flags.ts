@@ -1,7 +1,7 @@
 import { InvalidArgumentError } from 'commander'
-import { parseDurationMs } from '../../features/stacks/compose/duration.js'
-import { parseMemoryBytes } from '../../features/stacks/compose/memory.js'
-import { namespaceForm, namespaceWords } from '../../model/namespace.js'
+import { parseDurationMs } from '../../features/stacks/compose/values/duration.js'
+import { parseMemoryBytes } from '../../features/stacks/compose/values/memory.js'
+import { namespaceForm, namespaceWords } from '../../model/tenants/namespace.js'
 
 /** Parsers of flag values. Each error states what was expected, and commander adds the flag's name. */
 

@@ -1,6 +1,6 @@
 /** Formats the journal of `skein up`: one line for each cluster event that matters to an operator. Pure. */
 
-import { qualifiedName } from '../../model/namespace.js'
+import { qualifiedName } from '../../model/tenants/namespace.js'
 import type { Node } from '../../protocol/contract/nodes.js'
 import type { Task } from '../../protocol/contract/tasks.js'
 import type { Change } from '../../protocol/contract/watch.js'

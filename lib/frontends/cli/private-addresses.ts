@@ -1,5 +1,5 @@
 import { parseHostPort } from '../../base/host-port.js'
-import { addressMatcher } from '../../model/address-ranges.js'
+import { addressMatcher } from '../../model/traffic/address-ranges.js'
 
 /** RFC 1918, RFC 6598 and RFC 4193. */
 const ranges = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10', 'fc00::/7']

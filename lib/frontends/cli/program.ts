@@ -1,5 +1,5 @@
 import { Command } from 'commander'
-import { visible } from '../../base/visible.js'
+import { visible } from '../../base/text/visible.js'
 import { addSharedOptions, ownFlagsFirst } from './command.js'
 import { addUpCommand } from './commands/up.js'
 import { exitCodeHelp } from './exit-codes.js'

@@ -1,5 +1,5 @@
-import type { ReadFile } from '../../features/stacks/compose/contents.js'
-import { readAtMost } from '../../features/stacks/compose/read-at-most.js'
+import type { ReadFile } from '../../features/stacks/compose/source/contents.js'
+import { readAtMost } from '../../features/stacks/compose/source/read-at-most.js'
 import type { Session } from './session.js'
 
 /** After this time the command prints which file it is waiting for. */

@@ -1,7 +1,7 @@
 /** Finds the values of secrets elsewhere in a stack, so that an export does not print them. */
-import { limited } from '../../base/limited.js'
-import { payloadBytesMax } from '../../model/payload.js'
-import type { ServiceSpec } from '../../model/service.js'
+import { limited } from '../../base/async/limited.js'
+import { payloadBytesMax } from '../../model/data/payload.js'
+import type { ServiceSpec } from '../../model/spec/service.js'
 import type { Call } from '../../protocol/contract/call.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { ExportInput } from '../kubernetes/index.js'

@@ -1,5 +1,5 @@
 import { CommanderError } from 'commander'
-import { deferred } from '../../base/deferred.js'
+import { deferred } from '../../base/async/deferred.js'
 import { allOptions } from './command.js'
 import { type ExitCode, exitCodeOf, exitCodes } from './exit-codes.js'
 import { FailureInJson, sayFailure, writeJsonFailure } from './failure.js'

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { isatty, type WriteStream } from 'node:tty'
-import { readStreamAtMost } from '../../base/read-stream.js'
+import { readStreamAtMost } from '../../base/async/read-stream.js'
 import { systemClock, systemRandom } from '../../base/system.js'
 import { findEngineSocket } from '../../runtime/drivers/docker/socket.js'
 import { exitCodes } from './exit-codes.js'

@@ -1,6 +1,6 @@
 /** This process's standard input, as the input of a remote command. */
 import { PassThrough } from 'node:stream'
-import type { TerminalSize } from '../../model/task-io.js'
+import type { TerminalSize } from '../../model/tasks/task-io.js'
 
 export interface TypedInput {
   readonly items: AsyncIterable<Uint8Array | TerminalSize>

@@ -1,5 +1,5 @@
 /** Turns the cluster's changes and its history into Docker's events, and filters them. Pure. */
-import type { ClusterEvent } from '../../protocol/contract/events.js'
+import type { ClusterEvent } from '../../protocol/contract/insight/events.js'
 import type { Network } from '../../protocol/contract/networks.js'
 import type { Node } from '../../protocol/contract/nodes.js'
 import type { Meta } from '../../protocol/contract/objects.js'

@@ -3,11 +3,11 @@
  * sends the data before it writes the services. A label on `NAME` carries the generation with that data from one step to the next.
  */
 import { generationsOf } from '../../features/stacks/compose/generations.js'
-import type { PayloadKind } from '../../model/payload.js'
-import { stackLabel } from '../../model/stack-label.js'
+import type { PayloadKind } from '../../model/data/payload.js'
+import { stackLabel } from '../../model/stacks/stack-label.js'
 import type { Call } from '../../protocol/contract/call.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
-import type { Secret } from '../../protocol/contract/payloads.js'
+import type { Secret } from '../../protocol/contract/data/payloads.js'
 import { withValue } from './service-spec/field.js'
 import type { DockerSpec } from './service-spec/shape.js'
 

@@ -1,8 +1,8 @@
 /** `/images/json` and `/volumes`, for reading. A key that may not list them gets those that the services name. */
 import { createHash } from 'node:crypto'
 import { isOneOf } from '../../base/errors.js'
-import { hasTemplate } from '../../model/task-templates.js'
-import { isPath } from '../../model/volume.js'
+import { isPath } from '../../model/data/volume.js'
+import { hasTemplate } from '../../model/tasks/task-templates.js'
 import type { Call } from '../../protocol/contract/call.js'
 import type { Service } from '../../protocol/contract/service-state.js'
 import { DockerError } from './errors.js'

@@ -1,10 +1,10 @@
 /** Translates networks in both directions. Pure. */
 
-import { parseSubnet } from '../../model/subnet.js'
+import { parseSubnet } from '../../model/traffic/subnet.js'
 import type { Network, NetworkSpec } from '../../protocol/contract/networks.js'
 import { boolean, listOf, mapOf, type Read, string, struct } from './decode.js'
 import { DockerError, unsupported } from './errors.js'
-import { noteFor, sentIn } from './sent-note.js'
+import { noteFor, sentIn } from './services/sent-note.js'
 
 const pool = struct({ Subnet: string, IPRange: string, Gateway: string, AuxiliaryAddresses: mapOf(string) })
 export const networkCreate = struct({

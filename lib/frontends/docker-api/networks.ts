@@ -1,6 +1,6 @@
 /** `/networks`. */
 import { isSkeinError } from '../../base/errors.js'
-import { defaultNetwork } from '../../model/network.js'
+import { defaultNetwork } from '../../model/traffic/network.js'
 import type { Call } from '../../protocol/contract/call.js'
 import { badRequest, DockerError, notFound, rpcError } from './errors.js'
 import { usersIn } from './in-use.js'

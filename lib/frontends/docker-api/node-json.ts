@@ -1,6 +1,6 @@
 /** A node as Docker shows it. Pure. */
 import { parseHostPort } from '../../base/host-port.js'
-import { defaultImageDriver } from '../../model/driver-abilities.js'
+import { defaultImageDriver } from '../../model/nodes/driver-abilities.js'
 import type { Node } from '../../protocol/contract/nodes.js'
 import { metaOf } from './meta.js'
 

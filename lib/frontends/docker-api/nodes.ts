@@ -1,14 +1,14 @@
 /** `/nodes`. */
 import { isSkeinError } from '../../base/errors.js'
-import { checkLabels } from '../../model/check-node.js'
+import { checkLabels } from '../../model/nodes/check-node.js'
 import type { Call } from '../../protocol/contract/call.js'
 import type { Node } from '../../protocol/contract/nodes.js'
 import { mapOf, string, struct } from './decode.js'
 import { badRequest, outOfSequence, rpcError } from './errors.js'
 import { dockerNodeOf } from './node-json.js'
 import { type ApiRequest, type ApiWorld, empty, json, type Route, route } from './route.js'
+import { labelChange, UpdateTurns } from './services/updates.js'
 import { trustOf } from './trust.js'
-import { labelChange, UpdateTurns } from './updates.js'
 
 /** `Name` is ignored: a node keeps the name that it joined with. */
 const nodeSpec = struct({ Name: string, Labels: mapOf(string), Role: string, Availability: string })

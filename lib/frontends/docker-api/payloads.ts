@@ -1,17 +1,17 @@
 /** `/secrets` and `/configs`. */
 
 import { isSkeinError } from '../../base/errors.js'
-import type { PayloadKind } from '../../model/payload.js'
+import type { PayloadKind } from '../../model/data/payload.js'
 import type { Call } from '../../protocol/contract/call.js'
-import type { Configs, Secret, Secrets } from '../../protocol/contract/payloads.js'
+import type { Configs, Secret, Secrets } from '../../protocol/contract/data/payloads.js'
 import { bytes, mapOf, string, struct } from './decode.js'
 import { notFound, outOfSequence, rpcError, unsupported } from './errors.js'
 import { labelsForData } from './generations.js'
 import { usersIn } from './in-use.js'
 import { metaOf } from './meta.js'
 import { type ApiRequest, type ApiWorld, empty, json, type Route, route } from './route.js'
-import { noteFor, sentIn } from './sent-note.js'
-import { labelChange, UpdateTurns } from './updates.js'
+import { noteFor, sentIn } from './services/sent-note.js'
+import { labelChange, UpdateTurns } from './services/updates.js'
 
 const driver = struct({ Name: string, Options: mapOf(string) })
 const payloadSpec = struct({ Name: string, Labels: mapOf(string), Data: bytes, Driver: driver, Templating: driver })

@@ -1,8 +1,8 @@
 /** Swarm keeps the header `X-Registry-Auth` with each service. skein keeps one login for each registry and namespace. */
 import { isOneOf, messageOf } from '../../base/errors.js'
-import { type Credentials, readImage, tokenUser } from '../../model/image.js'
-import { resolveServiceSpec } from '../../model/resolve-service.js'
-import type { ServiceSpec } from '../../model/service.js'
+import { type Credentials, readImage, tokenUser } from '../../model/data/image.js'
+import { resolveServiceSpec } from '../../model/spec/resolve-service.js'
+import type { ServiceSpec } from '../../model/spec/service.js'
 import { string, struct } from './decode.js'
 import type { ApiRequest, ApiWorld } from './route.js'
 

@@ -1,6 +1,6 @@
 /** What the server's connection may see. The cluster refuses what it may not do. */
 import { isOneOf } from '../../base/errors.js'
-import { hiddenValue, isPrivateLabel } from '../../model/hidden.js'
+import { hiddenValue, isPrivateLabel } from '../../model/tenants/hidden.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 
 export interface Rights {

@@ -6,8 +6,8 @@ import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { Reader } from './decode.js'
 import type { Query } from './query.js'
 import type { Rights } from './rights.js'
+import type { TaskAddresses } from './services/task-addresses.js'
 import type { SharedReads } from './shared-reads.js'
-import type { TaskAddresses } from './task-addresses.js'
 
 /** What all routes of one server share. */
 export interface ApiWorld {

@@ -8,10 +8,10 @@ import { networkRoutes } from './networks.js'
 import { nodeRoutes } from './nodes.js'
 import { payloadRoutes } from './payloads.js'
 import type { ApiWorld, Route } from './route.js'
-import { serviceRoutes } from './services.js'
+import { serviceRoutes } from './services/services.js'
+import { taskRoutes } from './services/tasks.js'
 import { swarmRoutes } from './swarm.js'
 import { systemRoutes } from './system.js'
-import { taskRoutes } from './tasks.js'
 import { unsupportedRoutes } from './unsupported.js'
 
 const nouns: readonly ((world: ApiWorld) => readonly Route[])[] = [

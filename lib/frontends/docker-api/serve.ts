@@ -12,8 +12,8 @@ import { type DockerApiTls, type Listener, listenOnPort, listenOnSocket } from '
 import { rightsOf } from './rights.js'
 import type { ApiWorld } from './route.js'
 import { allRoutes } from './routes.js'
+import { TaskAddresses } from './services/task-addresses.js'
 import { SharedReads } from './shared-reads.js'
-import { TaskAddresses } from './task-addresses.js'
 
 /** Where the API is served: on `path`, or on `listen` with `tls`. */
 export interface DockerApiOptions {

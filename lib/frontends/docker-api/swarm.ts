@@ -2,7 +2,7 @@
 import { release } from 'node:os'
 import { isOneOf } from '../../base/errors.js'
 import { defaultClusterSettings } from '../../model/cluster.js'
-import type { NodeRole } from '../../model/node.js'
+import type { NodeRole } from '../../model/nodes/node.js'
 import type { Call } from '../../protocol/contract/call.js'
 import type { Node } from '../../protocol/contract/nodes.js'
 import type { Status } from '../../protocol/contract/status.js'

@@ -1,7 +1,7 @@
 /** An export under way: the names that are taken, and what has been written so far. */
 
-import type { ResolvedServiceSpec, ServiceSpec } from '../../model/service.js'
-import type { SpecPromises } from '../../model/spec-promises.js'
+import type { ResolvedServiceSpec, ServiceSpec } from '../../model/spec/service.js'
+import type { SpecPromises } from '../../model/spec/spec-promises.js'
 import { isLabelValue, plainName } from '../../runtime/drivers/kubernetes/pod-names.js'
 import type { Texts } from '../../runtime/drivers/kubernetes/pod-types.js'
 import type { ExportInput, ExportNote, Manifest } from './input.js'

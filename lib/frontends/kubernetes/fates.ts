@@ -3,9 +3,9 @@
  * take. The other fields of a task have their rows in `pod-gaps`. A field without a row does not compile.
  */
 
-import type { Route } from '../../model/http-route.js'
-import type { Mount } from '../../model/mount.js'
-import type { ServiceSpec, TaskTemplate } from '../../model/service.js'
+import type { Mount } from '../../model/data/mount.js'
+import type { ServiceSpec, TaskTemplate } from '../../model/spec/service.js'
+import type { Route } from '../../model/traffic/http-route.js'
 import { type Fates, type Gap, gapsIn, leftOut } from '../../runtime/drivers/kubernetes/pod-fates.js'
 import type { LeftToCaller } from '../../runtime/drivers/kubernetes/pod-gaps.js'
 

@@ -1,8 +1,8 @@
 /** Images that only skein's nodes have. Kubernetes must pull them from a registry. */
 
 import { posix } from 'node:path'
-import { commandText } from '../../base/command-text.js'
-import { parseImage, readImage } from '../../model/image.js'
+import { commandText } from '../../base/text/command-text.js'
+import { parseImage, readImage } from '../../model/data/image.js'
 import { invalidOption } from '../../model/options.js'
 import type { App, Draft } from './draft.js'
 import type { ImageBuild } from './input.js'

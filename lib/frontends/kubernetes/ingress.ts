@@ -1,8 +1,8 @@
 /** Translates routes to an Ingress. A route that would lose its guard is left out, so that the export opens nothing. */
 
 import { isIP } from 'node:net'
-import { isBelow, type ResolvedRoute, sharesHost } from '../../model/http-route.js'
-import { isGuarded } from '../../model/route-options.js'
+import { isBelow, type ResolvedRoute, sharesHost } from '../../model/traffic/http-route.js'
+import { isGuarded } from '../../model/traffic/route-options.js'
 import { isDnsName, plainName, unlessEmpty } from '../../runtime/drivers/kubernetes/pod-names.js'
 import type { App, Draft } from './draft.js'
 import type { Payloads } from './payloads.js'

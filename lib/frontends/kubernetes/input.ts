@@ -1,7 +1,7 @@
 /** What the export reads, and what it returns. */
 
-import type { PayloadKind } from '../../model/payload.js'
-import type { ServiceSpec } from '../../model/service.js'
+import type { PayloadKind } from '../../model/data/payload.js'
+import type { ServiceSpec } from '../../model/spec/service.js'
 import type { Gap } from '../../runtime/drivers/kubernetes/pod-fates.js'
 import type { Texts } from '../../runtime/drivers/kubernetes/pod-types.js'
 

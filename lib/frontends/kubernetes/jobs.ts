@@ -1,8 +1,8 @@
 /** Jobs, scheduled jobs and pre-deploy commands. */
 
-import { oneOffSpec } from '../../model/one-off.js'
-import { resolveServiceSpec } from '../../model/resolve-service.js'
-import { specFields } from '../../model/spec-fields.js'
+import { oneOffSpec } from '../../model/spec/one-off.js'
+import { resolveServiceSpec } from '../../model/spec/resolve-service.js'
+import { specFields } from '../../model/spec/spec-fields.js'
 import { plainName, seconds } from '../../runtime/drivers/kubernetes/pod-names.js'
 import type { Texts } from '../../runtime/drivers/kubernetes/pod-types.js'
 import type { App, Draft, Kind } from './draft.js'

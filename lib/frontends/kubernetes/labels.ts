@@ -1,7 +1,7 @@
 /** Labels become annotations, because Kubernetes restricts the values of its labels. */
 
-import { builtContainerLabel } from '../../model/built-container.js'
-import { isPrivateLabel } from '../../model/hidden.js'
+import { builtContainerLabel } from '../../model/spec/built-container.js'
+import { isPrivateLabel } from '../../model/tenants/hidden.js'
 import { annotationsOf, isLabelKey } from '../../runtime/drivers/kubernetes/pod-names.js'
 import type { Texts } from '../../runtime/drivers/kubernetes/pod-types.js'
 import type { App, Draft } from './draft.js'

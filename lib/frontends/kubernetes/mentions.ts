@@ -1,6 +1,6 @@
 /** Finds the addresses, such as `app:3000`, in a stack's variables, commands and files. */
 
-import type { Protocol } from '../../model/port.js'
+import type { Protocol } from '../../model/traffic/port.js'
 import type { App, Draft } from './draft.js'
 
 /** How the stack refers to one host. */

@@ -1,6 +1,6 @@
 /** Translates placement to affinities. */
 
-import { type Attribute, parseConstraints, parseSpread } from '../../model/constraints.js'
+import { type Attribute, parseConstraints, parseSpread } from '../../model/spec/constraints.js'
 import { isLabelKey, isLabelValue, unlessEmpty } from '../../runtime/drivers/kubernetes/pod-names.js'
 import type { Texts } from '../../runtime/drivers/kubernetes/pod-types.js'
 import type { App, Draft } from './draft.js'

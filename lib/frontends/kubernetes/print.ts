@@ -1,7 +1,7 @@
 /** Prints an export as YAML documents. */
 
 import { Document, isSeq, Scalar, visit, type YAMLSeq } from 'yaml'
-import { visible } from '../../base/visible.js'
+import { visible } from '../../base/text/visible.js'
 import type { Manifest, StackExport } from './input.js'
 
 const invisible = /[\x7f-\x9f\p{Cf}\p{Zl}\p{Zp}\ufffe\uffff]/gu

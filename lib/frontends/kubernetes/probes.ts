@@ -1,6 +1,6 @@
 /** Translates health and ready checks to probes. */
 
-import { type HealthCheck, healthTimes, readyDefaults, startAllowanceMs } from '../../model/health.js'
+import { type HealthCheck, healthTimes, readyDefaults, startAllowanceMs } from '../../model/spec/health.js'
 import { literal, seconds } from '../../runtime/drivers/kubernetes/pod-names.js'
 import type { App, Draft } from './draft.js'
 

@@ -1,6 +1,6 @@
 /** Translates a schedule. A CronJob takes five plain fields, in which Sunday is 0. */
 
-import type { ResolvedSchedule } from '../../model/mode.js'
+import type { ResolvedSchedule } from '../../model/spec/mode.js'
 import type { App, Draft } from './draft.js'
 
 const named = /^@(?:yearly|annually|monthly|weekly|daily|midnight|hourly)$/

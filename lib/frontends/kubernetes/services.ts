@@ -3,8 +3,8 @@
  * gets one only if the stack says which ports its clients use. Every other Service is headless.
  */
 
-import { resolveDependency } from '../../model/order.js'
-import type { Protocol, ResolvedPort } from '../../model/port.js'
+import { resolveDependency } from '../../model/spec/order.js'
+import type { Protocol, ResolvedPort } from '../../model/traffic/port.js'
 import { plainName, unlessEmpty } from '../../runtime/drivers/kubernetes/pod-names.js'
 import type { App, Draft } from './draft.js'
 import { type Mention, mentionsIn } from './mentions.js'

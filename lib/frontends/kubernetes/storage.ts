@@ -1,8 +1,8 @@
 /** Translates mounts to volumes and claims. One volume or folder of the stack stays one claim, however many services mount it. */
 
 import { posix } from 'node:path'
-import type { BindMount, FilesMount, Mount } from '../../model/mount.js'
-import { hasTemplate, replaceTemplates } from '../../model/task-templates.js'
+import type { BindMount, FilesMount, Mount } from '../../model/data/mount.js'
+import { hasTemplate, replaceTemplates } from '../../model/tasks/task-templates.js'
 import { bytesQuantity, plainName } from '../../runtime/drivers/kubernetes/pod-names.js'
 import type { Volume, VolumeMount } from '../../runtime/drivers/kubernetes/pod-types.js'
 import type { App, Draft } from './draft.js'

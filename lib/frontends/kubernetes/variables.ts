@@ -1,6 +1,6 @@
 /** Templates such as `{{.Task.Slot}}` in variables become references to the downward API. */
 
-import { fillTemplates, hasTemplate } from '../../model/task-templates.js'
+import { fillTemplates, hasTemplate } from '../../model/tasks/task-templates.js'
 import type { EnvVar } from '../../runtime/drivers/kubernetes/pod-types.js'
 import type { App, Draft } from './draft.js'
 import { looksSecret } from './images.js'

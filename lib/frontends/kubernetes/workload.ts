@@ -1,6 +1,6 @@
 /** Chooses the controller of a service's pods, and translates the policy of its updates. */
 
-import { updateOrderOf } from '../../model/update-order.js'
+import { updateOrderOf } from '../../model/tasks/update-order.js'
 import { seconds, unlessEmpty } from '../../runtime/drivers/kubernetes/pod-names.js'
 import { hasAutoscaler } from './autoscale.js'
 import type { App, Kind } from './draft.js'

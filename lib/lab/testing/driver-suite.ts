@@ -1,7 +1,7 @@
-import { type DriverAbility, driverAbilities } from '../../model/driver-abilities.js'
-import type { Mount } from '../../model/mount.js'
-import { hasOwnAddress } from '../../model/port.js'
-import type { LogOptions, UnitLogLine } from '../../model/task-io.js'
+import type { Mount } from '../../model/data/mount.js'
+import { type DriverAbility, driverAbilities } from '../../model/nodes/driver-abilities.js'
+import type { LogOptions, UnitLogLine } from '../../model/tasks/task-io.js'
+import { hasOwnAddress } from '../../model/traffic/port.js'
 import type { Assigned, RuntimeDriver, Unit } from '../../runtime/drivers/driver.js'
 import { plainTask } from './plain-task.js'
 

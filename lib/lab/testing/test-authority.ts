@@ -1,5 +1,5 @@
 import { seededRandom } from '../../base/random.js'
-import type { Access } from '../../model/access.js'
+import type { Access } from '../../model/nodes/access.js'
 import {
   type AuthorityWorld,
   type CertifiedRole,

@@ -1,4 +1,4 @@
-import { deferred } from '../../base/deferred.js'
+import { deferred } from '../../base/async/deferred.js'
 import { isSkeinError } from '../../base/errors.js'
 import { type Connection, type ConnectionEnd, evidenceOf, type Transport } from '../../overlay/transport/index.js'
 import { bindingBytes, type Credentials, readCertificate } from '../../protocol/security/index.js'

@@ -1,6 +1,7 @@
 /** What the loader makes of the files of a stack. */
-import type { EngineNetwork } from '../network.js'
-import type { ServiceSpec } from '../service.js'
+
+import type { ServiceSpec } from '../spec/service.js'
+import type { EngineNetwork } from '../traffic/network.js'
 import type { StackBuild } from './build-settings.js'
 import type { Note } from './note.js'
 

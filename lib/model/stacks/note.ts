@@ -1,5 +1,5 @@
 /** A message about a place in a stack file. */
-import type { Route } from '../http-route.js'
+import type { Route } from '../traffic/http-route.js'
 
 /** A message about one location in a stack file. */
 export interface Note {

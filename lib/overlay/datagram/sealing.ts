@@ -9,7 +9,7 @@
  */
 import { createCipheriv, createDecipheriv, createHash, createHmac } from 'node:crypto'
 import { assert } from '../../base/assert.js'
-import { type Keyring, keyOf } from '../../model/keyring.js'
+import { type Keyring, keyOf } from '../../model/nodes/keyring.js'
 import { ReplayWindow } from './replay-window.js'
 
 /** The largest datagram sent or accepted. Fits the minimum IPv6 MTU, with room for tunnel headers. */

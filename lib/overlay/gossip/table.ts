@@ -1,4 +1,4 @@
-import { type Deferred, deferred } from '../../base/deferred.js'
+import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { isSkeinError } from '../../base/errors.js'
 import type { Reader } from '../../base/wire/decode.js'
 import { decode, encode, read } from '../../base/wire/index.js'

@@ -1,4 +1,4 @@
-import { type Deferred, deferred } from '../../base/deferred.js'
+import { type Deferred, deferred } from '../../base/async/deferred.js'
 
 /**
  * The flow-control window: bytes of a stream in flight or unread. A sender may start an item while any credit is left, so a slow

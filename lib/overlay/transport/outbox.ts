@@ -1,5 +1,5 @@
-import { BoundedQueue } from '../../base/bounded-queue.js'
-import { type Deferred, deferred } from '../../base/deferred.js'
+import { BoundedQueue } from '../../base/async/bounded-queue.js'
+import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { SkeinError } from '../../base/errors.js'
 import { type Channel, channels, framePayloadMaxBytes, framePieceMinBytes, framesOf } from '../../base/wire/index.js'
 import { Pace } from './pace.js'

@@ -1,6 +1,6 @@
 import { SkeinBug, unreachable } from '../../base/assert.js'
+import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { type Clock, timerMaxMs } from '../../base/clock.js'
-import { type Deferred, deferred } from '../../base/deferred.js'
 import { SkeinError } from '../../base/errors.js'
 import { badMessage, countValues } from '../../base/wire/index.js'
 import { isControl, laneOf, methods } from '../../protocol/contract/authorize.js'

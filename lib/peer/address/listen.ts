@@ -1,7 +1,7 @@
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { formatHostPort } from '../../base/host-port.js'
 import type { Logger } from '../../base/logger.js'
-import type { NodeRole } from '../../model/node.js'
+import type { NodeRole } from '../../model/nodes/node.js'
 import {
   addressToAdvertise,
   type InterfaceAddress,

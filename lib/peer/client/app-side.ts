@@ -4,8 +4,8 @@ import { CallQueue } from '../../control/client/connection/call-queue.js'
 import { PutGatherer } from '../../control/client/connection/put-gatherer.js'
 import type { Coordinator } from '../../features/coordination/index.js'
 import { callClockOf } from '../../features/coordination/world.js'
+import type { Replication } from '../../protocol/contract/apps/machines.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
-import type { Replication } from '../../protocol/contract/machines.js'
 import { type ApiWorld, apiOver, NamespaceApis } from './namespace-apis.js'
 
 /** What a peer tells the holders of all namespaces. See `Coordinator`. */

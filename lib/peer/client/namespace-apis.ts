@@ -9,10 +9,10 @@ import { Coordinator } from '../../features/coordination/index.js'
 import { callClockOf, type HolderWorld } from '../../features/coordination/world.js'
 import type { OwnMachines } from '../../features/machines/index.js'
 import { OptionWarnings } from '../../model/option-warnings.js'
+import type { KV } from '../../protocol/contract/apps/kv.js'
+import type { Replication } from '../../protocol/contract/apps/machines.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { ControlCaller } from '../../protocol/contract/control.js'
-import type { KV } from '../../protocol/contract/kv.js'
-import type { Replication } from '../../protocol/contract/machines.js'
 
 export interface ApiWorld extends HolderWorld {
   readonly logger: Logger

@@ -4,7 +4,7 @@
  * only when it asks for endpoints.
  */
 import type { Clock } from '../../base/clock.js'
-import { parseTaskId, type Task } from '../../model/task.js'
+import { parseTaskId, type Task } from '../../model/tasks/task.js'
 import type { Gossip, Table, TableRow } from '../../overlay/gossip/index.js'
 import {
   type BundleRow,

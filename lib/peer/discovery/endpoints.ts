@@ -2,10 +2,10 @@
 
 import type { Agent } from 'node:http'
 import { assert } from '../../base/assert.js'
-import { deferred } from '../../base/deferred.js'
+import { deferred } from '../../base/async/deferred.js'
 import type { HostPort } from '../../base/host-port.js'
-import type { CatalogTask } from '../../model/catalog.js'
 import { refuseUnknown } from '../../model/options.js'
+import type { CatalogTask } from '../../model/traffic/catalog.js'
 import { sharedOptions } from '../../protocol/contract/call-options.js'
 import type { Endpoint, EndpointChange, EndpointFilter, Endpoints, FetchDispatcher } from '../../protocol/contract/networks.js'
 import {

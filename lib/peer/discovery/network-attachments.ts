@@ -1,7 +1,7 @@
 /** Tracks which nodes belong to which networks, incrementally from a manager's replicated tables. */
-import { isTerminal, type Task } from '../../model/task.js'
-import type { Change } from '../../protocol/store/changes.js'
+import { isTerminal, type Task } from '../../model/tasks/task.js'
 import type { View } from '../../protocol/store/view.js'
+import type { Change } from '../../protocol/store/watch/changes.js'
 
 type Networks = readonly { readonly id: string }[]
 

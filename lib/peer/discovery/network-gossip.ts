@@ -5,10 +5,10 @@
  */
 
 import type { Clock } from '../../base/clock.js'
-import { defaultNamespace } from '../../model/namespace.js'
-import type { NetworkRef } from '../../model/network.js'
-import type { NodeRole } from '../../model/node.js'
-import { type Task, taskId } from '../../model/task.js'
+import type { NodeRole } from '../../model/nodes/node.js'
+import { type Task, taskId } from '../../model/tasks/task.js'
+import { defaultNamespace } from '../../model/tenants/namespace.js'
+import type { NetworkRef } from '../../model/traffic/network.js'
 import type { Gossip, OwnerState } from '../../overlay/gossip/index.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import { type EndpointRow, networkOf, scopeOf } from '../../protocol/contract/peers/endpoint-rows.js'

@@ -1,8 +1,8 @@
 /** Derives from the local tasks which networks this node belongs to and which endpoint rows it publishes. */
 
-import { isUnready } from '../../model/health.js'
-import type { NetworkRef } from '../../model/network.js'
-import { isTerminal } from '../../model/task.js'
+import { isUnready } from '../../model/spec/health.js'
+import { isTerminal } from '../../model/tasks/task.js'
+import type { NetworkRef } from '../../model/traffic/network.js'
 import { type EndpointRow, endpointRowOf, hostOf } from '../../protocol/contract/peers/endpoint-rows.js'
 import type { AssignedTask, TaskReport } from '../../protocol/contract/peers/session.js'
 import type { TaskWitness } from '../../runtime/agent/index.js'

@@ -2,9 +2,9 @@
 import * as v from 'valibot'
 import { SkeinError } from '../../base/errors.js'
 import { decode, encode } from '../../base/wire/index.js'
-import type { Access } from '../../model/access.js'
-import { checkLabels, checkNodeName } from '../../model/check-node.js'
-import type { Availability } from '../../model/node.js'
+import type { Access } from '../../model/nodes/access.js'
+import { checkLabels, checkNodeName } from '../../model/nodes/check-node.js'
+import type { Availability } from '../../model/nodes/node.js'
 import { mapOf } from '../../model/validate.js'
 import type { Answer, FoundingMemory, Question } from './paxos.js'
 

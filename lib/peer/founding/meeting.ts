@@ -1,9 +1,9 @@
 /** Runs a founding by several peers: discovers the participants and carries out the effects of the Paxos core. */
 
 import { randomBytes } from 'node:crypto'
+import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { backoffMs } from '../../base/backoff.js'
 import type { Clock } from '../../base/clock.js'
-import { type Deferred, deferred } from '../../base/deferred.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { below, type Random } from '../../base/random.js'

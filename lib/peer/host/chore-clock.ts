@@ -1,5 +1,5 @@
+import { Rounds } from '../../base/async/rounds.js'
 import type { Clock } from '../../base/clock.js'
-import { Rounds } from '../../base/rounds.js'
 
 const tickMs = 2_000
 

@@ -1,6 +1,6 @@
-import type { GenericIds } from '../../model/generic.js'
 import { ownSoftware } from '../../model/level.js'
-import type { DriverStatus, NodeDescription } from '../../model/node.js'
+import type { GenericIds } from '../../model/nodes/generic.js'
+import type { DriverStatus, NodeDescription } from '../../model/nodes/node.js'
 import { declarationsOf } from '../../runtime/drivers/declaration.js'
 import type { RuntimeDriver } from '../../runtime/drivers/driver.js'
 import { thisHost } from './system-world.js'

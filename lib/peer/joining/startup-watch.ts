@@ -1,7 +1,7 @@
 /** Detects that the cluster no longer accepts this peer, and logs what a slow start is waiting for. */
 
+import { deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
-import { deferred } from '../../base/deferred.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { isRefusalOf } from '../../control/client/connection/ask-managers.js'

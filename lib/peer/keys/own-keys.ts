@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
-import type { Access } from '../../model/access.js'
-import { type Keyring, sameSecrets } from '../../model/keyring.js'
+import type { Access } from '../../model/nodes/access.js'
+import { type Keyring, sameSecrets } from '../../model/nodes/keyring.js'
 import type { JoinAnswer, RenewAnswer, TrustUpdate } from '../../protocol/contract/peers/join.js'
 import { Credentials, type KeyPair, type KeyStore, type StoredKeys } from '../../protocol/security/index.js'
 

@@ -1,4 +1,4 @@
-import { deathGraceMs } from '../../model/lease.js'
+import { deathGraceMs } from '../../model/apps/lease.js'
 import type { Triage } from '../../overlay/swim/index.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 

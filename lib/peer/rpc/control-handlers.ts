@@ -3,7 +3,7 @@
 import { SkeinError } from '../../base/errors.js'
 import type { Gate } from '../../control/manager/api/gate.js'
 import type { FullManager } from '../../features/manager-list.js'
-import type { KeyHolder } from '../../model/access-key.js'
+import type { KeyHolder } from '../../model/tenants/access-key.js'
 import type { Link, RpcHandler } from '../../overlay/transport/index.js'
 import { methodOf } from '../../protocol/contract/authorize.js'
 import { isStream, type StreamVerb, traitsOf, unknownOutcome, type Verb, verbNames } from '../../protocol/contract/control.js'

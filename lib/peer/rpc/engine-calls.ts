@@ -2,7 +2,7 @@
 
 import * as v from 'valibot'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
-import type { FilesReport } from '../../model/files.js'
+import type { FilesReport } from '../../model/data/files.js'
 import { headOf } from '../../protocol/contract/call-options.js'
 import type { ControlCaller } from '../../protocol/contract/control.js'
 import type { Bulk } from '../../protocol/contract/peers/bulk.js'

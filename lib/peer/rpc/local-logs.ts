@@ -1,7 +1,7 @@
 import { SkeinError } from '../../base/errors.js'
-import type { LogOptions, UnitLogLine } from '../../model/task-io.js'
-import { BoundedLines, isSearch, matching, searchLimit } from '../../protocol/contract/log-search.js'
-import type { LogRequest, NodeLine } from '../../protocol/contract/logs.js'
+import type { LogOptions, UnitLogLine } from '../../model/tasks/task-io.js'
+import { BoundedLines, isSearch, matching, searchLimit } from '../../protocol/contract/insight/log-search.js'
+import type { LogRequest, NodeLine } from '../../protocol/contract/insight/logs.js'
 import type { Agent } from '../../runtime/agent/index.js'
 import type { Ingress } from '../../runtime/ingress/index.js'
 

@@ -1,14 +1,14 @@
 /** A manager's outgoing calls to other peers. */
 
 import * as v from 'valibot'
+import { deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
-import { deferred } from '../../base/deferred.js'
 import { SkeinError } from '../../base/errors.js'
 import type { ManagerOptions } from '../../control/manager/index.js'
 import { type LinkPool, noLinkTo } from '../../overlay/transport/index.js'
 import { methodOf } from '../../protocol/contract/authorize.js'
 import { callEnvelope, channelOf, streamEnvelope } from '../../protocol/contract/envelope.js'
-import { fromAnyRelease } from '../../protocol/contract/logs.js'
+import { fromAnyRelease } from '../../protocol/contract/insight/logs.js'
 import type { RuntimeDriver } from '../../runtime/drivers/driver.js'
 import type { Ingress } from '../../runtime/ingress/index.js'
 import { callEngine } from './engine-calls.js'

@@ -4,8 +4,8 @@
  */
 import * as v from 'valibot'
 import { SkeinBug } from '../../base/assert.js'
+import { type Deferred, deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
-import { type Deferred, deferred } from '../../base/deferred.js'
 import { SkeinError } from '../../base/errors.js'
 import { errorFromWire, errorToWire, type LinkPool } from '../../overlay/transport/index.js'
 import type { SessionApi } from '../../protocol/contract/peers/session.js'

@@ -8,7 +8,7 @@ import type { Clock } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { isDisconnect } from '../../base/retry.js'
 import type { Manager } from '../../control/manager/index.js'
-import { genericCountsSchema } from '../../model/generic.js'
+import { genericCountsSchema } from '../../model/nodes/generic.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
 import { piecesOf } from '../../protocol/contract/peers/assignment-pieces.js'
 import {

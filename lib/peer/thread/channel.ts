@@ -1,8 +1,8 @@
 /** Calls in both directions between the app and its thread. The calls and answers of one moment travel as one message. */
 
 import type { MessagePort } from 'node:worker_threads'
-import { whenAborted } from '../../base/abort.js'
-import { type Deferred, deferred } from '../../base/deferred.js'
+import { whenAborted } from '../../base/async/abort.js'
+import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { real } from '../../base/timers.js'
 import { pack, packError, type Tally, unpack } from './values.js'
 

@@ -1,5 +1,5 @@
 /** Within the thread: runs the peer, and serves its members to `threaded-peer`. */
-import { deferred } from '../../base/deferred.js'
+import { deferred } from '../../base/async/deferred.js'
 import type { Holders } from '../client/app-side.js'
 import type { ApiWorld } from '../client/namespace-apis.js'
 import { type RemoteApp, startPeer } from '../peer.js'

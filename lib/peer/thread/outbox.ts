@@ -1,5 +1,5 @@
 /** The log lines and events that wait for the app. One batch is under way at a time, so a blocked app costs bounded memory. */
-import { BoundedQueue } from '../../base/bounded-queue.js'
+import { BoundedQueue } from '../../base/async/bounded-queue.js'
 import type { Notice } from './protocol.js'
 
 /** Beyond this number the oldest is dropped, so the app still learns the present state. */

@@ -1,6 +1,6 @@
 /** The app's calls and streams, passed to its thread. */
-import { whenAborted } from '../../base/abort.js'
-import { type Deferred, deferred } from '../../base/deferred.js'
+import { whenAborted } from '../../base/async/abort.js'
+import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { systemClock, systemRandom } from '../../base/system.js'
 import { type ControlCaller, traitsOf, unknownOutcome } from '../../protocol/contract/control.js'
 import type { ApiWorld } from '../client/namespace-apis.js'

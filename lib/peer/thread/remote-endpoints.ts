@@ -1,5 +1,5 @@
 /** `peer.endpoints` with a thread. The app keeps its own connections, and asks for the routes again when they have changed. */
-import { whenAborted } from '../../base/abort.js'
+import { whenAborted } from '../../base/async/abort.js'
 import { systemClock, systemRandom } from '../../base/system.js'
 import type { Endpoint, Endpoints } from '../../protocol/contract/networks.js'
 import { Catalog } from '../../runtime/discovery/index.js'

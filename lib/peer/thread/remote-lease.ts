@@ -1,5 +1,5 @@
 /** The app's view of a lease that its thread renews. Both threads read the same monotonic clock. */
-import { whenAborted } from '../../base/abort.js'
+import { whenAborted } from '../../base/async/abort.js'
 import { messageOf } from '../../base/errors.js'
 import { systemClock } from '../../base/system.js'
 import { type LeaseTerms, leaseLost, type Renewal, type Upkeep, type UpkeepListener } from '../../features/coordination/upkeep.js'

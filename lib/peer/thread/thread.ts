@@ -2,11 +2,11 @@
 
 import { setMaxListeners } from 'node:events'
 import { receiveMessageOnPort, type Worker } from 'node:worker_threads'
-import { whenAborted } from '../../base/abort.js'
+import { whenAborted } from '../../base/async/abort.js'
 import { SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { systemClock } from '../../base/system.js'
-import { deathGraceMs } from '../../model/lease.js'
+import { deathGraceMs } from '../../model/apps/lease.js'
 import { type Answer, type Argument, CallChannel } from './channel.js'
 import { type AppCalls, cell, type Notice, type Ports, type ThreadCalls, type Urgent } from './protocol.js'
 import { spawn, threadDied } from './spawn.js'

@@ -1,5 +1,5 @@
 /** `connect` with `thread: true`, on the app's side. */
-import { whenAborted } from '../../base/abort.js'
+import { whenAborted } from '../../base/async/abort.js'
 import type { Client } from '../../protocol/contract/cluster.js'
 import { AppSide } from '../client/app-side.js'
 import { type ClientOptions, checkConnect } from '../client/connect.js'

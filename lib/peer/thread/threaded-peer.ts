@@ -1,6 +1,6 @@
 /** `createPeer` with `thread: true`, on the app's side. */
 import { hostname } from 'node:os'
-import { whenAborted } from '../../base/abort.js'
+import { whenAborted } from '../../base/async/abort.js'
 import { messageOf } from '../../base/errors.js'
 import { systemClock, systemRandom } from '../../base/system.js'
 import { noThreadWords } from '../../features/machines/index.js'

@@ -1,7 +1,7 @@
 /** Start-up steps for a peer's work: the manager, if it is one, and the agent. */
 
 import { join } from 'node:path'
-import { deferred } from '../../base/deferred.js'
+import { deferred } from '../../base/async/deferred.js'
 import { systemRandom } from '../../base/system.js'
 import { taskBlobs } from '../../features/blobs/index.js'
 import type { ControlCaller } from '../../protocol/contract/control.js'

@@ -1,7 +1,7 @@
 /** Access keys: for people and programs that get less than a join string gives. */
 
 import * as v from 'valibot'
-import { accessKeysMax, type KeyRole, keyRoles } from '../../model/access-key.js'
+import { accessKeysMax, type KeyRole, keyRoles } from '../../model/tenants/access-key.js'
 import type { Call } from './call.js'
 import { returns, verb } from './define.js'
 import type { List, Meta } from './objects.js'

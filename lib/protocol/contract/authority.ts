@@ -1,7 +1,7 @@
 /** Join tokens and root certificates. */
 
 import * as v from 'valibot'
-import type { NodeRole } from '../../model/node.js'
+import type { NodeRole } from '../../model/nodes/node.js'
 import type { Call } from './call.js'
 import { returns, verb } from './define.js'
 import type { RouteCertificate } from './routes.js'

@@ -1,6 +1,6 @@
 /** Says which role may call which method over a link. It reads the declarations; an undeclared method is denied. */
 import { SkeinError } from '../../base/errors.js'
-import { type KeyHolder, labelOfKey } from '../../model/access-key.js'
+import { type KeyHolder, labelOfKey } from '../../model/tenants/access-key.js'
 import type { LinkRole } from '../security/index.js'
 import type { CallLane } from './call.js'
 import { type AnyVerb, traitsOf, verbNames } from './control.js'

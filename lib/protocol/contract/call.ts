@@ -1,6 +1,6 @@
 /** The options and limits of every call. */
 
-import type { DeployFence, StackWrite } from '../../model/release.js'
+import type { DeployFence, StackWrite } from '../../model/stacks/release.js'
 import type { Principal } from './principal.js'
 
 /** Longest time one call may be given, in milliseconds. */

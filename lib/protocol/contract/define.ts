@@ -1,6 +1,6 @@
 /** The form of a verb's declaration. The gate, the links and the client read it, and none of them tests a verb's name. */
 import type * as v from 'valibot'
-import type { ServiceSpec } from '../../model/service.js'
+import type { ServiceSpec } from '../../model/spec/service.js'
 import type { CallLane } from './call.js'
 import type { NeededRole } from './principal.js'
 

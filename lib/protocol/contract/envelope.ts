@@ -2,9 +2,9 @@
 
 import * as v from 'valibot'
 import { parseHostPort } from '../../base/host-port.js'
-import { type KeyHolder, keyRoles, labelOfKey } from '../../model/access-key.js'
-import { allNamespaces, defaultNamespace, namespaceForm } from '../../model/namespace.js'
-import { stackWriteKinds } from '../../model/release.js'
+import { stackWriteKinds } from '../../model/stacks/release.js'
+import { type KeyHolder, keyRoles, labelOfKey } from '../../model/tenants/access-key.js'
+import { allNamespaces, defaultNamespace, namespaceForm } from '../../model/tenants/namespace.js'
 import { certifiedRoles, type Identity } from '../security/index.js'
 import { type CallHead, deadlineMsMax, requestIdCharsMax, type StreamHead } from './call.js'
 import { traitsOf, type Verb } from './control.js'

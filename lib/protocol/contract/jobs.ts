@@ -1,7 +1,7 @@
 /** The public types of jobs. */
-import type { ServiceSpec } from '../../model/service.js'
+import type { ServiceSpec } from '../../model/spec/service.js'
 import type { Call } from './call.js'
-import type { LogLine } from './logs.js'
+import type { LogLine } from './insight/logs.js'
 
 /** A service spec whose name is optional. By default the job is one task that is not retried. */
 export type JobSpec = Omit<ServiceSpec, 'name'> & { readonly name?: string | undefined }

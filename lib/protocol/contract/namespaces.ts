@@ -1,10 +1,10 @@
 /** Namespaces: one for each team. */
 
 import * as v from 'valibot'
-import type { BuildSettings } from '../../model/image-build.js'
-import type { NamespaceSettings, SettingsChange } from '../../model/namespace-settings.js'
-import type { Quota, QuotaUse } from '../../model/quota.js'
-import type { ServiceSpec } from '../../model/service.js'
+import type { BuildSettings } from '../../model/data/image-build.js'
+import type { ServiceSpec } from '../../model/spec/service.js'
+import type { NamespaceSettings, SettingsChange } from '../../model/tenants/namespace-settings.js'
+import type { Quota, QuotaUse } from '../../model/tenants/quota.js'
 import type { Call } from './call.js'
 import { returns, verb } from './define.js'
 import type { NetworkSpec } from './networks.js'

@@ -2,8 +2,8 @@
 
 import type { Agent } from 'node:http'
 import * as v from 'valibot'
-import type { EngineNetwork } from '../../model/network.js'
-import type { ResolvedPort } from '../../model/port.js'
+import type { EngineNetwork } from '../../model/traffic/network.js'
+import type { ResolvedPort } from '../../model/traffic/port.js'
 import type { Call } from './call.js'
 import { returns, verb } from './define.js'
 import type { Filter, List, Meta } from './objects.js'

@@ -1,16 +1,16 @@
 /** Nodes: their states, availability, labels and roles. */
 
 import * as v from 'valibot'
-import type { ClosedPort } from '../../model/closed-port.js'
-import type { DialReport } from '../../model/dials.js'
-import type { HostProblem } from '../../model/host-problem.js'
-import type { Availability, NodeDescription, NodeRole, NodeState } from '../../model/node.js'
-import type { DrainedService } from '../../model/service-plan.js'
+import type { DialReport } from '../../model/nodes/dials.js'
+import type { HostProblem } from '../../model/nodes/host-problem.js'
+import type { Availability, NodeDescription, NodeRole, NodeState } from '../../model/nodes/node.js'
+import type { DrainedService } from '../../model/tasks/service-plan.js'
+import type { ClosedPort } from '../../model/traffic/closed-port.js'
 import type { Call, WaitingCall } from './call.js'
+import type { VolumeTransfer } from './data/transfers.js'
 import { returns, verb } from './define.js'
 import type { List, Meta } from './objects.js'
 import { byRef, count, labelChange, nodeRole, nothing, ref, shortText } from './schemas.js'
-import type { VolumeTransfer } from './transfers.js'
 
 /** The cluster's record of one peer: its role, state, labels and resources. */
 export interface Node extends Meta {

@@ -1,6 +1,6 @@
 /** The caller of a verb, and the roles that a verb may admit. */
-import type { KeyHolder, KeyRole } from '../../model/access-key.js'
-import { defaultNamespace } from '../../model/namespace.js'
+import type { KeyHolder, KeyRole } from '../../model/tenants/access-key.js'
+import { defaultNamespace } from '../../model/tenants/namespace.js'
 import type { LinkRole } from '../security/index.js'
 
 /** The authenticated caller. The gate determines it, and it travels with a call that a manager passes on. */

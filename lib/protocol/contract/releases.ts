@@ -1,8 +1,8 @@
 /** The releases of stacks. See docs/guides/stack-releases.md. */
 
 import * as v from 'valibot'
-import { type DefinitionKind, type ReleaseOutcome, releaseStages } from '../../model/release.js'
-import type { ServiceSpec } from '../../model/service.js'
+import type { ServiceSpec } from '../../model/spec/service.js'
+import { type DefinitionKind, type ReleaseOutcome, releaseStages } from '../../model/stacks/release.js'
 import { returns, verb } from './define.js'
 import type { List } from './objects.js'
 import { count, shortText, spec } from './schemas.js'

@@ -1,9 +1,9 @@
 /** Rollouts, rollbacks and plans. */
 
 import * as v from 'valibot'
-import type { RebalancePlan } from '../../model/rebalance.js'
-import type { ServiceSpec } from '../../model/service.js'
-import type { DrainedService, FieldChange, ServicePlan } from '../../model/service-plan.js'
+import type { ServiceSpec } from '../../model/spec/service.js'
+import type { RebalancePlan } from '../../model/tasks/rebalance.js'
+import type { DrainedService, FieldChange, ServicePlan } from '../../model/tasks/service-plan.js'
 import type { Call, WaitingCall } from './call.js'
 import { returns, verb } from './define.js'
 import { byRef, count, ref, shortText, spec } from './schemas.js'

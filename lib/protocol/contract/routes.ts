@@ -1,7 +1,7 @@
 /** HTTP routes: holding requests, explaining a URL, and the state of certificates. */
 
 import * as v from 'valibot'
-import { holdMsMax } from '../../model/http-route.js'
+import { holdMsMax } from '../../model/traffic/http-route.js'
 import type { Call, WaitingCall } from './call.js'
 import { returns, verb } from './define.js'
 import type { List } from './objects.js'

@@ -1,6 +1,6 @@
 /** The schemas that the verbs of several nouns share. */
 import * as v from 'valibot'
-import type { ServiceSpec } from '../../model/service.js'
+import type { ServiceSpec } from '../../model/spec/service.js'
 import { hasProtoKey, mapOf, protoKeyWords } from '../../model/validate.js'
 
 export const nothing = v.strictObject({})

@@ -1,13 +1,13 @@
 /** A service as callers see it, with the state of its rollout or job. */
 
-import type { ScalingObstacle } from '../../model/autoscale.js'
-import type { VersionCounts } from '../../model/canary.js'
-import type { RunState } from '../../model/job-run.js'
-import type { ResolvedPort } from '../../model/port.js'
-import type { Rebalance } from '../../model/rebalance.js'
-import type { RolloutPhase } from '../../model/rollout.js'
-import type { ServiceSpec } from '../../model/service.js'
-import type { Shortage } from '../../model/shortage.js'
+import type { ScalingObstacle } from '../../model/spec/autoscale.js'
+import type { ServiceSpec } from '../../model/spec/service.js'
+import type { VersionCounts } from '../../model/tasks/canary.js'
+import type { RunState } from '../../model/tasks/job-run.js'
+import type { Rebalance } from '../../model/tasks/rebalance.js'
+import type { RolloutPhase } from '../../model/tasks/rollout.js'
+import type { Shortage } from '../../model/tasks/shortage.js'
+import type { ResolvedPort } from '../../model/traffic/port.js'
 import type { Meta } from './objects.js'
 
 /** A stored spec, with the present state of its tasks and its rollout. */

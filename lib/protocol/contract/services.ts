@@ -1,11 +1,11 @@
 /** Services: creating, changing and removing them. */
 
 import * as v from 'valibot'
-import type { ServiceSpec } from '../../model/service.js'
+import type { ServiceSpec } from '../../model/spec/service.js'
 import type { Call, WaitingCall } from './call.js'
 import { returns, verb } from './define.js'
+import type { LogLine, LogSearchOptions } from './insight/logs.js'
 import type { JobRun } from './jobs.js'
-import type { LogLine, LogSearchOptions } from './logs.js'
 import type { Endpoint } from './networks.js'
 import type { Filter, List, Version } from './objects.js'
 import type { ServiceRollouts } from './rollouts.js'

@@ -1,13 +1,13 @@
 /** Stacks: the services, networks, secrets and configs of a Compose file, deployed as one. See docs/guides/deploy-from-code.md. */
 
-import type { ServiceSpec } from '../../model/service.js'
-import type { ServicePlan } from '../../model/service-plan.js'
+import type { ServiceSpec } from '../../model/spec/service.js'
 import type { Stack as LoadedStack } from '../../model/stacks/loaded-stack.js'
 import type { Note } from '../../model/stacks/note.js'
+import type { ServicePlan } from '../../model/tasks/service-plan.js'
 import type { Call } from './call.js'
+import type { Config, Secret } from './data/payloads.js'
 import type { Network } from './networks.js'
 import type { List } from './objects.js'
-import type { Config, Secret } from './payloads.js'
 import type { StackChange, StackRelease } from './releases.js'
 import type { Service } from './service-state.js'
 import type { GoalOutcome, LongCall, ServiceOutcome, WaitEvent } from './waiting.js'

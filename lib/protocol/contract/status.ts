@@ -1,6 +1,6 @@
 /** The state of the cluster as one peer sees it. */
 
-import type { NodeRole } from '../../model/node.js'
+import type { NodeRole } from '../../model/nodes/node.js'
 import { returns, verb } from './define.js'
 import { nothing } from './schemas.js'
 

@@ -1,11 +1,11 @@
 /** Tasks: their states, the reasons for them, and commands that run inside them. */
 
 import * as v from 'valibot'
-import type { DesiredState, TaskState } from '../../model/task.js'
-import type { ExecOptions, TerminalSize, UnitStats } from '../../model/task-io.js'
+import type { DesiredState, TaskState } from '../../model/tasks/task.js'
+import type { ExecOptions, TerminalSize, UnitStats } from '../../model/tasks/task-io.js'
 import type { Call } from './call.js'
 import { returns, verb } from './define.js'
-import type { LogLine, LogSearchOptions } from './logs.js'
+import type { LogLine, LogSearchOptions } from './insight/logs.js'
 import type { List, Meta } from './objects.js'
 import { type TaskAnswer, taskRequestSchema } from './peers/task-access.js'
 import { byRef, ref } from './schemas.js'

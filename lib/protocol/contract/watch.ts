@@ -1,7 +1,7 @@
 /** `watch` and `follow`: changes as they happen, and progress towards goals. */
 
 import * as v from 'valibot'
-import type { TaskState } from '../../model/task.js'
+import type { TaskState } from '../../model/tasks/task.js'
 import type { Cursor } from './define.js'
 import { returns, verb } from './define.js'
 import type { Meta, Version } from './objects.js'

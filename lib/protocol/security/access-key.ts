@@ -5,7 +5,7 @@
  */
 import { createECDH, createPrivateKey, randomBytes } from 'node:crypto'
 import { SkeinError } from '../../base/errors.js'
-import type { KeyAnchor } from '../../model/access-key.js'
+import type { KeyAnchor } from '../../model/tenants/access-key.js'
 import { digestOf, issueCertificate, issueRootCertificate, readCertificate, rootValidity, serialBytes } from './certificate.js'
 import type { CredentialsState } from './credentials.js'
 import { base36, checksumLength, checksumOf, digestLength, hex, inItsCase, splitJoinString, unquoted } from './join-token.js'

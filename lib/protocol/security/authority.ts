@@ -7,7 +7,7 @@ import { assert } from '../../base/assert.js'
 import { SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import type { Random } from '../../base/random.js'
-import type { Access, Root } from '../../model/access.js'
+import type { Access, Root } from '../../model/nodes/access.js'
 import {
   digestOf,
   type Issuer,

@@ -1,7 +1,7 @@
 /** Datagram keys in the replicated record. They are sealed, so that only managers can read them there. */
 import { randomBytes } from 'node:crypto'
-import type { Access } from '../../model/access.js'
-import { type ClusterKey, foundKeyring, type Keyring, keyBytes, rotateKeyring } from '../../model/keyring.js'
+import type { Access } from '../../model/nodes/access.js'
+import { type ClusterKey, foundKeyring, type Keyring, keyBytes, rotateKeyring } from '../../model/nodes/keyring.js'
 import type { AuthorityWorld } from './authority.js'
 import { seal, unseal } from './seal.js'
 

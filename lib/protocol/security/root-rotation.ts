@@ -5,8 +5,8 @@
  * renewed. Then the old root is retired. A node that was offline can use its old certificate only to renew, and only with the key
  * on record.
  */
-import type { Access, NodeCertificate } from '../../model/access.js'
-import type { NodeState } from '../../model/node.js'
+import type { Access, NodeCertificate } from '../../model/nodes/access.js'
+import type { NodeState } from '../../model/nodes/node.js'
 import { issuingRoot } from './authority.js'
 import { digestOf } from './certificate.js'
 

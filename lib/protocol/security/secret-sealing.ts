@@ -1,5 +1,5 @@
 /** Encrypts secret values at rest. Each is bound to its secret id and cluster, so ciphertexts cannot be swapped. */
-import type { Secret } from '../../model/secret.js'
+import type { Secret } from '../../model/data/secret.js'
 import type { AuthorityWorld } from './authority.js'
 import { seal, unseal } from './seal.js'
 

@@ -3,8 +3,9 @@
  * The note is written late and not synced, so it is never ahead of the log. A log that ends before the noted index has lost
  * entries.
  */
+
+import { deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
-import { deferred } from '../../base/deferred.js'
 import { isSkeinError } from '../../base/errors.js'
 import { makeKey, type Storage } from '../../base/storage/index.js'
 import { decode, encode } from '../../base/wire/codec.js'

@@ -6,13 +6,13 @@
 import { SkeinError } from '../../base/errors.js'
 import type { Outcome } from '../../model/command.js'
 import { levelOf } from '../../model/level.js'
-import type { Change } from './changes.js'
 import { type Op, operationOf, type StoreCommand } from './command.js'
 import { Draft } from './draft.js'
 import { addToAudit } from './nouns/audit/ops.js'
 import { requestsKept } from './nouns/request/rows.js'
 import { recordEvents } from './record-events.js'
 import type { Tables } from './tables.js'
+import type { Change } from './watch/changes.js'
 
 export interface Applied {
   readonly outcome: Outcome

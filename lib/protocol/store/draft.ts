@@ -1,9 +1,9 @@
 /** The writes of one command. Keeps each row's previous value, to roll back on refusal and report one change per object. Pure. */
 
 import type { CommandHead } from '../../model/command.js'
-import type { Change } from './changes.js'
 import { kinds, type Row } from './rows.js'
 import type { Tables } from './tables.js'
+import type { Change } from './watch/changes.js'
 
 export class Draft {
   readonly tables: Tables

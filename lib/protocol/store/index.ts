@@ -7,7 +7,6 @@
  */
 
 export { applyCommand } from './apply.js'
-export type { Change } from './changes.js'
 export { commandBytesMax, decodeCommand, encodeCommand } from './command-codec.js'
 export { brokenInvariants } from './invariants.js'
 export { valueBytesMax } from './nouns/kv/ops.js'
@@ -17,3 +16,4 @@ export { type Accepted, type ChangeListener, type Propose, refusalOf, Store } fr
 export { Tables } from './tables.js'
 export { transact } from './transaction.js'
 export type { View } from './view.js'
+export type { Change } from './watch/changes.js'

@@ -2,7 +2,7 @@
 
 import { setImmediate } from '../../base/timers.js'
 import { levelOf } from '../../model/level.js'
-import { isTerminal, rank, type Task, taskId } from '../../model/task.js'
+import { isTerminal, rank, type Task, taskId } from '../../model/tasks/task.js'
 import type { Tables } from './tables.js'
 
 const brokenMax = 10

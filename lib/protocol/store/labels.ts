@@ -1,6 +1,6 @@
 import { SkeinError } from '../../base/errors.js'
 import { type Reader, string } from '../../base/wire/decode.js'
-import { checkLabels } from '../../model/check-node.js'
+import { checkLabels } from '../../model/nodes/check-node.js'
 
 type Labels = Readonly<Record<string, string>>
 

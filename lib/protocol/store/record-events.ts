@@ -2,7 +2,7 @@
 
 import { clipped, type EventFacts } from '../../model/event.js'
 import { levelOf } from '../../model/level.js'
-import { type InNamespace, inNamespace } from '../../model/namespace.js'
+import { type InNamespace, inNamespace } from '../../model/tenants/namespace.js'
 import type { StoreCommand } from './command.js'
 import type { Draft } from './draft.js'
 import { kinds } from './rows.js'

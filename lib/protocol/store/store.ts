@@ -1,18 +1,17 @@
 /** The replicated store. Raft drives it as a state machine; other modules read, submit and watch. */
 
 import { assert } from '../../base/assert.js'
+import { deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
-import { deferred } from '../../base/deferred.js'
 import { type ErrorCode, type ErrorDetail, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import type { Random } from '../../base/random.js'
 import type { Storage } from '../../base/storage/index.js'
-import { type AuditFacts, auditLevel } from '../../model/audit.js'
 import type { Outcome } from '../../model/command.js'
 import { levelOf } from '../../model/level.js'
+import { type AuditFacts, auditLevel } from '../../model/tenants/audit.js'
 import { AppliedNote } from './applied-note.js'
 import { applyCommand } from './apply.js'
-import type { Change, StoreChange } from './changes.js'
 import { type Op, operationOf, type StoreCommand } from './command.js'
 import { decodeCommand, encodeCommand } from './command-codec.js'
 import { LeaderTime } from './leader-time.js'
@@ -22,7 +21,8 @@ import type { Row, RowKind } from './rows.js'
 import { snapshotInTurns, tablesFromChunks } from './snapshot.js'
 import { Tables } from './tables.js'
 import type { View } from './view.js'
-import { Watchers, type WatchOptions } from './watch.js'
+import type { Change, StoreChange } from './watch/changes.js'
+import { Watchers, type WatchOptions } from './watch/watch.js'
 
 /** Appends a command to the raft log and resolves with the outcome of applying it. */
 export type Propose = (

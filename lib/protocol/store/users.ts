@@ -1,8 +1,8 @@
 /** Errors for secrets, configs and networks that are missing or still used by a service. Pure. */
 import { SkeinError } from '../../base/errors.js'
+import type { PayloadKind } from '../../model/data/payload.js'
 import type { NamedHead } from '../../model/head.js'
-import type { PayloadKind } from '../../model/payload.js'
-import type { Service } from '../../model/service.js'
+import type { Service } from '../../model/spec/service.js'
 import { servicesUsing } from './queries.js'
 import type { View } from './view.js'
 

@@ -1,6 +1,7 @@
 /** The look-ups of a view, cut to what one call may see. Handlers find objects only through these. Pure. */
-import { type InNamespace, type Sight, sees } from '../../model/namespace.js'
-import type { Task } from '../../model/task.js'
+
+import type { Task } from '../../model/tasks/task.js'
+import { type InNamespace, type Sight, sees } from '../../model/tenants/namespace.js'
 import type { View } from './view.js'
 
 type ByName = 'serviceByName' | 'secretByName' | 'configByName' | 'networkByName'

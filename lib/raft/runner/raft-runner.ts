@@ -1,6 +1,6 @@
 import createDebug from 'debug'
 import { assert, SkeinBug } from '../../base/assert.js'
-import { deferred } from '../../base/deferred.js'
+import { deferred } from '../../base/async/deferred.js'
 import { isSkeinError, messageOf } from '../../base/errors.js'
 import {
   APPEND_THREAD,

@@ -1,4 +1,4 @@
-import { abortable } from '../../base/abort.js'
+import { abortable } from '../../base/async/abort.js'
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'

@@ -1,16 +1,16 @@
-import { abortable } from '../../base/abort.js'
+import { abortable } from '../../base/async/abort.js'
+import { deferred } from '../../base/async/deferred.js'
 import { backoffMs } from '../../base/backoff.js'
 import type { Clock } from '../../base/clock.js'
-import { deferred } from '../../base/deferred.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { type Logger, silentLogger } from '../../base/logger.js'
 import type { Random } from '../../base/random.js'
 import type { Storage } from '../../base/storage/storage.js'
-import type { GenericIds } from '../../model/generic.js'
-import type { NodeDescription } from '../../model/node.js'
-import { stoppedMessage } from '../../model/task.js'
-import type { LogOptions, UnitLogLine } from '../../model/task-io.js'
-import type { LogRequest, NodeLine } from '../../protocol/contract/logs.js'
+import type { GenericIds } from '../../model/nodes/generic.js'
+import type { NodeDescription } from '../../model/nodes/node.js'
+import { stoppedMessage } from '../../model/tasks/task.js'
+import type { LogOptions, UnitLogLine } from '../../model/tasks/task-io.js'
+import type { LogRequest, NodeLine } from '../../protocol/contract/insight/logs.js'
 import {
   type AssignedTask,
   helloReportsMax,

@@ -2,10 +2,10 @@
  * Hands out the ids of this node's generic resources. A task holds its ids from its preparation to its end. They are stored with
  * the task, so a task that outlives the peer keeps them.
  */
-import { abortable } from '../../base/abort.js'
-import { deferred } from '../../base/deferred.js'
+import { abortable } from '../../base/async/abort.js'
+import { deferred } from '../../base/async/deferred.js'
 import { SkeinError } from '../../base/errors.js'
-import { amountOf, type GenericIds, ofKind } from '../../model/generic.js'
+import { amountOf, type GenericIds, ofKind } from '../../model/nodes/generic.js'
 import type { AssignedTask } from '../../protocol/contract/peers/session.js'
 
 export class GenericPool {

@@ -1,7 +1,7 @@
 /** Probes one task, one probe at a time, and carries out the decisions of `health-rules`. */
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError } from '../../base/errors.js'
-import { type HealthCheck, healthTimes, readyDefaults, startAllowanceMs } from '../../model/health.js'
+import { type HealthCheck, healthTimes, readyDefaults, startAllowanceMs } from '../../model/spec/health.js'
 import type { Unit, UnitEnd } from '../drivers/driver.js'
 import { type ProbeTarget, probe } from './health-probe.js'
 import { type Health, healthAfter, probeDelayMs, type Readiness, readinessAfter, readyDelayMs } from './health-rules.js'

@@ -3,9 +3,9 @@ import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { connect } from 'node:net'
 import { isSkeinError, messageOf } from '../../base/errors.js'
-import type { HealthCheck } from '../../model/health.js'
-import { hasOwnAddress } from '../../model/port.js'
-import type { ExecOptions } from '../../model/task-io.js'
+import type { HealthCheck } from '../../model/spec/health.js'
+import type { ExecOptions } from '../../model/tasks/task-io.js'
+import { hasOwnAddress } from '../../model/traffic/port.js'
 import type { Assigned, Unit } from '../drivers/driver.js'
 
 export interface ProbeTarget {

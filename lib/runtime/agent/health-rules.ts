@@ -1,7 +1,7 @@
 /** Decides a task's health from the results of its probes, and when to probe next. Pure. */
 
-import { type HealthTimes, startAllowanceMs } from '../../model/health.js'
-import { engineLostMessage } from '../../model/task.js'
+import { type HealthTimes, startAllowanceMs } from '../../model/spec/health.js'
+import { engineLostMessage } from '../../model/tasks/task.js'
 import type { UnitEnd } from '../drivers/driver.js'
 
 export type Health =

@@ -1,5 +1,5 @@
 import { SkeinError } from '../../base/errors.js'
-import type { LogOptions, UnitLogLine } from '../../model/task-io.js'
+import type { LogOptions, UnitLogLine } from '../../model/tasks/task-io.js'
 import type { Worker } from './worker.js'
 
 /**

@@ -1,8 +1,8 @@
-import { abortable } from '../../base/abort.js'
+import { abortable } from '../../base/async/abort.js'
+import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { concatBytes } from '../../base/bytes.js'
-import { type Deferred, deferred } from '../../base/deferred.js'
 import { SkeinError } from '../../base/errors.js'
-import type { PayloadKind, PayloadRef } from '../../model/payload.js'
+import type { PayloadKind, PayloadRef } from '../../model/data/payload.js'
 import type { AssignedPayload } from '../../protocol/contract/peers/session.js'
 
 /**

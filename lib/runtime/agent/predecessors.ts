@@ -4,7 +4,7 @@
  */
 
 import { posix } from 'node:path'
-import { copyPathOf, filesVolumeOf } from '../../model/files.js'
+import { copyPathOf, filesVolumeOf } from '../../model/data/files.js'
 import type { AssignedTask } from '../../protocol/contract/peers/session.js'
 import { filledSpec } from './templates.js'
 

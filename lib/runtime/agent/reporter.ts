@@ -1,7 +1,7 @@
-import { abortable } from '../../base/abort.js'
-import { type Deferred, deferred } from '../../base/deferred.js'
-import { changesHealth } from '../../model/health.js'
-import { canAdvance, isTerminal } from '../../model/task.js'
+import { abortable } from '../../base/async/abort.js'
+import { type Deferred, deferred } from '../../base/async/deferred.js'
+import { changesHealth } from '../../model/spec/health.js'
+import { canAdvance, isTerminal } from '../../model/tasks/task.js'
 import type { TaskReport } from '../../protocol/contract/peers/session.js'
 
 /** The maximum number of reports in one message. The rest follows after the acknowledgement. */

@@ -1,6 +1,6 @@
 /** Serves exec and stats for the tasks of this node. */
 import { PassThrough } from 'node:stream'
-import { abortable } from '../../base/abort.js'
+import { abortable } from '../../base/async/abort.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { piecesOf, type TaskAnswer, type TaskRequest } from '../../protocol/contract/peers/task-access.js'
 import type { Unit } from '../drivers/driver.js'

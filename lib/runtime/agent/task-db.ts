@@ -21,8 +21,8 @@ import {
   refine,
   string,
 } from '../../base/wire/decode.js'
-import { defaultNetwork } from '../../model/network.js'
-import { rank, taskStates } from '../../model/task.js'
+import { rank, taskStates } from '../../model/tasks/task.js'
+import { defaultNetwork } from '../../model/traffic/network.js'
 import type { AssignedTask, TaskReport } from '../../protocol/contract/peers/session.js'
 
 /** A stored task: its assignment and its last observed state. */

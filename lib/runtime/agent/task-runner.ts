@@ -1,14 +1,14 @@
 import { constants } from 'node:os'
-import { abortable } from '../../base/abort.js'
 import { unreachable } from '../../base/assert.js'
+import { abortable } from '../../base/async/abort.js'
+import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { backoffMs } from '../../base/backoff.js'
 import type { Clock } from '../../base/clock.js'
-import { type Deferred, deferred } from '../../base/deferred.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
 import type { Random } from '../../base/random.js'
-import { abilitiesOf, unmetNeed } from '../../model/driver-abilities.js'
+import { abilitiesOf, unmetNeed } from '../../model/nodes/driver-abilities.js'
 import {
   changesHealth,
   delayedWords,
@@ -19,9 +19,9 @@ import {
   programExitedWords,
   startingMessage,
   unreadyWords,
-} from '../../model/health.js'
-import { type DesiredState, isTerminal, neverStartedMessage } from '../../model/task.js'
-import type { LogOptions, UnitLogLine } from '../../model/task-io.js'
+} from '../../model/spec/health.js'
+import { type DesiredState, isTerminal, neverStartedMessage } from '../../model/tasks/task.js'
+import type { LogOptions, UnitLogLine } from '../../model/tasks/task-io.js'
 import type { AssignedTask, TaskReport } from '../../protocol/contract/peers/session.js'
 import type { Assigned, KeptLog, RuntimeDriver, Unit, UnitEnd } from '../drivers/driver.js'
 import type { GenericPool } from './generic-pool.js'

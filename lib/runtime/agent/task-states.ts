@@ -7,7 +7,7 @@ import {
   isTerminal,
   rank,
   type TaskState,
-} from '../../model/task.js'
+} from '../../model/tasks/task.js'
 
 /**
  * The states of one task. `next` maps the observed and desired states to an action. `observe` maps the action's outcome to

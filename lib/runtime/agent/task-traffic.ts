@@ -1,5 +1,5 @@
-import type { CatalogUpdate, ServiceVariable } from '../../model/catalog.js'
-import { variableOf } from '../../model/port.js'
+import type { CatalogUpdate, ServiceVariable } from '../../model/traffic/catalog.js'
+import { variableOf } from '../../model/traffic/port.js'
 import type { AssignedTask } from '../../protocol/contract/peers/session.js'
 import type { ContainerNames } from '../drivers/container-names.js'
 import type { Unit } from '../drivers/driver.js'

@@ -1,7 +1,7 @@
 import { hostname, machine, platform } from 'node:os'
-import { isContainer } from '../../model/driver-abilities.js'
-import { genericVariables } from '../../model/generic.js'
-import { fillTask, fillTemplates, type TaskFacts } from '../../model/task-templates.js'
+import { isContainer } from '../../model/nodes/driver-abilities.js'
+import { genericVariables } from '../../model/nodes/generic.js'
+import { fillTask, fillTemplates, type TaskFacts } from '../../model/tasks/task-templates.js'
 import type { AssignedTask } from '../../protocol/contract/peers/session.js'
 
 /** The task's spec, with templates such as `{{.Task.Slot}}` expanded. */

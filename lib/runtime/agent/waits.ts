@@ -1,6 +1,6 @@
-import { abortable } from '../../base/abort.js'
+import { abortable } from '../../base/async/abort.js'
+import { deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
-import { deferred } from '../../base/deferred.js'
 import { afterFairly, noAnswer } from '../../overlay/transport/lateness.js'
 
 /** @throws {SkeinError} ERR_SKEIN_ABORTED */

@@ -1,7 +1,7 @@
 import { hashText, mix } from '../../base/hash.js'
 import type { Random } from '../../base/random.js'
-import type { CatalogTask } from '../../model/catalog.js'
-import type { Balance } from '../../model/port.js'
+import type { CatalogTask } from '../../model/traffic/catalog.js'
+import type { Balance } from '../../model/traffic/port.js'
 import type { Catalog } from './catalog.js'
 
 export interface Choice {

@@ -1,4 +1,4 @@
-import type { CanaryReport, RequestCount } from '../../model/canary.js'
+import type { CanaryReport, RequestCount } from '../../model/tasks/canary.js'
 import type { Catalog } from './catalog.js'
 import { type Outcome, verdictOf } from './request-outcome.js'
 

@@ -1,5 +1,5 @@
-import type { CatalogService, CatalogTask, CatalogUpdate } from '../../model/catalog.js'
-import { defaultNamespace, namespaceOf } from '../../model/namespace.js'
+import { defaultNamespace, namespaceOf } from '../../model/tenants/namespace.js'
+import type { CatalogService, CatalogTask, CatalogUpdate } from '../../model/traffic/catalog.js'
 import { preferHealthy } from './prefer-healthy.js'
 import { fullNamesOf } from './service-names.js'
 

@@ -3,8 +3,8 @@
  * instead: it leads to a task through its node's proxy, whereas an endpoint is an address that the app dials itself.
  */
 
-import type { NetworkRef } from '../../model/network.js'
-import { parseTaskId } from '../../model/task.js'
+import { parseTaskId } from '../../model/tasks/task.js'
+import type { NetworkRef } from '../../model/traffic/network.js'
 import type { Endpoint, EndpointChange, EndpointFilter } from '../../protocol/contract/networks.js'
 import type { EndpointRow } from '../../protocol/contract/peers/endpoint-rows.js'
 import type { Catalog } from './catalog.js'

@@ -1,5 +1,5 @@
 /** Names a port of a service so that tasks of earlier spec versions understand it too. */
-import type { Protocol, TaskPort } from '../../model/port.js'
+import type { Protocol, TaskPort } from '../../model/traffic/port.js'
 
 export interface PortRef {
   readonly protocol: Protocol

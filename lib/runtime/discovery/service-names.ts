@@ -1,7 +1,7 @@
 /** The names and port numbers under which clients know a service. Pure. */
 
-import type { CatalogService } from '../../model/catalog.js'
-import type { Protocol } from '../../model/port.js'
+import type { CatalogService } from '../../model/traffic/catalog.js'
+import type { Protocol } from '../../model/traffic/port.js'
 import { type PortRef, portRefOf } from './port-ref.js'
 
 /** `web` for the service `shop_web` of the stack `shop`. */

@@ -1,7 +1,7 @@
 /** Decides which SKEIN_SVC_ variables a task gets. Pure. */
 
-import type { CatalogService, ServiceVariable } from '../../model/catalog.js'
-import type { NetworkRef } from '../../model/network.js'
+import type { CatalogService, ServiceVariable } from '../../model/traffic/catalog.js'
+import type { NetworkRef } from '../../model/traffic/network.js'
 import { shortNameOf } from './service-names.js'
 
 type Variable = Omit<ServiceVariable, 'localPort'>

@@ -1,4 +1,4 @@
-import { addTraffic, bucketOf, bucketsMax, noTraffic, type Traffic } from '../../model/usage.js'
+import { addTraffic, bucketOf, bucketsMax, noTraffic, type Traffic } from '../../model/tasks/usage.js'
 import { type Outcome, verdictOf } from './request-outcome.js'
 
 interface Counts {

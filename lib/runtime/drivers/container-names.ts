@@ -1,5 +1,5 @@
 /** What a driver reports so that its containers can find services by name. */
-import { formatIPv4, type Subnet } from '../../model/subnet.js'
+import { formatIPv4, type Subnet } from '../../model/traffic/subnet.js'
 
 /** The bridge of a cluster network on this node. Containers use only the lower half of its subnet. */
 export interface NetworkBridge {

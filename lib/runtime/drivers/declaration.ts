@@ -1,4 +1,4 @@
-import { abilitiesOf, type Declarations, wordsOf } from '../../model/driver-abilities.js'
+import { abilitiesOf, type Declarations, wordsOf } from '../../model/nodes/driver-abilities.js'
 import type { RuntimeDriver } from './driver.js'
 
 /**

@@ -1,7 +1,7 @@
 /** What the leader may ask of a node to move and copy the data in its engine. */
 
-import type { Scoped } from '../../model/scope.js'
-import type { ResolvedServiceSpec } from '../../model/service.js'
+import type { ResolvedServiceSpec } from '../../model/spec/service.js'
+import type { Scoped } from '../../model/tenants/scope.js'
 import type { RootLook } from '../files/mirror/commands.js'
 
 /** A volume or a path. In a volume that holds a spare copy, `part` numbers the volumes and paths that were copied. */

@@ -1,10 +1,10 @@
 /** What the leader may ask of the images and volumes in a node's container engine. */
 
-import type { HostProblem } from '../../model/host-problem.js'
-import type { Credentials } from '../../model/image.js'
-import type { BuildOutput, BuildSettings, SavedBuild } from '../../model/image-build.js'
-import type { Scoped } from '../../model/scope.js'
-import type { Admission } from '../../model/volume.js'
+import type { Credentials } from '../../model/data/image.js'
+import type { BuildOutput, BuildSettings, SavedBuild } from '../../model/data/image-build.js'
+import type { Admission } from '../../model/data/volume.js'
+import type { HostProblem } from '../../model/nodes/host-problem.js'
+import type { Scoped } from '../../model/tenants/scope.js'
 import type { DataCalls, DataHost } from './engine-data.js'
 import type { DiskCalls } from './engine-disk.js'
 import type { TaskBlobs } from './task-blobs.js'

@@ -4,8 +4,8 @@
  * May import: base, model. Must never know: the cluster, sessions, why a task exists.
  * @module
  */
-export type { DriverAbility } from '../../model/driver-abilities.js'
-export type { ExecOptions, LogOptions, TerminalSize, UnitLogLine, UnitStats } from '../../model/task-io.js'
+export type { DriverAbility } from '../../model/nodes/driver-abilities.js'
+export type { ExecOptions, LogOptions, TerminalSize, UnitLogLine, UnitStats } from '../../model/tasks/task-io.js'
 export { dockerDriver } from './docker/docker-driver.js'
 export type { DockerDriverOptions } from './docker/options.js'
 export type { Assigned, DriverDescription, DriverHost, KeptLog, RuntimeDriver, Unit, UnitEnd, UnitUsage } from './driver.js'

@@ -1,6 +1,6 @@
 /** Decides whom a command in a container blames when it ends without an exit code. Pure. */
 import { messageOf, SkeinError } from '../../base/errors.js'
-import type { ExecOptions } from '../../model/task-io.js'
+import type { ExecOptions } from '../../model/tasks/task-io.js'
 
 /** The words of runc, crun and the engines for a command that the container itself cannot start. */
 const unstartable =

@@ -1,5 +1,5 @@
 import { SkeinError } from '../../base/errors.js'
-import { type Abilities, abilitiesOf } from '../../model/driver-abilities.js'
+import { type Abilities, abilitiesOf } from '../../model/nodes/driver-abilities.js'
 import { declarationsOf } from './declaration.js'
 import type { RuntimeDriver } from './driver.js'
 

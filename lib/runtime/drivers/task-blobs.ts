@@ -1,4 +1,4 @@
-import type { ImageFacts } from '../../model/blob.js'
+import type { ImageFacts } from '../../model/data/blob.js'
 
 /** The blobs that the specs of a node's tasks name. The leader refuses any other. */
 export interface TaskBlobs {

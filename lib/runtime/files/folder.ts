@@ -2,7 +2,7 @@
 import { createReadStream, type Stats } from 'node:fs'
 import { lstat, readdir, readFile, readlink, realpath, stat } from 'node:fs/promises'
 import { join, relative } from 'node:path'
-import { type FilesLimit, filesLimits } from '../../model/files.js'
+import { type FilesLimit, filesLimits } from '../../model/data/files.js'
 import { IgnoreRules } from './ignore-rules.js'
 import { ArchiveRules, parentOf, rootName, type SentType, safeMode, shownPath } from './sent-archive.js'
 import type { TarEntry } from './tar.js'

@@ -1,7 +1,7 @@
 /** What an archive of sent files may hold. The sender checks its folder, and every node checks the archive again. */
 import { SkeinError } from '../../base/errors.js'
-import { memory } from '../../base/size-text.js'
-import type { FilesLimit } from '../../model/files.js'
+import { memory } from '../../base/text/size-text.js'
+import type { FilesLimit } from '../../model/data/files.js'
 import { type ReadEntry, readTar } from './tar-reader.js'
 
 /** The first entry, which is the file or directory that was sent. All other entries lie below it. */

@@ -1,7 +1,7 @@
 /** Unpacks the code of a process into a directory of this peer, and finds what the process has written there since. */
 import { chmod, lstat, mkdir, open, readdir, rm, rmdir, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
-import { filesLimits } from '../../model/files.js'
+import { filesLimits } from '../../model/data/files.js'
 import { atOnce } from './folder.js'
 import { readSent, rootName } from './sent-archive.js'
 

@@ -3,7 +3,7 @@ import { createSocket, type Socket as UdpSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { createServer, isIPv4, type Server } from 'node:net'
 import { messageOf } from '../../base/errors.js'
-import { formatClaim, type PortClaim } from '../../model/port.js'
+import { formatClaim, type PortClaim } from '../../model/traffic/port.js'
 import type { Handle } from './handles.js'
 
 /** Connections start paused and may be half open. @param inherited A socket that is bound already. */

@@ -1,6 +1,6 @@
 /** Method calls between a peer and its proxy process. Calls start in the order in which they were made. */
 import { Socket } from 'node:net'
-import { type Deferred, deferred } from '../../base/deferred.js'
+import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { messageOf } from '../../base/errors.js'
 import { type Handle, isHandle } from './handles.js'
 

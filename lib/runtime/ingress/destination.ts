@@ -1,6 +1,6 @@
 /** Where a connection shall go. Apps and proxies both name destinations. */
 import type { Duplex } from 'node:stream'
-import type { CatalogService, ServiceVariable } from '../../model/catalog.js'
+import type { CatalogService, ServiceVariable } from '../../model/traffic/catalog.js'
 import { type Choice, findPort, type PortRef } from '../discovery/index.js'
 
 /**

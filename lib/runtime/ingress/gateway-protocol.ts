@@ -1,6 +1,6 @@
 /** How an app asks its node's proxy for a connection to a task: one line of JSON each way, then the task's own bytes. */
 import type { Socket } from 'node:net'
-import { holdMsMax } from '../../model/http-route.js'
+import { holdMsMax } from '../../model/traffic/http-route.js'
 import type { Destination } from './destination.js'
 
 /** A port of 127.0.0.1. The token keeps the host's other users out. */

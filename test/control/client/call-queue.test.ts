@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
-import { deferred } from '../../../lib/base/deferred.js'
+import { deferred } from '../../../lib/base/async/deferred.js'
 import { CallQueue } from '../../../lib/control/client/connection/call-queue.js'
 import type { CallHead } from '../../../lib/protocol/contract/call.js'
 import type { ControlCaller } from '../../../lib/protocol/contract/control.js'

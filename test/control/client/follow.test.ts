@@ -1,6 +1,6 @@
 import t from 'tap'
 import { follow } from '../../../lib/control/client/follow/follow.js'
-import { dataWaitWords } from '../../../lib/model/volume.js'
+import { dataWaitWords } from '../../../lib/model/data/volume.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import type { Followed, FollowOptions, Goal } from '../../../lib/protocol/contract/watch.js'
 import { FakeTables, serviceOf, taskOf } from './tables.js'

@@ -5,7 +5,7 @@ import { seededRandom } from '../../../lib/base/random.js'
 import { joinCluster } from '../../../lib/control/client/connection/join-requests.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { TestAuthority } from '../../../lib/lab/testing/test-authority.js'
-import { heldName } from '../../../lib/model/node.js'
+import { heldName } from '../../../lib/model/nodes/node.js'
 import type { LinkPool } from '../../../lib/overlay/transport/index.js'
 import { digestOf, makeKeyPair, type OwnCertificate } from '../../../lib/protocol/security/index.js'
 

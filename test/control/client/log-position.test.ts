@@ -1,6 +1,6 @@
 import t from 'tap'
-import { LogPosition } from '../../../lib/model/log-position.js'
-import type { LogRequest } from '../../../lib/protocol/contract/logs.js'
+import { LogPosition } from '../../../lib/model/tasks/log-position.js'
+import type { LogRequest } from '../../../lib/protocol/contract/insight/logs.js'
 
 interface Line {
   readonly task: string

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import { transactionBytesMax } from '../../../lib/model/kv.js'
+import { transactionBytesMax } from '../../../lib/model/apps/kv.js'
 import type { ControlCaller } from '../../../lib/protocol/contract/control.js'
 import { clusterOver } from '../../support/cluster-over.js'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { type Deferred, deferred } from '../../../lib/base/deferred.js'
+import { type Deferred, deferred } from '../../../lib/base/async/deferred.js'
 import { Confirmations, type DialFinding } from '../../../lib/control/dispatcher/confirmations.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 

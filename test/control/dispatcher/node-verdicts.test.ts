@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { judgeNodes, type Member, type Signs, type Verdicts } from '../../../lib/control/dispatcher/node-verdicts.js'
-import type { Node, NodeState } from '../../../lib/model/node.js'
-import { awaitedUntilMs } from '../../../lib/model/outliving.js'
-import type { Task } from '../../../lib/model/task.js'
+import type { Node, NodeState } from '../../../lib/model/nodes/node.js'
+import { awaitedUntilMs } from '../../../lib/model/tasks/outliving.js'
+import type { Task } from '../../../lib/model/tasks/task.js'
 import type { Evidence } from '../../../lib/overlay/transport/transport.js'
 
 const settings = { heartbeatMs: 1_000, graceFactor: 3, pauseToleranceMs: 30_000 }

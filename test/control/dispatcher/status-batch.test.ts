@@ -1,5 +1,5 @@
 import t from 'tap'
-import { type Deferred, deferred } from '../../../lib/base/deferred.js'
+import { type Deferred, deferred } from '../../../lib/base/async/deferred.js'
 import { StatusBatch } from '../../../lib/control/dispatcher/status-batch.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 

@@ -4,7 +4,7 @@ import { silentLogger } from '../../../lib/base/logger.js'
 import { describeCall, describeRefusal } from '../../../lib/control/manager/audit/describe.js'
 import { Refusals } from '../../../lib/control/manager/audit/refusals.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import { type AuditFacts, auditKept, auditShare } from '../../../lib/model/audit.js'
+import { type AuditFacts, auditKept, auditShare } from '../../../lib/model/tenants/audit.js'
 import type { Principal } from '../../../lib/protocol/contract/principal.js'
 import { applyCommand, snapshotChunks, Tables, tablesFromChunks } from '../../../lib/protocol/store/index.js'
 

@@ -2,7 +2,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import t from 'tap'
 import { Survey, type SurveyWorld } from '../../../lib/control/manager/dials/survey.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import { type Pair, spareVoters } from '../../../lib/model/dials.js'
+import { type Pair, spareVoters } from '../../../lib/model/nodes/dials.js'
 import type { DialRequest } from '../../../lib/protocol/contract/peers/dials.js'
 
 const subsets = <T>(all: readonly T[]): T[][] =>

@@ -1,6 +1,6 @@
 /** Tests the tasks of a disconnected worker, with store, dispatcher, reconciler and agents on one virtual clock. */
 import t from 'tap'
-import { deferred } from '../../../lib/base/deferred.js'
+import { deferred } from '../../../lib/base/async/deferred.js'
 import { seededRandom } from '../../../lib/base/random.js'
 import { MemoryStorage } from '../../../lib/base/storage/index.js'
 import { Dispatcher } from '../../../lib/control/dispatcher/index.js'

@@ -10,9 +10,9 @@ import {
   type Silence,
 } from '../../../lib/control/orchestrator/index.js'
 import { defaultClusterSettings } from '../../../lib/model/cluster.js'
-import type { Node } from '../../../lib/model/node.js'
-import type { ServiceSpec } from '../../../lib/model/service.js'
-import { rank, type Task, type TaskState } from '../../../lib/model/task.js'
+import type { Node } from '../../../lib/model/nodes/node.js'
+import type { ServiceSpec } from '../../../lib/model/spec/service.js'
+import { rank, type Task, type TaskState } from '../../../lib/model/tasks/task.js'
 import { applyCommand } from '../../../lib/protocol/store/apply.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { LeaderTime } from '../../../lib/protocol/store/leader-time.js'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { Task } from '../../../lib/model/task.js'
+import type { Task } from '../../../lib/model/tasks/task.js'
 import { BenchCluster } from './bench-cluster.js'
 
 const gibibyte = 2 ** 30

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { fencedAfterMs } from '../../../lib/control/orchestrator/index.js'
 import { plainTask } from '../../../lib/lab/testing/plain-task.js'
-import type { Task } from '../../../lib/model/task.js'
+import type { Task } from '../../../lib/model/tasks/task.js'
 import { BenchCluster, type ServiceShape } from './bench-cluster.js'
 
 const task = { command: ['x'], selfFenceAfterMs: 20_000, stopGraceMs: 1_000 }

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
-import type { RestartPolicy } from '../../../lib/model/service.js'
-import { isTerminal, type Task } from '../../../lib/model/task.js'
+import type { RestartPolicy } from '../../../lib/model/spec/service.js'
+import { isTerminal, type Task } from '../../../lib/model/tasks/task.js'
 import { BenchCluster, type ServiceShape } from './bench-cluster.js'
 
 interface Demand {

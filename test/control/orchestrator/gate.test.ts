@@ -1,6 +1,6 @@
 import t from 'tap'
 import { newTry } from '../../../lib/control/orchestrator/index.js'
-import { startingMessage } from '../../../lib/model/health.js'
+import { startingMessage } from '../../../lib/model/spec/health.js'
 import { JobCluster } from './job-cluster.js'
 
 const preDeploy = { command: ['migrate'] }

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { heldUpdate } from '../../../lib/control/orchestrator/index.js'
-import type { Task } from '../../../lib/model/task.js'
+import type { Task } from '../../../lib/model/tasks/task.js'
 import { BenchCluster } from './bench-cluster.js'
 
 t.test('a task reports why its replacement fits nowhere, but only while the update is blocked', async (t) => {

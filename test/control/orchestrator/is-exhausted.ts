@@ -1,5 +1,5 @@
 import { exhausted } from '../../../lib/control/orchestrator/slot-end.js'
-import { isTerminal, type Task } from '../../../lib/model/task.js'
+import { isTerminal, type Task } from '../../../lib/model/tasks/task.js'
 import type { View } from '../../../lib/protocol/store/view.js'
 
 /** True for the failing task of an exhausted slot. */

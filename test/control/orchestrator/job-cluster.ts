@@ -1,9 +1,9 @@
 /** The simulated cluster, by default at level 3, with the planner of job runs. */
 
-import { presentService } from '../../../lib/control/manager/api/present.js'
+import { presentService } from '../../../lib/control/manager/api/present/present.js'
 import { planJobRuns } from '../../../lib/control/orchestrator/index.js'
-import type { Availability } from '../../../lib/model/node.js'
-import type { TaskState } from '../../../lib/model/task.js'
+import type { Availability } from '../../../lib/model/nodes/node.js'
+import type { TaskState } from '../../../lib/model/tasks/task.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { BenchCluster } from './bench-cluster.js'

@@ -4,7 +4,7 @@ import { newTry } from '../../../lib/control/orchestrator/index.js'
 import { oneOffKeptMs } from '../../../lib/control/orchestrator/jobs/plan-runs.js'
 import { settledRunOf } from '../../../lib/control/orchestrator/jobs/run.js'
 import { keptRows } from '../../../lib/features/backup/kept-rows.js'
-import { oneOffLabel } from '../../../lib/model/one-off.js'
+import { oneOffLabel } from '../../../lib/model/spec/one-off.js'
 import type { ServiceShape } from './bench-cluster.js'
 import { JobCluster } from './job-cluster.js'
 

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { exhausted, newTry, slotEnd } from '../../../lib/control/orchestrator/index.js'
-import type { RestartPolicy } from '../../../lib/model/service.js'
+import type { RestartPolicy } from '../../../lib/model/spec/service.js'
 import { BenchCluster } from './bench-cluster.js'
 
 function cluster(restart: RestartPolicy, replicas = 1): { cluster: BenchCluster; web: string } {

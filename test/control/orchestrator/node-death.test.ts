@@ -1,7 +1,7 @@
 import t from 'tap'
 import { delayText, newTry, slotEnd, waitsFor } from '../../../lib/control/orchestrator/index.js'
 import { deathsText } from '../../../lib/control/orchestrator/node-death.js'
-import { engineLostMessage, restartedMessage, stoppedMessage, type Task } from '../../../lib/model/task.js'
+import { engineLostMessage, restartedMessage, stoppedMessage, type Task } from '../../../lib/model/tasks/task.js'
 import { BenchCluster, type ServiceShape } from './bench-cluster.js'
 
 const newest = (cluster: BenchCluster, web: string): Task => cluster.inSlot(web, 1).at(-1) as Task

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { diedNodeMessage, keptNodeMessage, stoppedNodeMessage } from '../../../lib/model/node.js'
-import type { TaskTemplate } from '../../../lib/model/service.js'
+import { diedNodeMessage, keptNodeMessage, stoppedNodeMessage } from '../../../lib/model/nodes/node.js'
+import type { TaskTemplate } from '../../../lib/model/spec/service.js'
 import { BenchCluster } from './bench-cluster.js'
 
 const container = { image: 'web' }

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { orphanAfterMs } from '../../../lib/control/orchestrator/reaper.js'
-import type { Task } from '../../../lib/model/task.js'
+import type { Task } from '../../../lib/model/tasks/task.js'
 import { BenchCluster, type ServiceShape } from './bench-cluster.js'
 
 function crashing(taskHistory: number, crashes: number, shape: ServiceShape = { restart: { delayMs: 0 } }) {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
 import { rebalancePlanOf, refuseBusyRebalance } from '../../../lib/control/orchestrator/index.js'
-import { isTerminal } from '../../../lib/model/task.js'
+import { isTerminal } from '../../../lib/model/tasks/task.js'
 import { idOf, PlacementWorld, reserving } from '../../scheduler/placement-world.js'
 import type { ServiceShape } from './bench-cluster.js'
 

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { provenMs } from '../../../lib/control/orchestrator/shrink.js'
-import type { Task } from '../../../lib/model/task.js'
+import type { Task } from '../../../lib/model/tasks/task.js'
 import { BenchCluster } from './bench-cluster.js'
 
 const nodesOf = (tasks: readonly Task[]): (string | undefined)[] => tasks.map(({ node }) => node?.slice(0, 2))

@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { RestartPolicy } from '../../../lib/model/service.js'
-import type { Task, TaskState } from '../../../lib/model/task.js'
+import type { RestartPolicy } from '../../../lib/model/spec/service.js'
+import type { Task, TaskState } from '../../../lib/model/tasks/task.js'
 import { BenchCluster } from './bench-cluster.js'
 
 /** Ends the task `livesMs` after each start. Returns the delays between each end and the next start. */

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { exhausted, slotEnd } from '../../../lib/control/orchestrator/index.js'
-import type { RestartPolicy } from '../../../lib/model/service.js'
-import { restartedMessage, stoppedMessage, type Task, type TaskState } from '../../../lib/model/task.js'
+import type { RestartPolicy } from '../../../lib/model/spec/service.js'
+import { restartedMessage, stoppedMessage, type Task, type TaskState } from '../../../lib/model/tasks/task.js'
 import { BenchCluster } from './bench-cluster.js'
 import { isExhausted } from './is-exhausted.js'
 

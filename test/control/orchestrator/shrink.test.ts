@@ -2,10 +2,10 @@ import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
 import { outlookOfService } from '../../../lib/control/client/follow/outlook.js'
-import { presentService, presentTask } from '../../../lib/control/manager/api/present.js'
+import { presentService, presentTask } from '../../../lib/control/manager/api/present/present.js'
 import { isCurrent, newTry, slotEnd } from '../../../lib/control/orchestrator/index.js'
 import { provenMs } from '../../../lib/control/orchestrator/shrink.js'
-import { isTerminal, type Task } from '../../../lib/model/task.js'
+import { isTerminal, type Task } from '../../../lib/model/tasks/task.js'
 import { BenchCluster } from './bench-cluster.js'
 
 const slots = (tasks: readonly Task[]): number[] => tasks.map(({ slot }) => slot)

@@ -10,8 +10,8 @@ import {
 import { judgeStops } from '../../../lib/control/orchestrator/stops/judge.js'
 import { Standings } from '../../../lib/control/orchestrator/stops/standing.js'
 import { hasLostItsSlot } from '../../../lib/features/volumes/volume-keeper.js'
-import { unreadyWords } from '../../../lib/model/health.js'
-import type { Task } from '../../../lib/model/task.js'
+import { unreadyWords } from '../../../lib/model/spec/health.js'
+import type { Task } from '../../../lib/model/tasks/task.js'
 import { decide } from '../../../lib/protocol/store/nouns/service/decide.js'
 import { restoreOps, World } from './rollout/world.js'
 

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { isCurrent } from '../../../lib/control/orchestrator/index.js'
-import type { Task } from '../../../lib/model/task.js'
+import type { Task } from '../../../lib/model/tasks/task.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { BenchCluster, type ServiceShape } from './bench-cluster.js'
 

@@ -1,8 +1,8 @@
 /** The explanations for a task that is held in desired state `ready`. */
 import t from 'tap'
 import { waitsFor } from '../../../lib/control/orchestrator/index.js'
-import type { Task } from '../../../lib/model/task.js'
-import { dataWaitWords } from '../../../lib/model/volume.js'
+import { dataWaitWords } from '../../../lib/model/data/volume.js'
+import type { Task } from '../../../lib/model/tasks/task.js'
 import { BenchCluster, type ServiceShape } from './bench-cluster.js'
 
 /** Starts one task on node a and leaves node b free, to examine why the task's successor waits. */

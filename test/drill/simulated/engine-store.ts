@@ -1,7 +1,7 @@
 /** What a pretended engine answers the leader about its images and data. */
 import { createHash } from 'node:crypto'
 import { SkeinError } from '../../../lib/base/errors.js'
-import { isPath } from '../../../lib/model/volume.js'
+import { isPath } from '../../../lib/model/data/volume.js'
 import type { DataFinding, EngineStore, EngineStoreHost } from '../../../lib/runtime/drivers/engine-store.js'
 import { type Engine, isRunning } from './engine.js'
 import type { Site } from './site.js'

@@ -1,5 +1,5 @@
 /** A pretended container engine with its images and data. It outlives the peer, and the judge looks at it. */
-import { type Deferred, deferred } from '../../../lib/base/deferred.js'
+import { type Deferred, deferred } from '../../../lib/base/async/deferred.js'
 import type { HostName } from '../steps.js'
 import type { Program } from './programs.js'
 import type { Site } from './site.js'

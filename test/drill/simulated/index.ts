@@ -1,5 +1,5 @@
 /** The drill in a simulated cluster: plays a year of steps in virtual time, and shrinks a year that breaks a promise. */
-import { limited } from '../../../lib/base/limited.js'
+import { limited } from '../../../lib/base/async/limited.js'
 import type { Step } from '../steps.js'
 import { drawYear } from '../year.js'
 import { backUp } from './changes.js'

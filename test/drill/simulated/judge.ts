@@ -1,5 +1,5 @@
 /** Keeps the first broken promise. The files that begin with `judge-` hold the promises, and look at the engines. */
-import { deferred } from '../../../lib/base/deferred.js'
+import { deferred } from '../../../lib/base/async/deferred.js'
 import type { Container, Data, Engine } from './engine.js'
 import { DataJudge } from './judge-data.js'
 import { ServiceJudge } from './judge-service.js'

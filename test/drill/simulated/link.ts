@@ -1,7 +1,7 @@
 /** One end of a pretended connection. It keeps messages in order, and holds them back while a cable is cut, as TCP does. */
-import { whenAborted } from '../../../lib/base/abort.js'
+import { whenAborted } from '../../../lib/base/async/abort.js'
+import { type Deferred, deferred } from '../../../lib/base/async/deferred.js'
 import type { Clock } from '../../../lib/base/clock.js'
-import { type Deferred, deferred } from '../../../lib/base/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { noAnswer } from '../../../lib/overlay/transport/lateness.js'
 import type { Evidence } from '../../../lib/overlay/transport/transport.js'

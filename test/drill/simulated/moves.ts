@@ -1,5 +1,5 @@
 /** Moves and restores the shop's data. */
-import type { VolumeTransfer } from '../../../lib/protocol/contract/transfers.js'
+import type { VolumeTransfer } from '../../../lib/protocol/contract/data/transfers.js'
 import { hostAfter } from '../steps.js'
 import { judgeCommand } from './judge-truth.js'
 import type { Operator } from './operator.js'

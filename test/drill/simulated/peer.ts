@@ -1,12 +1,12 @@
 /** One start of a peer: the real manager and the real agent, over pretended links and a pretended driver. */
 
-import { deferred } from '../../../lib/base/deferred.js'
+import { deferred } from '../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { Manager } from '../../../lib/control/manager/index.js'
 import { managerFeatures } from '../../../lib/features/manager-list.js'
 import { ownSoftware } from '../../../lib/model/level.js'
-import type { NodeDescription } from '../../../lib/model/node.js'
-import { noTraffic } from '../../../lib/model/usage.js'
+import type { NodeDescription } from '../../../lib/model/nodes/node.js'
+import { noTraffic } from '../../../lib/model/tasks/usage.js'
 import { OwnCaller } from '../../../lib/peer/local-caller.js'
 import { callEngine, dataHost, engineStoreHost } from '../../../lib/peer/rpc/engine-calls.js'
 import { Agent, type AgentLink } from '../../../lib/runtime/agent/agent.js'

@@ -1,6 +1,6 @@
 /** Stands in for a node's proxy, as far as canaries and the kiosk need one. Visitors send it twenty requests between two questions of the leader. */
 
-import { type CanaryReport, openCanaryOf, periodOf } from '../../../lib/model/canary.js'
+import { type CanaryReport, openCanaryOf, periodOf } from '../../../lib/model/tasks/canary.js'
 import type { ProxyAnswer, ProxyRequest } from '../../../lib/protocol/contract/peers/proxy.js'
 import type { View } from '../../../lib/protocol/store/view.js'
 import type { World } from './world.js'

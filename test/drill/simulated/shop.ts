@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises'
 import { basename } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { loadStack } from '../../../lib/features/stacks/compose/load.js'
-import type { ServiceSpec } from '../../../lib/model/service.js'
+import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import type { Stack } from '../../../lib/model/stacks/loaded-stack.js'
 import { noteLabel, type Server } from './programs.js'
 

@@ -2,7 +2,7 @@
 import type { Clock } from '../../../lib/base/clock.js'
 import { messageOf } from '../../../lib/base/errors.js'
 import { pause } from '../../../lib/base/pause.js'
-import { isPath } from '../../../lib/model/volume.js'
+import { isPath } from '../../../lib/model/data/volume.js'
 import type { DataCalls, DataHost, PassReport } from '../../../lib/runtime/drivers/engine-data.js'
 import type { EngineStore } from '../../../lib/runtime/drivers/engine-store.js'
 import type { HostName } from '../steps.js'

@@ -1,11 +1,11 @@
 /** The agent's handle for one pretended container. It follows `lib/runtime/drivers/docker/container-unit`. */
 
+import { deferred } from '../../../lib/base/async/deferred.js'
 import type { Clock } from '../../../lib/base/clock.js'
-import { deferred } from '../../../lib/base/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { pause } from '../../../lib/base/pause.js'
-import { containerWaitMs } from '../../../lib/model/outliving.js'
-import { engineLostMessage } from '../../../lib/model/task.js'
+import { containerWaitMs } from '../../../lib/model/tasks/outliving.js'
+import { engineLostMessage } from '../../../lib/model/tasks/task.js'
 import { pauseOrThrow } from '../../../lib/runtime/agent/waits.js'
 import type { Unit, UnitEnd } from '../../../lib/runtime/drivers/driver.js'
 import { blamed } from '../../../lib/runtime/drivers/probe-failure.js'

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { Autoscaler } from '../../../lib/features/autoscale/autoscaler.js'
-import { noTraffic } from '../../../lib/model/usage.js'
+import { noTraffic } from '../../../lib/model/tasks/usage.js'
 import type { ProxyRequest } from '../../../lib/protocol/contract/peers/proxy.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { ScalingCluster } from '../../control/orchestrator/autoscale/scaling-cluster.js'

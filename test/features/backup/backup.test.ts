@@ -12,10 +12,10 @@ import {
   headBytes,
   readHead,
 } from '../../../lib/features/backup/index.js'
-import type { Node } from '../../../lib/model/node.js'
-import { resolveServiceSpec } from '../../../lib/model/resolve-service.js'
-import { isRestoredNode } from '../../../lib/model/restored-node.js'
-import { unknownNode } from '../../../lib/model/volume.js'
+import { unknownNode } from '../../../lib/model/data/volume.js'
+import type { Node } from '../../../lib/model/nodes/node.js'
+import { isRestoredNode } from '../../../lib/model/nodes/restored-node.js'
+import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
 import { makeSealKey } from '../../../lib/protocol/security/index.js'
 import { applyCommand } from '../../../lib/protocol/store/apply.js'
 import { brokenInvariants, snapshotChunks, Tables, tablesFromChunks } from '../../../lib/protocol/store/index.js'

@@ -9,7 +9,7 @@ import {
   sealedSizeOf,
   sealPiece,
 } from '../../../lib/features/blobs/index.js'
-import { engineNameOf, readImageConfig, refusePlatform, tagName } from '../../../lib/model/stored-image.js'
+import { engineNameOf, readImageConfig, refusePlatform, tagName } from '../../../lib/model/data/stored-image.js'
 import { makeSealKey } from '../../../lib/protocol/security/index.js'
 
 const random = seededRandom(1)

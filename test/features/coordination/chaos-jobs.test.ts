@@ -2,7 +2,7 @@
 import { setMaxListeners } from 'node:events'
 import t from 'tap'
 import { createQueue } from '../../../lib/features/queues/index.js'
-import { isFinished, jobStates } from '../../../lib/model/queue.js'
+import { isFinished, jobStates } from '../../../lib/model/apps/queue.js'
 import { counterPrefix, type JobAct, jobViolations, runJobs } from './job-history.js'
 import { SimCluster } from './sim-cluster.js'
 import { playFaults } from './sim-faults.js'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { deferred } from '../../../lib/base/deferred.js'
+import { deferred } from '../../../lib/base/async/deferred.js'
 import type { Turn } from '../../../lib/index.js'
 import { dutiesMax } from '../../../lib/protocol/store/nouns/lease/run-ops.js'
 import { SimCluster } from './sim-cluster.js'

@@ -2,9 +2,9 @@ import fc from 'fast-check'
 import t from 'tap'
 import { pause } from '../../../lib/base/pause.js'
 import { latestTime } from '../../../lib/features/coordination/due-time.js'
-import { nextCronMs } from '../../../lib/model/cron.js'
-import type { Span } from '../../../lib/model/lease.js'
-import { withSpan } from '../../../lib/model/schedule-history.js'
+import { nextCronMs } from '../../../lib/model/apps/cron.js'
+import type { Span } from '../../../lib/model/apps/lease.js'
+import { withSpan } from '../../../lib/model/apps/schedule-history.js'
 import { SimCluster } from './sim-cluster.js'
 
 /** Fires 5, 15, 25… seconds after the start. A run is recorded as its node and that number. */

@@ -2,9 +2,9 @@
 
 import { setMaxListeners } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
-import { whenAborted } from '../../../lib/base/abort.js'
+import { whenAborted } from '../../../lib/base/async/abort.js'
+import { deferred } from '../../../lib/base/async/deferred.js'
 import type { Clock } from '../../../lib/base/clock.js'
-import { deferred } from '../../../lib/base/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { pause } from '../../../lib/base/pause.js'

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { readDockerfile } from '../../../lib/model/dockerfile.js'
+import { readDockerfile } from '../../../lib/model/data/dockerfile.js'
 import {
   type CacheRecord,
   cacheBytesMax,

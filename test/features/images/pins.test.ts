@@ -7,7 +7,7 @@ import {
   unprovenDigests,
   withoutDigests,
 } from '../../../lib/features/images/choose-pin.js'
-import { canonicalImage, parseImage, parseRegistry, readImage } from '../../../lib/model/image.js'
+import { canonicalImage, parseImage, parseRegistry, readImage } from '../../../lib/model/data/image.js'
 import {
   isForeign,
   KeepList,
@@ -15,8 +15,8 @@ import {
   namesToDelete,
   noteOf,
   variantName,
-} from '../../../lib/runtime/drivers/docker/image-marks.js'
-import { PullProgress } from '../../../lib/runtime/drivers/docker/image-pull.js'
+} from '../../../lib/runtime/drivers/docker/images/image-marks.js'
+import { PullProgress } from '../../../lib/runtime/drivers/docker/images/image-pull.js'
 
 const digest = `sha256:${'a'.repeat(64)}`
 

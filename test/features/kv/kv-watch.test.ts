@@ -1,5 +1,5 @@
 import t from 'tap'
-import { deferred } from '../../../lib/base/deferred.js'
+import { deferred } from '../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { watchKeys } from '../../../lib/features/kv/kv-watch.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { checkLabels } from '../../../lib/model/check-node.js'
-import { resolveServiceSpec } from '../../../lib/model/resolve-service.js'
+import { checkLabels } from '../../../lib/model/nodes/check-node.js'
+import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
 import { resolvePeerOptions } from '../../../lib/peer/options.js'
 import { readParams } from '../../../lib/protocol/contract/read-params.js'
 

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { type CopyState, nextStep } from '../../../lib/features/machines/next-step.js'
-import type { Machine } from '../../../lib/model/machine.js'
+import type { Machine } from '../../../lib/model/apps/machine.js'
 
 const bare = { id: 10, lastIndex: 30 } as Machine
 const saved = { ...bare, checkpoint: { id: 'c', index: 20 } } as Machine

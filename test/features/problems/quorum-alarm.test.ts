@@ -7,7 +7,7 @@ import t, { type Test } from 'tap'
 import { MemoryStorage } from '../../../lib/base/storage/index.js'
 import { Reporter, type ReporterWorld } from '../../../lib/features/problems/webhook/reporter.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import type { AlarmState } from '../../../lib/protocol/contract/problems.js'
+import type { AlarmState } from '../../../lib/protocol/contract/insight/problems.js'
 
 const lost = {
   id: 'quorum',

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
 import fc from 'fast-check'
 import t, { type Test } from 'tap'
-import { deferred } from '../../../lib/base/deferred.js'
+import { deferred } from '../../../lib/base/async/deferred.js'
 import { MemoryStorage } from '../../../lib/base/storage/index.js'
 import { Announcer } from '../../../lib/features/problems/webhook/announcer.js'
 import { noticeOf } from '../../../lib/features/problems/webhook/episodes.js'
@@ -14,7 +14,7 @@ import { OwnBook } from '../../../lib/features/problems/webhook/own-book.js'
 import { answerMs, post } from '../../../lib/features/problems/webhook/post.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import type { Notice } from '../../../lib/model/problem.js'
-import type { Problem } from '../../../lib/protocol/contract/problems.js'
+import type { Problem } from '../../../lib/protocol/contract/insight/problems.js'
 
 function problem(id: string, more: Partial<Problem> = {}): Problem {
   return { id, kind: 'tasks', severity: 'warning', title: id, detail: '', remedy: 'mend it', since: new Date(0), ...more }

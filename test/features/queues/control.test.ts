@@ -1,7 +1,7 @@
 /** Cancelling, replacing, rates, failures and late successes, with real workers in virtual time. */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import t from 'tap'
-import { deferred } from '../../../lib/base/deferred.js'
+import { deferred } from '../../../lib/base/async/deferred.js'
 import { pause } from '../../../lib/base/pause.js'
 import { holderOf } from '../../../lib/features/coordination/holder.js'
 import { stackText } from '../../../lib/features/queues/error-text.js'

@@ -4,7 +4,9 @@ import fc from 'fast-check'
 import t from 'tap'
 import { packData, unpackData } from '../../../lib/base/wire/job-data.js'
 import { keptRows } from '../../../lib/features/backup/kept-rows.js'
-import { jobStates, jobsBytesMax, jobsMax, type NewJob } from '../../../lib/model/queue.js'
+import { jobStates, jobsBytesMax, jobsMax, type NewJob } from '../../../lib/model/apps/queue.js'
+import { OrderedList } from '../../../lib/protocol/store/collections/ordered-list.js'
+import type { Tally } from '../../../lib/protocol/store/collections/tally.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import {
   applyCommand,
@@ -14,8 +16,6 @@ import {
   Tables,
   tablesFromChunks,
 } from '../../../lib/protocol/store/index.js'
-import { OrderedList } from '../../../lib/protocol/store/ordered-list.js'
-import type { Tally } from '../../../lib/protocol/store/tally.js'
 import { found } from '../../protocol/store/harness.js'
 
 const numRuns = Number(process.env.SKEIN_TEST_RUNS ?? 40)

@@ -9,7 +9,7 @@ import { newKey } from '../../../lib/features/routes/acme-order.js'
 import { pauseAfter, retryAfterMs } from '../../../lib/features/routes/acme-retry.js'
 import { judgeCertificate } from '../../../lib/features/routes/route-certificates.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import { acmeSecretName } from '../../../lib/model/http-route.js'
+import { acmeSecretName } from '../../../lib/model/traffic/http-route.js'
 import { eventually } from '../../support/engine.js'
 
 const [hourMs, dayMs] = [3_600_000, 86_400_000]

@@ -3,7 +3,7 @@ import t from 'tap'
 import { topicsClient } from '../../../lib/features/topics/client.js'
 import { topicHandlers } from '../../../lib/features/topics/handlers.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import { backlogMax } from '../../../lib/model/topic.js'
+import { backlogMax } from '../../../lib/model/apps/topic.js'
 import type { ControlCaller } from '../../../lib/protocol/contract/control.js'
 
 const inDefault = (head: object) => ({ ...head, namespace: 'default' }) as never

@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { World } from '../../../lib/features/volumes/transfers/begin.js'
 import { seenPlaces, sparingUncopied, withInnerVolumes } from '../../../lib/features/volumes/transfers/seen-data.js'
-import { resolveServiceSpec } from '../../../lib/model/resolve-service.js'
+import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
 import { clusterOfThree } from '../../scheduler/data-cluster.js'
 
 function seen(source: string, declared: string, slots = [1]) {

@@ -5,9 +5,14 @@ import { specRows } from '../../../lib/features/web/dashboard/detail-rows.js'
 import { logRows } from '../../../lib/features/web/dashboard/log-rows.js'
 import { entriesOf, lastLinesOf, trimmed, withNewRows } from '../../../lib/features/web/dashboard/log-view.js'
 import type { LogBatch, LogRow } from '../../../lib/features/web/dashboard/protocol.js'
-import { jsonLine, plainText } from '../../../lib/model/log-text.js'
-import { LineMatcher, searchAnswer } from '../../../lib/protocol/contract/log-search.js'
-import { fromAnyRelease, type LogLine, type LogRequest, type LogSearchOptions } from '../../../lib/protocol/contract/logs.js'
+import { jsonLine, plainText } from '../../../lib/model/tasks/log-text.js'
+import { LineMatcher, searchAnswer } from '../../../lib/protocol/contract/insight/log-search.js'
+import {
+  fromAnyRelease,
+  type LogLine,
+  type LogRequest,
+  type LogSearchOptions,
+} from '../../../lib/protocol/contract/insight/logs.js'
 
 const seeded = { numRuns: 100, seed: 1 }
 const rowOf = (text: string, atMs = 1, task = 'a'): LogRow => ({ atMs, task, node: 'm1', stream: 'stdout', text })

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { nextRecord, recordOf } from '../../../lib/frontends/adapters/session-record.js'
-import { ttlMsMax } from '../../../lib/model/kv.js'
+import { ttlMsMax } from '../../../lib/model/apps/kv.js'
 
 const at = (nowMs: number, maxAge: number, data = {}, cookie = {}) =>
   recordOf('id', { cookie: { originalMaxAge: maxAge, expires: new Date(nowMs + maxAge), ...cookie }, ...data }, 5, nowMs)

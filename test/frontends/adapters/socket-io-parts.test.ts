@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { deferred } from '../../../lib/base/deferred.js'
+import { deferred } from '../../../lib/base/async/deferred.js'
 import { encode } from '../../../lib/base/wire/codec.js'
 import { decodeMessage, encodeMessage } from '../../../lib/frontends/adapters/socket-io/codec.js'
 import { Outbox, unsentBytesMax } from '../../../lib/frontends/adapters/socket-io/outbox.js'
@@ -13,7 +13,7 @@ import {
   partBytes,
   split,
 } from '../../../lib/frontends/adapters/socket-io/parts.js'
-import { messageBytesMax } from '../../../lib/model/topic.js'
+import { messageBytesMax } from '../../../lib/model/apps/topic.js'
 
 const runs = { numRuns: 50, seed: 1 }
 const roundTrip = (value: object) => decodeMessage(encodeMessage(value, 1e7, 'a message'))

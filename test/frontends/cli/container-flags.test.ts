@@ -2,7 +2,7 @@ import { Command } from 'commander'
 import t from 'tap'
 import { changeSpec } from '../../../lib/frontends/cli/service-spec/change.js'
 import { addChangeOptions, changesFrom } from '../../../lib/frontends/cli/service-spec/options.js'
-import type { ServiceSpec } from '../../../lib/model/service.js'
+import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import { fakeWorld, run } from './fake-world.js'
 
 async function created(line: string): Promise<ServiceSpec> {

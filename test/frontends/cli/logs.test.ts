@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { LogOptions } from '../../../lib/model/task-io.js'
+import type { LogOptions } from '../../../lib/model/tasks/task-io.js'
 import { epochMs, fakeService } from './fake-cluster.js'
 import { type FakeWorld, fakeWorld, run } from './fake-world.js'
 

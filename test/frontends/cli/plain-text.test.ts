@@ -2,7 +2,7 @@
 import t from 'tap'
 import { logLine } from '../../../lib/base/loggers.js'
 import { seededRandom } from '../../../lib/base/random.js'
-import { visible, visibleJson, visibleMessage } from '../../../lib/base/visible.js'
+import { visible, visibleJson, visibleMessage } from '../../../lib/base/text/visible.js'
 import { fakeNode } from './fake-cluster.js'
 import { fakeWorld, run } from './fake-world.js'
 

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
-import type { ServiceSpec } from '../../../lib/model/service.js'
+import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import type { Progress } from '../../../lib/protocol/contract/watch.js'
 import { fakeNode, fakeService, fakeTask } from './fake-cluster.js'
 import { fakeWorld, run } from './fake-world.js'

@@ -1,6 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import t from 'tap'
-import { topLines } from '../../../lib/frontends/cli/top-view.js'
+import { topLines } from '../../../lib/frontends/cli/print/top-view.js'
 import type { Usage } from '../../../lib/index.js'
 import { fakeCluster } from './fake-cluster.js'
 import { type FakeWorld, fakeWorld, run } from './fake-world.js'

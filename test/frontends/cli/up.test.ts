@@ -1,5 +1,5 @@
 import t from 'tap'
-import { type Deferred, deferred } from '../../../lib/base/deferred.js'
+import { type Deferred, deferred } from '../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import type { DemoOptions, PeerHandle } from '../../../lib/frontends/cli/index.js'
 import type { PeerOptions } from '../../../lib/peer/options.js'

@@ -7,8 +7,8 @@ import { lineBytes, logAskOf } from '../../../lib/frontends/docker-api/container
 import { isAbout } from '../../../lib/frontends/docker-api/containers/logs.js'
 import { detailsOf, durationText, summaryOf } from '../../../lib/frontends/docker-api/containers/present.js'
 import { Filters } from '../../../lib/frontends/docker-api/filters.js'
-import type { ShownService } from '../../../lib/frontends/docker-api/present-service.js'
 import { Query } from '../../../lib/frontends/docker-api/query.js'
+import type { ShownService } from '../../../lib/frontends/docker-api/services/present-service.js'
 import type { ServiceSpec, Task } from '../../../lib/index.js'
 import { departuresFrom, needsDefinition } from './schema.js'
 

@@ -1,7 +1,7 @@
 /** Stacks whose export once leaked a secret, lost a port, or failed under kubectl. */
 import { spawnSync } from 'node:child_process'
 import t, { type Test } from 'tap'
-import { stackLabel } from '../../../lib/model/stack-label.js'
+import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
 import type { Json } from '../../support/kube.js'
 import { fakeService, meta } from '../cli/fake-cluster.js'
 import { fakeWorld } from '../cli/fake-world.js'

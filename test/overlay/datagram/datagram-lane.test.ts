@@ -2,7 +2,7 @@ import { createDecipheriv, hkdfSync, randomBytes } from 'node:crypto'
 import { createSocket } from 'node:dgram'
 import t from 'tap'
 import { below, seededRandom } from '../../../lib/base/random.js'
-import { foundKeyring, type Keyring, rotateKeyring } from '../../../lib/model/keyring.js'
+import { foundKeyring, type Keyring, rotateKeyring } from '../../../lib/model/nodes/keyring.js'
 import {
   DatagramLane,
   type Packet,

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { type Deferred, deferred } from '../../../lib/base/deferred.js'
+import { type Deferred, deferred } from '../../../lib/base/async/deferred.js'
 import { HostAddresses } from '../../../lib/overlay/datagram/host-addresses.js'
 
 function world() {

@@ -5,7 +5,7 @@ import { silentLogger } from '../../../lib/base/logger.js'
 import { seededRandom } from '../../../lib/base/random.js'
 import { systemClock } from '../../../lib/base/system.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import { foundKeyring } from '../../../lib/model/keyring.js'
+import { foundKeyring } from '../../../lib/model/nodes/keyring.js'
 import { DatagramLane, UdpSocket } from '../../../lib/overlay/datagram/index.js'
 import {
   encodePacket,

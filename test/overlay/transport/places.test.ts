@@ -1,5 +1,5 @@
 import t from 'tap'
-import { deferred } from '../../../lib/base/deferred.js'
+import { deferred } from '../../../lib/base/async/deferred.js'
 import { Places } from '../../../lib/overlay/transport/places.js'
 import type { Identity, LinkRole } from '../../../lib/protocol/security/index.js'
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { SkeinBug } from '../../../lib/base/assert.js'
-import { deferred } from '../../../lib/base/deferred.js'
+import { deferred } from '../../../lib/base/async/deferred.js'
 import { isSkeinError, messageOf, SkeinError } from '../../../lib/base/errors.js'
 import { windowBytes } from '../../../lib/overlay/transport/flow.js'
 import type { Link, LinkPool, RpcContext, RpcHandler } from '../../../lib/overlay/transport/index.js'

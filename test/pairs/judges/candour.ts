@@ -1,5 +1,5 @@
 /** Lasting failures of visitors are listed, and a settled, healthy cluster lists nothing. No fault excuses either. */
-import type { Problem } from '../../../lib/protocol/contract/problems.js'
+import type { Problem } from '../../../lib/protocol/contract/insight/problems.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import { findFalseAlarm } from '../../drill/judge/problems.js'
 import type { Answer } from '../world/proxy.js'

@@ -1,8 +1,8 @@
 /** What is due happens, or is listed as a problem: copies, jobs, a timed canary's verdict, and the count that the load asks for. */
 
-import { nextCronMs } from '../../../lib/model/cron.js'
-import { isFinalPhase } from '../../../lib/model/transfer.js'
-import type { Problem } from '../../../lib/protocol/contract/problems.js'
+import { nextCronMs } from '../../../lib/model/apps/cron.js'
+import { isFinalPhase } from '../../../lib/model/data/transfer.js'
+import type { Problem } from '../../../lib/protocol/contract/insight/problems.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import { isRolling } from '../world/operator.js'
 import { requestsPerReplica } from '../world/shapes.js'

@@ -1,5 +1,5 @@
 /** Shows the judges what happens, and sorts their findings into exceptions and broken promises. */
-import { deferred } from '../../../lib/base/deferred.js'
+import { deferred } from '../../../lib/base/async/deferred.js'
 import type { Container, Data, Engine } from '../../drill/simulated/engine.js'
 import type { Witness } from '../../drill/simulated/site.js'
 import { exceptions, type Rule } from '../exceptions.js'

@@ -1,6 +1,6 @@
 /** An acknowledged setting remains until someone changes it. No guard comes off as a side effect, and a refusal changes nothing. */
 import { isDeepStrictEqual } from 'node:util'
-import type { ResolvedRoute } from '../../../lib/model/http-route.js'
+import type { ResolvedRoute } from '../../../lib/model/traffic/http-route.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import type { Settings } from '../world/ledger.js'
 import type { World } from '../world/world.js'

@@ -1,6 +1,6 @@
 /** Everything settles, or says what it waits for. */
 
-import { isFinalPhase } from '../../../lib/model/transfer.js'
+import { isFinalPhase } from '../../../lib/model/data/transfer.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import { tagOf } from '../../drill/simulated/programs.js'
 import type { World } from '../world/world.js'

@@ -62,7 +62,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     promise: 'settings',
   },
   'few requests pass a canary': {
-    file: 'model/canary-traffic',
+    file: 'model/tasks/canary-traffic',
     returns: ['rateOf', 'requests < 50 ? 0 : errors / requests'],
     pair: 'start-first: deploy-faulty; guard',
     promise: 'evidence',

@@ -1,6 +1,6 @@
 /** Operations that move tasks or data between the hosts. */
-import { deferred } from '../../../lib/base/deferred.js'
-import type { TransferCall, VolumeTransfer } from '../../../lib/protocol/contract/transfers.js'
+import { deferred } from '../../../lib/base/async/deferred.js'
+import type { TransferCall, VolumeTransfer } from '../../../lib/protocol/contract/data/transfers.js'
 import { type HostName, hostAfter } from '../../drill/steps.js'
 import { names } from '../world/shapes.js'
 import type { World } from '../world/world.js'

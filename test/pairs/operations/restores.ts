@@ -1,5 +1,5 @@
 /** Operations that replace the data of the volume. */
-import type { SpareCopy, TransferCall, VolumeTransfer } from '../../../lib/protocol/contract/transfers.js'
+import type { SpareCopy, TransferCall, VolumeTransfer } from '../../../lib/protocol/contract/data/transfers.js'
 import { archiveOf } from '../../drill/simulated/uploads.js'
 import type { Given } from '../world/operator.js'
 import { names } from '../world/shapes.js'

@@ -1,6 +1,6 @@
 /** Deploys, and the commands that steer them. */
 
-import type { CanaryPolicy } from '../../../lib/model/canary.js'
+import type { CanaryPolicy } from '../../../lib/model/tasks/canary.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import { tagOf } from '../../drill/simulated/programs.js'
 import { deployWithDocker } from '../world/docker-client.js'

@@ -1,5 +1,5 @@
 /** The service as the only member of a stack. */
-import { deferred } from '../../../lib/base/deferred.js'
+import { deferred } from '../../../lib/base/async/deferred.js'
 import { messageOf } from '../../../lib/base/errors.js'
 import type { ControlCaller } from '../../../lib/protocol/contract/control.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'

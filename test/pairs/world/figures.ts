@@ -1,7 +1,7 @@
 /** Carries the visitors' outcomes to every manager, as a proxy's counter and gossip do. */
 
 import type { UsageSources } from '../../../lib/features/usage/usage-watch.js'
-import type { Traffic } from '../../../lib/model/usage.js'
+import type { Traffic } from '../../../lib/model/tasks/usage.js'
 import { TrafficCounter } from '../../../lib/runtime/discovery/index.js'
 
 const owner = 'visitors'

@@ -1,6 +1,7 @@
 /** What the operator has asked for and done in one case. The judges and the exceptions read it. */
-import type { CanaryPolicy } from '../../../lib/model/canary.js'
-import type { ServiceSpec } from '../../../lib/model/service.js'
+
+import type { ServiceSpec } from '../../../lib/model/spec/service.js'
+import type { CanaryPolicy } from '../../../lib/model/tasks/canary.js'
 import type { Container } from '../../drill/simulated/engine.js'
 
 export type Settings = Partial<Pick<ServiceSpec, 'routes' | 'ports' | 'backup' | 'mode' | 'autoscale'>>

@@ -1,6 +1,6 @@
 /** A node's proxy without sockets. It follows `lib/runtime/ingress/proxy/dialer`, with the real catalog, balancer and canary counter. */
 
-import type { CatalogService } from '../../../lib/model/catalog.js'
+import type { CatalogService } from '../../../lib/model/traffic/catalog.js'
 import type { ProxyAnswer, ProxyRequest } from '../../../lib/protocol/contract/peers/proxy.js'
 import type { TaskTraffic } from '../../../lib/runtime/agent/task-traffic.js'
 import { Balancer, CanaryCounter, Catalog } from '../../../lib/runtime/discovery/index.js'

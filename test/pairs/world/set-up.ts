@@ -1,6 +1,6 @@
 /** Starts the cluster, and gives the service one or two good versions. */
 
-import type { ServiceSpec } from '../../../lib/model/service.js'
+import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import type { Stack } from '../../../lib/model/stacks/loaded-stack.js'
 import { clusterUnrest } from '../../drill/simulated/judge-rest.js'
 import { baseSpec, names, sideSpec, withVersion } from './shapes.js'

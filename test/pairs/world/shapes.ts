@@ -1,8 +1,8 @@
 /** The one service of a case, in its four shapes. Its times are short, because virtual seconds cost processor time. */
-import type { Autoscale } from '../../../lib/model/autoscale.js'
-import type { CanaryPolicy } from '../../../lib/model/canary.js'
-import type { ServiceSpec } from '../../../lib/model/service.js'
-import { stackLabel } from '../../../lib/model/stack-label.js'
+import type { Autoscale } from '../../../lib/model/spec/autoscale.js'
+import type { ServiceSpec } from '../../../lib/model/spec/service.js'
+import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
+import type { CanaryPolicy } from '../../../lib/model/tasks/canary.js'
 
 export const shapes = ['start-first', 'stop-first', 'named-volume', 'image-volume'] as const
 export type Shape = (typeof shapes)[number]

@@ -2,8 +2,8 @@
 
 import { seededRandom } from '../../../lib/base/random.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import type { NetworkRef } from '../../../lib/model/network.js'
-import { type DesiredState, type TaskState, taskId } from '../../../lib/model/task.js'
+import { type DesiredState, type TaskState, taskId } from '../../../lib/model/tasks/task.js'
+import type { NetworkRef } from '../../../lib/model/traffic/network.js'
 import { decodeGossip, encodeGossip, type GossipMessage } from '../../../lib/overlay/gossip/messages.js'
 import type { LinkEvent } from '../../../lib/overlay/transport/index.js'
 import { PeerGossip, type PeerGossipOptions } from '../../../lib/peer/membership/peer-gossip.js'

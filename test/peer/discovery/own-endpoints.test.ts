@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { NetworkRef } from '../../../lib/model/network.js'
-import type { DesiredState, TaskState } from '../../../lib/model/task.js'
+import type { DesiredState, TaskState } from '../../../lib/model/tasks/task.js'
+import type { NetworkRef } from '../../../lib/model/traffic/network.js'
 import { OwnEndpoints } from '../../../lib/peer/discovery/own-endpoints.js'
 import type { EndpointRow } from '../../../lib/protocol/contract/peers/endpoint-rows.js'
 import type { AssignedTask } from '../../../lib/protocol/contract/peers/session.js'

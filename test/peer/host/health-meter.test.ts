@@ -1,5 +1,5 @@
 import t from 'tap'
-import { type Deferred, deferred } from '../../../lib/base/deferred.js'
+import { type Deferred, deferred } from '../../../lib/base/async/deferred.js'
 import { HealthMeter } from '../../../lib/peer/host/health-meter.js'
 import { freeDiskBytes } from '../../../lib/peer/host/system-world.js'
 

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { type Deferred, deferred } from '../../../lib/base/deferred.js'
+import { type Deferred, deferred } from '../../../lib/base/async/deferred.js'
 import type { NodeId } from '../../../lib/base/ids.js'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { decode } from '../../../lib/base/wire/index.js'

@@ -3,7 +3,7 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
 import { judgeNodes } from '../../../lib/control/dispatcher/node-verdicts.js'
-import { rotateKeyring } from '../../../lib/model/keyring.js'
+import { rotateKeyring } from '../../../lib/model/nodes/keyring.js'
 import { eventually } from '../../cluster/support.js'
 import { firstRing, type Resident, secret, Town } from '../town.js'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { deferred } from '../../../lib/base/deferred.js'
+import { deferred } from '../../../lib/base/async/deferred.js'
 import { type ErrorCode, SkeinError } from '../../../lib/base/errors.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import type { CallOptions, RpcContext, RpcHandler } from '../../../lib/overlay/transport/index.js'

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { TestAuthority } from '../../../lib/lab/testing/test-authority.js'
-import { rotationPeriodMs } from '../../../lib/model/keyring.js'
+import { rotationPeriodMs } from '../../../lib/model/nodes/keyring.js'
 import { openKeyring, withNextKeyring } from '../../../lib/protocol/security/index.js'
 
 const authority = await TestAuthority.make()

@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { Outcome } from '../../../lib/model/command.js'
-import type { NodeRole } from '../../../lib/model/node.js'
+import type { NodeRole } from '../../../lib/model/nodes/node.js'
 import { applyCommand } from '../../../lib/protocol/store/apply.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { Tables } from '../../../lib/protocol/store/tables.js'

@@ -1,8 +1,8 @@
 // Random commands over a small world, so that names, ids, slots and handles collide often.
 import fc from 'fast-check'
 import { defaultClusterSettings } from '../../../lib/model/cluster.js'
-import type { ServiceSpec } from '../../../lib/model/service.js'
-import { type TaskState, taskStates } from '../../../lib/model/task.js'
+import type { ServiceSpec } from '../../../lib/model/spec/service.js'
+import { type TaskState, taskStates } from '../../../lib/model/tasks/task.js'
 import type { Op, StoreCommand } from '../../../lib/protocol/store/command.js'
 import { someAccess } from './access.js'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { payloadBytesMax } from '../../../lib/model/payload.js'
+import { payloadBytesMax } from '../../../lib/model/data/payload.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { findConfig, snapshotChunks, tablesFromChunks } from '../../../lib/protocol/store/index.js'
 import { brokenInvariants } from '../../../lib/protocol/store/invariants.js'

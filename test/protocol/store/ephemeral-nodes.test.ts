@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { NodeState } from '../../../lib/model/node.js'
+import type { NodeState } from '../../../lib/model/nodes/node.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { findNode } from '../../../lib/protocol/store/index.js'
 import { clusterWrites, found, node, openHarness, put, service } from './harness.js'

@@ -1,5 +1,5 @@
 // One history with every operation and every kind of row of level 5. Golden digests depend on it: do not change it.
-import type { ServiceSpec } from '../../../lib/model/service.js'
+import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { someAccess as access } from './access.js'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { type Machine, machinesMax, tailBytesMax } from '../../../lib/model/machine.js'
+import { type Machine, machinesMax, tailBytesMax } from '../../../lib/model/apps/machine.js'
 import { brokenInvariants, type Tables } from '../../../lib/protocol/store/index.js'
 import type { MachineOp } from '../../../lib/protocol/store/nouns/machine/ops.js'
 import { refuseFullTail } from '../../../lib/protocol/store/nouns/machine/ops.js'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { defaultNetwork, networksMax, networksOfClusterMax } from '../../../lib/model/network.js'
+import { defaultNetwork, networksMax, networksOfClusterMax } from '../../../lib/model/traffic/network.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { findNetwork, snapshotChunks, tablesFromChunks } from '../../../lib/protocol/store/index.js'
 import { brokenInvariants } from '../../../lib/protocol/store/invariants.js'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { nodesBytesMax, nodesMax } from '../../../lib/model/node.js'
+import { nodesBytesMax, nodesMax } from '../../../lib/model/nodes/node.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { snapshotChunks, type Tables, tablesFromChunks } from '../../../lib/protocol/store/index.js'
 import { clusterWrites, description, found, node, openHarness } from './harness.js'

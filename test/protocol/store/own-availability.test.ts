@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { Availability } from '../../../lib/model/node.js'
+import type { Availability } from '../../../lib/model/nodes/node.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { packRow, unpackRow } from '../../../lib/protocol/store/row-codec.js'
 import { found, node, openHarness } from './harness.js'

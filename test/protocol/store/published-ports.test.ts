@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { ServiceSpec } from '../../../lib/model/service.js'
+import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import { found, openHarness } from './harness.js'
 
 type Ports = NonNullable<ServiceSpec['ports']>

@@ -2,7 +2,7 @@ import t from 'tap'
 import type { Facts } from '../../../lib/control/manager/problem-facts.js'
 import { findPurges } from '../../../lib/features/namespaces/problems.js'
 import { awaitedNodes, nextPurgeOps } from '../../../lib/features/namespaces/purge-plan.js'
-import { scopedData } from '../../../lib/model/volume.js'
+import { scopedData } from '../../../lib/model/data/volume.js'
 import { TenantCluster } from './tenant-cluster.js'
 
 t.test('a purge awaits the deletion of copies, and unbound volumes on a node that is down', async (t) => {

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { taskId } from '../../../lib/model/task.js'
+import { taskId } from '../../../lib/model/tasks/task.js'
 import { findNode, findService, findTask, managersOf, newestTask, taskName } from '../../../lib/protocol/store/queries.js'
 import { found, node, openHarness, service } from './harness.js'
 

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { checkPayload, payloadBytesMax } from '../../../lib/model/payload.js'
-import { sealingBytesMax } from '../../../lib/model/secret.js'
+import { checkPayload, payloadBytesMax } from '../../../lib/model/data/payload.js'
+import { sealingBytesMax } from '../../../lib/model/data/secret.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { findSecret, snapshotChunks, tablesFromChunks } from '../../../lib/protocol/store/index.js'
 import { brokenInvariants } from '../../../lib/protocol/store/invariants.js'

@@ -1,6 +1,7 @@
 /** A simulated cluster with namespaces. Its writes pass the leader's decision, as real ones do. */
-import type { SettingsChange } from '../../../lib/model/namespace-settings.js'
-import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../lib/model/service.js'
+
+import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../lib/model/spec/service.js'
+import type { SettingsChange } from '../../../lib/model/tenants/namespace-settings.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { decide } from '../../../lib/protocol/store/nouns/service/decide.js'
 import { BenchCluster, type NodeShape } from '../../control/orchestrator/bench-cluster.js'

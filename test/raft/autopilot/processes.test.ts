@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t, { type Test } from 'tap'
-import { deferred } from '../../../lib/base/deferred.js'
+import { deferred } from '../../../lib/base/async/deferred.js'
 import type { Ask, MemberOptions, Tell } from './member-process.js'
 
 const program = fileURLToPath(new URL('member-process.js', import.meta.url))

@@ -1,8 +1,8 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { deferred } from '../../../lib/base/async/deferred.js'
 import type { Clock } from '../../../lib/base/clock.js'
-import { deferred } from '../../../lib/base/deferred.js'
 import { seededRandom } from '../../../lib/base/random.js'
 import {
   type ConfState,

@@ -1,6 +1,6 @@
 import t, { type Test } from 'tap'
+import { deferred } from '../../../lib/base/async/deferred.js'
 import type { Clock } from '../../../lib/base/clock.js'
-import { deferred } from '../../../lib/base/deferred.js'
 import { type MessageFields, makeMessage } from '../../../lib/raft/core/index.js'
 import { Ticker } from '../../../lib/raft/runner/elections/ticker.js'
 import { RunnerCounts } from '../../../lib/raft/runner/metrics.js'

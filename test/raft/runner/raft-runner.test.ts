@@ -1,7 +1,7 @@
 import { readdir, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { deferred } from '../../../lib/base/deferred.js'
+import { deferred } from '../../../lib/base/async/deferred.js'
 import { isSkeinError } from '../../../lib/base/errors.js'
 import { makeMessage } from '../../../lib/raft/core/index.js'
 import { encodeFrame, frameHead } from '../../../lib/raft/runner/index.js'

@@ -1,9 +1,9 @@
-import { deferred } from '../../../lib/base/deferred.js'
+import { deferred } from '../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { MemoryStorage } from '../../../lib/base/storage/memory-storage.js'
 import type { Storage } from '../../../lib/base/storage/storage.js'
 import { plainTask } from '../../../lib/lab/testing/plain-task.js'
-import type { DesiredState, TaskState } from '../../../lib/model/task.js'
+import type { DesiredState, TaskState } from '../../../lib/model/tasks/task.js'
 import type {
   AssignedTask,
   Assignments,

@@ -1,7 +1,7 @@
 /** Self-fencing: when a node stops the tasks that must not run without a manager. */
 import fc from 'fast-check'
 import t from 'tap'
-import { deferred } from '../../../lib/base/deferred.js'
+import { deferred } from '../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { momentOf } from '../../../lib/base/moment.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { deferred } from '../../../lib/base/deferred.js'
-import { declaredIds } from '../../../lib/model/generic.js'
+import { deferred } from '../../../lib/base/async/deferred.js'
+import { declaredIds } from '../../../lib/model/nodes/generic.js'
 import type { AssignedTask } from '../../../lib/protocol/contract/peers/session.js'
 import { createBody } from '../../../lib/runtime/drivers/docker/create-body.js'
 import type { Assigned } from '../../../lib/runtime/drivers/driver.js'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { effectiveHealth, healthTimes, startAllowanceMs } from '../../../lib/model/health.js'
+import { effectiveHealth, healthTimes, startAllowanceMs } from '../../../lib/model/spec/health.js'
 import { type Health, healthAfter } from '../../../lib/runtime/agent/health-rules.js'
 
 await t.test('probes, one a second, decide the health of a task', async (t) => {

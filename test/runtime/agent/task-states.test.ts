@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { canAdvance, type DesiredState, isTerminal, rank, type TaskState, taskStates } from '../../../lib/model/task.js'
+import { canAdvance, type DesiredState, isTerminal, rank, type TaskState, taskStates } from '../../../lib/model/tasks/task.js'
 import { laterDesired, next, type Observation, observe, type StepResult } from '../../../lib/runtime/agent/task-states.js'
 
 const desiredStates: readonly DesiredState[] = ['ready', 'running', 'shutdown', 'remove']

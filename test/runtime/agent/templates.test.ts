@@ -1,6 +1,6 @@
 import { hostname } from 'node:os'
 import t from 'tap'
-import { resolveServiceSpec } from '../../../lib/model/resolve-service.js'
+import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
 import { assignedOf } from '../../../lib/runtime/agent/task-runner.js'
 
 t.test('a driver gets the variables of a task with their templates filled in', (t) => {

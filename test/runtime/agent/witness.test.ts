@@ -1,5 +1,5 @@
 import t from 'tap'
-import { deferred } from '../../../lib/base/deferred.js'
+import { deferred } from '../../../lib/base/async/deferred.js'
 import type { TaskWitness } from '../../../lib/runtime/agent/index.js'
 import { bench } from './bench.js'
 import { aTask, complete, incremental, settle } from './fakes.js'

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
-import { emptyCatalog } from '../../../lib/model/catalog.js'
+import { emptyCatalog } from '../../../lib/model/traffic/catalog.js'
 import { Balancer, Catalog, type Choice, findPort } from '../../../lib/runtime/discovery/index.js'
 
 function balancerOver(ids: string) {

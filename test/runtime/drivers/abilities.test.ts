@@ -1,14 +1,20 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { Contents } from '../../../lib/features/stacks/compose/contents.js'
+import { Contents } from '../../../lib/features/stacks/compose/source/contents.js'
+import { Variables } from '../../../lib/features/stacks/compose/source/variables.js'
 import { parseStack, readStack } from '../../../lib/features/stacks/compose/stack.js'
-import { Variables } from '../../../lib/features/stacks/compose/variables.js'
 import { type SuiteTest, testDriver } from '../../../lib/lab/testing/index.js'
-import { abilitiesOf, type Declarations, kubernetesAbilities, unmetNeed, wordsOf } from '../../../lib/model/driver-abilities.js'
-import { hostsIn } from '../../../lib/model/remote-needs.js'
-import { resolveServiceSpec } from '../../../lib/model/resolve-service.js'
-import type { TaskTemplate } from '../../../lib/model/service.js'
-import { levelOfSpec } from '../../../lib/model/spec-level.js'
+import {
+  abilitiesOf,
+  type Declarations,
+  kubernetesAbilities,
+  unmetNeed,
+  wordsOf,
+} from '../../../lib/model/nodes/driver-abilities.js'
+import { hostsIn } from '../../../lib/model/spec/remote-needs.js'
+import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
+import type { TaskTemplate } from '../../../lib/model/spec/service.js'
+import { levelOfSpec } from '../../../lib/model/spec/spec-level.js'
 import { declarationsOf } from '../../../lib/runtime/drivers/declaration.js'
 import { type DriverAbility, dockerDriver, inlineDriver, processDriver } from '../../../lib/runtime/drivers/index.js'
 

@@ -2,7 +2,7 @@ import { appendFileSync, mkdirSync, readdirSync, rmdirSync, statSync, writeFileS
 import { join } from 'node:path'
 import fc from 'fast-check'
 import t from 'tap'
-import type { LogOptions, UnitLogLine } from '../../../lib/model/task-io.js'
+import type { LogOptions, UnitLogLine } from '../../../lib/model/tasks/task-io.js'
 import { LineSplitter, lineBytesMax } from '../../../lib/runtime/drivers/line-splitter.js'
 import { LogBook } from '../../../lib/runtime/drivers/log-book.js'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { CatalogService, CatalogTask } from '../../../lib/model/catalog.js'
+import type { CatalogService, CatalogTask } from '../../../lib/model/traffic/catalog.js'
 import { Balancer, Catalog } from '../../../lib/runtime/discovery/index.js'
 import type { LocalTask } from '../../../lib/runtime/ingress/proxy/local-tasks.js'
 import { directPortsOf, directTaskOf } from '../../../lib/runtime/ingress/proxy/names/direct-rules.js'

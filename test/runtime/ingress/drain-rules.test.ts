@@ -1,5 +1,5 @@
 import t from 'tap'
-import { deferred } from '../../../lib/base/deferred.js'
+import { deferred } from '../../../lib/base/async/deferred.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { watchProxy } from '../../../lib/runtime/ingress/peer/watchdog.js'
 import { closesStreams, waitsFor } from '../../../lib/runtime/ingress/proxy/drain-rules.js'

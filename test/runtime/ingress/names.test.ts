@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { Clock } from '../../../lib/base/clock.js'
-import type { CatalogService, CatalogTask } from '../../../lib/model/catalog.js'
+import type { CatalogService, CatalogTask } from '../../../lib/model/traffic/catalog.js'
 import type { AssignedTask } from '../../../lib/protocol/contract/peers/session.js'
 import { Catalog, namesOn, portByNumber, variablesFor } from '../../../lib/runtime/discovery/index.js'
 import { LocalAddresses } from '../../../lib/runtime/ingress/peer/local-addresses.js'

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { addressMatcher, isAddressRange } from '../../../lib/model/address-ranges.js'
+import { addressMatcher, isAddressRange } from '../../../lib/model/traffic/address-ranges.js'
 import { believedClient } from '../../../lib/runtime/ingress/proxy/http/forwarded.js'
 import { parseProxyHeader, proxyHeader } from '../../../lib/runtime/ingress/proxy/proxy-protocol.js'
 

@@ -1,4 +1,4 @@
-import { abortable } from '../../../base/abort.js'
+import { abortable } from '../../../base/async/abort.js'
 import { backoffMs } from '../../../base/backoff.js'
 import type { Clock } from '../../../base/clock.js'
 import { isOneOf, isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'

@@ -1,8 +1,8 @@
-import { whenAborted } from '../../../base/abort.js'
+import { whenAborted } from '../../../base/async/abort.js'
+import { Turnstile } from '../../../base/async/turnstile.js'
 import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
-import { Turnstile } from '../../../base/turnstile.js'
 import { busyPauseMs, type CallHead } from '../../../protocol/contract/call.js'
 import { type ControlCaller, type Params, type Result, traitsOf, type Verb } from '../../../protocol/contract/control.js'
 

@@ -1,4 +1,4 @@
-import { abortable } from '../../../base/abort.js'
+import { abortable } from '../../../base/async/abort.js'
 import type { Clock } from '../../../base/clock.js'
 import { isOneOf, isSkeinError, SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'

@@ -2,7 +2,7 @@ import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { makeId } from '../../../base/ids.js'
 import type { Random } from '../../../base/random.js'
 import { retry } from '../../../base/retry.js'
-import { heldName } from '../../../model/node.js'
+import { heldName } from '../../../model/nodes/node.js'
 import type { Link } from '../../../overlay/transport/index.js'
 import {
   type CredentialAnswer,

@@ -1,6 +1,7 @@
+import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import type { Clock } from '../../../base/clock.js'
-import { type Deferred, deferred } from '../../../base/deferred.js'
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
+import { gatheredPutsMax } from '../../../protocol/contract/apps/kv.js'
 import type { CallHead, StreamHead } from '../../../protocol/contract/call.js'
 import {
   type ControlCaller,
@@ -11,7 +12,6 @@ import {
   unknownOutcome,
   type Verb,
 } from '../../../protocol/contract/control.js'
-import { gatheredPutsMax } from '../../../protocol/contract/kv.js'
 import { isInconclusive } from './link-caller.js'
 
 /** A larger put travels alone. Its bytes cost more than its call, and a full group must stay small enough for a slow line. */

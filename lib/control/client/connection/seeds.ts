@@ -1,6 +1,7 @@
 /** Resolves the addresses of a join string. Each host name expands to all its addresses and is resolved again periodically. */
+
+import { deferred } from '../../../base/async/deferred.js'
 import type { Clock } from '../../../base/clock.js'
-import { deferred } from '../../../base/deferred.js'
 import { messageOf } from '../../../base/errors.js'
 import { formatHostPort, parseHostPort } from '../../../base/host-port.js'
 

@@ -1,6 +1,6 @@
 /** The goal that a change of a service waits for. Pure. */
 
-import { isScaledOrRelabelled } from '../../../model/service.js'
+import { isScaledOrRelabelled } from '../../../model/spec/service.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Goal } from '../../../protocol/contract/watch.js'
 import { isHeldBack } from './canary-wait.js'

@@ -1,5 +1,5 @@
 import { SkeinError } from '../../../base/errors.js'
-import { lastingRejection } from '../../../model/image.js'
+import { lastingRejection } from '../../../model/data/image.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 

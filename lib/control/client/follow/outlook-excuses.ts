@@ -1,8 +1,8 @@
 /** Outlooks that do not ask every slot to run the current version. Pure. */
 
-import { hasEnded } from '../../../model/rollout.js'
-import { givenReplicas } from '../../../model/service.js'
-import { waitingMessage } from '../../../model/task.js'
+import { givenReplicas } from '../../../model/spec/service.js'
+import { hasEnded } from '../../../model/tasks/rollout.js'
+import { waitingMessage } from '../../../model/tasks/task.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 import { type Outlook, outlookOfService } from './outlook.js'

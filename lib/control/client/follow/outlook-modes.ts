@@ -1,6 +1,6 @@
 /** What "converged" means for jobs and global services. Pure. */
 
-import { isUnready } from '../../../model/health.js'
+import { isUnready } from '../../../model/spec/health.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 import type { Outlook } from './outlook.js'

@@ -2,7 +2,7 @@
 
 import { nanoid } from 'nanoid'
 import { SkeinError } from '../../../base/errors.js'
-import { isUnderWay } from '../../../model/rollout.js'
+import { isUnderWay } from '../../../model/tasks/rollout.js'
 import type { ControlCaller } from '../../../protocol/contract/control.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'

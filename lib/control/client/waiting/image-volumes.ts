@@ -1,7 +1,7 @@
 /** Warns of data that an image keeps outside the mounts of its service. */
 
-import type { ServiceSpec } from '../../../model/service.js'
-import { unboundAction } from '../../../model/volume.js'
+import { unboundAction } from '../../../model/data/volume.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Workflow } from '../workflow.js'
 
 /** Only a node that has an image knows its VOLUME paths. The leader records them in an event when a task is prepared. */

@@ -1,7 +1,7 @@
 /** Warns of the files that a new version has not replaced, because tasks had changed them. */
-import { digestsOfFiles } from '../../../model/blob.js'
-import { keptAction } from '../../../model/files.js'
-import type { ServiceSpec } from '../../../model/service.js'
+import { digestsOfFiles } from '../../../model/data/blob.js'
+import { keptAction } from '../../../model/data/files.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Workflow } from '../workflow.js'
 
 /** Only a task's node knows its files. The leader records the node's report in an event. */

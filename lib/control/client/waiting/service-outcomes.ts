@@ -1,8 +1,8 @@
 /** Waits for changed services, and keeps what became of each, so that the result describes the end also after a failure. */
 
+import { limited } from '../../../base/async/limited.js'
 import { isOneOf, isSkeinError } from '../../../base/errors.js'
-import { limited } from '../../../base/limited.js'
-import { isUnderWay } from '../../../model/rollout.js'
+import { isUnderWay } from '../../../model/tasks/rollout.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { GoalOutcome, NamedGoal, ServiceOutcome } from '../../../protocol/contract/waiting.js'
 import { isPromotionError } from '../follow/canary-wait.js'

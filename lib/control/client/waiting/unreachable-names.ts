@@ -1,5 +1,5 @@
-import { firewallWords } from '../../../model/driver-status.js'
-import { hasOwnAddress } from '../../../model/port.js'
+import { firewallWords } from '../../../model/nodes/driver-status.js'
+import { hasOwnAddress } from '../../../model/traffic/port.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Workflow } from '../workflow.js'
 

@@ -1,8 +1,8 @@
 /** The verbs about access keys. */
 
 import { SkeinError } from '../../../base/errors.js'
-import { checkKeyName, hourOf, idOfKey, type KeyAnchor, type AccessKey as KeyRecord } from '../../../model/access-key.js'
-import { inNamespace, namespaceOf } from '../../../model/namespace.js'
+import { checkKeyName, hourOf, idOfKey, type KeyAnchor, type AccessKey as KeyRecord } from '../../../model/tenants/access-key.js'
+import { inNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
 import type { AccessKey, accessVerbs } from '../../../protocol/contract/access.js'
 import { homeOf } from '../../../protocol/contract/principal.js'
 import { digestOf, issuingRoot, makeAnchor } from '../../../protocol/security/index.js'

@@ -1,8 +1,8 @@
 /** The verbs of the audit trail. */
 
-import type { StoredAudit } from '../../../model/audit.js'
-import { namespaceOf } from '../../../model/namespace.js'
-import type { AuditEntry, auditVerbs } from '../../../protocol/contract/audit.js'
+import type { StoredAudit } from '../../../model/tenants/audit.js'
+import { namespaceOf } from '../../../model/tenants/namespace.js'
+import type { AuditEntry, auditVerbs } from '../../../protocol/contract/insight/audit.js'
 import { homeOf } from '../../../protocol/contract/principal.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { Handlers } from './handlers.js'

@@ -1,12 +1,12 @@
 /** Takes out of an answer what the caller's access key may not see. Handlers have already cut it to the namespace. Pure. */
 
-import { withoutValues } from '../../../model/hidden.js'
-import { namespaceOf } from '../../../model/namespace.js'
+import { withoutValues } from '../../../model/tenants/hidden.js'
+import { namespaceOf } from '../../../model/tenants/namespace.js'
 import type { AnyVerb, Result } from '../../../protocol/contract/control.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
 import { hasRole, type Principal } from '../../../protocol/contract/principal.js'
 import type { View } from '../../../protocol/store/view.js'
-import { reservationsOf } from './present.js'
+import { reservationsOf } from './present/present.js'
 
 type Cut = (node: Node) => Node
 

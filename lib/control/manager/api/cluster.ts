@@ -1,6 +1,6 @@
 /** The verbs about the cluster itself: status, join tokens and the certificate authority. */
 
-import { namespaceOf } from '../../../model/namespace.js'
+import { namespaceOf } from '../../../model/tenants/namespace.js'
 import type { authorityVerbs } from '../../../protocol/contract/authority.js'
 import { homeOf } from '../../../protocol/contract/principal.js'
 import type { statusVerbs } from '../../../protocol/contract/status.js'

@@ -1,7 +1,7 @@
 /** The verb that reads the cluster's history. */
 
 import type { EventKind, StoredEvent } from '../../../model/event.js'
-import type { ClusterEvent, eventVerbs } from '../../../protocol/contract/events.js'
+import type { ClusterEvent, eventVerbs } from '../../../protocol/contract/insight/events.js'
 import { homeOf } from '../../../protocol/contract/principal.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { Handlers } from './handlers.js'

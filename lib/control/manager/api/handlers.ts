@@ -1,8 +1,8 @@
 /** The type of a verb's handler. Each file of handlers names its noun's verbs, so a verb without a handler does not compile. */
 
-import type { AuditFacts } from '../../../model/audit.js'
-import type { Sight } from '../../../model/namespace.js'
-import type { DeployFence, StackWrite } from '../../../model/release.js'
+import type { DeployFence, StackWrite } from '../../../model/stacks/release.js'
+import type { AuditFacts } from '../../../model/tenants/audit.js'
+import type { Sight } from '../../../model/tenants/namespace.js'
 import type { AnyVerb, Params, Result, StreamVerb } from '../../../protocol/contract/control.js'
 import type { Principal } from '../../../protocol/contract/principal.js'
 

@@ -1,9 +1,9 @@
 /** The verbs about networks. */
 
-import { checkLabels } from '../../../model/check-node.js'
-import { inNamespace, type Sight } from '../../../model/namespace.js'
-import { checkEngineNetwork, checkNetworkName } from '../../../model/network.js'
+import { checkLabels } from '../../../model/nodes/check-node.js'
 import { checkedNote } from '../../../model/object-note.js'
+import { inNamespace, type Sight } from '../../../model/tenants/namespace.js'
+import { checkEngineNetwork, checkNetworkName } from '../../../model/traffic/network.js'
 import type { Network, networkVerbs } from '../../../protocol/contract/networks.js'
 import { findNetwork } from '../../../protocol/store/index.js'
 import type { View } from '../../../protocol/store/view.js'
@@ -11,7 +11,7 @@ import { within } from '../../../protocol/store/within.js'
 import { byName, fits } from './filter.js'
 import type { Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
-import { presentNetwork } from './present.js'
+import { presentNetwork } from './present/present.js'
 import type { Writer } from './writer.js'
 
 type NetworkVerb = keyof typeof networkVerbs

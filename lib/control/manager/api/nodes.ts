@@ -11,7 +11,7 @@ import { checkPromotable } from '../members/quorum-guard.js'
 import { retire } from '../members/retire.js'
 import { byName } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
-import { type LiveFacts, presentNode, withOwnTasks } from './present.js'
+import { type LiveFacts, presentNode, withOwnTasks } from './present/present.js'
 import type { ControlWorld } from './world.js'
 import type { Writer } from './writer.js'
 

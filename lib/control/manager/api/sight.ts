@@ -1,7 +1,7 @@
 /** Decides in which namespace a call acts, and what it sees. Pure. */
 import { createHash } from 'node:crypto'
 import { SkeinError } from '../../../base/errors.js'
-import { allNamespaces, defaultNamespace, type Sight } from '../../../model/namespace.js'
+import { allNamespaces, defaultNamespace, type Sight } from '../../../model/tenants/namespace.js'
 import { methodOf } from '../../../protocol/contract/authorize.js'
 import { type AnyVerb, traitsOf } from '../../../protocol/contract/control.js'
 import { homeOf, type Principal } from '../../../protocol/contract/principal.js'

@@ -2,8 +2,8 @@
 
 import { SkeinError } from '../../../base/errors.js'
 import { nodeLevelOf } from '../../../model/level.js'
-import type { Sight } from '../../../model/namespace.js'
-import { type Task, taskId } from '../../../model/task.js'
+import { type Task, taskId } from '../../../model/tasks/task.js'
+import type { Sight } from '../../../model/tenants/namespace.js'
 import type { TaskAnswer, TaskRequest } from '../../../protocol/contract/peers/task-access.js'
 import { findTask } from '../../../protocol/store/index.js'
 import type { View } from '../../../protocol/store/view.js'

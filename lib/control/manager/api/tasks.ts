@@ -1,8 +1,8 @@
 /** The verbs about tasks. All are read-only. */
 
 import { isSkeinError } from '../../../base/errors.js'
-import type { Sight } from '../../../model/namespace.js'
-import { type Task as TaskRecord, taskId } from '../../../model/task.js'
+import { type Task as TaskRecord, taskId } from '../../../model/tasks/task.js'
+import type { Sight } from '../../../model/tenants/namespace.js'
 import type { Params, StreamVerb } from '../../../protocol/contract/control.js'
 import { homeOf, type Principal } from '../../../protocol/contract/principal.js'
 import type { Task, taskVerbs, Why } from '../../../protocol/contract/tasks.js'
@@ -11,7 +11,7 @@ import type { View } from '../../../protocol/store/view.js'
 import { type NamespaceView, within } from '../../../protocol/store/within.js'
 import { describeTurn } from '../../../scheduler/index.js'
 import type { Handlers } from './handlers.js'
-import { bySlotNewestFirst, type LiveFacts, presentTask, serviceNameOf } from './present.js'
+import { bySlotNewestFirst, type LiveFacts, presentTask, serviceNameOf } from './present/present.js'
 import type { ControlWorld } from './world.js'
 
 /** Tasks in one page: some hundred KiB, and a few milliseconds of the manager's time. */

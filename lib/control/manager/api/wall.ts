@@ -1,15 +1,15 @@
 /** Refuses what a namespace may not use, before the leader asks any engine or registry about it. Pure. */
 
-import { checkEngineNetwork } from '../../../model/network.js'
-import { resolveServiceSpec } from '../../../model/resolve-service.js'
-import type { ServiceSpec } from '../../../model/service.js'
-import * as wall from '../../../model/wall.js'
+import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import * as wall from '../../../model/tenants/wall.js'
+import { checkEngineNetwork } from '../../../model/traffic/network.js'
 import type { CheckedChange, ClosedSetting } from '../../../protocol/contract/namespaces.js'
 import { homeOf } from '../../../protocol/contract/principal.js'
 import { objectionsOfOthers } from '../../../protocol/store/nouns/namespace/grants.js'
 import type { View } from '../../../protocol/store/view.js'
-import { refuseEndState } from './end-state.js'
 import type { CallContext } from './handlers.js'
+import { refuseEndState } from './present/end-state.js'
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_ALLOWED */
 export function refuseClosedSpec(view: View, namespace: string, spec: ServiceSpec): void {

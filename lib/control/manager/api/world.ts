@@ -2,12 +2,12 @@
 
 import type { Clock } from '../../../base/clock.js'
 import type { Logger } from '../../../base/logger.js'
-import type { Node as NodeRecord, NodeRole } from '../../../model/node.js'
-import type { Task as TaskRecord } from '../../../model/task.js'
+import type { Node as NodeRecord, NodeRole } from '../../../model/nodes/node.js'
+import type { Task as TaskRecord } from '../../../model/tasks/task.js'
 import type { CertificateAuthority } from '../../../protocol/contract/authority.js'
 import type { CallHead, StreamHead } from '../../../protocol/contract/call.js'
 import type { Params, Result, StreamVerb, Verb } from '../../../protocol/contract/control.js'
-import type { NodeLine } from '../../../protocol/contract/logs.js'
+import type { NodeLine } from '../../../protocol/contract/insight/logs.js'
 import type { Endpoint } from '../../../protocol/contract/networks.js'
 import type { AskTask } from '../../../protocol/contract/peers/task-access.js'
 import type { Status } from '../../../protocol/contract/status.js'
@@ -19,7 +19,7 @@ import type { Survey } from '../dials/survey.js'
 import type { Engines } from '../engines/engines.js'
 import type { Features } from '../feature.js'
 import type { Proxies } from '../proxies.js'
-import type { LiveFacts } from './present.js'
+import type { LiveFacts } from './present/present.js'
 
 export interface ControlWorld extends LiveFacts {
   /** Exists only once all features are built. */

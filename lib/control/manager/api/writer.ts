@@ -1,8 +1,8 @@
 /** The handlers' write access to the store. */
 
 import { levelOf } from '../../../model/level.js'
-import { inNamespace } from '../../../model/namespace.js'
-import { fencesLevel } from '../../../model/release.js'
+import { fencesLevel } from '../../../model/stacks/release.js'
+import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { refusalOf } from '../../../protocol/store/index.js'
 import type { Store } from '../../../protocol/store/store.js'

@@ -1,7 +1,7 @@
 /** A manager's part in the audit trail. Nothing is recorded below `auditLevel`. */
 import { nanoid } from 'nanoid'
-import { type AuditFacts, auditLevel } from '../../../model/audit.js'
 import { levelOf } from '../../../model/level.js'
+import { type AuditFacts, auditLevel } from '../../../model/tenants/audit.js'
 import type { StreamHead } from '../../../protocol/contract/call.js'
 import { type AnyVerb, traitsOf } from '../../../protocol/contract/control.js'
 import type { Principal } from '../../../protocol/contract/principal.js'

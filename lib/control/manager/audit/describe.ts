@@ -2,8 +2,8 @@
 
 import { SkeinError } from '../../../base/errors.js'
 import { retryClassOf } from '../../../base/retry.js'
-import type { AuditFacts } from '../../../model/audit.js'
-import { allNamespaces, defaultNamespace, inNamespace } from '../../../model/namespace.js'
+import type { AuditFacts } from '../../../model/tenants/audit.js'
+import { allNamespaces, defaultNamespace, inNamespace } from '../../../model/tenants/namespace.js'
 import type { StreamHead } from '../../../protocol/contract/call.js'
 import { type AnyVerb, traitsOf } from '../../../protocol/contract/control.js'
 import type { Auditing } from '../../../protocol/contract/define.js'

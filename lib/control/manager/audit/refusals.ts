@@ -1,12 +1,12 @@
 /** Brings this manager's refusals to the audit trail. However many calls are refused, it has one small command under way. */
 import { nanoid } from 'nanoid'
+import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import type { Clock } from '../../../base/clock.js'
-import { type Deferred, deferred } from '../../../base/deferred.js'
 import { messageOf } from '../../../base/errors.js'
 import type { Logger } from '../../../base/logger.js'
 import { pause, settlesWithin } from '../../../base/pause.js'
-import type { AuditFacts } from '../../../model/audit.js'
-import { inNamespace } from '../../../model/namespace.js'
+import type { AuditFacts } from '../../../model/tenants/audit.js'
+import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { ControlCaller } from '../../../protocol/contract/control.js'
 
 export interface RefusalWorld {

@@ -4,8 +4,8 @@
  * In its turn a node dials the hubs, which are the voters and a few spare managers. The leader dials each node that is no hub.
  */
 import { isDeepStrictEqual } from 'node:util'
-import { type Dial, isFailed } from '../../../model/dials.js'
-import type { Node } from '../../../model/node.js'
+import { type Dial, isFailed } from '../../../model/nodes/dials.js'
+import type { Node } from '../../../model/nodes/node.js'
 
 export type Site = Pick<Node, 'id' | 'address' | 'state' | 'version'>
 

@@ -1,7 +1,7 @@
 /** Refuses the changes of role that failed dials make dangerous. Each refusal rests on a new dial, so a repair counts at once. */
 import { SkeinError } from '../../../base/errors.js'
-import { describeCut, dialRemedy } from '../../../model/dials.js'
-import type { Node } from '../../../model/node.js'
+import { describeCut, dialRemedy } from '../../../model/nodes/dials.js'
+import type { Node } from '../../../model/nodes/node.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { Survey } from './survey.js'
 

@@ -2,6 +2,7 @@
 import * as v from 'valibot'
 import type { Clock } from '../../../base/clock.js'
 import { settlesWithin } from '../../../base/pause.js'
+import { softwareOf } from '../../../model/level.js'
 import {
   type Dial,
   type DialReport,
@@ -11,9 +12,8 @@ import {
   judgePairs,
   type Pair,
   spareVoters,
-} from '../../../model/dials.js'
-import { softwareOf } from '../../../model/level.js'
-import type { Node } from '../../../model/node.js'
+} from '../../../model/nodes/dials.js'
+import type { Node } from '../../../model/nodes/node.js'
 import type { LinkPool } from '../../../overlay/transport/index.js'
 import type { CallHead } from '../../../protocol/contract/call.js'
 import type { Params, Result, Verb } from '../../../protocol/contract/control.js'

@@ -1,9 +1,9 @@
 /** Has the nodes with an engine check their hosts, and records the findings for the list of problems. */
 
 import { messageOf } from '../../../base/errors.js'
-import { engineDriverOf } from '../../../model/driver-status.js'
-import { uncheckedHost, uncheckedWords } from '../../../model/host-problem.js'
 import { levelOf } from '../../../model/level.js'
+import { engineDriverOf } from '../../../model/nodes/driver-status.js'
+import { uncheckedHost, uncheckedWords } from '../../../model/nodes/host-problem.js'
 import type { CallHead } from '../../../protocol/contract/call.js'
 import type { HostReport } from '../../../protocol/contract/nodes.js'
 import type { Op } from '../../../protocol/store/command.js'

@@ -1,10 +1,10 @@
 /** The leader's check of a spec that names a `remote` driver. */
 
-import { abilitiesOf, driverOf } from '../../../model/driver-abilities.js'
-import { remoteAbilitiesIn } from '../../../model/driver-status.js'
-import { inNamespace } from '../../../model/namespace.js'
-import { objectionsOfRemote } from '../../../model/remote-needs.js'
-import type { ServiceSpec } from '../../../model/service.js'
+import { abilitiesOf, driverOf } from '../../../model/nodes/driver-abilities.js'
+import { remoteAbilitiesIn } from '../../../model/nodes/driver-status.js'
+import { objectionsOfRemote } from '../../../model/spec/remote-needs.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import { inNamespace } from '../../../model/tenants/namespace.js'
 import { invalid } from '../../../model/validate.js'
 import type { View } from '../../../protocol/store/view.js'
 

@@ -1,7 +1,7 @@
 /** Builds join strings. The inviting manager's own address comes first. */
 
 import { SkeinError } from '../../../base/errors.js'
-import type { NodeRole } from '../../../model/node.js'
+import type { NodeRole } from '../../../model/nodes/node.js'
 import type { ManagerAddress } from '../../../protocol/contract/peers/session.js'
 import { digestOf, formatJoinString, issuingRoot, tokenSecret } from '../../../protocol/security/index.js'
 import type { View } from '../../../protocol/store/view.js'

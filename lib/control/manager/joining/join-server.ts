@@ -1,10 +1,10 @@
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { below, type Random } from '../../../base/random.js'
-import type { Access, NodeCertificate } from '../../../model/access.js'
 import { type Cluster, isRefused, refusedNodes } from '../../../model/cluster.js'
-import { type Keyring, rotationDueInMs } from '../../../model/keyring.js'
-import type { Node, NodeRole } from '../../../model/node.js'
-import { withRestored } from '../../../model/restored-node.js'
+import type { Access, NodeCertificate } from '../../../model/nodes/access.js'
+import { type Keyring, rotationDueInMs } from '../../../model/nodes/keyring.js'
+import type { Node, NodeRole } from '../../../model/nodes/node.js'
+import { withRestored } from '../../../model/nodes/restored-node.js'
 import type { CertificateAuthority } from '../../../protocol/contract/authority.js'
 import type {
   CredentialAnswer,

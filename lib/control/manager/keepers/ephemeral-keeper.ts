@@ -1,5 +1,5 @@
-import { isEphemeralWorker, type Node } from '../../../model/node.js'
-import { isRestoredNode } from '../../../model/restored-node.js'
+import { isEphemeralWorker, type Node } from '../../../model/nodes/node.js'
+import { isRestoredNode } from '../../../model/nodes/restored-node.js'
 import type { Store } from '../../../protocol/store/store.js'
 import { missedForMs } from '../../orchestrator/index.js'
 import { type KeeperWorld, keeper } from './keeper.js'

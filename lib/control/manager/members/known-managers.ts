@@ -1,6 +1,6 @@
 /** The managers that a manager contacts. Pure. */
 
-import type { Node } from '../../../model/node.js'
+import type { Node } from '../../../model/nodes/node.js'
 import type { ManagerAddress } from '../../../protocol/contract/peers/session.js'
 
 /**

@@ -1,7 +1,7 @@
 /** Refuses removals, demotions and promotions that could cost the quorum. Pure. */
 import { SkeinError } from '../../../base/errors.js'
 import { softwareOf } from '../../../model/level.js'
-import type { Node } from '../../../model/node.js'
+import type { Node } from '../../../model/nodes/node.js'
 import type { ConfState } from '../../../raft/core/state.js'
 import { mayRemoveVoter } from './roles.js'
 

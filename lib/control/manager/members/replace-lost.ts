@@ -1,7 +1,7 @@
 /** A killed in-memory manager can never vote again. The next manager that joins with its address or name replaces it. */
 
 import { messageOf, SkeinError } from '../../../base/errors.js'
-import { heldName, type Node } from '../../../model/node.js'
+import { heldName, type Node } from '../../../model/nodes/node.js'
 import type { JoinRequest } from '../../../protocol/contract/peers/join.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { ControlWorld } from '../api/world.js'

@@ -1,6 +1,6 @@
-import { deferred } from '../../../base/deferred.js'
+import { deferred } from '../../../base/async/deferred.js'
 import { SkeinError } from '../../../base/errors.js'
-import type { Node } from '../../../model/node.js'
+import type { Node } from '../../../model/nodes/node.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { ControlWorld } from '../api/world.js'
 

@@ -6,7 +6,7 @@ import {
   leftNodeMessage,
   type Node,
   stoppedNodeMessage,
-} from '../../../model/node.js'
+} from '../../../model/nodes/node.js'
 import type { Store } from '../../../protocol/store/store.js'
 import {
   type AutopilotView,

@@ -1,5 +1,5 @@
+import { Rounds } from '../../../base/async/rounds.js'
 import type { Clock } from '../../../base/clock.js'
-import { Rounds } from '../../../base/rounds.js'
 
 /** Consecutive checks without a leader that are tolerated. Counting checks instead of time ignores stalls of this process. */
 const looksMax = 5

@@ -1,6 +1,6 @@
 /** Turns recommendations into a count: at once upwards, and downwards only after `downAfterMs`. Pure. */
-import { type Autoscale, type Autoscaled, autoscaleDefaults, type ScalingObstacle } from '../../../model/autoscale.js'
-import type { Resources } from '../../../model/resources.js'
+import { type Autoscale, type Autoscaled, autoscaleDefaults, type ScalingObstacle } from '../../../model/spec/autoscale.js'
+import type { Resources } from '../../../model/spec/resources.js'
 import { type Backlog, type Load, type Recommendation, recommend } from './recommend.js'
 
 /** One service as the tables show it. */

@@ -1,11 +1,11 @@
 /** A slot with data that goes without an operator's scale is parked: it keeps its data, and returns first. Pure. */
 
 import { isDeepStrictEqual } from 'node:util'
-import type { ParkedSlot } from '../../../model/autoscale.js'
+import { dataOf } from '../../../model/data/volume.js'
 import { levelOf } from '../../../model/level.js'
-import type { ResolvedServiceSpec, Service } from '../../../model/service.js'
-import type { Task } from '../../../model/task.js'
-import { dataOf } from '../../../model/volume.js'
+import type { ParkedSlot } from '../../../model/spec/autoscale.js'
+import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
+import type { Task } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { lastRunOf } from '../../../protocol/store/nouns/volume/queries.js'
 import type { Course } from '../rollout/course.js'

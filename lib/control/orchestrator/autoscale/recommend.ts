@@ -2,9 +2,9 @@
  * How many replicas the present load asks for. Pure.
  * Source: the algorithm of Kubernetes' HorizontalPodAutoscaler.
  */
-import { type Autoscale, type AutoscaleQueue, autoscaleDefaults } from '../../../model/autoscale.js'
-import type { Resources } from '../../../model/resources.js'
-import type { Sum, UsageRow } from '../../../model/usage.js'
+import { type Autoscale, type AutoscaleQueue, autoscaleDefaults } from '../../../model/spec/autoscale.js'
+import type { Resources } from '../../../model/spec/resources.js'
+import type { Sum, UsageRow } from '../../../model/tasks/usage.js'
 
 /** The fresh figures of one service. */
 export interface Load extends Pick<UsageRow, 'cpus' | 'memoryBytes' | 'metric' | 'metricFault'> {

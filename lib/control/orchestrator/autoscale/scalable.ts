@@ -1,12 +1,12 @@
 /** Reads a service with `autoscale` from the tables, and builds the operations that change its count. Pure. */
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
-import { leastAwake, type ScalingObstacle } from '../../../model/autoscale.js'
-import { keyIn } from '../../../model/lease.js'
+import { keyIn } from '../../../model/apps/lease.js'
 import { nodeLevelOf } from '../../../model/level.js'
-import type { Node } from '../../../model/node.js'
-import { hasEnded, isProven, lastGood } from '../../../model/rollout.js'
-import type { Service } from '../../../model/service.js'
+import type { Node } from '../../../model/nodes/node.js'
+import { leastAwake, type ScalingObstacle } from '../../../model/spec/autoscale.js'
+import type { Service } from '../../../model/spec/service.js'
+import { hasEnded, isProven, lastGood } from '../../../model/tasks/rollout.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { admitService } from '../../../protocol/store/nouns/namespace/admit.js'
 import { backlogOf } from '../../../protocol/store/nouns/queue/queries.js'

@@ -1,8 +1,8 @@
 /** Plans the tasks of a job's current run: at most `parallel` slots at once, each until it succeeds or runs out of attempts. Pure. */
 
 import { earlier } from '../../../base/clock.js'
-import type { Service } from '../../../model/service.js'
-import type { Task } from '../../../model/task.js'
+import type { Service } from '../../../model/spec/service.js'
+import type { Task } from '../../../model/tasks/task.js'
 import type { View } from '../../../protocol/store/view.js'
 import { fencedUntilMs, type Silence } from '../fencing.js'
 import { startAfterQuarantine } from '../fill.js'

@@ -1,7 +1,7 @@
 /** Records runs, starts the scheduled runs that are due, and removes one-off jobs that are no longer needed. Pure. */
 import { levelOf } from '../../../model/level.js'
-import { isOneOff, oneOffLabel, preDeployLabels } from '../../../model/one-off.js'
-import type { Service } from '../../../model/service.js'
+import { isOneOff, oneOffLabel, preDeployLabels } from '../../../model/spec/one-off.js'
+import type { Service } from '../../../model/spec/service.js'
 import type { View } from '../../../protocol/store/view.js'
 import { nothing, type PlanStep } from '../plan.js'
 import { isAwaited, overdueStep } from './pre-deploy.js'

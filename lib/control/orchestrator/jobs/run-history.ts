@@ -1,6 +1,6 @@
 /** Keeps the records of a job's runs in step with its tasks, and ends a run at its deadline. Needs level 5. Pure. */
 import { clipped } from '../../../model/event.js'
-import type { Service } from '../../../model/service.js'
+import type { Service } from '../../../model/spec/service.js'
 import type { JobOp } from '../../../protocol/store/nouns/service/job-ops.js'
 import { nothing, type PlanStep } from '../plan.js'
 import { outcomeOf, type Run } from './run.js'

@@ -2,9 +2,10 @@
  * Reads the current run of a job from its tasks. Each completion is one slot. A new task template or a restart begins a new run
  * in the same slots, so the slots' history is the history of runs. Pure.
  */
-import type { RunRecord } from '../../../model/job-run.js'
-import type { ResolvedServiceSpec, Service } from '../../../model/service.js'
-import type { Task } from '../../../model/task.js'
+
+import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
+import type { RunRecord } from '../../../model/tasks/job-run.js'
+import type { Task } from '../../../model/tasks/task.js'
 import type { Census } from '../../../protocol/store/nouns/task/census.js'
 import type { View } from '../../../protocol/store/view.js'
 import { globalPlaces } from '../global.js'

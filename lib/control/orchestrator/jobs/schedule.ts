@@ -3,10 +3,10 @@
  * new leader neither repeats nor drops a run. Pure.
  */
 
-import { cronFault, nextCronMs, timezoneFault } from '../../../model/cron.js'
+import { cronFault, nextCronMs, timezoneFault } from '../../../model/apps/cron.js'
 import { levelOf } from '../../../model/level.js'
-import type { ResolvedSchedule } from '../../../model/mode.js'
-import type { Service } from '../../../model/service.js'
+import type { ResolvedSchedule } from '../../../model/spec/mode.js'
+import type { Service } from '../../../model/spec/service.js'
 import type { Op } from '../../../protocol/store/command.js'
 import type { View } from '../../../protocol/store/view.js'
 import { nothing, type PlanStep } from '../plan.js'

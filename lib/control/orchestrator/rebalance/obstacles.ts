@@ -1,8 +1,8 @@
 /** Decides whether a service's tasks may be moved at all, and at what pace. Pure. */
 
-import { claimsOfTask } from '../../../model/port.js'
-import { hasEnded } from '../../../model/rollout.js'
-import type { ResolvedServiceSpec, Service } from '../../../model/service.js'
+import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
+import { hasEnded } from '../../../model/tasks/rollout.js'
+import { claimsOfTask } from '../../../model/traffic/port.js'
 import { sharesOf } from '../../../protocol/store/nouns/task/census.js'
 import type { View } from '../../../protocol/store/view.js'
 import { hasSlotData } from '../autoscale/parking.js'

@@ -5,8 +5,8 @@
 
 import { earlier } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
-import { type RebalancePlan, type RebalanceRecord, underWay } from '../../../model/rebalance.js'
-import type { ResolvedServiceSpec, Service } from '../../../model/service.js'
+import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
+import { type RebalancePlan, type RebalanceRecord, underWay } from '../../../model/tasks/rebalance.js'
 import type { Op } from '../../../protocol/store/command.js'
 import type { View } from '../../../protocol/store/view.js'
 import { Mover } from '../../../scheduler/index.js'

@@ -1,5 +1,5 @@
 /** Decides when a node that has joined or returned may get tasks by `placement.rebalance`. Pure. */
-import { defaultNamespace } from '../../../model/namespace.js'
+import { defaultNamespace } from '../../../model/tenants/namespace.js'
 import type { View } from '../../../protocol/store/view.js'
 
 /**

@@ -1,9 +1,9 @@
 /** Reads what has become of the moves of a wave. The service's own planner carries them out, as exchanges. Pure. */
 
 import { earlier } from '../../../base/clock.js'
-import { isFailing } from '../../../model/health.js'
-import type { RebalanceRecord } from '../../../model/rebalance.js'
-import { isTerminal, type Task } from '../../../model/task.js'
+import { isFailing } from '../../../model/spec/health.js'
+import type { RebalanceRecord } from '../../../model/tasks/rebalance.js'
+import { isTerminal, type Task } from '../../../model/tasks/task.js'
 import type { View } from '../../../protocol/store/view.js'
 import { nodeIsLost } from '../../../scheduler/index.js'
 import { silentPreparingMs } from '../rollout/failure.js'

@@ -1,11 +1,11 @@
 /** A moved task without checks counts as running before it listens. Its predecessor serves on until it has accepted a connection. Pure. */
 
-import { effectiveHealth } from '../../../model/health.js'
 import { levelOf } from '../../../model/level.js'
-import type { TaskPort } from '../../../model/port.js'
-import { restoresGood } from '../../../model/rollout.js'
-import type { Service } from '../../../model/service.js'
-import type { Task } from '../../../model/task.js'
+import { effectiveHealth } from '../../../model/spec/health.js'
+import type { Service } from '../../../model/spec/service.js'
+import { restoresGood } from '../../../model/tasks/rollout.js'
+import type { Task } from '../../../model/tasks/task.js'
+import type { TaskPort } from '../../../model/traffic/port.js'
 import type { Op } from '../../../protocol/store/command.js'
 import type { View } from '../../../protocol/store/index.js'
 import { portWaitOf, routedIn } from '../../../protocol/store/nouns/service/port-wait.js'

@@ -1,9 +1,9 @@
 /** Chooses the slots of a canary, and keeps one task of the new version in each. Pure. */
 
-import { canaryCountOf, type OpenCanary } from '../../../model/canary.js'
-import { awaitedUntilMs } from '../../../model/outliving.js'
-import { givenReplicas } from '../../../model/service.js'
-import type { Task } from '../../../model/task.js'
+import { givenReplicas } from '../../../model/spec/service.js'
+import { canaryCountOf, type OpenCanary } from '../../../model/tasks/canary.js'
+import { awaitedUntilMs } from '../../../model/tasks/outliving.js'
+import type { Task } from '../../../model/tasks/task.js'
 import { inSteps, type PlanStep } from '../plan.js'
 import { ableTasks } from '../slots.js'
 import { isMeantToRun, isOver, isServing, mustLeave } from '../task-facts.js'

@@ -1,10 +1,10 @@
 /** Decides whether a canary waits, fails or is promoted. Pure. */
 
-import { type OpenCanary, periodOf, promotionAtMs, type VersionCounts } from '../../../model/canary.js'
-import { trafficDoubt, trafficFault, trafficText } from '../../../model/canary-traffic.js'
-import { isFailing, isUnready } from '../../../model/health.js'
-import { trialFromMs } from '../../../model/rollout.js'
-import type { Task } from '../../../model/task.js'
+import { isFailing, isUnready } from '../../../model/spec/health.js'
+import { type OpenCanary, periodOf, promotionAtMs, type VersionCounts } from '../../../model/tasks/canary.js'
+import { trafficDoubt, trafficFault, trafficText } from '../../../model/tasks/canary-traffic.js'
+import { trialFromMs } from '../../../model/tasks/rollout.js'
+import type { Task } from '../../../model/tasks/task.js'
 import { isMeantToRun, isOver, isServing, nodeIsGone } from '../task-facts.js'
 import type { Canaries } from './canary-tasks.js'
 import { type Course, hasCanariesBeside } from './course.js'

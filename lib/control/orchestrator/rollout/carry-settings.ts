@@ -1,8 +1,8 @@
 /** Copies single settings from later specs into the spec of an earlier version. Pure. */
 import { isDeepStrictEqual } from 'node:util'
-import type { LastingChange } from '../../../model/rollout.js'
-import type { ServiceSpec } from '../../../model/service.js'
-import { fieldOf, type Item, itemsOf } from '../../../model/spec-settings.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import { fieldOf, type Item, itemsOf } from '../../../model/spec/spec-settings.js'
+import type { LastingChange } from '../../../model/tasks/rollout.js'
 
 export interface Carried extends LastingChange {
   /** The spec that has the setting's value. */

@@ -1,7 +1,7 @@
 /** What all rules of one plan know about a service. Pure. */
 
-import type { OpenCanary } from '../../../model/canary.js'
-import type { ResolvedServiceSpec, Service } from '../../../model/service.js'
+import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
+import type { OpenCanary } from '../../../model/tasks/canary.js'
 import type { PortWait } from '../../../protocol/store/nouns/service/port-wait.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { Gate } from '../gate-state.js'

@@ -4,9 +4,9 @@
  * prepared, so a failed pull costs nothing. Only if the successor finds no room does the task stop before that. Pure.
  */
 
-import { isFailing } from '../../../model/health.js'
-import { trialFromMs } from '../../../model/rollout.js'
-import type { Task } from '../../../model/task.js'
+import { isFailing } from '../../../model/spec/health.js'
+import { trialFromMs } from '../../../model/tasks/rollout.js'
+import type { Task } from '../../../model/tasks/task.js'
 import { homesOfTask } from '../../../protocol/store/nouns/volume/queries.js'
 import { hasRoomFor, hasRoomInPlaceOf, volumeGiverOf } from '../../../scheduler/index.js'
 import { inOrderOfGoing, judgeStops } from '../stops/judge.js'

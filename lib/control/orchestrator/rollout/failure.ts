@@ -1,8 +1,9 @@
 /** Decides whether the version of a rollout has failed in a slot. Pure. */
-import { delayedWords, isDelayed, isUnready, unreadyWords } from '../../../model/health.js'
-import type { Rollout } from '../../../model/rollout.js'
-import { endedByNodeDeathOrStop, type Task } from '../../../model/task.js'
-import { waitsForData } from '../../../model/volume.js'
+
+import { waitsForData } from '../../../model/data/volume.js'
+import { delayedWords, isDelayed, isUnready, unreadyWords } from '../../../model/spec/health.js'
+import type { Rollout } from '../../../model/tasks/rollout.js'
+import { endedByNodeDeathOrStop, type Task } from '../../../model/tasks/task.js'
 import { nextNode } from '../elsewhere.js'
 import { delayAfterDeathsMs } from '../node-death.js'
 import type { Slot } from '../slots.js'

@@ -1,8 +1,8 @@
 // Chooses the version of a slot's next task. Pure.
 
-import { hasEnded, isUnderWay, lastGood, wasGood } from '../../../model/rollout.js'
-import type { Service } from '../../../model/service.js'
-import { endedByNodeDeathOrStop, rank, type Task } from '../../../model/task.js'
+import type { Service } from '../../../model/spec/service.js'
+import { hasEnded, isUnderWay, lastGood, wasGood } from '../../../model/tasks/rollout.js'
+import { endedByNodeDeathOrStop, rank, type Task } from '../../../model/tasks/task.js'
 import { isSameProgram } from '../program.js'
 import { ableTasks, type Slot } from '../slots.js'
 import { isMeantToRun, isServing } from '../task-facts.js'

@@ -1,6 +1,6 @@
 // Reads a slot that may hold two live tasks. Pure.
 
-import type { Task } from '../../../model/task.js'
+import type { Task } from '../../../model/tasks/task.js'
 import { hasRoomFor } from '../../../scheduler/index.js'
 import { ableTasks, occupancyOf, type Slot } from '../slots.js'
 import { standing } from '../stops/standing.js'

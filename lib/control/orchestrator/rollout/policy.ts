@@ -1,13 +1,13 @@
 /** The policy of a rollout with its defaults, and the limits that follow from it. Pure. */
 
 import { testMonitorMs } from '../../../base/test-settings.js'
-import { healthDeadlineMs, reportedDeadlineMs } from '../../../model/health.js'
-import { defaultMonitorMs, lastGood } from '../../../model/rollout.js'
-import type { UpdatePolicy } from '../../../model/rollout-policy.js'
-import type { ResolvedServiceSpec, Service } from '../../../model/service.js'
-import { specFields } from '../../../model/spec-fields.js'
-import type { Task } from '../../../model/task.js'
-import { defaultOrder } from '../../../model/update-order.js'
+import { healthDeadlineMs, reportedDeadlineMs } from '../../../model/spec/health.js'
+import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
+import { specFields } from '../../../model/spec/spec-fields.js'
+import { defaultMonitorMs, lastGood } from '../../../model/tasks/rollout.js'
+import type { UpdatePolicy } from '../../../model/tasks/rollout-policy.js'
+import type { Task } from '../../../model/tasks/task.js'
+import { defaultOrder } from '../../../model/tasks/update-order.js'
 
 export interface Policy extends Required<Omit<UpdatePolicy, 'parallelism' | 'skipPortCheck' | 'canary'>> {
   /** Undefined: one slot first, then as many as are done. Infinity: all. */

@@ -1,9 +1,9 @@
 /** Chooses the tasks whose routed ports the leader probes, and judges their answers. Pure. */
 
-import { isFailing } from '../../../model/health.js'
-import type { TaskPort } from '../../../model/port.js'
-import type { Service } from '../../../model/service.js'
-import { type Task, taskId } from '../../../model/task.js'
+import { isFailing } from '../../../model/spec/health.js'
+import type { Service } from '../../../model/spec/service.js'
+import { type Task, taskId } from '../../../model/tasks/task.js'
+import type { TaskPort } from '../../../model/traffic/port.js'
 import type { Op } from '../../../protocol/store/command.js'
 import type { View } from '../../../protocol/store/index.js'
 import { portWaitOf, routedPortsOf } from '../../../protocol/store/nouns/service/port-wait.js'

@@ -1,6 +1,6 @@
 /** Decides whether a service's current version has proved itself. Pure. */
 import { levelOf } from '../../../model/level.js'
-import { hasEnded, isProven } from '../../../model/rollout.js'
+import { hasEnded, isProven } from '../../../model/tasks/rollout.js'
 import type { Silence } from '../fencing.js'
 import { nothing, type PlanStep } from '../plan.js'
 import type { Course } from './course.js'

@@ -1,6 +1,6 @@
 /** Splits the slots of a service into those that a plan must read and those that it only counts. Pure. */
 import { levelOf } from '../../../model/level.js'
-import { hasEnded } from '../../../model/rollout.js'
+import { hasEnded } from '../../../model/tasks/rollout.js'
 import { type Census, type Share, sharesOf, steadyTaskOf } from '../../../protocol/store/nouns/task/census.js'
 import { nodeIsLost } from '../../../scheduler/index.js'
 import { slotAt } from '../slots.js'

@@ -2,9 +2,9 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../base/errors.js'
-import { openCanaryOf } from '../../../model/canary.js'
-import { hasEnded, lastGood, type RollbackCause } from '../../../model/rollout.js'
-import type { Service } from '../../../model/service.js'
+import type { Service } from '../../../model/spec/service.js'
+import { openCanaryOf } from '../../../model/tasks/canary.js'
+import { hasEnded, lastGood, type RollbackCause } from '../../../model/tasks/rollout.js'
 import type { Op } from '../../../protocol/store/command.js'
 import type { View } from '../../../protocol/store/view.js'
 import { differsInVersion, restoredSpec } from './restored-spec.js'

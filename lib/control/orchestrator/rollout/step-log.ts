@@ -1,8 +1,8 @@
 /** Turns the changes of a service's tasks into the steps of a plan. Pure. */
-import type { PlannedStep, ServicePlan } from '../../../model/service-plan.js'
-import { isTerminal, type Task } from '../../../model/task.js'
-import type { Change } from '../../../protocol/store/changes.js'
+import type { PlannedStep, ServicePlan } from '../../../model/tasks/service-plan.js'
+import { isTerminal, type Task } from '../../../model/tasks/task.js'
 import type { View } from '../../../protocol/store/view.js'
+import type { Change } from '../../../protocol/store/watch/changes.js'
 import { isMeantToRun, isServing } from '../task-facts.js'
 
 /** More steps are too many to read, and would make the plan of a large service slow. */

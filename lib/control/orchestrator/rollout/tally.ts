@@ -1,10 +1,10 @@
 /** Sorts the slots of a service by what a rollout or a drain has to do with them, and counts them. Pure. */
 
 import { earlier } from '../../../base/clock.js'
-import { isFailing, isUnready } from '../../../model/health.js'
-import { isUnderWay, type Rollout, trialFromMs } from '../../../model/rollout.js'
-import { isTerminal, type Task } from '../../../model/task.js'
-import { waitsForData } from '../../../model/volume.js'
+import { waitsForData } from '../../../model/data/volume.js'
+import { isFailing, isUnready } from '../../../model/spec/health.js'
+import { isUnderWay, type Rollout, trialFromMs } from '../../../model/tasks/rollout.js'
+import { isTerminal, type Task } from '../../../model/tasks/task.js'
 import { transferHolding } from '../../../protocol/store/nouns/transfer/queries.js'
 import { isHomeless } from '../../../scheduler/index.js'
 import { startsAtMs } from '../restart.js'

@@ -1,7 +1,8 @@
 /** Explains the slots that a rehearsed change leaves without a new task, and searches for one change that makes room. Pure. */
-import type { ResolvedServiceSpec } from '../../../model/service.js'
-import type { Unplaced } from '../../../model/service-plan.js'
-import { dataWords } from '../../../model/volume.js'
+
+import { dataWords } from '../../../model/data/volume.js'
+import type { ResolvedServiceSpec } from '../../../model/spec/service.js'
+import type { Unplaced } from '../../../model/tasks/service-plan.js'
 import { sharesOf } from '../../../protocol/store/nouns/task/census.js'
 import type { View } from '../../../protocol/store/view.js'
 import { obstacleFor, type PlacementReason, type PlacementReport, roomFor, summaryOf } from '../../../scheduler/index.js'

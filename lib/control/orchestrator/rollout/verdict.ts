@@ -1,9 +1,9 @@
 /** Decides whether a rollout goes on, completes, pauses or rolls back, and keeps its record up to date. Pure. */
 import { SkeinError } from '../../../base/errors.js'
-import { isUnready } from '../../../model/health.js'
-import { lastGood, type Rollout, type RolloutStep, restoresGood, untriedReason } from '../../../model/rollout.js'
-import { type Task, taskId } from '../../../model/task.js'
-import { dataWords } from '../../../model/volume.js'
+import { dataWords } from '../../../model/data/volume.js'
+import { isUnready } from '../../../model/spec/health.js'
+import { lastGood, type Rollout, type RolloutStep, restoresGood, untriedReason } from '../../../model/tasks/rollout.js'
+import { type Task, taskId } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { homesOfTask } from '../../../protocol/store/nouns/volume/queries.js'
 import { obstacleFor, summaryOf } from '../../../scheduler/index.js'

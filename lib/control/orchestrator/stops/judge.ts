@@ -3,8 +3,8 @@
  * go although no successor runs. Their own policies only set the pace. Pure.
  */
 
-import { isUnderWay } from '../../../model/rollout.js'
-import type { Task } from '../../../model/task.js'
+import { isUnderWay } from '../../../model/tasks/rollout.js'
+import type { Task } from '../../../model/tasks/task.js'
 import { sharesOf } from '../../../protocol/store/nouns/task/census.js'
 import { desiredOf } from '../global.js'
 import { isMeantToRun, isOver, nodeIsGone } from '../task-facts.js'

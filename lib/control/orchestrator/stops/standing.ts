@@ -1,10 +1,10 @@
 /** What a service would lose with each of its tasks. Pure. */
 
-import { openCanaryOf } from '../../../model/canary.js'
-import { isFailing, isUnready } from '../../../model/health.js'
-import { hasEnded, restoresGood, trialFromMs, wasGood } from '../../../model/rollout.js'
-import type { ResolvedServiceSpec, Service } from '../../../model/service.js'
-import { type Task, taskId } from '../../../model/task.js'
+import { isFailing, isUnready } from '../../../model/spec/health.js'
+import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
+import { openCanaryOf } from '../../../model/tasks/canary.js'
+import { hasEnded, restoresGood, trialFromMs, wasGood } from '../../../model/tasks/rollout.js'
+import { type Task, taskId } from '../../../model/tasks/task.js'
 import type { View } from '../../../protocol/store/index.js'
 import { portWaitOf } from '../../../protocol/store/nouns/service/port-wait.js'
 import { transferHolding } from '../../../protocol/store/nouns/transfer/queries.js'

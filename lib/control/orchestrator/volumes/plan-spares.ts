@@ -1,5 +1,5 @@
 /** Decides when spare copies may go. The leader's keeper deletes those that are dropped. Pure. */
-import type { Spare } from '../../../model/transfer.js'
+import type { Spare } from '../../../model/data/transfer.js'
 import type { Op } from '../../../protocol/store/command.js'
 import {
   activeTransferOf,

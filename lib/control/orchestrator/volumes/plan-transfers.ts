@@ -3,11 +3,11 @@
  * switch the target is the truth, and only an operator goes back. Pure.
  */
 
-import { canRevert, legIdOf, warnedMs } from '../../../model/restore.js'
-import { isUnderWay } from '../../../model/rollout.js'
-import { isTerminal, type Task, taskId } from '../../../model/task.js'
-import { isActive, isHolding, type Transfer } from '../../../model/transfer.js'
-import { dataWords, shellName } from '../../../model/volume.js'
+import { canRevert, legIdOf, warnedMs } from '../../../model/data/restore.js'
+import { isActive, isHolding, type Transfer } from '../../../model/data/transfer.js'
+import { dataWords, shellName } from '../../../model/data/volume.js'
+import { isUnderWay } from '../../../model/tasks/rollout.js'
+import { isTerminal, type Task, taskId } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { awaitedTasks, isReleasable, leftBehindBy, tasksWithData } from '../../../protocol/store/nouns/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'

@@ -1,7 +1,8 @@
 /** Decides whether the tasks have proved healthy with data that has come to their node. Pure. */
-import { isFailing } from '../../../model/health.js'
-import { endedWithNode, isTerminal, type Task } from '../../../model/task.js'
-import { dataWords, waitsForData } from '../../../model/volume.js'
+
+import { dataWords, waitsForData } from '../../../model/data/volume.js'
+import { isFailing } from '../../../model/spec/health.js'
+import { endedWithNode, isTerminal, type Task } from '../../../model/tasks/task.js'
 import { tasksWithData, usesData } from '../../../protocol/store/nouns/transfer/queries.js'
 import { homeOf, homesOfTask } from '../../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'

@@ -1,8 +1,8 @@
 /** What the nodes have to do for a transfer now, and what follows from their answers. The leader's keeper carries it out. Pure. */
 
-import { canRevert, isMidway, noUndoWarning, saysDiskIsFull } from '../../../model/restore.js'
-import { isTerminal } from '../../../model/task.js'
-import { isActive, type Transfer } from '../../../model/transfer.js'
+import { canRevert, isMidway, noUndoWarning, saysDiskIsFull } from '../../../model/data/restore.js'
+import { isActive, type Transfer } from '../../../model/data/transfer.js'
+import { isTerminal } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { tasksWithData } from '../../../protocol/store/nouns/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'

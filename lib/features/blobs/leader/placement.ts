@@ -1,10 +1,10 @@
 /** Decides which nodes hold which blobs, and what is collected. Pure. */
 
-import { blobsLevel, type StoredBlob } from '../../../model/blob.js'
+import { blobsLevel, type StoredBlob } from '../../../model/data/blob.js'
 import { nodeLevelOf } from '../../../model/level.js'
-import { inNamespace } from '../../../model/namespace.js'
-import type { Node } from '../../../model/node.js'
-import type { BlobReport } from '../../../protocol/contract/blobs.js'
+import type { Node } from '../../../model/nodes/node.js'
+import { inNamespace } from '../../../model/tenants/namespace.js'
+import type { BlobReport } from '../../../protocol/contract/data/blobs.js'
 import type { Op } from '../../../protocol/store/command.js'
 import {
   blobUses,

@@ -1,8 +1,8 @@
 /** What the leader's work on blobs needs, and the look-ups that its parts share. */
 import { SkeinError } from '../../../base/errors.js'
 import type { ControlWorld } from '../../../control/manager/api/world.js'
-import { type StoredBlob, shortDigest } from '../../../model/blob.js'
-import type { BlobLocation } from '../../../protocol/contract/blobs.js'
+import { type StoredBlob, shortDigest } from '../../../model/data/blob.js'
+import type { BlobLocation } from '../../../protocol/contract/data/blobs.js'
 import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
 import { type AskShelf, shelfOf } from '../../../protocol/contract/peers/shelf.js'
 import type { Store } from '../../../protocol/store/store.js'

@@ -1,13 +1,13 @@
 /** The verbs of leases, claims and runs. */
 
-import { deferred } from '../../../base/deferred.js'
+import { deferred } from '../../../base/async/deferred.js'
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
 import type { Writer } from '../../../control/manager/api/writer.js'
-import { keyIn, leaseId, nameKey, type Run } from '../../../model/lease.js'
-import { defaultNamespace, inNamespace } from '../../../model/namespace.js'
+import { keyIn, leaseId, nameKey, type Run } from '../../../model/apps/lease.js'
+import { defaultNamespace, inNamespace } from '../../../model/tenants/namespace.js'
 import { afterFairly } from '../../../overlay/transport/index.js'
-import type { leaseVerbs } from '../../../protocol/contract/leases.js'
+import type { leaseVerbs } from '../../../protocol/contract/apps/leases.js'
 import type { LeaseChange } from '../../../protocol/store/nouns/lease/ops.js'
 import { leaseEnded } from '../../../protocol/store/nouns/lease/ops.js'
 import { namespacesSeen } from '../../../protocol/store/nouns/namespace/queries.js'

@@ -3,17 +3,17 @@
  * Renewals stay in memory. A new leader therefore gives every lease its full time again.
  */
 
+import { deferred } from '../../../base/async/deferred.js'
 import type { Clock } from '../../../base/clock.js'
-import { deferred } from '../../../base/deferred.js'
 import { SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { queueMicrotask } from '../../../base/timers.js'
 import { Confirmations, type DialFinding } from '../../../control/dispatcher/confirmations.js'
 import type { Keeper } from '../../../control/manager/keepers/leadership.js'
-import { deathGraceMs, type Lease, nameKey, ticketKey } from '../../../model/lease.js'
-import { inNamespace, namespaceOf } from '../../../model/namespace.js'
-import { settledUntil, timeToRepeat } from '../../../model/schedule-history.js'
-import type { Grant } from '../../../protocol/contract/leases.js'
+import { deathGraceMs, type Lease, nameKey, ticketKey } from '../../../model/apps/lease.js'
+import { settledUntil, timeToRepeat } from '../../../model/apps/schedule-history.js'
+import { inNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
+import type { Grant } from '../../../protocol/contract/apps/leases.js'
 import { leaseEnded } from '../../../protocol/store/nouns/lease/ops.js'
 import type { LeaseRow, LeaseView } from '../../../protocol/store/nouns/lease/tables.js'
 import type { Store } from '../../../protocol/store/store.js'

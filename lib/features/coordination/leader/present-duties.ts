@@ -1,8 +1,8 @@
 /** Turns claims and duty records into the list that users see. Pure. */
 
-import { type Claim, type DutyRecord, keyIn, type Run, type Skip, skipReasons } from '../../../model/lease.js'
-import { inNamespace } from '../../../model/namespace.js'
-import type { Claimant, Duty, DutyRun } from '../../../protocol/contract/leases.js'
+import { type Claim, type DutyRecord, keyIn, type Run, type Skip, skipReasons } from '../../../model/apps/lease.js'
+import { inNamespace } from '../../../model/tenants/namespace.js'
+import type { Claimant, Duty, DutyRun } from '../../../protocol/contract/apps/leases.js'
 import { runsKept } from '../../../protocol/store/nouns/lease/run-ops.js'
 import type { View } from '../../../protocol/store/view.js'
 

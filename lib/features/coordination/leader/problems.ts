@@ -2,9 +2,9 @@
 
 import { type Answer, closed, headOf, recovered, unknown } from '../../../control/manager/problem-answer.js'
 import type { Facts, Found } from '../../../control/manager/problem-facts.js'
-import { failedRuns } from '../../../model/failed-runs.js'
-import { type DutyRecord, nameKey } from '../../../model/lease.js'
-import { inNamespace, namespaceOf, qualifiedName } from '../../../model/namespace.js'
+import { failedRuns } from '../../../model/apps/failed-runs.js'
+import { type DutyRecord, nameKey } from '../../../model/apps/lease.js'
+import { inNamespace, namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
 
 /** Work that failed again and again may have recovered once it has run this much longer than twice its last attempt. */
 const recoveredMs = 5_000

@@ -1,5 +1,5 @@
 /** Chooses the singletons and schedules that should move to a peer with fewer of them. Pure. */
-import { type Claim, nameKey, ticketKey } from '../../../model/lease.js'
+import { type Claim, nameKey, ticketKey } from '../../../model/apps/lease.js'
 import type { LeaseView } from '../../../protocol/store/nouns/lease/tables.js'
 
 /**

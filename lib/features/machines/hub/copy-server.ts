@@ -2,11 +2,11 @@
 
 import { isOneOf, isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import { settlesWithin } from '../../../base/pause.js'
-import { plainName, tenantOf } from '../../../model/machine.js'
+import { plainName, tenantOf } from '../../../model/apps/machine.js'
+import type { MachineAnswer } from '../../../protocol/contract/apps/machines.js'
 import type { CallHead } from '../../../protocol/contract/call.js'
 import { countdown, invalidOption } from '../../../protocol/contract/call-options.js'
 import { unknownOutcome } from '../../../protocol/contract/control.js'
-import type { MachineAnswer } from '../../../protocol/contract/machines.js'
 import { type Accepted, refusalOf } from '../../../protocol/store/index.js'
 import { checkRoomForCommand, refuseFullTail } from '../../../protocol/store/nouns/machine/ops.js'
 import {

@@ -1,7 +1,7 @@
 /** Writes the digests of the results that this manager's copies have acknowledged. The other copies compare their own. */
 import type { Clock } from '../../../base/clock.js'
+import { digestLevel } from '../../../model/apps/machine.js'
 import { levelOf } from '../../../model/level.js'
-import { digestLevel } from '../../../model/machine.js'
 import type { MachineOp } from '../../../protocol/store/nouns/machine/ops.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { Copy } from '../index.js'

@@ -1,6 +1,6 @@
 /** Connects a manager's copies of the app's machines with the leader and with the other managers. */
 
-import { whenAborted } from '../../../base/abort.js'
+import { whenAborted } from '../../../base/async/abort.js'
 import { SkeinError } from '../../../base/errors.js'
 import { makeId } from '../../../base/ids.js'
 import { pause } from '../../../base/pause.js'

@@ -1,9 +1,9 @@
 /** What managers ask each other about a machine, with the method `machine.call`. */
 
 import { array, boolean, bytes, natural, number, object, optional, read, string, tagged } from '../../../base/wire/decode.js'
+import type { MachineAnswer } from '../../../protocol/contract/apps/machines.js'
 import type { CallHead } from '../../../protocol/contract/call.js'
 import type { Params, Result } from '../../../protocol/contract/control.js'
-import type { MachineAnswer } from '../../../protocol/contract/machines.js'
 import { type MachineOp, machineOps } from '../../../protocol/store/nouns/machine/ops.js'
 import { readerOf } from '../../../protocol/store/operation.js'
 import type { Accepted } from '../../../protocol/store/store.js'

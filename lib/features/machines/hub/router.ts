@@ -4,11 +4,11 @@ import { isOneOf, isSkeinError, SkeinError } from '../../../base/errors.js'
 import { makeId } from '../../../base/ids.js'
 import { settlesWithin } from '../../../base/pause.js'
 import type { FeatureWorld } from '../../../control/manager/feature-list.js'
-import { plainName } from '../../../model/machine.js'
+import { plainName } from '../../../model/apps/machine.js'
+import type { CopyFault, MachineAnswer } from '../../../protocol/contract/apps/machines.js'
 import type { CallHead } from '../../../protocol/contract/call.js'
 import { countdown } from '../../../protocol/contract/call-options.js'
 import type { Params, Result } from '../../../protocol/contract/control.js'
-import type { CopyFault, MachineAnswer } from '../../../protocol/contract/machines.js'
 import type { Accepted, Store } from '../../../protocol/store/index.js'
 import {
   type Candidate,

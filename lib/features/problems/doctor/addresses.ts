@@ -1,5 +1,6 @@
 /** Judges who can dial whom, for the stop of a peer. Pure. */
 
+import { nodeLevelOf } from '../../../model/level.js'
 import {
   closedRemedy,
   type DialReport,
@@ -10,10 +11,9 @@ import {
   isFailed,
   judgePairs,
   spareVoters,
-} from '../../../model/dials.js'
-import { listOf } from '../../../model/host-measures.js'
-import { nodeLevelOf } from '../../../model/level.js'
-import type { Finding } from '../../../protocol/contract/doctor.js'
+} from '../../../model/nodes/dials.js'
+import { listOf } from '../../../model/nodes/host-measures.js'
+import type { Finding } from '../../../protocol/contract/insight/doctor.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
 import { type Facts, findingOf, namesOf, type Remark, unknown, watch } from './findings.js'
 

@@ -1,12 +1,12 @@
 /** Names the stored images and files that lack copies, and the scheduled copies that failed. These are warnings, because the restart of a peer may be the cure. */
 
 import { isOneOf, isSkeinError, messageOf } from '../../../base/errors.js'
-import { qualifiedName } from '../../../model/namespace.js'
-import type { BlobReport } from '../../../protocol/contract/blobs.js'
+import { qualifiedName } from '../../../model/tenants/namespace.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
-import type { Finding } from '../../../protocol/contract/doctor.js'
-import type { VolumeTransfers } from '../../../protocol/contract/transfers.js'
+import type { BlobReport } from '../../../protocol/contract/data/blobs.js'
+import type { VolumeTransfers } from '../../../protocol/contract/data/transfers.js'
+import type { Finding } from '../../../protocol/contract/insight/doctor.js'
 
 const kinds = [
   ['lost', 'no node that is up holds', 'bring back the nodes that are down, or deploy or push again'],

@@ -1,9 +1,9 @@
 /** What the checks of `doctor` read, and how their remarks become a finding. Pure. */
 
-import type { DialReport } from '../../../model/dials.js'
-import { listOf } from '../../../model/host-measures.js'
+import type { DialReport } from '../../../model/nodes/dials.js'
+import { listOf } from '../../../model/nodes/host-measures.js'
 import type { CertificateAuthority } from '../../../protocol/contract/authority.js'
-import type { Check, Finding } from '../../../protocol/contract/doctor.js'
+import type { Check, Finding } from '../../../protocol/contract/insight/doctor.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
 import type { Status } from '../../../protocol/contract/status.js'
 

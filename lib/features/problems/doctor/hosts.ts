@@ -1,8 +1,8 @@
 /** Turns the reports of container hosts into findings. These are warnings, because an upgrade must not wait for them. Pure. */
 
-import { listOf } from '../../../model/host-measures.js'
-import { uncheckedWords } from '../../../model/host-problem.js'
-import type { Finding } from '../../../protocol/contract/doctor.js'
+import { listOf } from '../../../model/nodes/host-measures.js'
+import { uncheckedWords } from '../../../model/nodes/host-problem.js'
+import type { Finding } from '../../../protocol/contract/insight/doctor.js'
 import type { HostReport } from '../../../protocol/contract/nodes.js'
 
 const fine = {

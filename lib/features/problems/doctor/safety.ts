@@ -5,12 +5,12 @@
  * worker, but no other peer.
  */
 
-import { memory } from '../../../base/size-text.js'
-import { portsOf } from '../../../model/dials.js'
-import { type HostMeasure, hostMeasures, isPast, listOf, span } from '../../../model/host-measures.js'
+import { memory } from '../../../base/text/size-text.js'
 import { findLevel, softwareOf } from '../../../model/level.js'
+import { portsOf } from '../../../model/nodes/dials.js'
+import { type HostMeasure, hostMeasures, isPast, listOf, span } from '../../../model/nodes/host-measures.js'
 import type { CertificateAuthority } from '../../../protocol/contract/authority.js'
-import type { Finding } from '../../../protocol/contract/doctor.js'
+import type { Finding } from '../../../protocol/contract/insight/doctor.js'
 import type { Node, NodeLoad } from '../../../protocol/contract/nodes.js'
 import { findAddresses, remarksOnLinks, undiallable } from './addresses.js'
 import { type Facts, findingOf, namesOf, type Remark, remarkOn, unknown, watch } from './findings.js'

@@ -1,11 +1,11 @@
 /** Names the services that lack tasks, with the reason that `skein task why` gives. These are warnings, because the stop of a peer may be the cure. */
 
 import { SkeinError } from '../../../base/errors.js'
-import { listOf } from '../../../model/host-measures.js'
-import { type InNamespace, qualifiedName } from '../../../model/namespace.js'
+import { listOf } from '../../../model/nodes/host-measures.js'
+import { type InNamespace, qualifiedName } from '../../../model/tenants/namespace.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
-import type { Finding } from '../../../protocol/contract/doctor.js'
+import type { Finding } from '../../../protocol/contract/insight/doctor.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 

@@ -2,7 +2,7 @@
 
 import type { Clock } from '../../../base/clock.js'
 import type { Notice } from '../../../model/problem.js'
-import type { Problem } from '../../../protocol/contract/problems.js'
+import type { Problem } from '../../../protocol/contract/insight/problems.js'
 import { type Change, Episodes, noticeOf } from './episodes.js'
 
 /** Where the problems are recorded whose end the receiver is owed. */

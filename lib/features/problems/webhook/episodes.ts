@@ -6,7 +6,7 @@
  */
 
 import type { Notice } from '../../../model/problem.js'
-import type { Problem } from '../../../protocol/contract/problems.js'
+import type { Problem } from '../../../protocol/contract/insight/problems.js'
 
 export const times = {
   /** Longer than a restart of a task or an election, which need nobody's attention. */

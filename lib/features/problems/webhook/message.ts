@@ -1,6 +1,6 @@
 /** The body that the webhook receives. Slack, Mattermost and Google Chat show its `text`; programs read `events`. Pure. */
 
-import { visible } from '../../../base/visible.js'
+import { visible } from '../../../base/text/visible.js'
 import { shortened } from '../list.js'
 import type { Change } from './episodes.js'
 

@@ -3,7 +3,7 @@
 import { createHmac } from 'node:crypto'
 import type { Clock } from '../../../base/clock.js'
 import { releaseVersion } from '../../../base/version.js'
-import type { WebhookSpec } from '../../../protocol/contract/problems.js'
+import type { WebhookSpec } from '../../../protocol/contract/insight/problems.js'
 
 /** Slack allows its own receivers 3 s. A test must end within the default deadline of its call. */
 export const answerMs = 5_000

@@ -6,7 +6,7 @@
 
 import type { Clock } from '../../../base/clock.js'
 import type { Storage } from '../../../base/storage/index.js'
-import type { AlarmState, WebhookSpec } from '../../../protocol/contract/problems.js'
+import type { AlarmState, WebhookSpec } from '../../../protocol/contract/insight/problems.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { ProblemDesk } from '../desk.js'
 import { listFor } from '../list.js'

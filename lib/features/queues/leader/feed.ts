@@ -1,5 +1,5 @@
-import { whenAborted } from '../../../base/abort.js'
-import { deferred } from '../../../base/deferred.js'
+import { whenAborted } from '../../../base/async/abort.js'
+import { deferred } from '../../../base/async/deferred.js'
 
 /** The leader's end of a stream that sends an item whenever it is poked. Pokes that the reader has not caught up with merge. */
 export class Feed {

@@ -1,7 +1,6 @@
 /** Turns the records of queues and jobs into what users and workers receive. Pure. */
 
-import { nameKey } from '../../../model/lease.js'
-import { inNamespace } from '../../../model/namespace.js'
+import { nameKey } from '../../../model/apps/lease.js'
 import {
   asBytes,
   defaultKeep,
@@ -13,7 +12,8 @@ import {
   listedState,
   type QueueJobState,
   type QueueRecord,
-} from '../../../model/queue.js'
+} from '../../../model/apps/queue.js'
+import { inNamespace } from '../../../model/tenants/namespace.js'
 import type {
   JobEnding,
   QueueJobPage,
@@ -21,7 +21,7 @@ import type {
   QueueStatus,
   Revocation,
   TakenJob,
-} from '../../../protocol/contract/queues.js'
+} from '../../../protocol/contract/apps/queues.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { View } from '../../../protocol/store/view.js'
 

@@ -2,10 +2,10 @@
 
 import { type Answer, closed, headOf, recovered, unknown } from '../../../control/manager/problem-answer.js'
 import { counted, type Facts, type Found } from '../../../control/manager/problem-facts.js'
-import { autoscaleDefaults } from '../../../model/autoscale.js'
-import { nameKey } from '../../../model/lease.js'
-import { inNamespace, namespaceOf, qualifiedName } from '../../../model/namespace.js'
-import type { QueueRecord } from '../../../model/queue.js'
+import { nameKey } from '../../../model/apps/lease.js'
+import type { QueueRecord } from '../../../model/apps/queue.js'
+import { autoscaleDefaults } from '../../../model/spec/autoscale.js'
+import { inNamespace, namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
 
 /** Workers are absent for a shorter time during an election or a restart. */
 const absentMs = 10_000

@@ -1,7 +1,7 @@
 /** Sends the endings of jobs to the callers that await them. */
 
-import { isFinished, type JobRecord, jobKey, resultBytesMax } from '../../../model/queue.js'
-import type { JobEnding } from '../../../protocol/contract/queues.js'
+import { isFinished, type JobRecord, jobKey, resultBytesMax } from '../../../model/apps/queue.js'
+import type { JobEnding } from '../../../protocol/contract/apps/queues.js'
 import type { QueueView } from '../../../protocol/store/nouns/queue/tables.js'
 import { Feed } from './feed.js'
 import { endingOf } from './present.js'

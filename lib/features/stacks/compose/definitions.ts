@@ -2,8 +2,8 @@ import { pathTo } from '../../../model/validate.js'
 import { type Field, readFlag, readText, wrong } from './fields.js'
 import type { Findings } from './notes.js'
 import { mapOf, type Values } from './readers.js'
-import { isNothing } from './source.js'
-import type { Source } from './source-tree.js'
+import { isNothing } from './source/source.js'
+import type { Source } from './source/source-tree.js'
 
 /** The entries under a top-level key. They are read first, because services earlier in the file may refer to them. */
 export function definitionsOf(

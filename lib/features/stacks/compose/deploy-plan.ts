@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from 'node:util'
-import { chosenReplicas } from '../../../model/handover.js'
-import type { ServiceMode } from '../../../model/mode.js'
-import { resolveDependency } from '../../../model/order.js'
-import { resolveServiceSpec } from '../../../model/resolve-service.js'
-import type { ServiceSpec } from '../../../model/service.js'
-import { stackLabel } from '../../../model/stack-label.js'
+import type { ServiceMode } from '../../../model/spec/mode.js'
+import { resolveDependency } from '../../../model/spec/order.js'
+import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import { stackLabel } from '../../../model/stacks/stack-label.js'
+import { chosenReplicas } from '../../../model/traffic/handover.js'
 
 /** The label that says which stack a service belongs to; Docker's, so that tools that know it keep working. */
 export const namespaceLabel = stackLabel

@@ -2,8 +2,8 @@
 import { relative, resolve, sep } from 'node:path'
 import type { StackBuild } from '../../../model/stacks/build-settings.js'
 import type { Place } from '../../../model/stacks/note.js'
-import { valueBytes } from './budget.js'
 import { type Findings, refuse, warn } from './notes.js'
+import { valueBytes } from './source/budget.js'
 
 export interface Enclosure {
   /** The made-up or given directory at which the paths of the text start. It is never read. */

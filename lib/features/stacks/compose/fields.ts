@@ -1,11 +1,11 @@
 import { pathTo } from '../../../model/validate.js'
-import { parseDurationMs } from './duration.js'
 import type { KnownKeys } from './keys.js'
-import { parseMemoryBytes } from './memory.js'
 import { nearest } from './nearest.js'
 import { type Findings, report } from './notes.js'
-import { isNothing } from './source.js'
-import type { Source } from './source-tree.js'
+import { isNothing } from './source/source.js'
+import type { Source } from './source/source-tree.js'
+import { parseDurationMs } from './values/duration.js'
+import { parseMemoryBytes } from './values/memory.js'
 
 /** A value with its location in the file. Every reader returns undefined after recording a problem. */
 export interface Field {

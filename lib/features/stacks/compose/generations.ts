@@ -1,9 +1,9 @@
 /** Secrets and configs are immutable. When a stack changes the data of `NAME`, a deploy creates `NAME-2`, then `NAME-3`. */
 
-import { type Route, secretsOfCertificate, secretsOfRoutes } from '../../../model/http-route.js'
-import type { PayloadKind } from '../../../model/payload.js'
-import type { ServiceSpec } from '../../../model/service.js'
-import { generationLabel, generationOf } from '../../../model/stack-label.js'
+import type { PayloadKind } from '../../../model/data/payload.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import { generationLabel, generationOf } from '../../../model/stacks/stack-label.js'
+import { type Route, secretsOfCertificate, secretsOfRoutes } from '../../../model/traffic/http-route.js'
 import { namespaceLabel } from './deploy-plan.js'
 
 interface Named {

@@ -1,9 +1,9 @@
-import { decodeText } from '../../../base/decode-text.js'
 import { SkeinError } from '../../../base/errors.js'
-import { type ReadFile, whyUnreadable } from './contents.js'
-import { type EnvNote, envFileBytesMax, problemsOf, readEnvText, valuesOf } from './env-file.js'
-import type { Environment } from './interpolate.js'
-import { readAtMost } from './read-at-most.js'
+import { decodeText } from '../../../base/text/decode-text.js'
+import { type ReadFile, whyUnreadable } from './source/contents.js'
+import { type EnvNote, envFileBytesMax, problemsOf, readEnvText, valuesOf } from './source/env-file.js'
+import type { Environment } from './source/interpolate.js'
+import { readAtMost } from './source/read-at-most.js'
 
 /**
  * Reads the file of an option `--env-file`: the same format as `.env` and `env_file` have.

@@ -1,6 +1,6 @@
 /** Checks the variables and profiles that a program gives with a stack. */
 import { invalidOption } from '../../../model/options.js'
-import type { Environment } from './interpolate.js'
+import type { Environment } from './source/interpolate.js'
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, without the value, which may be a secret */
 export function checkVariables(call: string, env: Environment = {}): Environment {

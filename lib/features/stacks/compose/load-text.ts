@@ -3,11 +3,11 @@ import { isAbsolute, resolve } from 'node:path'
 import { types } from 'node:util'
 import { invalidOption, refuseUnknown } from '../../../model/options.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
-import type { ReadFile } from './contents.js'
 import { notEnclosed, notEnclosedWords } from './enclosure.js'
-import type { Environment } from './interpolate.js'
 import { destinationOf, type ListNodes, type ListServices, loadFrom } from './load-from.js'
 import { checkVariables, isRecord } from './load-options.js'
+import type { ReadFile } from './source/contents.js'
+import type { Environment } from './source/interpolate.js'
 
 /** The name, variables and other files of a stack that is loaded without a disk. */
 export interface LoadStackTextOptions {

@@ -1,10 +1,8 @@
 /** Loads a stack from this host. Only here does the loader meet the disk, standard input and the working directory. */
 
-import { readStreamAtMost } from '../../../base/read-stream.js'
+import { readStreamAtMost } from '../../../base/async/read-stream.js'
 import { refuseUnknown } from '../../../model/options.js'
 import type { Stack, StackOutline } from '../../../model/stacks/loaded-stack.js'
-import type { ReadFile } from './contents.js'
-import type { Environment } from './interpolate.js'
 import {
   destinationOf,
   type ListNodes,
@@ -14,7 +12,9 @@ import {
   type Supply,
   standardInput,
 } from './load-from.js'
-import { readAtMost } from './read-at-most.js'
+import type { ReadFile } from './source/contents.js'
+import type { Environment } from './source/interpolate.js'
+import { readAtMost } from './source/read-at-most.js'
 
 /** The name, variables and directory with which `loadStack` reads its files. */
 export interface LoadStackOptions {

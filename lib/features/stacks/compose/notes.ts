@@ -1,5 +1,5 @@
 import type { Note, Place } from '../../../model/stacks/note.js'
-import { Budget } from './budget.js'
+import { Budget } from './source/budget.js'
 
 /** All notes on a stack. Reading continues after a problem, so that one run reports every problem. */
 export interface Findings {

@@ -1,14 +1,14 @@
 /** Finds the place in a stack's files of something that a cluster refuses after the files were read. */
 
-import type { ServiceSpec } from '../../../model/service.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Place } from '../../../model/stacks/note.js'
 import { pathTo } from '../../../model/validate.js'
-import { keyPathOf } from './check-spec.js'
 import type { Field } from './fields.js'
 import { fieldAt } from './readers.js'
-import { serviceName } from './service.js'
-import { entryOf } from './source.js'
-import type { Source } from './source-tree.js'
+import { keyPathOf } from './service/check-spec.js'
+import { serviceName } from './service/service.js'
+import { entryOf } from './source/source.js'
+import type { Source } from './source/source-tree.js'
 
 /** A setting by its names in the cluster. A build has the name of its service. */
 export interface Setting {

@@ -1,8 +1,8 @@
 /** Prints the merged source of a stack as one stack file, which deploys the same from the first file's directory. */
 import { relative, resolve } from 'node:path'
 import { Scalar, stringify } from 'yaml'
-import type { LineBook } from './line-book.js'
-import type { Source, SourceMap, SourceScalar } from './source-tree.js'
+import type { LineBook } from './source/line-book.js'
+import type { Source, SourceMap, SourceScalar } from './source/source-tree.js'
 
 /** Where a value is a path. Keys are joined with `/`, and the items of a list have the key of the list. */
 const pathKeys = /^\/(?:(?:secrets|configs)\/[^/]+\/file|services\/[^/]+\/(?:build|build\/context|working_dir|label_file))$/

@@ -4,7 +4,7 @@ import { pathTo } from '../../../model/validate.js'
 import { type Field, readChoice, readMap, readPairs, wrong } from './fields.js'
 import { type KnownKeys, knownNowhere } from './keys.js'
 import type { Findings } from './notes.js'
-import { entryOf, isNothing } from './source.js'
+import { entryOf, isNothing } from './source/source.js'
 
 /** Returns undefined after recording a problem, or if the value requests nothing. */
 export type Reader<Value> = (field: Field, findings: Findings) => Value | undefined

@@ -1,8 +1,9 @@
 /** What the readers of a stack file share. */
-import type { Contents } from './contents.js'
-import type { LineBook } from './line-book.js'
+
 import type { Findings } from './notes.js'
-import type { Variables } from './variables.js'
+import type { Contents } from './source/contents.js'
+import type { LineBook } from './source/line-book.js'
+import type { Variables } from './source/variables.js'
 
 /** The state shared while reading the files of one stack. */
 export interface Reading {

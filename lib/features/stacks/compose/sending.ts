@@ -1,15 +1,15 @@
 /** Finds the paths of a stack that may travel to the nodes. The deploy decides, because it knows the disk and the cluster. Pure. */
 import { relative, sep } from 'node:path'
-import type { Mount } from '../../../model/mount.js'
+import type { Mount } from '../../../model/data/mount.js'
 import type { StackPath } from '../../../model/stacks/loaded-stack.js'
 import type { Place } from '../../../model/stacks/note.js'
-import { valueBytes } from './budget.js'
 import { type Enclosure, notEnclosedWords } from './enclosure.js'
 import { type Field, readFlag } from './fields.js'
-import type { FileContext } from './file-context.js'
 import { type Findings, refuse } from './notes.js'
 import { defined, fieldAt } from './readers.js'
-import { entryOf, isNothing } from './source.js'
+import type { FileContext } from './service/file-context.js'
+import { valueBytes } from './source/budget.js'
+import { entryOf, isNothing } from './source/source.js'
 
 interface Sender {
   readonly name: string

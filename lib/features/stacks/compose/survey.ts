@@ -1,16 +1,16 @@
 /** Reads a stack for an export: with its configs, without the files of its secrets, and with what no spec holds. */
 
-import type { PayloadKind } from '../../../model/payload.js'
+import type { PayloadKind } from '../../../model/data/payload.js'
 import type { StackOutline, StackPath } from '../../../model/stacks/loaded-stack.js'
 import type { Note } from '../../../model/stacks/note.js'
 import type { Field } from './fields.js'
 import { type LoadStackOptions, supplyOf } from './load.js'
 import { accepted, originFrom, parseFiles, readPayload } from './load-from.js'
-import type { DesiredPayload } from './payloads.js'
 import { fieldAt } from './readers.js'
-import { serviceName } from './service.js'
-import { entryOf } from './source.js'
-import type { Source, SourceMap } from './source-tree.js'
+import type { DesiredPayload } from './service/payloads.js'
+import { serviceName } from './service/service.js'
+import { entryOf } from './source/source.js'
+import type { Source, SourceMap } from './source/source-tree.js'
 
 type Origin = { readonly file: string } | { readonly variable: string }
 

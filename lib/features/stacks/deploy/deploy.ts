@@ -7,7 +7,7 @@ import { warnOfImageVolumes } from '../../../control/client/waiting/image-volume
 import { warnOfKeptFiles } from '../../../control/client/waiting/kept-files.js'
 import { noteUnreachableNames } from '../../../control/client/waiting/unreachable-names.js'
 import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
-import type { ServiceSpec } from '../../../model/service.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import { invalidOption } from '../../../protocol/contract/call-options.js'

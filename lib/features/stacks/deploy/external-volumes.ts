@@ -1,10 +1,10 @@
 /** Decides what a stack's `external` volumes mean in a namespace. */
 
 import type { Workflow } from '../../../control/client/workflow.js'
-import type { Mount, VolumeMount } from '../../../model/mount.js'
-import { defaultNetwork } from '../../../model/network.js'
-import type { ServiceSpec } from '../../../model/service.js'
-import { stackLabel } from '../../../model/stack-label.js'
+import type { Mount, VolumeMount } from '../../../model/data/mount.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import { stackLabel } from '../../../model/stacks/stack-label.js'
+import { defaultNetwork } from '../../../model/traffic/network.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 
 /**

@@ -1,16 +1,16 @@
 /** The images of a deploy: builds them, and resolves their tags so that specs can be compared with those that run. */
 
 import { existsSync } from 'node:fs'
+import { limited } from '../../../base/async/limited.js'
 import { timerMaxMs } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
-import { limited } from '../../../base/limited.js'
 import type { Workflow } from '../../../control/client/workflow.js'
-import type { DeployFence } from '../../../model/release.js'
-import type { ServiceSpec } from '../../../model/service.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { StackBuild } from '../../../model/stacks/build-settings.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import type { DeployFence } from '../../../model/stacks/release.js'
 import { withFence } from '../../../protocol/contract/call-options.js'
-import type { BuildSpec, BuiltImage } from '../../../protocol/contract/images.js'
+import type { BuildSpec, BuiltImage } from '../../../protocol/contract/data/images.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { StackEvent } from '../../../protocol/contract/stacks.js'
 

@@ -2,10 +2,10 @@
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import type { Workflow } from '../../../control/client/workflow.js'
-import type { PayloadKind } from '../../../model/payload.js'
+import type { PayloadKind } from '../../../model/data/payload.js'
 import type { Stack, StackConfig } from '../../../model/stacks/loaded-stack.js'
 import type { Call } from '../../../protocol/contract/call.js'
-import type { Secret } from '../../../protocol/contract/payloads.js'
+import type { Secret } from '../../../protocol/contract/data/payloads.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import { type ConfigPlan, configPlan } from '../compose/config-plan.js'
 import { asGeneration, generationsOf, namesUsed, nextName } from '../compose/generations.js'

@@ -1,8 +1,8 @@
 /** `stacks.list` and `stacks.get`. A stack is whatever carries its label. */
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
-import { type InNamespace, inNamespace, namespaceOf } from '../../../model/namespace.js'
-import { stackLabel } from '../../../model/stack-label.js'
+import { stackLabel } from '../../../model/stacks/stack-label.js'
+import { type InNamespace, inNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import { headOf, invalidOption, withoutRequestId } from '../../../protocol/contract/call-options.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'

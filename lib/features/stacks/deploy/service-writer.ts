@@ -9,11 +9,20 @@ import { goalAfter, type ServiceGoal } from '../../../control/client/follow/goal
 import { reachAll, timeoutCodes } from '../../../control/client/waiting/goals.js'
 import type { ServiceOutcomes } from '../../../control/client/waiting/service-outcomes.js'
 import type { Workflow } from '../../../control/client/workflow.js'
-import { isContainer } from '../../../model/driver-abilities.js'
-import { awaiting, type Claims, claimsOf, contest, excludes, isSetAside, setAside, yielding } from '../../../model/handover.js'
-import { resolveDependency } from '../../../model/order.js'
-import { isUnderWay } from '../../../model/rollout.js'
-import { isScaledOrRelabelled, type ServiceSpec } from '../../../model/service.js'
+import { isContainer } from '../../../model/nodes/driver-abilities.js'
+import { resolveDependency } from '../../../model/spec/order.js'
+import { isScaledOrRelabelled, type ServiceSpec } from '../../../model/spec/service.js'
+import { isUnderWay } from '../../../model/tasks/rollout.js'
+import {
+  awaiting,
+  type Claims,
+  claimsOf,
+  contest,
+  excludes,
+  isSetAside,
+  setAside,
+  yielding,
+} from '../../../model/traffic/handover.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { StackEvent } from '../../../protocol/contract/stacks.js'

@@ -1,10 +1,10 @@
 /** Decides which mounted paths of a stack travel, before any of them is read. Pure. */
 import { relative, sep } from 'node:path'
-import { copyNameOf, copyPathOf, filesVolumeOf, isCopyPath } from '../../../model/files.js'
-import type { BindMount, FilesMount, Mount } from '../../../model/mount.js'
-import type { ServiceSpec } from '../../../model/service.js'
+import { copyNameOf, copyPathOf, filesVolumeOf, isCopyPath } from '../../../model/data/files.js'
+import type { BindMount, FilesMount, Mount } from '../../../model/data/mount.js'
+import { isPath, namedSourceOf } from '../../../model/data/volume.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { StackPath } from '../../../model/stacks/loaded-stack.js'
-import { isPath, namedSourceOf } from '../../../model/volume.js'
 
 /** One mount of one service. */
 export interface PathUse extends StackPath {

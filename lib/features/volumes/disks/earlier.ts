@@ -2,8 +2,8 @@
 
 import { SkeinError } from '../../../base/errors.js'
 import type { Answered } from '../../../control/manager/engines/engines.js'
-import { isFilesVolume } from '../../../model/files.js'
-import { ownerOfData, unscopedData } from '../../../model/volume.js'
+import { isFilesVolume } from '../../../model/data/files.js'
+import { ownerOfData, unscopedData } from '../../../model/data/volume.js'
 import type { EarlierData } from '../../../protocol/contract/namespaces.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { knowsDisks } from '../../../protocol/store/nouns/disk/queries.js'

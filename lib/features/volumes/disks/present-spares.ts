@@ -1,5 +1,5 @@
 import type { ControlWorld } from '../../../control/manager/api/world.js'
-import type { Spare } from '../../../model/transfer.js'
+import type { Spare } from '../../../model/data/transfer.js'
 import { nodeOfSpare } from '../../../protocol/store/nouns/transfer/queries.js'
 import { goneSpares } from './copies.js'
 

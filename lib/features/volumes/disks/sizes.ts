@@ -1,10 +1,10 @@
 /** Turns a node's report into recorded sizes, and stops the writers whose data grows over their namespace's quota. Pure. */
 
 import { isMeantToRun } from '../../../control/orchestrator/task-facts.js'
-import type { DataSize, WriteHold } from '../../../model/disk.js'
-import { namespaceOf } from '../../../model/namespace.js'
-import { isTerminal, type Task, taskId } from '../../../model/task.js'
-import { isPath, sourceOf, waitsForData } from '../../../model/volume.js'
+import { isPath, sourceOf, waitsForData } from '../../../model/data/volume.js'
+import type { DataSize, WriteHold } from '../../../model/nodes/disk.js'
+import { isTerminal, type Task, taskId } from '../../../model/tasks/task.js'
+import { namespaceOf } from '../../../model/tenants/namespace.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { quotaOf } from '../../../protocol/store/nouns/namespace/quotas.js'
 import { occupantOf } from '../../../protocol/store/nouns/transfer/queries.js'

@@ -2,13 +2,7 @@
 
 import type { ControlWorld } from '../../../control/manager/api/world.js'
 import { lookUpMs } from '../../../control/manager/engines/engines.js'
-import { meetsConstraints } from '../../../model/constraints.js'
-import { levelOf } from '../../../model/level.js'
-import { inNamespace } from '../../../model/namespace.js'
-import type { Node } from '../../../model/node.js'
-import { isOneOff } from '../../../model/one-off.js'
-import { isTerminal, type Task } from '../../../model/task.js'
-import type { Admission } from '../../../model/volume.js'
+import type { Admission } from '../../../model/data/volume.js'
 import {
   dataWaitWords,
   dataWords,
@@ -18,7 +12,13 @@ import {
   unboundAction,
   unboundWords,
   type VolumeBinding,
-} from '../../../model/volume.js'
+} from '../../../model/data/volume.js'
+import { levelOf } from '../../../model/level.js'
+import type { Node } from '../../../model/nodes/node.js'
+import { meetsConstraints } from '../../../model/spec/constraints.js'
+import { isOneOff } from '../../../model/spec/one-off.js'
+import { isTerminal, type Task } from '../../../model/tasks/task.js'
+import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { occupantOf } from '../../../protocol/store/nouns/transfer/queries.js'
 import {

@@ -1,11 +1,11 @@
 /** Names an image's own VOLUME before any task is created, for plans and for deploys that do not wait. */
 
 import type { Engines } from '../../../control/manager/engines/engines.js'
-import { driverOf } from '../../../model/driver-abilities.js'
-import { resolveServiceSpec } from '../../../model/resolve-service.js'
-import type { Scoped } from '../../../model/scope.js'
-import type { ServiceSpec } from '../../../model/service.js'
-import { dataOf, imagePathsOf, innerWords, unboundWords } from '../../../model/volume.js'
+import { dataOf, imagePathsOf, innerWords, unboundWords } from '../../../model/data/volume.js'
+import { driverOf } from '../../../model/nodes/driver-abilities.js'
+import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import type { Scoped } from '../../../model/tenants/scope.js'
 
 /** The look-up only serves a warning, so it asks few engines and does not wait for a slow one. */
 const enginesAskedMax = 16

@@ -1,8 +1,8 @@
 /** What `task why` says about a task's bound data. Pure. */
 
-import type { Task } from '../../../model/task.js'
-import { ageText } from '../../../model/transfer.js'
-import { bindCommand, dataWords, shellName, unknownNode, waitsForData } from '../../../model/volume.js'
+import { ageText } from '../../../model/data/transfer.js'
+import { bindCommand, dataWords, shellName, unknownNode, waitsForData } from '../../../model/data/volume.js'
+import type { Task } from '../../../model/tasks/task.js'
 import { copiesOf, nodeOfSpare } from '../../../protocol/store/nouns/transfer/queries.js'
 import { homesOfTask } from '../../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'

@@ -1,8 +1,8 @@
 /** Where on its nodes the data of a transfer lies, and how much a copy may hold. Pure. */
 
-import { copyVolumeOf } from '../../../model/copy-volume.js'
-import { legIdOf } from '../../../model/restore.js'
-import { liesApart, type NodeRef, type Spare, type Transfer, type TransferPlan } from '../../../model/transfer.js'
+import { copyVolumeOf } from '../../../model/data/copy-volume.js'
+import { legIdOf } from '../../../model/data/restore.js'
+import { liesApart, type NodeRef, type Spare, type Transfer, type TransferPlan } from '../../../model/data/transfer.js'
 import { quotaOf } from '../../../protocol/store/nouns/namespace/quotas.js'
 import { sparesIn } from '../../../protocol/store/nouns/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'

@@ -1,7 +1,7 @@
 /** The operations that bind data to a node, and that take waiting tasks off the node where it was bound before. Pure. */
 import { SkeinError } from '../../../base/errors.js'
-import { displacedMessage, isTerminal, rank, type Task } from '../../../model/task.js'
-import { dataWords } from '../../../model/volume.js'
+import { dataWords } from '../../../model/data/volume.js'
+import { displacedMessage, isTerminal, rank, type Task } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { boundVolumesOfTask, homeOf } from '../../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'

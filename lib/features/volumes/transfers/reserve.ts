@@ -3,9 +3,9 @@
  * would be placed before the scheduler knows of the others. Pure.
  */
 
-import type { Node } from '../../../model/node.js'
-import { addResources, fits, noResources } from '../../../model/resources.js'
-import { dataOf, isPath, keyOf } from '../../../model/volume.js'
+import { dataOf, isPath, keyOf } from '../../../model/data/volume.js'
+import type { Node } from '../../../model/nodes/node.js'
+import { addResources, fits, noResources } from '../../../model/spec/resources.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { homeOf } from '../../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'

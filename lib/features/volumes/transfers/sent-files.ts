@@ -1,11 +1,12 @@
 /** What the leader makes of a node's report about sent files. Pure. */
+
+import { copyPathOf, type FilesReport, keptAction } from '../../../model/data/files.js'
+import { isPath, namedSourceOf, type SlotData, sourceOf } from '../../../model/data/volume.js'
 import { clipped } from '../../../model/event.js'
-import { copyPathOf, type FilesReport, keptAction } from '../../../model/files.js'
-import { inNamespace } from '../../../model/namespace.js'
-import type { Node } from '../../../model/node.js'
-import { preDeployLabels } from '../../../model/one-off.js'
-import { isTerminal, type Task } from '../../../model/task.js'
-import { isPath, namedSourceOf, type SlotData, sourceOf } from '../../../model/volume.js'
+import type { Node } from '../../../model/nodes/node.js'
+import { preDeployLabels } from '../../../model/spec/one-off.js'
+import { isTerminal, type Task } from '../../../model/tasks/task.js'
+import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { dataOfTask, homeOf } from '../../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'

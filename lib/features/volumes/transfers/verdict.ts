@@ -1,6 +1,6 @@
 /** Decides whether a task may mount what its node has under the name of a volume, or at a path. Pure. */
 
-import { bindCommand, dataWords, isPath, shellName, unseenMark, type VolumeBinding } from '../../../model/volume.js'
+import { bindCommand, dataWords, isPath, shellName, unseenMark, type VolumeBinding } from '../../../model/data/volume.js'
 import type { DataFinding } from '../../../runtime/drivers/engine-store.js'
 
 export interface Copy {

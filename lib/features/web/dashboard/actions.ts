@@ -3,7 +3,7 @@ import type { IncomingMessage } from 'node:http'
 import { json } from 'node:stream/consumers'
 import * as v from 'valibot'
 import { SkeinError } from '../../../base/errors.js'
-import { defaultNamespace, namespaceOf } from '../../../model/namespace.js'
+import { defaultNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
 import type { Action } from './protocol.js'
 

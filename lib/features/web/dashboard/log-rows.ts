@@ -3,14 +3,14 @@
  * milliseconds, so a time is enough to ask for the next page, and no line is lost or repeated between two pages.
  */
 import { setMaxListeners } from 'node:events'
-import { Channel } from '../../../base/channel.js'
+import { Channel } from '../../../base/async/channel.js'
+import { limited } from '../../../base/async/limited.js'
 import { isSkeinError } from '../../../base/errors.js'
-import { limited } from '../../../base/limited.js'
-import { LogPosition } from '../../../model/log-position.js'
-import { piecesMax, plainText } from '../../../model/log-text.js'
 import { invalidOption } from '../../../model/options.js'
+import { LogPosition } from '../../../model/tasks/log-position.js'
+import { piecesMax, plainText } from '../../../model/tasks/log-text.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
-import type { LogLine, LogSearchOptions } from '../../../protocol/contract/logs.js'
+import type { LogLine, LogSearchOptions } from '../../../protocol/contract/insight/logs.js'
 import type { LogBatch, LogRow } from './protocol.js'
 
 type Source = (options: LogSearchOptions) => AsyncIterable<LogLine>

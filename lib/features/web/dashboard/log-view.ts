@@ -1,5 +1,5 @@
 /** Decides which lines the log page holds, and in which order it shows them. Pure. */
-import { TraceFinder } from '../../../model/log-text.js'
+import { TraceFinder } from '../../../model/tasks/log-text.js'
 import type { LogRow, Tone } from './protocol.js'
 
 /** All lines between two times, oldest first. */

@@ -1,7 +1,7 @@
 /** Turns links and access keys into sessions, and finds the session of a request. */
 import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
-import { labelOfKey } from '../../../model/access-key.js'
+import { labelOfKey } from '../../../model/tenants/access-key.js'
 import type { AccessKey } from '../../../protocol/contract/access.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
 import { Admission } from './admission.js'

@@ -1,6 +1,6 @@
 /** Judges how a request has travelled. Pure. */
 import type { IncomingHttpHeaders } from 'node:http'
-import { addressMatcher } from '../../../model/address-ranges.js'
+import { addressMatcher } from '../../../model/traffic/address-ranges.js'
 
 export interface Arrival {
   readonly headers: IncomingHttpHeaders

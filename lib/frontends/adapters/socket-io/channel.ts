@@ -3,7 +3,7 @@
 import { nanoid } from 'nanoid'
 import { systemClock } from '../../../base/system.js'
 import { real } from '../../../base/timers.js'
-import type { Topics } from '../../../protocol/contract/topics.js'
+import type { Topics } from '../../../protocol/contract/apps/topics.js'
 import { decodeMessage } from './codec.js'
 import { Outbox } from './outbox.js'
 import { isPart, Joiner } from './parts.js'

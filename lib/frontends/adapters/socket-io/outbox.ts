@@ -1,10 +1,10 @@
 /** Sends a server's messages in order. It paces them, so that a burst stays within the limits of topics. */
 
-import { type Deferred, deferred } from '../../../base/deferred.js'
+import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import { SkeinError } from '../../../base/errors.js'
 import { systemClock } from '../../../base/system.js'
-import { heldBytesOf } from '../../../model/topic-backlog.js'
-import type { Topics } from '../../../protocol/contract/topics.js'
+import { heldBytesOf } from '../../../model/apps/topic-backlog.js'
+import type { Topics } from '../../../protocol/contract/apps/topics.js'
 import { type Part, split } from './parts.js'
 
 interface Unsent {

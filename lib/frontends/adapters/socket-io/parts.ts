@@ -1,6 +1,6 @@
 /** Splits messages into parts that fit a topic, and joins them again. Pure. */
 
-import { messageBytesMax } from '../../../model/topic.js'
+import { messageBytesMax } from '../../../model/apps/topic.js'
 
 export interface Part {
   /** The sending server. */

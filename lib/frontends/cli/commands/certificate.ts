@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import type { Certificate } from '../../../protocol/contract/routes.js'
 import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import type { Column } from '../print.js'
+import type { Column } from '../print/print.js'
 import type { Session } from '../session.js'
 
 export function addCertificateCommands(program: Command, act: Act): void {

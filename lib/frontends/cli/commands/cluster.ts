@@ -1,13 +1,13 @@
 import { Argument, type Command } from 'commander'
 import { isSkeinError, messageOf } from '../../../base/errors.js'
-import type { NodeRole } from '../../../model/node.js'
-import type { ProblemList } from '../../../protocol/contract/problems.js'
+import type { NodeRole } from '../../../model/nodes/node.js'
+import type { ProblemList } from '../../../protocol/contract/insight/problems.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Status } from '../../../protocol/contract/status.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import { problemLines } from '../problem-lines.js'
-import { notesOn } from '../service-notes.js'
+import { problemLines } from '../print/problem-lines.js'
+import { notesOn } from '../print/service-notes.js'
 import type { Session } from '../session.js'
 
 export function addClusterCommands(program: Command, act: Act): void {

@@ -6,7 +6,7 @@ import { type Act, formatOption } from '../command.js'
 import { type Context, checkContextName, findContext, readContexts, writeContexts } from '../contexts.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { namespaceName } from '../flags.js'
-import type { Column } from '../print.js'
+import type { Column } from '../print/print.js'
 import type { Session } from '../session.js'
 
 /** A context without its key. */

@@ -1,9 +1,9 @@
 import type { Command } from 'commander'
 import { isSkeinError } from '../../../base/errors.js'
-import type { Diagnosis, Finding } from '../../../protocol/contract/doctor.js'
+import type { Diagnosis, Finding } from '../../../protocol/contract/insight/doctor.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import { printable, type Tone } from '../print.js'
+import { printable, type Tone } from '../print/print.js'
 import type { Session } from '../session.js'
 
 export function addDoctorCommand(program: Command, act: Act): void {

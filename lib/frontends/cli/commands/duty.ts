@@ -1,9 +1,9 @@
 import type { Command } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
-import type { Duty, DutyRun } from '../../../protocol/contract/leases.js'
+import type { Duty, DutyRun } from '../../../protocol/contract/apps/leases.js'
 import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import { age, type Column } from '../print.js'
+import { age, type Column } from '../print/print.js'
 import type { Session } from '../session.js'
 
 export function addDutyCommands(program: Command, act: Act): void {

@@ -1,12 +1,12 @@
 import type { Command } from 'commander'
-import { namespaceOf } from '../../../model/namespace.js'
-import type { ClusterEvent, EventOptions } from '../../../protocol/contract/events.js'
+import { namespaceOf } from '../../../model/tenants/namespace.js'
+import type { ClusterEvent, EventOptions } from '../../../protocol/contract/insight/events.js'
 import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import { printable } from '../print.js'
-import { printStream } from '../print-stream.js'
+import { printable } from '../print/print.js'
+import { printStream } from '../print/print-stream.js'
 import type { Session } from '../session.js'
-import { type LogFlags, sinceOf } from './logs.js'
+import { type LogFlags, sinceOf } from './services/logs.js'
 
 export function addHistoryCommands(program: Command, act: Act): void {
   addSharedOptions(program.command('events').description('what happened: changes, rollouts, failed tasks, nodes, elections'))

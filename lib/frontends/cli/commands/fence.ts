@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { defaultImageDriver } from '../../../model/driver-abilities.js'
+import { defaultImageDriver } from '../../../model/nodes/driver-abilities.js'
 import { removeGuarded } from '../../../runtime/drivers/docker/container-guard.js'
 import { driverDirOf } from '../../../runtime/drivers/driver-dir.js'
 import { type Act, formatOption } from '../command.js'

@@ -1,11 +1,11 @@
 /** `skein why`, `skein service hold` and `skein service release`. */
 import type { Command } from 'commander'
-import { holdMsMax } from '../../../model/http-route.js'
+import { holdMsMax } from '../../../model/traffic/http-route.js'
 import type { Hold } from '../../../protocol/contract/routes.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { duration } from '../flags.js'
-import { durationText } from '../print.js'
+import { durationText } from '../print/print.js'
 import type { Session } from '../session.js'
 
 export function addWhyCommand(program: Command, act: Act): void {

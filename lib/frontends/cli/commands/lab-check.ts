@@ -1,12 +1,12 @@
 import { realpath, stat, writeFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { commandText } from '../../../base/command-text.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
+import { commandText } from '../../../base/text/command-text.js'
 import { type Stage, type StageResult, seedsDefault, stages } from '../../../lab/grader/report.js'
 import { type Act, formatOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import { stageLines } from '../grade-text.js'
+import { stageLines } from '../print/grade-text.js'
 import type { Session, SharedOptions } from '../session.js'
 
 interface CheckFlags extends SharedOptions {

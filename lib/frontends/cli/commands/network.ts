@@ -1,10 +1,10 @@
 import type { Command } from 'commander'
-import type { EngineNetwork } from '../../../model/network.js'
+import type { EngineNetwork } from '../../../model/traffic/network.js'
 import type { Network } from '../../../protocol/contract/networks.js'
 import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { pair } from '../flags.js'
-import { type Column, createdColumn, labelsColumn } from '../print.js'
+import { type Column, createdColumn, labelsColumn } from '../print/print.js'
 import type { Session } from '../session.js'
 import { removeEach } from './remove-each.js'
 

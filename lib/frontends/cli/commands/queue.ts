@@ -1,11 +1,11 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
-import { jobStates } from '../../../model/queue.js'
-import type { QueueJobState, QueueJobSummary, QueueStatus } from '../../../protocol/contract/queues.js'
+import { jobStates } from '../../../model/apps/queue.js'
+import type { QueueJobState, QueueJobSummary, QueueStatus } from '../../../protocol/contract/apps/queues.js'
 import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { count } from '../flags.js'
-import { age, type Column } from '../print.js'
+import { age, type Column } from '../print/print.js'
 import type { Session } from '../session.js'
 
 type Removable = Exclude<QueueJobState, 'active'>

@@ -1,12 +1,12 @@
 import { basename, resolve } from 'node:path'
 import type { Command } from 'commander'
-import { memory } from '../../../base/size-text.js'
+import { memory } from '../../../base/text/size-text.js'
 import type { DumpLine, DumpOptions, RaftDirReport } from '../../../peer/offline/inspect-raft.js'
 import type { RaftDirRecovery } from '../../../peer/offline/raft-recovery.js'
 import { type Act, formatOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { count } from '../flags.js'
-import { printable } from '../print.js'
+import { printable } from '../print/print.js'
 import { passphraseIn, type Session } from '../session.js'
 
 export function addRaftCommands(program: Command, act: Act): void {

@@ -1,5 +1,5 @@
 import { Argument, type Command } from 'commander'
-import type { NodeRole } from '../../../model/node.js'
+import type { NodeRole } from '../../../model/nodes/node.js'
 import type { CertificateAuthority } from '../../../protocol/contract/authority.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
 import { type Act, addSharedOptions, formatOption } from '../command.js'

@@ -5,9 +5,9 @@ import { pause } from '../../../base/pause.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
 import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import { printStream } from '../print-stream.js'
+import { printStream } from '../print/print-stream.js'
+import { type Frame, type Sort, type Subject, sorted, sorts, subjects, topLines } from '../print/top-view.js'
 import type { Session } from '../session.js'
-import { type Frame, type Sort, type Subject, sorted, sorts, subjects, topLines } from '../top-view.js'
 
 interface TopFlags {
   readonly service?: string

@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
-import type { Webhook } from '../../../protocol/contract/problems.js'
+import type { Webhook } from '../../../protocol/contract/insight/problems.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import type { Session } from '../session.js'

@@ -1,6 +1,6 @@
 /** What the live demo shows, as plain lines that fit the terminal. Pure. */
 import pc from 'picocolors'
-import { isTerminal } from '../../../model/task.js'
+import { isTerminal } from '../../../model/tasks/task.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 

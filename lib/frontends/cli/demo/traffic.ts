@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import { messageOf } from '../../../base/errors.js'
-import type { Port } from '../../../model/port.js'
+import type { Port } from '../../../model/traffic/port.js'
 import type { Fleet } from './fleet.js'
 import { fetchText, until } from './observe.js'
 

@@ -1,9 +1,9 @@
 /** Applies the changes requested by flags to a spec. Pure. */
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../base/errors.js'
-import { isContainer } from '../../../model/driver-abilities.js'
-import { modeName } from '../../../model/mode.js'
-import type { ServiceSpec } from '../../../model/service.js'
+import { isContainer } from '../../../model/nodes/driver-abilities.js'
+import { modeName } from '../../../model/spec/mode.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
 import { forProcess } from './payload-flag.js'
 import { isKeyed, type ListSetting, type ValueSetting } from './setting.js'
 

@@ -1,8 +1,8 @@
 /** The flags for images, mounts, ports and containers. Their names are those of `docker service create`. */
 import { InvalidArgumentError } from 'commander'
-import type { Route } from '../../../model/http-route.js'
-import type { Mount } from '../../../model/mount.js'
-import type { Port } from '../../../model/port.js'
+import type { Mount } from '../../../model/data/mount.js'
+import type { Route } from '../../../model/traffic/http-route.js'
+import type { Port } from '../../../model/traffic/port.js'
 import { integer, pairOf } from '../flags.js'
 import { mountIn, mountText, portName, portsIn, portText, routeIn, routeName, routeText, securityOptionIn } from './long-flags.js'
 import {

@@ -1,6 +1,6 @@
 /** What differs between two specs of a service, in words: one line for each setting. Pure. */
 import { isDeepStrictEqual } from 'node:util'
-import type { ServiceSpec } from '../../../model/service.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
 import { itemsOf, valueAt } from './change.js'
 import { isKeyed, type ListSetting, map, ofPair, type Setting, type ValueSetting, value } from './setting.js'
 import { settings } from './settings.js'

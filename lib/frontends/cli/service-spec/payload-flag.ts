@@ -1,6 +1,6 @@
 /** Parses `--secret` and `--config` into a source name and the settings of its file. */
 import { SkeinError } from '../../../base/errors.js'
-import type { ConfigUse, SecretUse } from '../../../model/service.js'
+import type { ConfigUse, SecretUse } from '../../../model/spec/service.js'
 import { count, fileMode } from '../flags.js'
 
 type File = Omit<SecretUse, 'secret'>

@@ -1,6 +1,6 @@
 /** The flags for health checks, rollouts, jobs and the order between services. */
-import type { HealthCheck } from '../../../model/health.js'
-import { type Dependency, resolveDependency } from '../../../model/order.js'
+import type { HealthCheck } from '../../../model/spec/health.js'
+import { type Dependency, resolveDependency } from '../../../model/spec/order.js'
 import { percent, ratio } from '../flags.js'
 import { asCommand, asCount, asDuration, asOptionalText, asText, list, type Setting, toggle, value } from './setting.js'
 

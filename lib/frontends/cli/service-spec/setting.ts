@@ -1,10 +1,10 @@
 /** How a setting of a service is described as a flag. */
 
 import { InvalidArgumentError } from 'commander'
-import { commandText } from '../../../base/command-text.js'
-import { splitWords } from '../../../features/stacks/compose/words.js'
+import { commandText } from '../../../base/text/command-text.js'
+import { splitWords } from '../../../features/stacks/compose/values/words.js'
 import { count, cpus, duration, memoryBytes, pairOf } from '../flags.js'
-import { durationText, memoryText } from '../print.js'
+import { durationText, memoryText } from '../print/print.js'
 
 /** The context needed to parse a flag's value. */
 export interface FlagWorld {

@@ -7,7 +7,7 @@
  */
 
 import { resolve } from 'node:path'
-import type { ConfigUse, SecretUse } from '../../../model/service.js'
+import type { ConfigUse, SecretUse } from '../../../model/spec/service.js'
 import { integer, pairOf, spreadOf } from '../flags.js'
 import { autoscaleSettings } from './autoscale-settings.js'
 import { containerSettings, portSetting, routeSetting } from './container-settings.js'

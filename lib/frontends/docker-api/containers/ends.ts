@@ -1,7 +1,7 @@
 /** Waits for the end of a container, and answers its removal. Terraform does both after it has removed a service. */
 import { pause } from '../../../base/pause.js'
 import { retryClassOf } from '../../../base/retry.js'
-import { isTerminal } from '../../../model/task.js'
+import { isTerminal } from '../../../model/tasks/task.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 import { badRequest, DockerError, unsupported } from '../errors.js'
 import { type ApiWorld, type Route, route, stream } from '../route.js'

@@ -1,13 +1,13 @@
 /** The events of containers, which follow from the changes of their tasks. */
 
 import { constants } from 'node:os'
-import { failingWords, isUnready, programExitedWords, reportedDeadlineMs } from '../../../model/health.js'
+import { failingWords, isUnready, programExitedWords, reportedDeadlineMs } from '../../../model/spec/health.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 import type { DockerEvent, ObjectChange } from '../event-json.js'
 import type { ApiWorld } from '../route.js'
 import { toDocker } from '../service-spec/translate.js'
-import { shownServicesOf } from '../shown-services.js'
+import { shownServicesOf } from '../services/shown-services.js'
 import { containerOf, labelsOf } from './identity.js'
 import { hasHealthCheck, imageOf } from './present.js'
 import { stateOf } from './state.js'

@@ -1,6 +1,6 @@
 /** The commands that clients have created. Docker's API creates, starts and inspects a command in separate requests. */
 import { randomBytes } from 'node:crypto'
-import type { TerminalSize } from '../../../model/task-io.js'
+import type { TerminalSize } from '../../../model/tasks/task-io.js'
 import { badRequest, DockerError } from '../errors.js'
 
 export interface ExecSpec {

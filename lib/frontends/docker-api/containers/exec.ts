@@ -1,9 +1,9 @@
 /** `docker exec`: creates, starts, resizes and inspects a command in a task on any node. */
 import { PassThrough, type Readable, type Writable } from 'node:stream'
-import { abortable } from '../../../base/abort.js'
-import { deferred } from '../../../base/deferred.js'
+import { abortable } from '../../../base/async/abort.js'
+import { deferred } from '../../../base/async/deferred.js'
 import { isSkeinError, messageOf } from '../../../base/errors.js'
-import type { TerminalSize } from '../../../model/task-io.js'
+import type { TerminalSize } from '../../../model/tasks/task-io.js'
 import { boolean, integer, listOf, type Read, string, struct } from '../decode.js'
 import { badRequest, DockerError, rpcError, unsupported } from '../errors.js'
 import { type ApiWorld, empty, hijack, json, type Route, route } from '../route.js'

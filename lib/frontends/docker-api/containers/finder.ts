@@ -2,8 +2,8 @@
 import { isSkeinError } from '../../../base/errors.js'
 import { DockerError } from '../errors.js'
 import type { ApiRequest, ApiWorld } from '../route.js'
-import { shownServicesOf } from '../shown-services.js'
-import { listTasks } from '../tasks.js'
+import { shownServicesOf } from '../services/shown-services.js'
+import { listTasks } from '../services/tasks.js'
 import { meant } from './choose.js'
 import { type Container, containerOf } from './identity.js'
 

@@ -1,11 +1,11 @@
 /** How a task appears as a container: its id, name, labels and state. A process appears like any other task. Pure. */
 
-import type { TaskTemplate } from '../../../model/service.js'
-import { stackLabel } from '../../../model/stack-label.js'
+import type { TaskTemplate } from '../../../model/spec/service.js'
+import { stackLabel } from '../../../model/stacks/stack-label.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
-import type { ShownService } from '../present-service.js'
-import { dockerTaskName } from '../present-task.js'
-import { containerIdOf, dockerTaskId } from '../task-id.js'
+import type { ShownService } from '../services/present-service.js'
+import { dockerTaskName } from '../services/present-task.js'
+import { containerIdOf, dockerTaskId } from '../services/task-id.js'
 import { type ContainerState, stateOf } from './state.js'
 
 export interface Container {

@@ -1,5 +1,5 @@
 /** The parameters of a request for logs, and the bytes of a line. Pure. */
-import type { LogLine } from '../../../protocol/contract/logs.js'
+import type { LogLine } from '../../../protocol/contract/insight/logs.js'
 import { badRequest } from '../errors.js'
 import type { Query } from '../query.js'
 import { framed } from './frames.js'

@@ -1,6 +1,7 @@
 /** Docker's JSON for a container. It holds what the cluster knows, so what only an image or an engine says is empty. Pure. */
-import { isFailing, isUnready } from '../../../model/health.js'
-import type { Mount } from '../../../model/mount.js'
+
+import type { Mount } from '../../../model/data/mount.js'
+import { isFailing, isUnready } from '../../../model/spec/health.js'
 import { shownImage } from '../service-spec/container-fields.js'
 import { type Container, labelsOf } from './identity.js'
 

@@ -1,6 +1,6 @@
 /** The state of a task's container. Pure. */
 
-import { neverStartedMessage } from '../../../model/task.js'
+import { neverStartedMessage } from '../../../model/tasks/task.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 
 export type ContainerState = 'created' | 'running' | 'exited' | 'dead'

@@ -1,8 +1,9 @@
 /** `GET /containers/{id}/stats`. */
+
+import { limited } from '../../../base/async/limited.js'
 import { isSkeinError } from '../../../base/errors.js'
-import { limited } from '../../../base/limited.js'
 import { pause } from '../../../base/pause.js'
-import type { UnitStats } from '../../../model/task-io.js'
+import type { UnitStats } from '../../../model/tasks/task-io.js'
 import { type ApiWorld, json, type Route, route, stream } from '../route.js'
 import type { ContainerFinder } from './finder.js'
 import type { Container } from './identity.js'

@@ -1,6 +1,6 @@
 /** One row of the table that translates between Docker's spec and skein's, and the parts from which rows are built. Pure. */
-import type { ServiceSpec } from '../../../model/service.js'
-import { dayMs } from '../../../model/spec-values.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import { dayMs } from '../../../model/spec/spec-values.js'
 import { invalid } from '../../../model/validate.js'
 import type { DockerSpec } from './shape.js'
 

@@ -1,6 +1,6 @@
 /** `docker stack deploy` drops the keys `network_mode` and `security_opt`. A stack's service keeps what skein has made of them. Pure. */
-import type { ServiceSpec } from '../../../model/service.js'
-import { stackLabel } from '../../../model/stack-label.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import { stackLabel } from '../../../model/stacks/stack-label.js'
 import { valueAt, withValue } from './field.js'
 import { noteOf } from './note.js'
 

@@ -4,9 +4,9 @@
  */
 import { posix } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { placeOf } from '../../../model/data-switch.js'
-import type { Mount } from '../../../model/mount.js'
-import type { ServiceSpec } from '../../../model/service.js'
+import { placeOf } from '../../../model/data/data-switch.js'
+import type { Mount } from '../../../model/data/mount.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
 import { type Objections, withValue } from './field.js'
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC if the update may hide data by accident */

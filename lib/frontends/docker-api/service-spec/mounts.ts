@@ -1,6 +1,6 @@
 /** Translates mounts. Pure. */
 import { posix } from 'node:path'
-import { type Mount, tmpfsOptionForm } from '../../../model/mount.js'
+import { type Mount, tmpfsOptionForm } from '../../../model/data/mount.js'
 import { defined, type Lens, type Objections, unlessEmpty, withValue } from './field.js'
 import { hasSameTarget } from './kept-mounts.js'
 import type { DockerMount } from './shape.js'

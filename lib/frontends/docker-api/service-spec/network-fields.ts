@@ -1,7 +1,8 @@
 /** Translates ports and networks. Networks go by name here; see `references` for their ids. Pure. */
-import type { Port } from '../../../model/port.js'
-import type { ServiceSpec } from '../../../model/service.js'
-import { parsePorts } from '../../../model/short-ports.js'
+
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import type { Port } from '../../../model/traffic/port.js'
+import { parsePorts } from '../../../model/traffic/short-ports.js'
 import { defined, type Lens, unlessEmpty, withValue } from './field.js'
 import type { DockerPort, DockerTemplate } from './shape.js'
 

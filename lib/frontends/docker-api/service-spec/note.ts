@@ -1,5 +1,5 @@
 /** The note in which a service keeps the spec that a Docker client has sent. Pure. */
-import type { ServiceSpec } from '../../../model/service.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
 import { withValue } from './field.js'
 import { type DockerSpec, readDockerSpec } from './shape.js'
 

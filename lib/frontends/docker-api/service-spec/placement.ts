@@ -1,8 +1,8 @@
 /** The parts of a placement whose translation depends on the cluster's nodes. Pure. */
 
-import { meetsConstraints } from '../../../model/constraints.js'
-import type { Node as NodeRecord } from '../../../model/node.js'
-import type { ServiceSpec } from '../../../model/service.js'
+import type { Node as NodeRecord } from '../../../model/nodes/node.js'
+import { meetsConstraints } from '../../../model/spec/constraints.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
 import { withValue } from './field.js'
 import type { DockerSpec } from './shape.js'

@@ -1,9 +1,9 @@
 /** Compares what a service promises before and after a write by one of Docker's clients. Pure. */
-import { parseRule } from '../../../features/stacks/compose/traefik-labels.js'
-import { placeOf } from '../../../model/data-switch.js'
-import { routeKey } from '../../../model/http-route.js'
-import type { ServiceSpec } from '../../../model/service.js'
-import { promisesOf } from '../../../model/spec-promises.js'
+import { parseRule } from '../../../features/stacks/compose/traefik/traefik-labels.js'
+import { placeOf } from '../../../model/data/data-switch.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import { promisesOf } from '../../../model/spec/spec-promises.js'
+import { routeKey } from '../../../model/traffic/http-route.js'
 import { invalid } from '../../../model/validate.js'
 import { isCopy, standsFor } from './kept-mounts.js'
 

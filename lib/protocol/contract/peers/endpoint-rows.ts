@@ -13,11 +13,11 @@ import {
   refine,
   string,
 } from '../../../base/wire/decode.js'
-import { isFailing, isUnready } from '../../../model/health.js'
-import { type InNamespace, inNamespace } from '../../../model/namespace.js'
-import type { NetworkRef } from '../../../model/network.js'
-import { hasOwnAddress } from '../../../model/port.js'
-import { type Task, taskId } from '../../../model/task.js'
+import { isFailing, isUnready } from '../../../model/spec/health.js'
+import { type Task, taskId } from '../../../model/tasks/task.js'
+import { type InNamespace, inNamespace } from '../../../model/tenants/namespace.js'
+import type { NetworkRef } from '../../../model/traffic/network.js'
+import { hasOwnAddress } from '../../../model/traffic/port.js'
 import type { AssignedTask, TaskReport } from './session.js'
 
 export const endpointTable = 'endpoints'

@@ -1,6 +1,6 @@
 /** The leader's requests to the proxies. */
-import type { CanaryReport } from '../../../model/canary.js'
-import type { TaskPort } from '../../../model/port.js'
+import type { CanaryReport } from '../../../model/tasks/canary.js'
+import type { TaskPort } from '../../../model/traffic/port.js'
 
 export type ProxyRequest =
   | { readonly type: 'hold'; readonly service: string; readonly forMs: number }

@@ -1,8 +1,8 @@
-import type { CatalogUpdate, ServiceVariable } from '../../../model/catalog.js'
-import type { GenericIds } from '../../../model/generic.js'
-import type { NodeDescription } from '../../../model/node.js'
-import type { ResolvedServiceSpec } from '../../../model/service.js'
-import type { DesiredState, TaskState } from '../../../model/task.js'
+import type { GenericIds } from '../../../model/nodes/generic.js'
+import type { NodeDescription } from '../../../model/nodes/node.js'
+import type { ResolvedServiceSpec } from '../../../model/spec/service.js'
+import type { DesiredState, TaskState } from '../../../model/tasks/task.js'
+import type { CatalogUpdate, ServiceVariable } from '../../../model/traffic/catalog.js'
 
 /**
  * A worker's calls to the leader, made directly or through another manager. The node id comes from the link's identity, never

@@ -12,7 +12,7 @@ import {
   refine,
   string,
 } from '../../../base/wire/decode.js'
-import { bucketsMax, type TaskFigures, type Traffic, type UsageRow } from '../../../model/usage.js'
+import { bucketsMax, type TaskFigures, type Traffic, type UsageRow } from '../../../model/tasks/usage.js'
 
 /** Has a `UsageRow` under the id of each service with figures on the node. A row is rewritten only when its figures move. */
 export const usageTable = 'usage'

@@ -13,8 +13,8 @@ import {
   refine,
   string,
 } from '../../../base/wire/decode.js'
-import { type ClosedPort, closedPortsMax } from '../../../model/closed-port.js'
-import type { TaskState } from '../../../model/task.js'
+import type { TaskState } from '../../../model/tasks/task.js'
+import { type ClosedPort, closedPortsMax } from '../../../model/traffic/closed-port.js'
 import { reportedStates, type TaskReport } from './session.js'
 
 /** The gossip scope that every manager replicates and to which workers send their rows. */

@@ -1,6 +1,6 @@
 import { assert } from '../../../base/assert.js'
+import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import type { Clock } from '../../../base/clock.js'
-import { type Deferred, deferred } from '../../../base/deferred.js'
 import type { HardState, MemoryStorage, Message, Snapshot } from '../../core/index.js'
 import type { RaftDisk, SnapshotMeta, WalBatch } from '../../wal/index.js'
 import { type Summary, Tally } from '../summary.js'

@@ -1,5 +1,5 @@
+import { deferred } from '../../../base/async/deferred.js'
 import type { Clock } from '../../../base/clock.js'
-import { deferred } from '../../../base/deferred.js'
 import { SkeinError } from '../../../base/errors.js'
 import type { RaftId } from '../../core/index.js'
 import type { RaftEvent } from '../role-events.js'

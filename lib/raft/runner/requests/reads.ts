@@ -1,4 +1,4 @@
-import { deferred } from '../../../base/deferred.js'
+import { deferred } from '../../../base/async/deferred.js'
 import type { ReadState } from '../../core/index.js'
 
 /** A read expires once both have passed. A stalled process counts no ticks, so it does not take its stall for a lost quorum. */

@@ -1,6 +1,6 @@
 import createDebug from 'debug'
+import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import type { Clock } from '../../../base/clock.js'
-import { type Deferred, deferred } from '../../../base/deferred.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import type { Random } from '../../../base/random.js'
 import { entrySizeBytes, type MemoryStorage } from '../../core/index.js'

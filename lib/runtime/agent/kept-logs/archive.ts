@@ -1,10 +1,11 @@
 /** The lines that a node keeps of each service, bounded by age and size. One loop does all writing and deleting. */
+
+import { limited } from '../../../base/async/limited.js'
 import type { Clock } from '../../../base/clock.js'
 import { messageOf } from '../../../base/errors.js'
-import { limited } from '../../../base/limited.js'
 import type { Logger } from '../../../base/logger.js'
 import { setImmediate } from '../../../base/timers.js'
-import { piecesMax } from '../../../model/log-text.js'
+import { piecesMax } from '../../../model/tasks/log-text.js'
 import { lineBytesMax } from '../../drivers/line-splitter.js'
 import { gapRecord, recordAt } from '../../drivers/log-book.js'
 import type { Segment, SegmentStore } from './segments.js'

@@ -2,13 +2,14 @@
  * Copies the output of this node's tasks to the archive. A unit with `copyOutput` hands its records over as it writes them. Any
  * other unit is read through `logs`: a container from its start, and a task of another driver once a poll has found a line.
  */
+
+import { limited } from '../../../base/async/limited.js'
 import { messageOf } from '../../../base/errors.js'
-import { limited } from '../../../base/limited.js'
 import { settlesWithin } from '../../../base/pause.js'
 import { setImmediate } from '../../../base/timers.js'
-import { isContainer } from '../../../model/driver-abilities.js'
-import { isTerminal, rank, type TaskState } from '../../../model/task.js'
-import { linesPerTurn } from '../../../protocol/contract/log-search.js'
+import { isContainer } from '../../../model/nodes/driver-abilities.js'
+import { isTerminal, rank, type TaskState } from '../../../model/tasks/task.js'
+import { linesPerTurn } from '../../../protocol/contract/insight/log-search.js'
 import type { AssignedTask } from '../../../protocol/contract/peers/session.js'
 import type { Unit } from '../../drivers/driver.js'
 import { recordsOf } from '../../drivers/log-book.js'

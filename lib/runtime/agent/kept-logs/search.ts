@@ -2,8 +2,8 @@
 import { isUtf8 } from 'node:buffer'
 import { messageOf } from '../../../base/errors.js'
 import { setImmediate } from '../../../base/timers.js'
-import { parseTaskId } from '../../../model/task.js'
-import type { UnitLogLine } from '../../../model/task-io.js'
+import { parseTaskId } from '../../../model/tasks/task.js'
+import type { UnitLogLine } from '../../../model/tasks/task-io.js'
 import {
   BoundedLines,
   isSearch,
@@ -14,8 +14,8 @@ import {
   matching,
   searchAnswer,
   textTest,
-} from '../../../protocol/contract/log-search.js'
-import type { LogRequest, NodeLine } from '../../../protocol/contract/logs.js'
+} from '../../../protocol/contract/insight/log-search.js'
+import type { LogRequest, NodeLine } from '../../../protocol/contract/insight/logs.js'
 import { decodeLines, isNotice, missingText } from '../../drivers/log-book.js'
 import type { LogArchive } from './archive.js'
 import type { LogCollector } from './collector.js'

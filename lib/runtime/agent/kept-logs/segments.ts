@@ -1,7 +1,7 @@
 /** Where kept lines lie: in files, or in memory. A segment holds records of one task, in the format of `LogBook`. */
 import { appendFile, mkdir, readdir, readFile, rm, rmdir, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
-import { parseTaskId } from '../../../model/task.js'
+import { parseTaskId } from '../../../model/tasks/task.js'
 import { MemorySegment } from '../../drivers/log-segment.js'
 
 export interface Segment {

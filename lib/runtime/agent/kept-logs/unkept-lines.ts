@@ -1,7 +1,7 @@
 /** Finds the lines that a driver has and the archive lacks. The archive's content is the only record of how far a copy has come. */
 import { crc32 } from 'node:zlib'
-import { LogPosition } from '../../../model/log-position.js'
-import type { LogOptions, UnitLogLine } from '../../../model/task-io.js'
+import { LogPosition } from '../../../model/tasks/log-position.js'
+import type { LogOptions, UnitLogLine } from '../../../model/tasks/task-io.js'
 import { decodeLines, isNotice } from '../../drivers/log-book.js'
 import type { LogArchive } from './archive.js'
 import type { Segment } from './segments.js'

@@ -1,8 +1,8 @@
 /** Runs the measuring of one node: reads its tasks every two seconds, and publishes the sums with its proxies' traffic. */
 import type { Clock } from '../../../base/clock.js'
 import { settlesWithin } from '../../../base/pause.js'
-import { parseTaskId } from '../../../model/task.js'
-import type { NodeTraffic } from '../../../model/usage.js'
+import { parseTaskId } from '../../../model/tasks/task.js'
+import type { NodeTraffic } from '../../../model/tasks/usage.js'
 import type { TaskUsageRow } from '../../../protocol/contract/peers/usage-rows.js'
 import { TaskMeter, type TaskMeterWorld } from './task-meter.js'
 import { type UsageTables, UsageWriter } from './usage-writer.js'

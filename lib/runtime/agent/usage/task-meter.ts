@@ -1,8 +1,8 @@
 /** Measures the tasks of this node, and keeps the latest figures of each. */
 import type { Clock } from '../../../base/clock.js'
-import type { GaugeSource } from '../../../model/catalog.js'
-import { isUnready } from '../../../model/health.js'
-import { addRows, known, type TaskFigures, type UsageRow } from '../../../model/usage.js'
+import { isUnready } from '../../../model/spec/health.js'
+import { addRows, known, type TaskFigures, type UsageRow } from '../../../model/tasks/usage.js'
+import type { GaugeSource } from '../../../model/traffic/catalog.js'
 import type { TaskUsageRow } from '../../../protocol/contract/peers/usage-rows.js'
 import type { Unit } from '../../drivers/driver.js'
 import type { TaskRunner } from '../task-runner.js'

@@ -1,6 +1,6 @@
 /** Decides which usage rows of this node are written to gossip, and when the node confirms them. Pure. */
 
-import { meanLatencyOf, type UsageRow } from '../../../model/usage.js'
+import { meanLatencyOf, type UsageRow } from '../../../model/tasks/usage.js'
 import type { MeterRow } from '../../../protocol/contract/peers/usage-rows.js'
 
 export interface UsageTables {

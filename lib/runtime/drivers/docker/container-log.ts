@@ -3,9 +3,9 @@
  * They are copied to the log shelf before the container is removed.
  */
 import { addAbortSignal } from 'node:stream'
-import { abortable } from '../../../base/abort.js'
-import { deferred } from '../../../base/deferred.js'
-import type { LogOptions, UnitLogLine } from '../../../model/task-io.js'
+import { abortable } from '../../../base/async/abort.js'
+import { deferred } from '../../../base/async/deferred.js'
+import type { LogOptions, UnitLogLine } from '../../../model/tasks/task-io.js'
 import type { Assigned } from '../driver.js'
 import type { LogBook } from '../log-book.js'
 import type { LogShelf } from '../log-shelf.js'

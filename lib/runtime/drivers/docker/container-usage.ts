@@ -1,6 +1,6 @@
 /** Measures containers by the files of their cgroups. Where the peer cannot read those, it asks the engine, at a slow pace. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { known } from '../../../model/usage.js'
+import { known } from '../../../model/tasks/usage.js'
 import type { UnitUsage } from '../driver.js'
 import { numberAfter, readSmallFile } from '../small-file.js'
 import type { Engine } from './engine.js'

@@ -1,9 +1,9 @@
 /** Translates a task to the engine's request for a container. Pure. Source: Docker Engine API 1.41, ContainerCreate. */
 
 import type Dockerode from 'dockerode'
-import { gpuKind } from '../../../model/generic.js'
-import type { HealthCheck } from '../../../model/health.js'
-import { type Scoped, scopeOf } from '../../../model/scope.js'
+import { gpuKind } from '../../../model/nodes/generic.js'
+import type { HealthCheck } from '../../../model/spec/health.js'
+import { type Scoped, scopeOf } from '../../../model/tenants/scope.js'
 import type { NetworkBridge } from '../container-names.js'
 import type { Assigned } from '../driver.js'
 import { label, namespaceLabels } from './labels.js'

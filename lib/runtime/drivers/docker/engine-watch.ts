@@ -1,7 +1,7 @@
 /** Finds out whether the engine can take containers: it answers in time, is recent enough, and has disk space. */
 import { statfs } from 'node:fs/promises'
 import { messageOf } from '../../../base/errors.js'
-import type { DriverStatus } from '../../../model/node.js'
+import type { DriverStatus } from '../../../model/nodes/node.js'
 import type { Engine } from './engine.js'
 
 export interface EngineInfo {

@@ -3,7 +3,7 @@
 import { Agent, type ClientRequest, request as httpRequest, type IncomingMessage, type OutgoingHttpHeaders } from 'node:http'
 import type { Duplex, Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
-import { abortable } from '../../../base/abort.js'
+import { abortable } from '../../../base/async/abort.js'
 import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import { forEngineOnly } from '../../../base/own-socket.js'
 

@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto'
 import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
-import { filesLimits } from '../../../model/files.js'
+import { filesLimits } from '../../../model/data/files.js'
 import { isSame, type Listing, pathsToLookAt, planMerge, type Shape } from '../../files/merge.js'
 import { parentOf, readSent, rootName, shownPath, stateFile } from '../../files/sent-archive.js'
 import { archiveEnd, headerOf, paddingOf } from '../../files/tar.js'

@@ -2,7 +2,7 @@
  * Follows a container's log through bursts. An engine that has finished a rotated file goes on with the newest file, and silently
  * skips those in between. A new request reads all files, so the follower asks again wherever a file may have been skipped.
  */
-import { deferred } from '../../../base/deferred.js'
+import { deferred } from '../../../base/async/deferred.js'
 import { missingText } from '../log-book.js'
 import type { StampedLines } from './output.js'
 

@@ -1,5 +1,5 @@
-import type { InNamespace } from '../../../model/namespace.js'
-import { clusterLabel } from '../../../model/volume.js'
+import { clusterLabel } from '../../../model/data/volume.js'
+import type { InNamespace } from '../../../model/tenants/namespace.js'
 
 /** The labels by which a peer recognises its containers and networks. It touches nothing that lacks its node's id. */
 export const label = {

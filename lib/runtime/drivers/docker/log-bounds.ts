@@ -1,6 +1,6 @@
 /** Bounds a container's log only if the engine has no bound of its own. An engine shows its default only on a created container. */
 import type Dockerode from 'dockerode'
-import { limited } from '../../../base/limited.js'
+import { limited } from '../../../base/async/limited.js'
 import type { Engine } from './engine.js'
 
 export class LogBounds {

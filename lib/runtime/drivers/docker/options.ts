@@ -1,11 +1,11 @@
 import { resolve } from 'node:path'
 import { SkeinError } from '../../../base/errors.js'
 import type { Filled } from '../../../base/filled.js'
-import { parseSubnet, type Subnet } from '../../../model/subnet.js'
+import { parseSubnet, type Subnet } from '../../../model/traffic/subnet.js'
 import { lineBytesMax } from '../line-splitter.js'
 import { sharedMemory } from '../process/task-files.js'
+import { defaultPools, subnetSize } from './network/subnets.js'
 import { defaultSocket, engineHostIn, findEngineSocket } from './socket.js'
-import { defaultPools, subnetSize } from './subnets.js'
 
 /** Which engine `dockerDriver` uses, and what it allows containers on this node. */
 export interface DockerDriverOptions {

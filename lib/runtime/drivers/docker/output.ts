@@ -1,6 +1,6 @@
 /** Decodes the output streams of the engine. Source: Docker Engine API, ContainerAttach, "Stream format". */
 import { isUtf8 } from 'node:buffer'
-import type { UnitLogLine } from '../../../model/task-io.js'
+import type { UnitLogLine } from '../../../model/tasks/task-io.js'
 import { LineSplitter } from '../line-splitter.js'
 
 export interface Frame {

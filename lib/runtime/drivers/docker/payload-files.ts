@@ -7,7 +7,7 @@ import { chmod, chown, lstat, mkdtemp, readdir, rm, writeFile } from 'node:fs/pr
 import { tmpdir } from 'node:os'
 import { join, posix } from 'node:path'
 import type Dockerode from 'dockerode'
-import type { PayloadRef } from '../../../model/payload.js'
+import type { PayloadRef } from '../../../model/data/payload.js'
 import type { Assigned } from '../driver.js'
 import { isTmpfs } from '../process/task-files.js'
 

@@ -1,7 +1,7 @@
 import type Dockerode from 'dockerode'
 import { Engine, ignoring } from './engine.js'
 import { label, ofNode } from './labels.js'
-import { Networks } from './networks.js'
+import { Networks } from './network/networks.js'
 import { resolveDockerOptions } from './options.js'
 import { PayloadFiles } from './payload-files.js'
 

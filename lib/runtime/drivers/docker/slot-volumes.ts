@@ -5,7 +5,7 @@
 
 import { createHash } from 'node:crypto'
 import type Dockerode from 'dockerode'
-import { type Scoped, scopeOf } from '../../../model/scope.js'
+import { type Scoped, scopeOf } from '../../../model/tenants/scope.js'
 import type { Assigned } from '../driver.js'
 import type { SlotVolume } from '../engine-store.js'
 import type { Engine } from './engine.js'

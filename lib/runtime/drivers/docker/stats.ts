@@ -1,7 +1,7 @@
 /** Converts the engine's statistics. Pure. Source: Docker Engine API, ContainerStats. */
 
-import type { UnitStats } from '../../../model/task-io.js'
-import { known } from '../../../model/usage.js'
+import type { UnitStats } from '../../../model/tasks/task-io.js'
+import { known } from '../../../model/tasks/usage.js'
 import type { UnitUsage } from '../driver.js'
 
 interface CpuSample {

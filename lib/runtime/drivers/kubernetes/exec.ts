@@ -1,8 +1,8 @@
 /** Runs a command in a pod, over Kubernetes' WebSocket protocol. The first byte of a message names its channel. */
 import type { WebSocket } from 'ws'
-import { whenAborted } from '../../../base/abort.js'
-import { deferred } from '../../../base/deferred.js'
-import type { ExecOptions, TerminalSize } from '../../../model/task-io.js'
+import { whenAborted } from '../../../base/async/abort.js'
+import { deferred } from '../../../base/async/deferred.js'
+import type { ExecOptions, TerminalSize } from '../../../model/tasks/task-io.js'
 import type { Api } from './api.js'
 
 export interface Container {

@@ -1,6 +1,6 @@
 /** Tables that say, for each field of a type, whether Kubernetes has a counterpart. A field without a row does not compile. */
 
-import type { Names, Objects, ValueOf } from '../../../model/spec-field.js'
+import type { Names, Objects, ValueOf } from '../../../model/spec/spec-field.js'
 
 /** A setting that Kubernetes does not get. */
 export interface Gap {

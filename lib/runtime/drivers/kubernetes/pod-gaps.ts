@@ -1,9 +1,9 @@
 /** What `podSpecOf` cannot translate. Every field of a task has a row here. */
 
-import type { ContainerSettings } from '../../../model/container.js'
-import { gpuKind } from '../../../model/generic.js'
-import type { PayloadRef } from '../../../model/payload.js'
-import type { ResolvedTask } from '../../../model/service.js'
+import type { PayloadRef } from '../../../model/data/payload.js'
+import { gpuKind } from '../../../model/nodes/generic.js'
+import type { ContainerSettings } from '../../../model/spec/container.js'
+import type { ResolvedTask } from '../../../model/spec/service.js'
 import { hostAliasOf, variableNameForm } from './pod.js'
 import { type Fates, type Gap, gapsIn, leftOut } from './pod-fates.js'
 import { isDnsLabel, isDnsName, isLabelKey } from './pod-names.js'

@@ -1,6 +1,6 @@
 /** Translates a container's user, capabilities and security options to Kubernetes' security contexts. Pure. */
 
-import type { ContainerSettings } from '../../../model/container.js'
+import type { ContainerSettings } from '../../../model/spec/container.js'
 import { unlessEmpty } from './pod-names.js'
 
 /** A kubelet rejects a pod with any other parameter, unless its operator has allowed that parameter. */

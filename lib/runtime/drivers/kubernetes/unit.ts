@@ -1,10 +1,10 @@
 /** One task's pod, from its creation to its deletion. An ended pod is deleted at once, and only its log stays. */
 
-import { whenAborted } from '../../../base/abort.js'
-import { deferred } from '../../../base/deferred.js'
+import { whenAborted } from '../../../base/async/abort.js'
+import { deferred } from '../../../base/async/deferred.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
-import { evictedWords, neverStartedMessage } from '../../../model/task.js'
-import type { ExecOptions, LogOptions, UnitLogLine } from '../../../model/task-io.js'
+import { evictedWords, neverStartedMessage } from '../../../model/tasks/task.js'
+import type { ExecOptions, LogOptions, UnitLogLine } from '../../../model/tasks/task-io.js'
 import type { Unit, UnitEnd, UnitUsage } from '../driver.js'
 import type { LogBook } from '../log-book.js'
 import { blamed } from '../probe-failure.js'

@@ -1,6 +1,6 @@
 /** Measures pods by the metrics API. In a Kubernetes without one, it reads each pod's cgroup with a command. */
 import { messageOf } from '../../../base/errors.js'
-import { known } from '../../../model/usage.js'
+import { known } from '../../../model/tasks/usage.js'
 import type { UnitUsage } from '../driver.js'
 import type { Api } from './api.js'
 import { type Container, execIn } from './exec.js'

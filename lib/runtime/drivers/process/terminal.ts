@@ -2,8 +2,8 @@
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import type { Readable } from 'node:stream'
-import { commandText } from '../../../base/command-text.js'
-import type { TerminalSize } from '../../../model/task-io.js'
+import { commandText } from '../../../base/text/command-text.js'
+import type { TerminalSize } from '../../../model/tasks/task-io.js'
 
 const script = '/usr/bin/script'
 

@@ -1,7 +1,7 @@
 /** The access logs of the requests that this node has taken, one for each service. The proxy sends their records. */
 import { mkdir, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { LogOptions, UnitLogLine } from '../../../model/task-io.js'
+import type { LogOptions, UnitLogLine } from '../../../model/tasks/task-io.js'
 import { LogBook } from '../../drivers/log-book.js'
 import type { AccessRecords } from '../proxy/http/request-trace.js'
 

@@ -1,11 +1,11 @@
 /** The peer's side of SKEIN_SVC_: chooses a loopback port for each service that a task of this node may call. */
 
+import { limited } from '../../../base/async/limited.js'
 import type { Clock } from '../../../base/clock.js'
-import { limited } from '../../../base/limited.js'
 import { pause } from '../../../base/pause.js'
-import type { ServiceVariable } from '../../../model/catalog.js'
-import { inNamespace } from '../../../model/namespace.js'
-import { hasOwnAddress } from '../../../model/port.js'
+import { inNamespace } from '../../../model/tenants/namespace.js'
+import type { ServiceVariable } from '../../../model/traffic/catalog.js'
+import { hasOwnAddress } from '../../../model/traffic/port.js'
 import type { AssignedTask } from '../../../protocol/contract/peers/session.js'
 import { type Catalog, stackOf, variablesFor } from '../../discovery/index.js'
 import type { LocalAddress } from '../destination.js'

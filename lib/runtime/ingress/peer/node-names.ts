@@ -1,7 +1,7 @@
 /** The peer's side of service names. Holds what a new proxy must receive: the containers and the local addresses. */
 
 import { messageOf } from '../../../base/errors.js'
-import type { ServiceVariable } from '../../../model/catalog.js'
+import type { ServiceVariable } from '../../../model/traffic/catalog.js'
 import type { AssignedTask } from '../../../protocol/contract/peers/session.js'
 import type { TaskNames } from '../../agent/index.js'
 import type { NamedContainer } from '../../drivers/container-names.js'

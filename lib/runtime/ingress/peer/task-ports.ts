@@ -4,7 +4,7 @@ import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import type { Random } from '../../../base/random.js'
-import { claimsOfTask, hasOwnAddress, type PortClaim, type TaskPort, variableOf } from '../../../model/port.js'
+import { claimsOfTask, hasOwnAddress, type PortClaim, type TaskPort, variableOf } from '../../../model/traffic/port.js'
 import type { AssignedTask } from '../../../protocol/contract/peers/session.js'
 import { bindTcp, bindUdp, describeBindError, isTaken } from '../bind.js'
 

@@ -1,6 +1,6 @@
 /** Notices a proxy that runs but no longer answers. Such a proxy keeps its ports open, so its clients hang. */
 import type { Clock } from '../../../base/clock.js'
-import type { ClosedPort } from '../../../model/closed-port.js'
+import type { ClosedPort } from '../../../model/traffic/closed-port.js'
 import type { StartedProxy } from '../start-proxy.js'
 
 const tickMs = 1_000

@@ -1,5 +1,5 @@
 /** How long a kept proxy goes on without its peer. Pure. */
-import { keptWaitMs } from '../../../model/outliving.js'
+import { keptWaitMs } from '../../../model/tasks/outliving.js'
 
 export interface Alone {
   /** The node's containers that still run. */

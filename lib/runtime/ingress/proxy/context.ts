@@ -1,6 +1,6 @@
 /** What the parts of a proxy share. */
 
-import type { CatalogService } from '../../../model/catalog.js'
+import type { CatalogService } from '../../../model/traffic/catalog.js'
 import type { Balancer, Catalog } from '../../discovery/index.js'
 import type { Counters } from './counters.js'
 import type { Dialer } from './dialer.js'

@@ -1,5 +1,5 @@
 /** Which connections a stopping task or peer waits for. Pure. */
-import { defaultDrainMs } from '../../../model/port.js'
+import { defaultDrainMs } from '../../../model/traffic/port.js'
 import type { Carries } from '../destination.js'
 
 export interface Drain {

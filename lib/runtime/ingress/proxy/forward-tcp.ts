@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import type { Port } from '../../../model/port.js'
+import type { Port } from '../../../model/traffic/port.js'
 import type { Destination } from '../destination.js'
 import type { ProxyContext } from './context.js'
 import { peek } from './peek.js'

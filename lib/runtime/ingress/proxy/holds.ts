@@ -1,4 +1,4 @@
-import { type Deferred, deferred } from '../../../base/deferred.js'
+import { type Deferred, deferred } from '../../../base/async/deferred.js'
 
 /** The services whose new requests and connections have to wait. */
 export class Holds {

@@ -1,5 +1,5 @@
 import type { EventEmitter } from 'node:events'
-import { type Deferred, deferred } from '../../../base/deferred.js'
+import { type Deferred, deferred } from '../../../base/async/deferred.js'
 
 /** Connections or responses, each with some facts, until they emit `close`. */
 export class OpenConnections<Facts> {

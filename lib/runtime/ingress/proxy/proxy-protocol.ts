@@ -1,7 +1,7 @@
 /** Reads and writes the header of HAProxy's PROXY protocol, versions 1 and 2. Pure. */
 import { isIP, isIPv4, SocketAddress } from 'node:net'
 import type { HostPort } from '../../../base/host-port.js'
-import type { Port } from '../../../model/port.js'
+import type { Port } from '../../../model/traffic/port.js'
 import { beginsWith } from './peek.js'
 
 export interface Ends {

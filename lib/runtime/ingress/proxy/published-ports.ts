@@ -1,7 +1,7 @@
 /** Listens on the ingress ports of all services, and on the host-mode ports that local processes do not open themselves. */
 
-import type { CatalogService } from '../../../model/catalog.js'
-import { formatClaim, type Port, type PortClaim, type TaskPort } from '../../../model/port.js'
+import type { CatalogService } from '../../../model/traffic/catalog.js'
+import { formatClaim, type Port, type PortClaim, type TaskPort } from '../../../model/traffic/port.js'
 import { portRefOf } from '../../discovery/index.js'
 import type { Destination } from '../destination.js'
 import type { ProxyContext, ProxyPart } from './context.js'

@@ -1,5 +1,5 @@
 /** Whether a balancer should send clients to this node, judged by its ports. Pure. */
-import { type ClosedPort, closedPortsMax, publishedName } from '../../../model/closed-port.js'
+import { type ClosedPort, closedPortsMax, publishedName } from '../../../model/traffic/closed-port.js'
 import type { SharedPort } from './listeners.js'
 
 /**

@@ -4,7 +4,7 @@
  */
 import type { Socket as UdpSocket } from 'node:dgram'
 import type { Server } from 'node:net'
-import { formatClaim, type PortClaim } from '../../../model/port.js'
+import { formatClaim, type PortClaim } from '../../../model/traffic/port.js'
 import { bindTcp, bindUdp } from '../bind.js'
 import { type Handle, handleOf } from '../handles.js'
 

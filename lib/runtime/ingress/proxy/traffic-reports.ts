@@ -1,7 +1,7 @@
 /** Sends the proxy's traffic to its peer. A proxy without traffic sends nothing. */
 
-import { parseTaskId } from '../../../model/task.js'
-import type { Traffic } from '../../../model/usage.js'
+import { parseTaskId } from '../../../model/tasks/task.js'
+import type { Traffic } from '../../../model/tasks/usage.js'
 import type { OpenTraffic } from '../../discovery/index.js'
 import type { ProxyContext } from './context.js'
 import { ignore } from './splice.js'

@@ -7,7 +7,7 @@ import { writerOf } from '../../../../lib/control/manager/api/writer.js'
 import { kvHandlers } from '../../../../lib/features/kv/handlers.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import type { CallHead } from '../../../../lib/protocol/contract/call.js'
-import { markEveryMs, Watchers, type WatchOptions } from '../../../../lib/protocol/store/watch.js'
+import { markEveryMs, Watchers, type WatchOptions } from '../../../../lib/protocol/store/watch/watch.js'
 
 const leaderWaitMs = 500
 const head: CallHead = { requestId: 'r-1', deadlineMs: 2_000 }

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { pageOfTasks } from '../../../../lib/control/manager/api/tasks.js'
-import { taskId } from '../../../../lib/model/task.js'
+import { taskId } from '../../../../lib/model/tasks/task.js'
 import type { View } from '../../../../lib/protocol/store/view.js'
 import { found, node, openHarness, service } from '../../../protocol/store/harness.js'
 

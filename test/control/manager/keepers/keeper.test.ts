@@ -1,12 +1,12 @@
 import t from 'tap'
-import { deferred } from '../../../../lib/base/deferred.js'
+import { deferred } from '../../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../../lib/base/errors.js'
 import { silentLogger } from '../../../../lib/base/logger.js'
 import { KeeperGroup } from '../../../../lib/control/manager/keepers/group.js'
 import { type KeeperSpec, keeper } from '../../../../lib/control/manager/keepers/keeper.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
-import type { Change } from '../../../../lib/protocol/store/changes.js'
 import type { ChangeListener } from '../../../../lib/protocol/store/store.js'
+import type { Change } from '../../../../lib/protocol/store/watch/changes.js'
 
 function setUp() {
   const [clock, listeners] = [new ManualClock(), new Set<ChangeListener>()]

@@ -2,7 +2,7 @@ import t from 'tap'
 import { silentLogger } from '../../../../lib/base/logger.js'
 import { keyringKeeper } from '../../../../lib/control/manager/keepers/keyring-keeper.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
-import { rotationPeriodMs } from '../../../../lib/model/keyring.js'
+import { rotationPeriodMs } from '../../../../lib/model/nodes/keyring.js'
 import type { Store } from '../../../../lib/protocol/store/index.js'
 
 type Follow = Parameters<Store['onChange']>[0]

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { deferred } from '../../../../lib/base/deferred.js'
+import { deferred } from '../../../../lib/base/async/deferred.js'
 import { type Keeper, Leadership } from '../../../../lib/control/manager/keepers/leadership.js'
 
 /** Duties that record their starts and stops. Stopping waits for `release`. */

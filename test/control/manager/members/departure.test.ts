@@ -1,5 +1,5 @@
 import t from 'tap'
-import { deferred } from '../../../../lib/base/deferred.js'
+import { deferred } from '../../../../lib/base/async/deferred.js'
 import { silentLogger } from '../../../../lib/base/logger.js'
 import { type DepartureWorld, handOver } from '../../../../lib/control/manager/members/departure.js'
 

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { checkDemotable, checkPromotable, checkRemovable } from '../../../../lib/control/manager/members/quorum-guard.js'
-import type { Node } from '../../../../lib/model/node.js'
+import type { Node } from '../../../../lib/model/nodes/node.js'
 
 const node = (more: Partial<Node>): Node =>
   ({ id: 'x', name: 'x', role: 'manager', state: 'ready', address: 'a:1', ...more }) as Node

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { lostBefore } from '../../../../lib/control/manager/members/replace-lost.js'
-import type { Node } from '../../../../lib/model/node.js'
+import type { Node } from '../../../../lib/model/nodes/node.js'
 
 t.test('a joining in-memory manager replaces a lost one with the same address or name', (t) => {
   const old = { id: 'old', name: 'm3', role: 'manager', address: 'h:1', isEphemeral: true } as Node

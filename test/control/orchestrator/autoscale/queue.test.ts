@@ -4,8 +4,8 @@ import type { Facts } from '../../../../lib/control/manager/problem-facts.js'
 import { countOp } from '../../../../lib/control/orchestrator/index.js'
 import { keptRows } from '../../../../lib/features/backup/kept-rows.js'
 import { findQueues } from '../../../../lib/features/queues/leader/problems.js'
-import { keyIn } from '../../../../lib/model/lease.js'
-import type { NewJob } from '../../../../lib/model/queue.js'
+import { keyIn } from '../../../../lib/model/apps/lease.js'
+import type { NewJob } from '../../../../lib/model/apps/queue.js'
 import { ScalingCluster } from './scaling-cluster.js'
 
 const where = { queue: 'mail', namespace: 'team' }

@@ -1,5 +1,5 @@
 /** The simulated cluster with a leader that scales `web` once a second. */
-import { presentService } from '../../../../lib/control/manager/api/present.js'
+import { presentService } from '../../../../lib/control/manager/api/present/present.js'
 import {
   countOp,
   decideCount,
@@ -8,8 +8,8 @@ import {
   scalableOf,
   whyNoWaking,
 } from '../../../../lib/control/orchestrator/index.js'
-import type { Autoscale } from '../../../../lib/model/autoscale.js'
-import type { Service, ServiceSpec } from '../../../../lib/model/service.js'
+import type { Autoscale } from '../../../../lib/model/spec/autoscale.js'
+import type { Service, ServiceSpec } from '../../../../lib/model/spec/service.js'
 import { TenantCluster } from '../../../protocol/store/tenant-cluster.js'
 
 const task = { image: 'app', resources: { reserve: { cpus: 0.1, memoryBytes: 1_000 } } }

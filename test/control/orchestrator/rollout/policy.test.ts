@@ -6,8 +6,8 @@ import {
   stopsAllowed,
   updatesAllowed,
 } from '../../../../lib/control/orchestrator/rollout/policy.js'
-import { resolveServiceSpec } from '../../../../lib/model/resolve-service.js'
-import { defaultOrder } from '../../../../lib/model/update-order.js'
+import { resolveServiceSpec } from '../../../../lib/model/spec/resolve-service.js'
+import { defaultOrder } from '../../../../lib/model/tasks/update-order.js'
 import { served, World } from './world.js'
 
 const resolve = (rest: object) => resolveServiceSpec({ name: 'web', task: { command: ['x'] }, ...rest })

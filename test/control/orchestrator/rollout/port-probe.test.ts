@@ -1,7 +1,7 @@
 import t from 'tap'
-import { presentService } from '../../../../lib/control/manager/api/present.js'
+import { presentService } from '../../../../lib/control/manager/api/present/present.js'
 import { requestedRollback } from '../../../../lib/control/orchestrator/index.js'
-import { unreadyWords } from '../../../../lib/model/health.js'
+import { unreadyWords } from '../../../../lib/model/spec/health.js'
 import { decide } from '../../../../lib/protocol/store/nouns/service/decide.js'
 import { restoreOps, stopOps, World } from './world.js'
 

@@ -1,7 +1,7 @@
 import t from 'tap'
-import { presentService } from '../../../../lib/control/manager/api/present.js'
+import { presentService } from '../../../../lib/control/manager/api/present/present.js'
 import { requestedRollback } from '../../../../lib/control/orchestrator/index.js'
-import { restartedMessage, type Task } from '../../../../lib/model/task.js'
+import { restartedMessage, type Task } from '../../../../lib/model/tasks/task.js'
 import { restoreOps, served, stopOps, World } from './world.js'
 
 const level = 5

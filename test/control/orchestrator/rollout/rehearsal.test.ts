@@ -1,7 +1,7 @@
 import t from 'tap'
 import { rehearse, rehearseDrain } from '../../../../lib/control/orchestrator/index.js'
-import type { ServiceSpec } from '../../../../lib/model/service.js'
-import type { ServicePlan } from '../../../../lib/model/service-plan.js'
+import type { ServiceSpec } from '../../../../lib/model/spec/service.js'
+import type { ServicePlan } from '../../../../lib/model/tasks/service-plan.js'
 import { served, World } from './world.js'
 
 function plans({ tables, nowMs }: World, specs: readonly ServiceSpec[], missing: 'refuse' | 'assume' = 'refuse') {

@@ -1,7 +1,7 @@
 import t from 'tap'
-import { failingWords } from '../../../../lib/model/health.js'
-import { keptNodeMessage } from '../../../../lib/model/node.js'
-import type { Task } from '../../../../lib/model/task.js'
+import { keptNodeMessage } from '../../../../lib/model/nodes/node.js'
+import { failingWords } from '../../../../lib/model/spec/health.js'
+import type { Task } from '../../../../lib/model/tasks/task.js'
 import { running, served, stopOps, World } from './world.js'
 
 const all = (word: string, count = 5) => Array.from({ length: count }, () => word)

@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from 'node:util'
 import fc from 'fast-check'
 import t from 'tap'
 import { seededRandom } from '../../../../lib/base/random.js'
-import { presentService } from '../../../../lib/control/manager/api/present.js'
+import { presentService } from '../../../../lib/control/manager/api/present/present.js'
 import {
   drainOps,
   isCurrent,
@@ -21,10 +21,10 @@ import {
 import { wholeLayoutOf } from '../../../../lib/control/orchestrator/layout.js'
 import { planService } from '../../../../lib/control/orchestrator/replicated.js'
 import { isMeantToRun, isServing, nodeIsGone } from '../../../../lib/control/orchestrator/task-facts.js'
-import { type CanaryPolicy, canaryCountOf, openCanaryOf, periodOf } from '../../../../lib/model/canary.js'
-import { defaultMonitorMs, isUnderWay } from '../../../../lib/model/rollout.js'
-import type { Service } from '../../../../lib/model/service.js'
-import type { Task } from '../../../../lib/model/task.js'
+import type { Service } from '../../../../lib/model/spec/service.js'
+import { type CanaryPolicy, canaryCountOf, openCanaryOf, periodOf } from '../../../../lib/model/tasks/canary.js'
+import { defaultMonitorMs, isUnderWay } from '../../../../lib/model/tasks/rollout.js'
+import type { Task } from '../../../../lib/model/tasks/task.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
 import { brokenInvariants } from '../../../../lib/protocol/store/index.js'
 import { planPlacement } from '../../../scheduler/plan-placement.js'

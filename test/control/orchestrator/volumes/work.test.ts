@@ -1,6 +1,6 @@
 import t from 'tap'
 import { isCaughtUpAfter } from '../../../../lib/control/orchestrator/volumes/work.js'
-import type { Transfer } from '../../../../lib/model/transfer.js'
+import type { Transfer } from '../../../../lib/model/data/transfer.js'
 import { clusterOfThree, mounting } from '../../../scheduler/data-cluster.js'
 
 t.test('a large pass is followed by another early one only if a task may have written meanwhile', async (t) => {

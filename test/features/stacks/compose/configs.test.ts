@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import t from 'tap'
 import { configPlan, loadStack, namespaceLabel, parseStack } from '../../../../lib/features/stacks/compose/index.js'
-import { payloadBytesMax } from '../../../../lib/model/payload.js'
+import { payloadBytesMax } from '../../../../lib/model/data/payload.js'
 
 const read = (text: string, env: Readonly<Record<string, string>> = {}) =>
   parseStack(text, { stack: 'shop', dir: '/srv/shop', env })

@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { loadStack, parseStack } from '../../../../lib/features/stacks/compose/index.js'
 import { outlineStack } from '../../../../lib/features/stacks/compose/load.js'
-import { inStartOrder } from '../../../../lib/features/stacks/compose/relations.js'
+import { inStartOrder } from '../../../../lib/features/stacks/compose/service/relations.js'
 
 const read = (text: string) => parseStack(text, { stack: 's', dir: '/srv', env: { HOME: '/home/me' } })
 const web = (keys: string) =>

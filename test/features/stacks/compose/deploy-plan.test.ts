@@ -1,6 +1,6 @@
 import t from 'tap'
 import { deployPlan, namespaceLabel } from '../../../../lib/features/stacks/compose/index.js'
-import type { ServiceSpec } from '../../../../lib/model/service.js'
+import type { ServiceSpec } from '../../../../lib/model/spec/service.js'
 
 const spec = (name: string, more: Partial<ServiceSpec> = {}, stack = 'shop'): ServiceSpec => ({
   name,

@@ -12,8 +12,8 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { loadStack, parseStack, type Stack } from '../../../../lib/features/stacks/compose/index.js'
-import { resolveServiceSpec } from '../../../../lib/model/resolve-service.js'
-import type { ServiceSpec } from '../../../../lib/model/service.js'
+import { resolveServiceSpec } from '../../../../lib/model/spec/resolve-service.js'
+import type { ServiceSpec } from '../../../../lib/model/spec/service.js'
 import { needsPublicFiles, publicDir } from './public-files.js'
 
 const env = { USERNAME: 'admin', HASHED_PASSWORD: 'xx', DOMAIN: 'example.test', EMAIL: 'ops@example.test', HOME: '/home/me' }

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { parseDurationMs } from '../../../../lib/features/stacks/compose/duration.js'
-import { parseMemoryBytes } from '../../../../lib/features/stacks/compose/memory.js'
 import { nearest } from '../../../../lib/features/stacks/compose/nearest.js'
+import { parseDurationMs } from '../../../../lib/features/stacks/compose/values/duration.js'
+import { parseMemoryBytes } from '../../../../lib/features/stacks/compose/values/memory.js'
 
 t.test('durations are read in every unit and only with one', (t) => {
   const cases: readonly (readonly [text: string, ms: number | undefined])[] = [

@@ -3,8 +3,8 @@ import t from 'tap'
 import { changeSpec, missingNames } from '../../../../lib/frontends/cli/service-spec/change.js'
 import { differences } from '../../../../lib/frontends/cli/service-spec/differences.js'
 import { addChangeOptions, addSpecOptions, changesFrom } from '../../../../lib/frontends/cli/service-spec/options.js'
-import { resolveServiceSpec } from '../../../../lib/model/resolve-service.js'
-import type { ServiceSpec } from '../../../../lib/model/service.js'
+import { resolveServiceSpec } from '../../../../lib/model/spec/resolve-service.js'
+import type { ServiceSpec } from '../../../../lib/model/spec/service.js'
 
 const surroundings = { cwd: '/here', env: { SHELL_VAR: 'shell' }, fileEnv: {} }
 

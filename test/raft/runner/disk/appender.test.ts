@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { deferred } from '../../../../lib/base/deferred.js'
+import { deferred } from '../../../../lib/base/async/deferred.js'
 import { ManualClock } from '../../../../lib/lab/testing/index.js'
 import {
   APPEND_THREAD,

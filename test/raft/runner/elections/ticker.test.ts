@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
 import t from 'tap'
-import { deferred } from '../../../../lib/base/deferred.js'
+import { deferred } from '../../../../lib/base/async/deferred.js'
 import { systemClock } from '../../../../lib/base/system.js'
 import { Ticker } from '../../../../lib/raft/runner/elections/ticker.js'
 

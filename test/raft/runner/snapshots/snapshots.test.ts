@@ -1,7 +1,7 @@
 import { mkdir, readdir, stat, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { deferred } from '../../../../lib/base/deferred.js'
+import { deferred } from '../../../../lib/base/async/deferred.js'
 import { makeMessage } from '../../../../lib/raft/core/index.js'
 import { decodeAnswer, encodeOffer, encodePiece } from '../../../../lib/raft/runner/snapshots/piece-codec.js'
 import type { Answer } from '../../../../lib/raft/runner/snapshots/piece-protocol.js'

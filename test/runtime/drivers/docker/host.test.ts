@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { findHosts } from '../../../../lib/features/problems/doctor/hosts.js'
 import { findSuspects, forwardRemedy, inputRemedy } from '../../../../lib/runtime/drivers/docker/host/nftables.js'
-import { planOptions, planServers, readHostDns } from '../../../../lib/runtime/drivers/docker/host-dns.js'
+import { planOptions, planServers, readHostDns } from '../../../../lib/runtime/drivers/docker/network/host-dns.js'
 
 const table = (name: string, chains: Readonly<Record<string, string>>): string =>
   `table ${name} {\n${Object.entries(chains)

@@ -2,7 +2,7 @@ import { chmodSync, existsSync, mkdirSync, readdirSync, statSync, writeFileSync 
 import { join } from 'node:path'
 import t from 'tap'
 import { type DriverCommands, testDriver } from '../../../../lib/lab/testing/driver-suite.js'
-import type { LogOptions, UnitLogLine } from '../../../../lib/model/task-io.js'
+import type { LogOptions, UnitLogLine } from '../../../../lib/model/tasks/task-io.js'
 import type { Assigned, RuntimeDriver, Unit } from '../../../../lib/runtime/drivers/driver.js'
 import { processDriver } from '../../../../lib/runtime/drivers/index.js'
 import { GroupWatch, isRunning, startTimeOf } from '../../../../lib/runtime/drivers/process/proc-table.js'

@@ -2,8 +2,15 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, boolean, bytes, natural, oneOf, optional, string } from '../../../../base/wire/decode.js'
-import { type AccessKey, accessKeysMax, holderOf, idOfKey, keyRoles, revokedKeysKept } from '../../../../model/access-key.js'
-import { inNamespace, namespaceOf } from '../../../../model/namespace.js'
+import {
+  type AccessKey,
+  accessKeysMax,
+  holderOf,
+  idOfKey,
+  keyRoles,
+  revokedKeysKept,
+} from '../../../../model/tenants/access-key.js'
+import { inNamespace, namespaceOf } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { checkNamespace } from '../namespace/queries.js'

@@ -1,6 +1,6 @@
 /** Says whether an access key still counts. Pure. */
 import { SkeinError } from '../../../../base/errors.js'
-import { holderOf, type KeyHolder, labelOfKey } from '../../../../model/access-key.js'
+import { holderOf, type KeyHolder, labelOfKey } from '../../../../model/tenants/access-key.js'
 import type { View } from '../../view.js'
 
 type KeyView = Pick<View, 'accessKey' | 'revokedKey'>

@@ -1,12 +1,12 @@
 /** Access keys, what is left of revoked keys, and the anchors that their strings pin. */
 
 import { bytes, oneOf, string } from '../../../../base/wire/decode.js'
-import { type AccessKey, type KeyAnchor, keyRoles, type RevokedKey } from '../../../../model/access-key.js'
+import { type AccessKey, type KeyAnchor, keyRoles, type RevokedKey } from '../../../../model/tenants/access-key.js'
 import { resealed, unchanged, unsealed, withRaisedVersion } from '../../backup-rule.js'
+import { NamedTable } from '../../collections/named-table.js'
+import { SortedTable } from '../../collections/sorted-table.js'
 import { count, fields, openFields, plain, text } from '../../forms.js'
-import { NamedTable } from '../../named-table.js'
 import { kindOfRow, noun } from '../../noun.js'
-import { SortedTable } from '../../sorted-table.js'
 
 const holder = { id: text, name: text, role: plain(oneOf(...keyRoles)) }
 

@@ -1,7 +1,7 @@
 /** Adds entries to the audit trail. Pure. */
 
 import { array, natural, object, optional, type Reader, string } from '../../../../base/wire/decode.js'
-import { type AuditFacts, auditLevel } from '../../../../model/audit.js'
+import { type AuditFacts, auditLevel } from '../../../../model/tenants/audit.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { auditKey } from './table.js'

@@ -1,7 +1,7 @@
 /** The audit trail, by id. */
 
 import { number, string } from '../../../../base/wire/decode.js'
-import type { StoredAudit } from '../../../../model/audit.js'
+import type { StoredAudit } from '../../../../model/tenants/audit.js'
 import { unchanged } from '../../backup-rule.js'
 import { count, openFields, plain, text } from '../../forms.js'
 import { kindOfRow, noun } from '../../noun.js'

@@ -1,8 +1,8 @@
 /** The kept entries of the audit trail. They are written in the order of their ids. Pure. */
-import { auditKept, auditShare, type StoredAudit } from '../../../../model/audit.js'
-import { namespaceOf } from '../../../../model/namespace.js'
+import { auditKept, auditShare, type StoredAudit } from '../../../../model/tenants/audit.js'
+import { namespaceOf } from '../../../../model/tenants/namespace.js'
+import { SortedTable } from '../../collections/sorted-table.js'
 import type { RowOf } from '../../noun.js'
-import { SortedTable } from '../../sorted-table.js'
 
 export class AuditTable {
   /** Key: the namespace, then the id. */

@@ -2,8 +2,8 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, boolean, bytes, natural, optional, string } from '../../../../base/wire/decode.js'
-import { blobReservedMs, blobsMax, type StoredBlob, shortDigest } from '../../../../model/blob.js'
-import { inNamespace } from '../../../../model/namespace.js'
+import { blobReservedMs, blobsMax, type StoredBlob, shortDigest } from '../../../../model/data/blob.js'
+import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { reclaims } from '../namespace/history.js'

@@ -1,7 +1,7 @@
 /** Says which blobs the cluster needs, and for what. Pure. */
-import { blobsOfTask, type StoredBlob, shortDigest } from '../../../../model/blob.js'
-import type { InNamespace } from '../../../../model/namespace.js'
-import type { TaskTemplate } from '../../../../model/service.js'
+import { blobsOfTask, type StoredBlob, shortDigest } from '../../../../model/data/blob.js'
+import type { TaskTemplate } from '../../../../model/spec/service.js'
+import type { InNamespace } from '../../../../model/tenants/namespace.js'
 import type { View } from '../../view.js'
 import { releasedSpecs } from '../release/queries.js'
 

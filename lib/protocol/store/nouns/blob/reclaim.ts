@@ -1,7 +1,7 @@
 /** Makes room for new images and files by dropping those of old releases. Pure. */
 
-import { blobReservedMs, type StoredBlob } from '../../../../model/blob.js'
-import { namespaceOf } from '../../../../model/namespace.js'
+import { blobReservedMs, type StoredBlob } from '../../../../model/data/blob.js'
+import { namespaceOf } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import { dropHistoryOf, lastUsesIn, reclaims, stillUsed } from '../namespace/history.js'
 import { withLayers } from './queries.js'

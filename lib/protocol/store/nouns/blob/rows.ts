@@ -1,12 +1,12 @@
 /** The records of blobs, and the tags of the built-in registry. A key is the namespace with the digest or the name. */
 
 import { boolean, bytes, number, string } from '../../../../base/wire/decode.js'
-import type { ImageTag, StoredBlob } from '../../../../model/blob.js'
-import { defaultNamespace } from '../../../../model/namespace.js'
+import type { ImageTag, StoredBlob } from '../../../../model/data/blob.js'
+import { defaultNamespace } from '../../../../model/tenants/namespace.js'
 import { resealed, unchanged, unsealed } from '../../backup-rule.js'
+import { SortedTable } from '../../collections/sorted-table.js'
 import { count, openFields, plain, text, texts } from '../../forms.js'
 import { kindOfRow, noun } from '../../noun.js'
-import { SortedTable } from '../../sorted-table.js'
 
 export function blobKey(namespace: string | undefined, name: string): string {
   return `${namespace ?? defaultNamespace}/${name}`

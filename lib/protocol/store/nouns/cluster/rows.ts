@@ -1,10 +1,10 @@
 /** The cluster's own record: its trust roots, settings and level. */
 
 import { bytes, number, oneOf, string } from '../../../../base/wire/decode.js'
-import type { Access, Root } from '../../../../model/access.js'
 import type { Cluster, FormerNode } from '../../../../model/cluster.js'
-import type { ClusterKey, Keyring } from '../../../../model/keyring.js'
 import { levelOf } from '../../../../model/level.js'
+import type { Access, Root } from '../../../../model/nodes/access.js'
+import type { ClusterKey, Keyring } from '../../../../model/nodes/keyring.js'
 import { count, counts, fields, list, listOr, maybe, openFields, plain, text, texts } from '../../forms.js'
 import { kindOfRow, type Note, noun } from '../../noun.js'
 

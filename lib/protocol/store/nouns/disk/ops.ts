@@ -1,7 +1,7 @@
 /** Records what the leader has found on the nodes' disks. Pure. */
 
 import { array, natural, number, object, optional, string } from '../../../../base/wire/decode.js'
-import { inNamespace } from '../../../../model/namespace.js'
+import { inNamespace } from '../../../../model/tenants/namespace.js'
 import { operation } from '../../operation.js'
 import { writeSpare } from '../transfer/ends.js'
 import { namespaceOfData } from '../volume/queries.js'

@@ -1,9 +1,9 @@
 /** Adds up the measured sizes. Pure. */
 
-import { type DataSize, disksLevel } from '../../../../model/disk.js'
+import { isWithin } from '../../../../model/data/transfer.js'
+import { isPath, sourceOf } from '../../../../model/data/volume.js'
 import { levelOf } from '../../../../model/level.js'
-import { isWithin } from '../../../../model/transfer.js'
-import { isPath, sourceOf } from '../../../../model/volume.js'
+import { type DataSize, disksLevel } from '../../../../model/nodes/disk.js'
 import type { View } from '../../view.js'
 import { homeOf, namespaceOfData } from '../volume/queries.js'
 

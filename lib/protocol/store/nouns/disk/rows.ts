@@ -1,10 +1,10 @@
 /** The measured sizes and the held writers of each node, by its id. */
 
 import { array, natural, number, object, oneOf, string } from '../../../../base/wire/decode.js'
-import type { Disk } from '../../../../model/disk.js'
+import type { Disk } from '../../../../model/nodes/disk.js'
+import { SortedTable } from '../../collections/sorted-table.js'
 import { fields, plain, text } from '../../forms.js'
 import { kindOfRow, noun } from '../../noun.js'
-import { SortedTable } from '../../sorted-table.js'
 
 export const writeHolds = array(object({ service: string, cause: oneOf('quota', 'disk') }))
 

@@ -1,9 +1,9 @@
 /** The kept events. They are written in the order of their ids. Each namespace has a window of its own. Pure. */
 import { fairCap } from '../../../../base/fair-cap.js'
 import { type EventGroup, eventsKept, groupOf, type StoredEvent, tenantsEventLinesMax } from '../../../../model/event.js'
-import { defaultNamespace, namespaceOf } from '../../../../model/namespace.js'
+import { defaultNamespace, namespaceOf } from '../../../../model/tenants/namespace.js'
+import { Tally } from '../../collections/tally.js'
 import type { RowOf } from '../../noun.js'
-import { Tally } from '../../tally.js'
 
 /** A trim frees this part of the limit, so that trims are rare. */
 const trimmedPart = 0.1

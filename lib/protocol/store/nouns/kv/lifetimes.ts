@@ -1,7 +1,7 @@
 /** Indexes the keys that have a time to live or a lease. Other keys cost nothing here. Pure. */
 
-import type { KeyValue } from '../../../../model/kv.js'
-import { SortedTable } from '../../sorted-table.js'
+import type { KeyValue } from '../../../../model/apps/kv.js'
+import { SortedTable } from '../../collections/sorted-table.js'
 
 export class KeyLifetimes {
   readonly #byTime = new SortedTable<KeyValue>()

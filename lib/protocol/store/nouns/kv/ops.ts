@@ -2,8 +2,8 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { bytes, integer, natural, optional, type Reader, string } from '../../../../base/wire/decode.js'
-import type { KeyValue } from '../../../../model/kv.js'
-import type { InNamespace } from '../../../../model/namespace.js'
+import type { KeyValue } from '../../../../model/apps/kv.js'
+import type { InNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import { type FieldsOf, operation } from '../../operation.js'
 import { leaseOf } from '../lease/ops.js'

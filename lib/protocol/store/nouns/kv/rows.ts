@@ -1,13 +1,13 @@
 /** The key-value tables. Any text can be a key of `default`, so the keys of all other namespaces are a kind of their own. */
 
 import { badMessage, bytes, natural, string } from '../../../../base/wire/decode.js'
-import type { KeyValue } from '../../../../model/kv.js'
-import { defaultNamespace } from '../../../../model/namespace.js'
+import type { KeyValue } from '../../../../model/apps/kv.js'
+import { defaultNamespace } from '../../../../model/tenants/namespace.js'
 import { type BackupRule, withRaisedVersion } from '../../backup-rule.js'
+import { SortedTable } from '../../collections/sorted-table.js'
+import { Tally, type TallyView } from '../../collections/tally.js'
 import type { Form } from '../../forms.js'
 import { kindOfRow, noun } from '../../noun.js'
-import { SortedTable } from '../../sorted-table.js'
-import { Tally, type TallyView } from '../../tally.js'
 import { KeyLifetimes } from './lifetimes.js'
 
 /** Written out, because a snapshot may hold millions of keys. A key without a lifetime has only three fields. */

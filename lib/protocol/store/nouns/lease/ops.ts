@@ -2,9 +2,9 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { boolean, natural, number, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
-import { type Claim, claimKinds, keyIn, type Lease, leaseId, nameKey, ticketKey } from '../../../../model/lease.js'
+import { type Claim, claimKinds, keyIn, type Lease, leaseId, nameKey, ticketKey } from '../../../../model/apps/lease.js'
 import { levelOf } from '../../../../model/level.js'
-import { inNamespace } from '../../../../model/namespace.js'
+import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import { fenceOf, raisedFenceBase } from '../../fences.js'
 import type { OpsOf } from '../../operation.js'

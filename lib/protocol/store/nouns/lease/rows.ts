@@ -1,7 +1,15 @@
 /** The records of leases, claims and duties. They end with their processes, so a backup holds none. */
 
 import { number, oneOf, string } from '../../../../base/wire/decode.js'
-import { type Claim, claimKinds, type DutyRecord, type Lease, type Run, runOutcomes, type Span } from '../../../../model/lease.js'
+import {
+  type Claim,
+  claimKinds,
+  type DutyRecord,
+  type Lease,
+  type Run,
+  runOutcomes,
+  type Span,
+} from '../../../../model/apps/lease.js'
 import { count, fields, list, openFields, plain, text } from '../../forms.js'
 import { kindOfRow, noun } from '../../noun.js'
 import { LeaseTables, type LeaseView } from './tables.js'

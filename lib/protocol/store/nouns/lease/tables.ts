@@ -1,10 +1,10 @@
 /** The tables of leases, claims and duties, with their indexes. Pure. */
 
-import { type Claim, type DutyRecord, keyIn, type Lease, nameKey, ticketKey } from '../../../../model/lease.js'
-import { defaultNamespace, type InNamespace } from '../../../../model/namespace.js'
+import { type Claim, type DutyRecord, keyIn, type Lease, nameKey, ticketKey } from '../../../../model/apps/lease.js'
+import { defaultNamespace, type InNamespace } from '../../../../model/tenants/namespace.js'
+import { SortedTable } from '../../collections/sorted-table.js'
+import { Tally, type TallyView } from '../../collections/tally.js'
 import type { Table } from '../../noun.js'
-import { SortedTable } from '../../sorted-table.js'
-import { Tally, type TallyView } from '../../tally.js'
 import { addTo } from '../task/census.js'
 
 export type LeaseRow =

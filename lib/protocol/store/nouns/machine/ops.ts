@@ -11,8 +11,8 @@ import {
   plainName,
   tailBytesMax,
   tenantOf,
-} from '../../../../model/machine.js'
-import { inNamespace } from '../../../../model/namespace.js'
+} from '../../../../model/apps/machine.js'
+import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import { type Need, type OpsOf, operation } from '../../operation.js'
 import type { View } from '../../view.js'

@@ -1,7 +1,7 @@
 /** The rows of an app's state machines: records, pieces of checkpoints and pages of commands. */
 
 import { bytes, string } from '../../../../base/wire/decode.js'
-import type { Checkpoint, Machine, MachineCommand } from '../../../../model/machine.js'
+import type { Checkpoint, Machine, MachineCommand } from '../../../../model/apps/machine.js'
 import { unchanged } from '../../backup-rule.js'
 import { count, list, maybe, openFields, plain, text } from '../../forms.js'
 import { kindOfRow, noun } from '../../noun.js'

@@ -1,8 +1,8 @@
 /** The tables of an app's state machines: records, pieces of checkpoints and pages of commands. Pure. */
-import { type Checkpoint, type Machine, type MachineCommand, storedBytes } from '../../../../model/machine.js'
-import { NamedTable } from '../../named-table.js'
+import { type Checkpoint, type Machine, type MachineCommand, storedBytes } from '../../../../model/apps/machine.js'
+import { NamedTable } from '../../collections/named-table.js'
+import { Tally, type TallyView } from '../../collections/tally.js'
 import type { Table } from '../../noun.js'
-import { Tally, type TallyView } from '../../tally.js'
 
 /** Consecutive commands, never none. A checkpoint drops a long tail in few writes, because commands share rows. */
 export type Page = readonly MachineCommand[]

@@ -1,12 +1,12 @@
 /** Lets a service into its namespace: the wall, the grants and the quotas. In `default` only others' grants bind. Pure. */
 
 import { SkeinError } from '../../../../base/errors.js'
-import type { Namespace } from '../../../../model/namespace.js'
-import { isClaimed, type Overlap } from '../../../../model/release.js'
-import type { ResolvedServiceSpec, ServiceSpec } from '../../../../model/service.js'
-import { stackLabel } from '../../../../model/stack-label.js'
-import { resourcesIn } from '../../../../model/task-defaults.js'
-import { closed, groupsOfSpec, objectionsToSpec, refuseObjections, ungranted } from '../../../../model/wall.js'
+import type { ResolvedServiceSpec, ServiceSpec } from '../../../../model/spec/service.js'
+import { isClaimed, type Overlap } from '../../../../model/stacks/release.js'
+import { stackLabel } from '../../../../model/stacks/stack-label.js'
+import type { Namespace } from '../../../../model/tenants/namespace.js'
+import { resourcesIn } from '../../../../model/tenants/task-defaults.js'
+import { closed, groupsOfSpec, objectionsToSpec, refuseObjections, ungranted } from '../../../../model/tenants/wall.js'
 import type { View } from '../../view.js'
 import { type Demand, demandIn, demandNames, demandOf, demandOfService, nothing } from './demand.js'
 import { refuseOthersGrants } from './grants.js'

@@ -1,10 +1,10 @@
 /** Writes new settings of a namespace, unless they contradict what it or another namespace has. Pure. */
 
 import { SkeinError } from '../../../../base/errors.js'
-import { coversHost, coversPort, portRanges } from '../../../../model/grants.js'
-import type { Namespace } from '../../../../model/namespace.js'
-import { isAllowed } from '../../../../model/tenant.js'
-import { groupsOfNetwork } from '../../../../model/wall.js'
+import { coversHost, coversPort, portRanges } from '../../../../model/tenants/grants.js'
+import type { Namespace } from '../../../../model/tenants/namespace.js'
+import { isAllowed } from '../../../../model/tenants/tenant.js'
+import { groupsOfNetwork } from '../../../../model/tenants/wall.js'
 import type { Draft } from '../../draft.js'
 import type { View } from '../../view.js'
 import { versionsInUse } from './demand.js'

@@ -1,14 +1,14 @@
 /** What the services of a namespace ask for. A rollout's surge and the tasks that are stopping do not count. Pure. */
 
-import { canaryCountOf } from '../../../../model/canary.js'
-import { meetsConstraints } from '../../../../model/constraints.js'
-import type { NamespaceSettings } from '../../../../model/namespace-settings.js'
-import { preDeployLabels } from '../../../../model/one-off.js'
-import { noResources } from '../../../../model/resources.js'
-import { hasEnded, lastGood } from '../../../../model/rollout.js'
-import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../../model/service.js'
-import { resourcesIn } from '../../../../model/task-defaults.js'
-import { updateOrderOf } from '../../../../model/update-order.js'
+import { meetsConstraints } from '../../../../model/spec/constraints.js'
+import { preDeployLabels } from '../../../../model/spec/one-off.js'
+import { noResources } from '../../../../model/spec/resources.js'
+import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../../model/spec/service.js'
+import { canaryCountOf } from '../../../../model/tasks/canary.js'
+import { hasEnded, lastGood } from '../../../../model/tasks/rollout.js'
+import { updateOrderOf } from '../../../../model/tasks/update-order.js'
+import type { NamespaceSettings } from '../../../../model/tenants/namespace-settings.js'
+import { resourcesIn } from '../../../../model/tenants/task-defaults.js'
 import type { View } from '../../view.js'
 import { sharesOf } from '../task/census.js'
 

@@ -1,12 +1,12 @@
 /** Keeps each host name and port with one namespace. `default` has all that no namespace was given. Pure. */
 
 import { SkeinError } from '../../../../base/errors.js'
-import { coversHost, coversPort, hostOverlap, type PortRange, portRanges } from '../../../../model/grants.js'
-import { defaultNamespace, type Namespace } from '../../../../model/namespace.js'
-import { claimsOfTask } from '../../../../model/port.js'
-import { ingressClaims } from '../../../../model/resolve-ports.js'
-import type { ResolvedServiceSpec, ServiceSpec } from '../../../../model/service.js'
-import { type Objection, portIndexes } from '../../../../model/wall.js'
+import type { ResolvedServiceSpec, ServiceSpec } from '../../../../model/spec/service.js'
+import { coversHost, coversPort, hostOverlap, type PortRange, portRanges } from '../../../../model/tenants/grants.js'
+import { defaultNamespace, type Namespace } from '../../../../model/tenants/namespace.js'
+import { type Objection, portIndexes } from '../../../../model/tenants/wall.js'
+import { claimsOfTask } from '../../../../model/traffic/port.js'
+import { ingressClaims } from '../../../../model/traffic/resolve-ports.js'
 import type { View } from '../../view.js'
 import { versionsInUse } from './demand.js'
 

@@ -1,7 +1,7 @@
 /** Declares an operation that acts in the namespace which it names, or else in `default`. */
 
 import { object, optional, type Reader, string } from '../../../../base/wire/decode.js'
-import type { InNamespace } from '../../../../model/namespace.js'
+import type { InNamespace } from '../../../../model/tenants/namespace.js'
 import type { FieldsOf, Operation, Shape, Traits } from '../../operation.js'
 import { checkNamespace, needOfNamespace } from './queries.js'
 

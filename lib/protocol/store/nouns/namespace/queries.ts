@@ -1,14 +1,20 @@
 /** Looks namespaces up, and says what they hold. Pure. */
 
 import { SkeinError } from '../../../../base/errors.js'
-import { loginPlaceOf } from '../../../../model/image.js'
-import { nameKey } from '../../../../model/lease.js'
-import { plainName } from '../../../../model/machine.js'
-import { defaultNamespace, type InNamespace, type Namespace, namespacesLevel, type Sight } from '../../../../model/namespace.js'
-import { defaultNetwork } from '../../../../model/network.js'
-import type { Scoped } from '../../../../model/scope.js'
-import { isTerminal } from '../../../../model/task.js'
-import { unscopedData } from '../../../../model/volume.js'
+import { nameKey } from '../../../../model/apps/lease.js'
+import { plainName } from '../../../../model/apps/machine.js'
+import { loginPlaceOf } from '../../../../model/data/image.js'
+import { unscopedData } from '../../../../model/data/volume.js'
+import { isTerminal } from '../../../../model/tasks/task.js'
+import {
+  defaultNamespace,
+  type InNamespace,
+  type Namespace,
+  namespacesLevel,
+  type Sight,
+} from '../../../../model/tenants/namespace.js'
+import type { Scoped } from '../../../../model/tenants/scope.js'
+import { defaultNetwork } from '../../../../model/traffic/network.js'
 import type { Need } from '../../operation.js'
 import type { View } from '../../view.js'
 import { sparesIn } from '../transfer/queries.js'

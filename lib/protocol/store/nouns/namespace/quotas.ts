@@ -1,8 +1,8 @@
 /** Every quota of a namespace is one row here. `default` has none. Pure. */
 
 import { SkeinError } from '../../../../base/errors.js'
-import { memory } from '../../../../base/size-text.js'
-import type { Quota, QuotaName, QuotaUse } from '../../../../model/quota.js'
+import { memory } from '../../../../base/text/size-text.js'
+import type { Quota, QuotaName, QuotaUse } from '../../../../model/tenants/quota.js'
 import type { View } from '../../view.js'
 import { volumeBytesIn } from '../disk/queries.js'
 import { releaseBytesIn } from '../release/queries.js'

@@ -1,8 +1,8 @@
 /** Refuses a namespace more of the shared state than its quota allows, or than is left for all tenants together. Pure. */
 import { SkeinError } from '../../../../base/errors.js'
-import { tenantsMachinesMax } from '../../../../model/machine.js'
-import { jobsBytesMax, jobsMax } from '../../../../model/queue.js'
-import type { TallyView } from '../../tally.js'
+import { tenantsMachinesMax } from '../../../../model/apps/machine.js'
+import { jobsBytesMax, jobsMax } from '../../../../model/apps/queue.js'
+import type { TallyView } from '../../collections/tally.js'
 import type { View } from '../../view.js'
 import { amountText, type Growth, refuseOverQuota } from './quotas.js'
 

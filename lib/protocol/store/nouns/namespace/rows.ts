@@ -1,11 +1,11 @@
 /** The records of namespaces, by name. `default` always exists, and has no record. */
 
 import { string } from '../../../../base/wire/decode.js'
-import type { Namespace } from '../../../../model/namespace.js'
+import type { Namespace } from '../../../../model/tenants/namespace.js'
 import { unchanged, withRaisedVersion } from '../../backup-rule.js'
+import { SortedTable } from '../../collections/sorted-table.js'
 import { count, labels, openFields, text } from '../../forms.js'
 import { eventsOfNamed, kindOfRow, noun } from '../../noun.js'
-import { SortedTable } from '../../sorted-table.js'
 
 export const namespaces = noun({
   kinds: {

@@ -1,8 +1,8 @@
 /** Counts a namespace's volumes. The scheduler binds volumes and cannot refuse them, so a volume counts once a spec names it. Pure. */
 
-import { preDeployLabels } from '../../../../model/one-off.js'
-import type { ResolvedServiceSpec } from '../../../../model/service.js'
-import { dataOf, ownerOfData, volumesOf } from '../../../../model/volume.js'
+import { dataOf, ownerOfData, volumesOf } from '../../../../model/data/volume.js'
+import { preDeployLabels } from '../../../../model/spec/one-off.js'
+import type { ResolvedServiceSpec } from '../../../../model/spec/service.js'
 import type { View } from '../../view.js'
 import { reclaims } from './history.js'
 

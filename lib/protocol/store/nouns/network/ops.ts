@@ -2,16 +2,16 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { anything, optional, type Reader, record, string } from '../../../../base/wire/decode.js'
-import { inNamespace } from '../../../../model/namespace.js'
+import { needOfNote } from '../../../../model/object-note.js'
+import { inNamespace } from '../../../../model/tenants/namespace.js'
+import { objectionsToNetwork, refuseObjections } from '../../../../model/tenants/wall.js'
 import {
   checkNetworkName,
   defaultNetwork,
   type EngineNetwork,
   type Network,
   networksOfClusterMax,
-} from '../../../../model/network.js'
-import { needOfNote } from '../../../../model/object-note.js'
-import { objectionsToNetwork, refuseObjections } from '../../../../model/wall.js'
+} from '../../../../model/traffic/network.js'
 import { mergeLabels } from '../../labels.js'
 import { type Need, operation } from '../../operation.js'
 import { missing, refuseUsed } from '../../users.js'

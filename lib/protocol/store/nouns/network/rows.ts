@@ -1,10 +1,10 @@
 /** The records of networks. The default network is always in the table, and never stored. */
 
 import { string } from '../../../../base/wire/decode.js'
-import { defaultNetwork, type Network } from '../../../../model/network.js'
+import { defaultNetwork, type Network } from '../../../../model/traffic/network.js'
 import { unchanged, withRaisedVersion } from '../../backup-rule.js'
+import { NamedTable } from '../../collections/named-table.js'
 import { count, labels, openFields, text } from '../../forms.js'
-import { NamedTable } from '../../named-table.js'
 import { eventsOfNamed, kindOfRow, noun } from '../../noun.js'
 
 const networkForm = openFields<Network>({

@@ -1,7 +1,7 @@
 /** The operations that pace the drain of a node. Pure. */
 
 import { array, boolean, natural, number, string } from '../../../../base/wire/decode.js'
-import { stoppedNamesMax } from '../../../../model/rollout.js'
+import { stoppedNamesMax } from '../../../../model/tasks/rollout.js'
 import { operation } from '../../operation.js'
 
 /** Skips a drain that was ended or given more time after the operation was planned. */

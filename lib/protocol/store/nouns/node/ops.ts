@@ -13,9 +13,9 @@ import {
   refine,
   string,
 } from '../../../../base/wire/decode.js'
-import type { NodeCertificate } from '../../../../model/access.js'
-import { checkNodeDescription, checkNodeName } from '../../../../model/check-node.js'
 import { isRefused } from '../../../../model/cluster.js'
+import type { NodeCertificate } from '../../../../model/nodes/access.js'
+import { checkNodeDescription, checkNodeName } from '../../../../model/nodes/check-node.js'
 import {
   type Availability,
   heldName,
@@ -24,8 +24,8 @@ import {
   nodeStates,
   nodesBytesMax,
   nodesMax,
-} from '../../../../model/node.js'
-import { isTerminal } from '../../../../model/task.js'
+} from '../../../../model/nodes/node.js'
+import { isTerminal } from '../../../../model/tasks/task.js'
 import type { Draft } from '../../draft.js'
 import { labelChange, mergeLabels } from '../../labels.js'
 import { type Operation, operation } from '../../operation.js'

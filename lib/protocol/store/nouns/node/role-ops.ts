@@ -3,7 +3,7 @@
 import { SkeinError } from '../../../../base/errors.js'
 import { natural, oneOf, string } from '../../../../base/wire/decode.js'
 import type { Cluster } from '../../../../model/cluster.js'
-import type { Node } from '../../../../model/node.js'
+import type { Node } from '../../../../model/nodes/node.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { nodeOf } from './ops.js'

@@ -1,12 +1,12 @@
 /** The records of nodes, by id and by name. */
 
 import { boolean, oneOf, string } from '../../../../base/wire/decode.js'
-import type { NodeCertificate } from '../../../../model/access.js'
 import { holdLabel } from '../../../../model/level.js'
-import { type Node, type NodeDescription, nodeStates, type Software, stoppedNodeMessage } from '../../../../model/node.js'
+import type { NodeCertificate } from '../../../../model/nodes/access.js'
+import { type Node, type NodeDescription, nodeStates, type Software, stoppedNodeMessage } from '../../../../model/nodes/node.js'
 import { changedKeys } from '../../changed-keys.js'
+import { NamedTable } from '../../collections/named-table.js'
 import { count, type Form, fields, labels, maybe, openFields, plain, text, texts } from '../../forms.js'
-import { NamedTable } from '../../named-table.js'
 import { kindOfRow, type Note, noun } from '../../noun.js'
 
 const nodeForm = openFields<Node>({

@@ -2,10 +2,10 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { bytes, optional, record, string } from '../../../../base/wire/decode.js'
-import { inNamespace } from '../../../../model/namespace.js'
+import { checkPayload, checkPayloadName, type PayloadHead, type PayloadKind } from '../../../../model/data/payload.js'
+import { checkSealed } from '../../../../model/data/secret.js'
 import { needOfNote } from '../../../../model/object-note.js'
-import { checkPayload, checkPayloadName, type PayloadHead, type PayloadKind } from '../../../../model/payload.js'
-import { checkSealed } from '../../../../model/secret.js'
+import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import { labelChange, mergeLabels } from '../../labels.js'
 import { operation } from '../../operation.js'

@@ -1,7 +1,7 @@
 /** Makes room for a new secret or config by dropping the earlier values that only old releases need. Pure. */
 
-import type { PayloadHead, PayloadKind } from '../../../../model/payload.js'
-import { generationLabel, generationOf, stackLabel } from '../../../../model/stack-label.js'
+import type { PayloadHead, PayloadKind } from '../../../../model/data/payload.js'
+import { generationLabel, generationOf, stackLabel } from '../../../../model/stacks/stack-label.js'
 import type { Draft } from '../../draft.js'
 import type { View } from '../../view.js'
 import { labelBytes } from '../namespace/demand.js'

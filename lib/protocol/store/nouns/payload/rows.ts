@@ -1,12 +1,12 @@
 /** The records of secrets and of configs. Each kind has names of its own. */
 
 import { bytes, string } from '../../../../base/wire/decode.js'
-import type { Config } from '../../../../model/config.js'
-import type { PayloadHead, PayloadKind } from '../../../../model/payload.js'
-import type { Secret } from '../../../../model/secret.js'
+import type { Config } from '../../../../model/data/config.js'
+import type { PayloadHead, PayloadKind } from '../../../../model/data/payload.js'
+import type { Secret } from '../../../../model/data/secret.js'
 import { resealed, unchanged, unsealed, withRaisedVersion } from '../../backup-rule.js'
+import { NamedTable } from '../../collections/named-table.js'
 import { count, labels, openFields, plain, text } from '../../forms.js'
-import { NamedTable } from '../../named-table.js'
 import { eventsOfNamed, kindOfRow, noun } from '../../noun.js'
 
 const secretForm = openFields<Secret>({

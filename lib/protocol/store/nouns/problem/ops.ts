@@ -2,8 +2,8 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, bytes, number, object, optional, string } from '../../../../base/wire/decode.js'
-import { inNamespace } from '../../../../model/namespace.js'
 import { webhookId } from '../../../../model/problem.js'
+import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { hostFindings } from './rows.js'

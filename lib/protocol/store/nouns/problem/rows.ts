@@ -3,9 +3,9 @@
 import { array, bytes, number, object, string } from '../../../../base/wire/decode.js'
 import { type HostCheck, type Notice, type WebhookRecord, webhookId } from '../../../../model/problem.js'
 import { resealed, unsealed } from '../../backup-rule.js'
+import { SortedTable } from '../../collections/sorted-table.js'
 import { fields, openFields, plain, text } from '../../forms.js'
 import { kindOfRow, noun } from '../../noun.js'
-import { SortedTable } from '../../sorted-table.js'
 
 export const hostFindings = array(object({ check: string, text: string, remedy: string }))
 

@@ -1,6 +1,13 @@
 /** The jobs of one queue, in the orders that its operations need. No operation visits more jobs than it changes. Pure. */
-import { isFinished, isRevoked, type JobRecord, jobStates, listedState, type QueueJobState } from '../../../../model/queue.js'
-import { OrderedList } from '../../ordered-list.js'
+import {
+  isFinished,
+  isRevoked,
+  type JobRecord,
+  jobStates,
+  listedState,
+  type QueueJobState,
+} from '../../../../model/apps/queue.js'
+import { OrderedList } from '../../collections/ordered-list.js'
 
 export type TimePlace = Pick<JobRecord, 'atMs' | 'seq'>
 type GroupPlace = Pick<JobRecord, 'group' | 'seq'>

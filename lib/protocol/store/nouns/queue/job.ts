@@ -1,5 +1,5 @@
 /** Makes the records of jobs. Equal parts are shared between records, which halves the memory of a long queue. Pure. */
-import type { Hold, JobPolicy, JobRecord, QueueJobState, Tries } from '../../../../model/queue.js'
+import type { Hold, JobPolicy, JobRecord, QueueJobState, Tries } from '../../../../model/apps/queue.js'
 
 /** The lease of a revoked hold that came from a backup. */
 export const noLease = ''

@@ -1,7 +1,7 @@
 /** The changes of keys that commit together with a job. Pure. */
 import { SkeinError } from '../../../../base/errors.js'
 import { array, bytes, integer, natural, object, optional, type Read, type Reader, string } from '../../../../base/wire/decode.js'
-import { inNamespace } from '../../../../model/namespace.js'
+import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import { kvOps } from '../kv/ops.js'
 

@@ -1,5 +1,5 @@
 /** How a job changes its state. The command that frees a group also unblocks its next job. Pure. */
-import { inNamespace } from '../../../../model/namespace.js'
+
 import {
   isRevoked,
   type JobError,
@@ -8,7 +8,8 @@ import {
   type QueueRecord,
   type QueueTotals,
   type Tries,
-} from '../../../../model/queue.js'
+} from '../../../../model/apps/queue.js'
+import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import { moved, withoutLostTurn } from './job.js'
 import { hasJobControl, nextToDrop } from './queries.js'

@@ -11,7 +11,7 @@ import {
   record,
   string,
 } from '../../../../base/wire/decode.js'
-import { keyIn } from '../../../../model/lease.js'
+import { keyIn } from '../../../../model/apps/lease.js'
 import {
   asText,
   isFinished,
@@ -22,7 +22,7 @@ import {
   jobStates,
   type NewJob,
   settingNames,
-} from '../../../../model/queue.js'
+} from '../../../../model/apps/queue.js'
 import type { Draft } from '../../draft.js'
 import { operationInNamespace } from '../namespace/operation.js'
 import { moved, noLease, shared, untried } from './job.js'

@@ -1,7 +1,7 @@
 /** What apply and the leader both ask about a queue. Pure. */
 
+import { defaultKeep, type JobRecord, jobControlLevel } from '../../../../model/apps/queue.js'
 import { levelOf } from '../../../../model/level.js'
-import { defaultKeep, type JobRecord, jobControlLevel } from '../../../../model/queue.js'
 import type { View } from '../../view.js'
 import { startsLeft } from './rate.js'
 import type { QueueView } from './tables.js'

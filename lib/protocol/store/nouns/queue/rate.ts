@@ -1,5 +1,5 @@
 /** A queue's rate, as a sliding window. The starts are stored, so a new leader continues the count. Pure. */
-import { defaultRateWindowMs, type QueueRecord } from '../../../../model/queue.js'
+import { defaultRateWindowMs, type QueueRecord } from '../../../../model/apps/queue.js'
 
 /**
  * Starts within one such part of the window share an entry, with the time of the last. So the rate is never exceeded, and a job

@@ -1,9 +1,9 @@
 /** Keeps the jobs within their limits. Completed and cancelled jobs give way to new ones. Pure. */
 import { SkeinError } from '../../../../base/errors.js'
-import { nameKey } from '../../../../model/lease.js'
-import { jobsBytesMax, jobsMax, type QueueRecord, queuesMax } from '../../../../model/queue.js'
+import { nameKey } from '../../../../model/apps/lease.js'
+import { jobsBytesMax, jobsMax, type QueueRecord, queuesMax } from '../../../../model/apps/queue.js'
+import type { TallyView } from '../../collections/tally.js'
 import type { Draft } from '../../draft.js'
-import type { TallyView } from '../../tally.js'
 import type { View } from '../../view.js'
 import { reclaims } from '../namespace/history.js'
 import { fitsQuota, quotaOf } from '../namespace/quotas.js'

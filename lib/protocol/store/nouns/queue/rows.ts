@@ -12,7 +12,7 @@ import {
   jobStates,
   type QueueRecord,
   type Tries,
-} from '../../../../model/queue.js'
+} from '../../../../model/apps/queue.js'
 import { unchanged } from '../../backup-rule.js'
 import { count, type Form, list, maybe, openFields, plain, text } from '../../forms.js'
 import { kindOfRow, noun } from '../../noun.js'

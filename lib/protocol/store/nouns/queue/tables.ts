@@ -1,10 +1,10 @@
 /** The tables of queues and their jobs. Pure. */
-import { keyIn } from '../../../../model/lease.js'
-import { defaultNamespace } from '../../../../model/namespace.js'
-import { type JobRecord, jobKey, jobStates, type QueueRecord } from '../../../../model/queue.js'
+import { keyIn } from '../../../../model/apps/lease.js'
+import { type JobRecord, jobKey, jobStates, type QueueRecord } from '../../../../model/apps/queue.js'
+import { defaultNamespace } from '../../../../model/tenants/namespace.js'
+import { SortedTable } from '../../collections/sorted-table.js'
+import { Tally, type TallyView } from '../../collections/tally.js'
 import type { RowOf } from '../../noun.js'
-import { SortedTable } from '../../sorted-table.js'
-import { Tally, type TallyView } from '../../tally.js'
 import { JobIndex, type JobIndexView } from './job-index.js'
 
 export type QueueView = Omit<QueueTables, 'tables'>

@@ -1,7 +1,7 @@
 /** The operations of a worker, which ends attempts and takes the next jobs. Pure. */
 
 import { array, bytes, natural, object, oneOf, optional, type Read, string } from '../../../../base/wire/decode.js'
-import { keyIn } from '../../../../model/lease.js'
+import { keyIn } from '../../../../model/apps/lease.js'
 import {
   asText,
   dataBytesMax,
@@ -13,7 +13,7 @@ import {
   type JobRecord,
   jobControlLevel,
   type Tries,
-} from '../../../../model/queue.js'
+} from '../../../../model/apps/queue.js'
 import type { Draft } from '../../draft.js'
 import { leaseOf } from '../lease/ops.js'
 import { operationInNamespace } from '../namespace/operation.js'

@@ -2,7 +2,7 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { bytes, string } from '../../../../base/wire/decode.js'
-import { loginPlaceOf } from '../../../../model/image.js'
+import { loginPlaceOf } from '../../../../model/data/image.js'
 import { operation } from '../../operation.js'
 import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
 

@@ -1,11 +1,11 @@
 /** The logins to registries, by namespace, host and port. */
 
 import { bytes, number, string } from '../../../../base/wire/decode.js'
-import { loginIdOf, type RegistryLogin } from '../../../../model/image.js'
+import { loginIdOf, type RegistryLogin } from '../../../../model/data/image.js'
 import { resealed, unsealed } from '../../backup-rule.js'
+import { SortedTable } from '../../collections/sorted-table.js'
 import { fields, plain, text } from '../../forms.js'
 import { kindOfRow, noun } from '../../noun.js'
-import { SortedTable } from '../../sorted-table.js'
 
 export const registries = noun({
   kinds: {

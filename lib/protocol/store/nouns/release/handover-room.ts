@@ -1,8 +1,8 @@
 /** Records the room of a service that a deploy stops for its successor. `scheduler/handover` keeps that room free. Pure. */
 
-import { amountOf, ofKind } from '../../../../model/generic.js'
-import type { Amounts, HandoverRoom } from '../../../../model/release.js'
-import type { ResolvedServiceSpec } from '../../../../model/service.js'
+import { amountOf, ofKind } from '../../../../model/nodes/generic.js'
+import type { ResolvedServiceSpec } from '../../../../model/spec/service.js'
+import type { Amounts, HandoverRoom } from '../../../../model/stacks/release.js'
 import type { Draft } from '../../draft.js'
 import type { View } from '../../view.js'
 import { quotaOf } from '../namespace/quotas.js'

@@ -2,7 +2,6 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, natural, number, object, oneOf, optional, record, string } from '../../../../base/wire/decode.js'
-import { defaultNamespace, inNamespace } from '../../../../model/namespace.js'
 import {
   fencesLevel,
   isClaimed,
@@ -11,7 +10,8 @@ import {
   releaseOutcomes,
   releaseStages,
   releasesKept,
-} from '../../../../model/release.js'
+} from '../../../../model/stacks/release.js'
+import { defaultNamespace, inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { checkNamespace } from '../namespace/queries.js'

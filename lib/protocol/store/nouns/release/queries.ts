@@ -1,5 +1,5 @@
 /** What the histories of stacks hold. Pure. */
-import type { ServiceSpec } from '../../../../model/service.js'
+import type { ServiceSpec } from '../../../../model/spec/service.js'
 import type { View } from '../../view.js'
 
 /** What a rollback of any stack may bring back, each spec once. The images and blobs that these specs name must be kept. */

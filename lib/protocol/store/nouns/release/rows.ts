@@ -1,14 +1,14 @@
 /** The releases of stacks, and the specs that they hold. */
 
 import { number, type Reader, string } from '../../../../base/wire/decode.js'
-import { defaultNamespace, namespaceOf } from '../../../../model/namespace.js'
-import type { Release, StackFence } from '../../../../model/release.js'
-import { withBuilderByName } from '../../../../model/restored-node.js'
-import type { ServiceSpec } from '../../../../model/service.js'
+import { withBuilderByName } from '../../../../model/nodes/restored-node.js'
+import type { ServiceSpec } from '../../../../model/spec/service.js'
+import type { Release, StackFence } from '../../../../model/stacks/release.js'
+import { defaultNamespace, namespaceOf } from '../../../../model/tenants/namespace.js'
 import { unchanged, withRaisedVersion } from '../../backup-rule.js'
+import { SortedTable } from '../../collections/sorted-table.js'
 import { count, fields, list, openFields, plain, text, texts } from '../../forms.js'
 import { kindOfRow, noun } from '../../noun.js'
-import { SortedTable } from '../../sorted-table.js'
 import { userSpec } from '../service/forms.js'
 
 /** One of a few words, which apply has checked. */

@@ -1,8 +1,8 @@
 /** The operations by which the leader scales a service. Pure. */
 
 import { array, natural, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
-import { scalingObstacleKinds } from '../../../../model/autoscale.js'
-import { keyIn } from '../../../../model/lease.js'
+import { keyIn } from '../../../../model/apps/lease.js'
+import { scalingObstacleKinds } from '../../../../model/spec/autoscale.js'
 import { operation } from '../../operation.js'
 import { admitService } from '../namespace/admit.js'
 import { backlogOf } from '../queue/queries.js'

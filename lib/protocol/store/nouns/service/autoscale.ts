@@ -3,8 +3,8 @@
  * starts no rollout, and conflicts with no update. Pure.
  */
 import { isDeepStrictEqual } from 'node:util'
-import { type Autoscaled, leastAwake } from '../../../../model/autoscale.js'
-import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../../model/service.js'
+import { type Autoscaled, leastAwake } from '../../../../model/spec/autoscale.js'
+import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../../model/spec/service.js'
 import type { View } from '../../view.js'
 
 export function withReplicas(resolved: ResolvedServiceSpec, replicas: number | undefined): ResolvedServiceSpec {

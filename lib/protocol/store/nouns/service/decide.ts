@@ -1,11 +1,11 @@
 /** From level 2 on, the leader resolves service specs before it writes them to the log. Pure. */
 
 import { isDeepStrictEqual } from 'node:util'
-import { refuseCycle } from '../../../../model/check-order.js'
 import { levelOf } from '../../../../model/level.js'
-import type { ResolvedServiceSpec, Service } from '../../../../model/service.js'
-import { haveSameVersion } from '../../../../model/spec-change.js'
-import { addsBound } from '../../../../model/task-defaults.js'
+import { refuseCycle } from '../../../../model/spec/checks/check-order.js'
+import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
+import { haveSameVersion } from '../../../../model/spec/spec-change.js'
+import { addsBound } from '../../../../model/tenants/task-defaults.js'
 import type { Op } from '../../command.js'
 import type { View } from '../../view.js'
 import { keepingCount } from './autoscale.js'

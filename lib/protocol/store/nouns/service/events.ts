@@ -1,9 +1,9 @@
 /** The events of a service, its rollouts and its runs. Pure. */
 
-import { tasksText } from '../../../../model/rebalance.js'
-import type { Rollout } from '../../../../model/rollout.js'
-import { givenReplicas, type Service, type ServiceSpec } from '../../../../model/service.js'
-import { shortageText } from '../../../../model/shortage.js'
+import { givenReplicas, type Service, type ServiceSpec } from '../../../../model/spec/service.js'
+import { tasksText } from '../../../../model/tasks/rebalance.js'
+import type { Rollout } from '../../../../model/tasks/rollout.js'
+import { shortageText } from '../../../../model/tasks/shortage.js'
 import { changedKeys } from '../../changed-keys.js'
 import type { Note } from '../../noun.js'
 

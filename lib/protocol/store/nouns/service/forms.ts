@@ -1,9 +1,9 @@
 /** The stored forms of services and of their resolved specs. */
 
 import { badMessage, number, oneOf } from '../../../../base/wire/decode.js'
-import { defaultNetwork, type NetworkRef } from '../../../../model/network.js'
-import type { PayloadRef } from '../../../../model/payload.js'
-import type { Ensured, ResolvedServiceSpec, Service, ServiceSpec } from '../../../../model/service.js'
+import type { PayloadRef } from '../../../../model/data/payload.js'
+import type { Ensured, ResolvedServiceSpec, Service, ServiceSpec } from '../../../../model/spec/service.js'
+import { defaultNetwork, type NetworkRef } from '../../../../model/traffic/network.js'
 import { count, fields, free, labels, listOr, maybe, openFields, plain, text, texts } from '../../forms.js'
 
 // The spec was validated before it was stored. It keeps the user's keys in the user's order.

@@ -1,8 +1,8 @@
 /** HTTP routes in the tables. Pure. */
 
 import { SkeinError } from '../../../../base/errors.js'
-import { acmeSecretName, type ResolvedRoute, secretsOfCertificate } from '../../../../model/http-route.js'
-import type { ResolvedServiceSpec, Service } from '../../../../model/service.js'
+import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
+import { acmeSecretName, type ResolvedRoute, secretsOfCertificate } from '../../../../model/traffic/http-route.js'
 import type { View } from '../../view.js'
 
 type Services = Pick<View, 'services' | 'spec'>

@@ -1,8 +1,8 @@
 /** Applies the leader's records of jobs. They leave a service's `version` alone, because the user's spec does not change. Pure. */
 
 import { integer, natural, number, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
-import { type RunRecord, runStates, runsKept } from '../../../../model/job-run.js'
-import type { Service } from '../../../../model/service.js'
+import type { Service } from '../../../../model/spec/service.js'
+import { type RunRecord, runStates, runsKept } from '../../../../model/tasks/job-run.js'
 import { type OpsOf, operation } from '../../operation.js'
 import { forgetSpecIfUnused } from './forget-spec.js'
 import { specKey } from './keys.js'

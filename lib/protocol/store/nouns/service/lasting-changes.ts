@@ -1,8 +1,8 @@
 /** Records which settings of a service were changed apart from a version. It runs during apply, from level 6. Pure. */
 import { isDeepStrictEqual } from 'node:util'
-import type { LastingChange, RollbackCause } from '../../../../model/rollout.js'
-import type { ResolvedServiceSpec, Service } from '../../../../model/service.js'
-import { changedSettings, haveSameTemplate, itemsOf, type SettingPath } from '../../../../model/spec-settings.js'
+import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
+import { changedSettings, haveSameTemplate, itemsOf, type SettingPath } from '../../../../model/spec/spec-settings.js'
+import type { LastingChange, RollbackCause } from '../../../../model/tasks/rollout.js'
 import type { View } from '../../view.js'
 
 /** @param next The new record, with its kept versions. */

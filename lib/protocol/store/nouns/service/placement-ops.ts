@@ -1,8 +1,8 @@
 /** The operations of rebalances and shortages. They keep the service's version, and skip a service that was removed. Pure. */
 import { isDeepStrictEqual } from 'node:util'
 import { array, boolean, natural, number, object, oneOf, optional, record, string } from '../../../../base/wire/decode.js'
-import type { RebalanceRecord } from '../../../../model/rebalance.js'
-import type { Service } from '../../../../model/service.js'
+import type { Service } from '../../../../model/spec/service.js'
+import type { RebalanceRecord } from '../../../../model/tasks/rebalance.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { steadyTaskOf } from '../task/census.js'

@@ -1,12 +1,12 @@
 /** A version behind a route is good only once its port has accepted a connection. Pure. */
 
 import { isDeepStrictEqual } from 'node:util'
-import { routedIndexesOf } from '../../../../model/handover.js'
 import { levelOf } from '../../../../model/level.js'
-import type { TaskPort } from '../../../../model/port.js'
-import { isProven, type PortCheck, restoresGood } from '../../../../model/rollout.js'
-import type { ResolvedServiceSpec, Service } from '../../../../model/service.js'
-import { haveSameProgram } from '../../../../model/spec-change.js'
+import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
+import { haveSameProgram } from '../../../../model/spec/spec-change.js'
+import { isProven, type PortCheck, restoresGood } from '../../../../model/tasks/rollout.js'
+import { routedIndexesOf } from '../../../../model/traffic/handover.js'
+import type { TaskPort } from '../../../../model/traffic/port.js'
 import type { View } from '../../view.js'
 
 export interface PortWait extends Partial<Pick<PortCheck, 'task' | 'why'>> {

@@ -1,10 +1,10 @@
 /** Gives each published port to one service. This runs during apply, so concurrent writes cannot take the same port. Pure. */
 
 import { SkeinError } from '../../../../base/errors.js'
-import { coversPort, type PortRange, portRanges } from '../../../../model/grants.js'
-import { claimsOfTask, collide, formatClaim, type PortClaim, type ResolvedPort } from '../../../../model/port.js'
-import { ingressClaims, withPorts } from '../../../../model/resolve-ports.js'
-import type { ResolvedServiceSpec } from '../../../../model/service.js'
+import type { ResolvedServiceSpec } from '../../../../model/spec/service.js'
+import { coversPort, type PortRange, portRanges } from '../../../../model/tenants/grants.js'
+import { claimsOfTask, collide, formatClaim, type PortClaim, type ResolvedPort } from '../../../../model/traffic/port.js'
+import { ingressClaims, withPorts } from '../../../../model/traffic/resolve-ports.js'
 import type { View } from '../../view.js'
 import { grantedPorts } from '../namespace/grants.js'
 import { refuseTakenRoutes } from './http-routes.js'

@@ -3,9 +3,11 @@
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../../base/errors.js'
 import { array, natural, number, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
-import { type CanaryRecord, openCanaryOf } from '../../../../model/canary.js'
-import { ensuredAfterRollback } from '../../../../model/ensure.js'
 import { levelOf } from '../../../../model/level.js'
+import { ensuredAfterRollback } from '../../../../model/spec/ensure.js'
+import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
+import { haveSameProgram } from '../../../../model/spec/spec-change.js'
+import { type CanaryRecord, openCanaryOf } from '../../../../model/tasks/canary.js'
 import {
   isUnderWay,
   type KeptVersion,
@@ -15,10 +17,8 @@ import {
   type RollbackCause,
   type Rollout,
   rolloutPhases,
-} from '../../../../model/rollout.js'
-import { hasRollouts } from '../../../../model/rollout-policy.js'
-import type { ResolvedServiceSpec, Service } from '../../../../model/service.js'
-import { haveSameProgram } from '../../../../model/spec-change.js'
+} from '../../../../model/tasks/rollout.js'
+import { hasRollouts } from '../../../../model/tasks/rollout-policy.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { specKey } from './keys.js'

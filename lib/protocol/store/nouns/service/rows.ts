@@ -1,13 +1,13 @@
 /** The records of services, and the resolved spec of each version that is still in use. */
 
 import { string } from '../../../../base/wire/decode.js'
-import { isOneOff } from '../../../../model/one-off.js'
-import { withBuilderByName } from '../../../../model/restored-node.js'
-import type { ResolvedServiceSpec, Service } from '../../../../model/service.js'
+import { withBuilderByName } from '../../../../model/nodes/restored-node.js'
+import { isOneOff } from '../../../../model/spec/one-off.js'
+import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
 import { type Restoring, type Saving, withRaisedVersion } from '../../backup-rule.js'
-import { NamedTable } from '../../named-table.js'
+import { NamedTable } from '../../collections/named-table.js'
+import { SortedTable } from '../../collections/sorted-table.js'
 import { kindOfRow, noun } from '../../noun.js'
-import { SortedTable } from '../../sorted-table.js'
 import { describeService } from './events.js'
 import { serviceForm, specForm } from './forms.js'
 import { specKey } from './keys.js'

@@ -1,10 +1,10 @@
 /** Judges a version of a service at the moment at which it is replaced. Only a good version is restored by default. Pure. */
 
-import { openCanaryOf } from '../../../../model/canary.js'
 import { levelOf } from '../../../../model/level.js'
-import { defaultMonitorMs, hasEnded, isProven, type KeptVersion, lastGood, trialFromMs } from '../../../../model/rollout.js'
-import type { Service } from '../../../../model/service.js'
-import { endedByNodeDeathOrStop, wasDisplaced } from '../../../../model/task.js'
+import type { Service } from '../../../../model/spec/service.js'
+import { openCanaryOf } from '../../../../model/tasks/canary.js'
+import { defaultMonitorMs, hasEnded, isProven, type KeptVersion, lastGood, trialFromMs } from '../../../../model/tasks/rollout.js'
+import { endedByNodeDeathOrStop, wasDisplaced } from '../../../../model/tasks/task.js'
 import type { View } from '../../view.js'
 import { sharesOf } from '../task/census.js'
 import { portWaitOf } from './port-wait.js'

@@ -3,8 +3,8 @@
  * The order of the maps and sets depends on a replica's history, so a plan must not depend on that order. Pure.
  */
 
-import { isFailing } from '../../../../model/health.js'
-import { isTerminal, rank, type Task } from '../../../../model/task.js'
+import { isFailing } from '../../../../model/spec/health.js'
+import { isTerminal, rank, type Task } from '../../../../model/tasks/task.js'
 
 /** Slot numbers. Iteration is ascending, and skips the slots that are deleted meanwhile. */
 export interface Slots extends Iterable<number> {

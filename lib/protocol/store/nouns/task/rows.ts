@@ -1,7 +1,7 @@
 /** The records of tasks, and the last generation of each slot. */
 
 import { integer, natural, number, oneOf, string } from '../../../../base/wire/decode.js'
-import { type Task, taskStates } from '../../../../model/task.js'
+import { type Task, taskStates } from '../../../../model/tasks/task.js'
 import { unchanged } from '../../backup-rule.js'
 import { count, maybe, openFields, plain, text } from '../../forms.js'
 import { kindOfRow, noun, type RowOf } from '../../noun.js'

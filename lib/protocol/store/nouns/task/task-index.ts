@@ -1,7 +1,8 @@
 /** Indexes tasks by handle, by (service, slot, generation) and by node. Pure. */
-import { namespaceOf } from '../../../../model/namespace.js'
-import { parseTaskId, type Task } from '../../../../model/task.js'
-import { SortedTable } from '../../sorted-table.js'
+
+import { parseTaskId, type Task } from '../../../../model/tasks/task.js'
+import { namespaceOf } from '../../../../model/tenants/namespace.js'
+import { SortedTable } from '../../collections/sorted-table.js'
 import { addTo, type Census, CensusTaker, type Share } from './census.js'
 
 interface Slot {

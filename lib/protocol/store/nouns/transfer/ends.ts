@@ -1,8 +1,8 @@
 /** The ways in which a transfer ends without a switch, and what other operations on bindings owe to transfers. Pure. */
 import { SkeinError } from '../../../../base/errors.js'
-import { inNamespace } from '../../../../model/namespace.js'
-import { isActive, liesApart, type Spare, type Transfer } from '../../../../model/transfer.js'
-import { dataWords, shellName, sourceOf } from '../../../../model/volume.js'
+import { isActive, liesApart, type Spare, type Transfer } from '../../../../model/data/transfer.js'
+import { dataWords, shellName, sourceOf } from '../../../../model/data/volume.js'
+import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import type { View } from '../../view.js'
 import { activeTransferOf, occupantOf } from './queries.js'

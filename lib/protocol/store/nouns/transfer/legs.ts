@@ -1,8 +1,9 @@
 /** Takes a restore from leg to leg. The bound data is overwritten only once its undo copy is recorded, or has been forgone. Pure. */
-import { inNamespace } from '../../../../model/namespace.js'
-import { canRevert, firstLegOf, isMidway, legIdOf, undoKeptMs } from '../../../../model/restore.js'
-import { isActive, isWithin, type Spare, type Transfer } from '../../../../model/transfer.js'
-import { sourceOf } from '../../../../model/volume.js'
+
+import { canRevert, firstLegOf, isMidway, legIdOf, undoKeptMs } from '../../../../model/data/restore.js'
+import { isActive, isWithin, type Spare, type Transfer } from '../../../../model/data/transfer.js'
+import { sourceOf } from '../../../../model/data/volume.js'
+import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import type { View } from '../../view.js'
 import { writeBinding } from '../volume/ops.js'

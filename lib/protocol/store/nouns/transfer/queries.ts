@@ -1,8 +1,6 @@
 /** Finds the data that belongs together, the tasks that use it, and the transfers that concern it. Pure. */
 
-import { engineDriverOf } from '../../../../model/driver-status.js'
-import { legIdOf } from '../../../../model/restore.js'
-import { isTerminal, type Task } from '../../../../model/task.js'
+import { legIdOf } from '../../../../model/data/restore.js'
 import {
   coversNames,
   isActive,
@@ -14,8 +12,10 @@ import {
   type Spare,
   sharesName,
   type Transfer,
-} from '../../../../model/transfer.js'
-import { isPath, keyOf, sourceOf } from '../../../../model/volume.js'
+} from '../../../../model/data/transfer.js'
+import { isPath, keyOf, sourceOf } from '../../../../model/data/volume.js'
+import { engineDriverOf } from '../../../../model/nodes/driver-status.js'
+import { isTerminal, type Task } from '../../../../model/tasks/task.js'
 import type { View } from '../../view.js'
 import { knowsDisks } from '../disk/queries.js'
 import { boundVolumesOfTask, dataOfTask, homeOf, type SlotRef } from '../volume/queries.js'

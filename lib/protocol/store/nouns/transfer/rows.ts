@@ -1,12 +1,19 @@
 /** The records of transfers and of spare copies, by id. */
 
 import { array, boolean, natural, number, object, oneOf, optional, record, string } from '../../../../base/wire/decode.js'
-import { isActive, liesApart, type NodeRef, type Spare, type Transfer, type TransferPart } from '../../../../model/transfer.js'
-import { dataWords, unscopedData } from '../../../../model/volume.js'
+import {
+  isActive,
+  liesApart,
+  type NodeRef,
+  type Spare,
+  type Transfer,
+  type TransferPart,
+} from '../../../../model/data/transfer.js'
+import { dataWords, unscopedData } from '../../../../model/data/volume.js'
 import { unchanged } from '../../backup-rule.js'
+import { SortedTable } from '../../collections/sorted-table.js'
 import { count, fields, openFields, plain, text, texts } from '../../forms.js'
 import { kindOfRow, type Note, noun } from '../../noun.js'
-import { SortedTable } from '../../sorted-table.js'
 
 export const transferKind = oneOf('move', 'return', 'restore', 'copy')
 export const transferPhase = oneOf('preparing', 'copying', 'stopping', 'syncing', 'starting', 'done', 'failed', 'cancelled')

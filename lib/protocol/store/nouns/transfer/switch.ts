@@ -1,9 +1,9 @@
 /** The one log entry that ends a transfer: it checks again what the planner has checked, and switches the bindings. Pure. */
 
 import { SkeinError } from '../../../../base/errors.js'
-import { inNamespace } from '../../../../model/namespace.js'
-import { isWithin, outermostOf, type Spare, type Transfer } from '../../../../model/transfer.js'
-import { dataWords, sourceOf } from '../../../../model/volume.js'
+import { isWithin, outermostOf, type Spare, type Transfer } from '../../../../model/data/transfer.js'
+import { dataWords, sourceOf } from '../../../../model/data/volume.js'
+import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import { knowsDisks } from '../disk/queries.js'
 import { writeBinding } from '../volume/ops.js'

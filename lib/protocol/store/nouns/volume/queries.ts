@@ -1,9 +1,9 @@
 /** Looks up where volumes are. Pure. */
 
+import { dataOf, isPath, marksLevel, ownerOfData, type SlotData } from '../../../../model/data/volume.js'
 import { levelOf } from '../../../../model/level.js'
-import { defaultNamespace } from '../../../../model/namespace.js'
-import type { Task } from '../../../../model/task.js'
-import { dataOf, isPath, marksLevel, ownerOfData, type SlotData } from '../../../../model/volume.js'
+import type { Task } from '../../../../model/tasks/task.js'
+import { defaultNamespace } from '../../../../model/tenants/namespace.js'
 import type { View } from '../../view.js'
 
 /** The node that has a volume's data. The node may have left the cluster. */

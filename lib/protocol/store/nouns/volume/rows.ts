@@ -1,11 +1,11 @@
 /** The bindings of volumes and paths to nodes, by name. */
 
 import { boolean, string } from '../../../../base/wire/decode.js'
-import { ownerOfData, type VolumeBinding } from '../../../../model/volume.js'
+import { ownerOfData, type VolumeBinding } from '../../../../model/data/volume.js'
 import { unchanged } from '../../backup-rule.js'
+import { SortedTable } from '../../collections/sorted-table.js'
 import { maybe, openFields, plain, text } from '../../forms.js'
 import { kindOfRow, noun } from '../../noun.js'
-import { SortedTable } from '../../sorted-table.js'
 
 export const volumes = noun({
   kinds: {

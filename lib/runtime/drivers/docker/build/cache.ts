@@ -1,10 +1,10 @@
 /** Bounds what skein's builds leave in the engine. Its list lies in the peer's directory, so it outlasts a restart. */
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { limited } from '../../../../base/limited.js'
+import { limited } from '../../../../base/async/limited.js'
 import { type Engine, ignoring } from '../engine.js'
-import { namesOf } from '../image-marks.js'
-import { hasContainerdStore, inspectImage } from '../image-requests.js'
+import { namesOf } from '../images/image-marks.js'
+import { hasContainerdStore, inspectImage } from '../images/image-requests.js'
 import { type CacheRecord, type Generation, isWorthAFlush, planCache } from './cache-plan.js'
 
 const fileName = 'builds.json'

@@ -1,6 +1,6 @@
 /** Decides which of an engine's builders gets a Dockerfile. Pure. */
-import type { BaseImage, DockerfileFacts } from '../../../../model/dockerfile.js'
-import type { BuildSettings } from '../../../../model/image-build.js'
+import type { BaseImage, DockerfileFacts } from '../../../../model/data/dockerfile.js'
+import type { BuildSettings } from '../../../../model/data/image-build.js'
 import { type EngineVersion, isPodman, minorOf } from '../engine.js'
 
 /** Docker 23 (API 1.42) is the first whose own parser knows heredocs. */

@@ -1,6 +1,6 @@
 /** Builds of one name take turns with that name. An engine pushes a name and not an id, and containerd's store fails two moves at once. */
-import { abortable } from '../../../../base/abort.js'
-import { canonicalImage, parseImage } from '../../../../model/image.js'
+import { abortable } from '../../../../base/async/abort.js'
+import { canonicalImage, parseImage } from '../../../../model/data/image.js'
 import type { Engine } from '../engine.js'
 
 /** The end of the last turn with each name, by engine. */

@@ -6,7 +6,7 @@
 import { randomUUID } from 'node:crypto'
 import { on } from 'node:events'
 import { createServer, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2'
-import { type Credentials, parseRegistry } from '../../../../model/image.js'
+import { type Credentials, parseRegistry } from '../../../../model/data/image.js'
 import type { Engine } from '../engine.js'
 import type { ContextEntry } from './context-file.js'
 import { encode, Message } from './protobuf.js'

@@ -2,10 +2,10 @@
  * Rewrites a namespace's Dockerfile so that the builder can find only that namespace's images. Each instruction is written anew on
  * one line, so that the engine cannot read a `FROM` or a `--from` where this file has read none. Pure.
  */
-import { type BaseImage, expandArgs, type Instruction, readInstructions } from '../../../../model/dockerfile.js'
-import { readImage } from '../../../../model/image.js'
-import type { BuildSettings } from '../../../../model/image-build.js'
-import { type Scoped, scopedImage } from '../../../../model/scope.js'
+import { type BaseImage, expandArgs, type Instruction, readInstructions } from '../../../../model/data/dockerfile.js'
+import { readImage } from '../../../../model/data/image.js'
+import type { BuildSettings } from '../../../../model/data/image-build.js'
+import { type Scoped, scopedImage } from '../../../../model/tenants/scope.js'
 import { platformOf } from './choose-builder.js'
 
 export interface ConfinedDockerfile {

@@ -1,8 +1,8 @@
 /** Answers the leader's calls about moving and copying data. Loaded on first use. */
 
-import { copyVolumeOf, noteVolumeOf } from '../../../../model/copy-volume.js'
-import { isWithin } from '../../../../model/transfer.js'
-import { isPath } from '../../../../model/volume.js'
+import { copyVolumeOf, noteVolumeOf } from '../../../../model/data/copy-volume.js'
+import { isWithin } from '../../../../model/data/transfer.js'
+import { isPath } from '../../../../model/data/volume.js'
 import { changesIn, Refusal } from '../../../files/mirror/changes.js'
 import type { RootLook } from '../../../files/mirror/commands.js'
 import { reserveOf } from '../../../files/mirror/disk.js'

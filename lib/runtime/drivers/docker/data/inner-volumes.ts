@@ -1,5 +1,5 @@
 /** Finds the slots' volumes that lie inside the places of a transfer. */
-import { scopedOf } from '../../../../model/scope.js'
+import { scopedOf } from '../../../../model/tenants/scope.js'
 import type { DataPlace } from '../../engine-data.js'
 import type { Engine } from '../engine.js'
 import { chooseVolumes, volumesOfSlot } from '../slot-volumes.js'

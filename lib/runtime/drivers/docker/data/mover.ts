@@ -17,7 +17,7 @@ import { commandBytes, type MoverCommand, moverProgram } from '../../../files/mi
 import type { DataPlace } from '../../engine-data.js'
 import { type Engine, ignoring } from '../engine.js'
 import { pathsOfNode } from '../host/probe.js'
-import { eventsOf, inspectImage } from '../image-requests.js'
+import { eventsOf, inspectImage } from '../images/image-requests.js'
 import { label, moverService } from '../labels.js'
 import { innerVolumesOf } from './inner-volumes.js'
 import { volumeAt } from './places.js'

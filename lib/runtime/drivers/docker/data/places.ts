@@ -1,8 +1,8 @@
 /** The volumes and containers at the places of a transfer. */
 import { posix } from 'node:path'
 import type Dockerode from 'dockerode'
-import { isWithin } from '../../../../model/transfer.js'
-import { dataWords, isPath } from '../../../../model/volume.js'
+import { isWithin } from '../../../../model/data/transfer.js'
+import { dataWords, isPath } from '../../../../model/data/volume.js'
 import { Refusal } from '../../../files/mirror/changes.js'
 import type { DataPlace } from '../../engine-data.js'
 import { type Engine, ignoring } from '../engine.js'

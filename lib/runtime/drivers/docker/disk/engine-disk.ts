@@ -1,8 +1,8 @@
 /** The disk of one engine: measures its data for the leader, and guards it against tenants. */
 
 import { messageOf } from '../../../../base/errors.js'
-import { noteLabel, noteVolumeOf } from '../../../../model/copy-volume.js'
-import { ownerOf } from '../../../../model/scope.js'
+import { noteLabel, noteVolumeOf } from '../../../../model/data/copy-volume.js'
+import { ownerOf } from '../../../../model/tenants/scope.js'
 import type { Assigned } from '../../driver.js'
 import type { EngineStore } from '../../engine-store.js'
 import type { Engine } from '../engine.js'

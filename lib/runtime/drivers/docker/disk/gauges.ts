@@ -1,7 +1,7 @@
 /** The two things of which a disk can run out. The guard has the same rules for both. */
 import { statfs } from 'node:fs/promises'
-import { limited } from '../../../../base/limited.js'
-import { isPath } from '../../../../model/volume.js'
+import { limited } from '../../../../base/async/limited.js'
+import { isPath } from '../../../../model/data/volume.js'
 import type { Engine } from '../engine.js'
 import { roomAt } from './reserve.js'
 import type { Room } from './rules.js'

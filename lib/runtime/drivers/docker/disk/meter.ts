@@ -1,7 +1,7 @@
 /** Answers the leader's question about sizes from the latest measurements, and renews those that are due. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { holdsCopy } from '../../../../model/copy-volume.js'
-import { isOnNodeDisk, isPath } from '../../../../model/volume.js'
+import { holdsCopy } from '../../../../model/data/copy-volume.js'
+import { isOnNodeDisk, isPath } from '../../../../model/data/volume.js'
 import type { DiskCalls } from '../../engine-disk.js'
 import type { Engine } from '../engine.js'
 import { volumeLabel } from '../labels.js'

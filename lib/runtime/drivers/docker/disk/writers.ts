@@ -1,8 +1,8 @@
 /** The containers of tenants on this node, and the places that each may write. */
 import { join } from 'node:path'
 import type Dockerode from 'dockerode'
-import { filledDiskMessage } from '../../../../model/disk.js'
-import { isOnNodeDisk } from '../../../../model/volume.js'
+import { isOnNodeDisk } from '../../../../model/data/volume.js'
+import { filledDiskMessage } from '../../../../model/nodes/disk.js'
 import type { Assigned } from '../../driver.js'
 import { processesOf, writtenBytesOf } from '../container-usage.js'
 import type { Engine } from '../engine.js'

@@ -1,6 +1,6 @@
 /** Finds out where a container listens. Reads Linux's /proc, so the image needs no tools. */
 import { readdir, readFile } from 'node:fs/promises'
-import { type TaskPort, variableOf } from '../../../../model/port.js'
+import { type TaskPort, variableOf } from '../../../../model/traffic/port.js'
 
 export interface Listening {
   readonly port: number

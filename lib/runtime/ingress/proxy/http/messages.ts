@@ -1,7 +1,7 @@
 /** Reads the target of a request, and rewrites headers for the next hop (RFC 9110 §7.6). Pure. */
 import { randomUUID } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
-import { plainHost } from '../../../../model/http-route.js'
+import { plainHost } from '../../../../model/traffic/http-route.js'
 
 export interface Target {
   /** Host and port, as the client wrote them. */

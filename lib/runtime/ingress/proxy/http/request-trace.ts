@@ -1,5 +1,5 @@
 /** What each request leaves behind: a line in its service's access log, its counts, and a warning if the proxy has failed it. */
-import { qualifiedName } from '../../../../model/namespace.js'
+import { qualifiedName } from '../../../../model/tenants/namespace.js'
 import type { ProxyContext } from '../context.js'
 import { accessRecord, quoted } from './access-line.js'
 import type { Visit } from './visit.js'

@@ -1,7 +1,7 @@
 /** One request and its response, from the choice of its route to its last byte. The options of a route act on this object. */
 import { STATUS_CODES } from 'node:http'
 import type { Transform } from 'node:stream'
-import type { Balance } from '../../../../model/port.js'
+import type { Balance } from '../../../../model/traffic/port.js'
 import type { Downstream } from './downstream.js'
 import { grpcFailure, grpcWords, isGrpc } from './grpc.js'
 import { headerOf, type Origin, requestIdOf, type Target } from './messages.js'

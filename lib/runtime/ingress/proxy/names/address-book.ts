@@ -1,6 +1,6 @@
 /** Hands out the virtual addresses of one bridge. Pure. */
 import { hashText, mix } from '../../../../base/hash.js'
-import { formatIPv4, type Subnet } from '../../../../model/subnet.js'
+import { formatIPv4, type Subnet } from '../../../../model/traffic/subnet.js'
 
 /** An owner is a service's name or a task's id. The search starts at its hash, so a recreated service usually keeps its address. */
 export class AddressBook {

@@ -1,7 +1,7 @@
 /** Decides what a host name means to a container. Pure. */
 
-import type { CatalogService } from '../../../../model/catalog.js'
-import { parseTaskId } from '../../../../model/task.js'
+import { parseTaskId } from '../../../../model/tasks/task.js'
+import type { CatalogService } from '../../../../model/traffic/catalog.js'
 import type { Catalog } from '../../../discovery/index.js'
 import type { Found } from './dns-messages.js'
 

@@ -1,5 +1,5 @@
 /** The containers of this node, by task and by address. */
-import { deferred } from '../../../../base/deferred.js'
+import { deferred } from '../../../../base/async/deferred.js'
 import type { NamedContainer, NetworkBridge } from '../../../drivers/container-names.js'
 
 export interface Container extends NamedContainer {

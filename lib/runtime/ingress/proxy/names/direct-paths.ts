@@ -1,6 +1,6 @@
 /** Watches the containers that are reached without the proxy: on which ports they listen, and who is connected to them. */
 import { readFile } from 'node:fs/promises'
-import type { CatalogService } from '../../../../model/catalog.js'
+import type { CatalogService } from '../../../../model/traffic/catalog.js'
 import { directSourceOf, type NetworkBridge } from '../../../drivers/container-names.js'
 import type { ProxyContext } from '../context.js'
 import type { Activity } from '../drain-rules.js'

@@ -1,6 +1,6 @@
 /** Which connections the kernel carries from one container to another, without the proxy. Pure. */
 
-import type { CatalogService } from '../../../../model/catalog.js'
+import type { CatalogService } from '../../../../model/traffic/catalog.js'
 import { type Balancer, type Catalog, findPort, portByNumber } from '../../../discovery/index.js'
 import type { LocalTask } from '../local-tasks.js'
 

@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
-import { formatSubnet } from '../../../../model/subnet.js'
+import { formatSubnet } from '../../../../model/traffic/subnet.js'
 import { type NetworkBridge, virtualRangeOf } from '../../../drivers/container-names.js'
 import { ignore } from '../splice.js'
 import { devicesIn, installScript, type Rules, removeScript } from './rules.js'

@@ -1,7 +1,7 @@
 /** Writes and reads the iptables rules of a bridge, in the format of iptables-save. Pure. */
 
-import type { Protocol } from '../../../../model/port.js'
-import { formatSubnet } from '../../../../model/subnet.js'
+import type { Protocol } from '../../../../model/traffic/port.js'
+import { formatSubnet } from '../../../../model/traffic/subnet.js'
 import { directSourceOf, dnsAddressOf, type NetworkBridge, virtualRangeOf } from '../../../drivers/container-names.js'
 
 /** What a container connects to. */

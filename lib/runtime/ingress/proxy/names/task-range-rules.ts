@@ -1,8 +1,8 @@
 /** Which range a node uses for the addresses of tasks, which tasks get one, and which clients may use them. Pure. */
 import { hashText, mix } from '../../../../base/hash.js'
-import type { CatalogService } from '../../../../model/catalog.js'
-import { overlaps, parseSubnet } from '../../../../model/subnet.js'
-import { taskAddressesMax } from '../../../../model/task-addresses.js'
+import type { CatalogService } from '../../../../model/traffic/catalog.js'
+import { overlaps, parseSubnet } from '../../../../model/traffic/subnet.js'
+import { taskAddressesMax } from '../../../../model/traffic/task-addresses.js'
 import type { NetworkBridge } from '../../../drivers/container-names.js'
 import type { VirtualPort } from './rules.js'
 

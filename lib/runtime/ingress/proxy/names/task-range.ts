@@ -3,8 +3,8 @@
  * it needs no container here, and takes no address from a service's name. It exists only while a task has an address.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { CatalogService } from '../../../../model/catalog.js'
-import { formatSubnet } from '../../../../model/subnet.js'
+import type { CatalogService } from '../../../../model/traffic/catalog.js'
+import { formatSubnet } from '../../../../model/traffic/subnet.js'
 import type { ProxyAnswer } from '../../../../protocol/contract/peers/proxy.js'
 import { type NetworkBridge, virtualRangeOf } from '../../../drivers/container-names.js'
 import type { ProxyContext } from '../context.js'

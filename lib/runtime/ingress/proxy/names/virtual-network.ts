@@ -1,6 +1,6 @@
 /** Serves one bridge: its DNS server, and every port of its virtual addresses. */
 import { messageOf } from '../../../../base/errors.js'
-import type { CatalogService } from '../../../../model/catalog.js'
+import type { CatalogService } from '../../../../model/traffic/catalog.js'
 import { namesOn } from '../../../discovery/index.js'
 import { dnsAddressOf, type NetworkBridge } from '../../../drivers/container-names.js'
 import type { ProxyContext } from '../context.js'

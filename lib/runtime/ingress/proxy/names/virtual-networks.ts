@@ -1,7 +1,7 @@
 /** Names for containers: keeps a virtual network on each bridge that a container of this node uses, and the range for tasks. */
 
+import { limited } from '../../../../base/async/limited.js'
 import { messageOf } from '../../../../base/errors.js'
-import { limited } from '../../../../base/limited.js'
 import type { ProxyAnswer } from '../../../../protocol/contract/peers/proxy.js'
 import { dnsAddressOf, type NamedContainer, type NetworkBridge, probeName } from '../../../drivers/container-names.js'
 import type { ProxyContext, ProxyPart } from '../context.js'

@@ -1,6 +1,6 @@
 /** Passes connections to every port of a range of virtual addresses on to the services or tasks that own the addresses. */
 import type { AddressInfo, Socket } from 'node:net'
-import type { CatalogService } from '../../../../model/catalog.js'
+import type { CatalogService } from '../../../../model/traffic/catalog.js'
 import { portByNumber } from '../../../discovery/index.js'
 import { dnsAddressOf, type NetworkBridge, virtualRangeOf } from '../../../drivers/container-names.js'
 import { type Destination, destinationAt } from '../../destination.js'

@@ -2,7 +2,7 @@
  * Writes and reads the iptables rules that confine the bridges of namespaces. They lie in the table `mangle`, which a packet passes
  * before the engine's rules can accept or translate it. Pure.
  */
-import type { Protocol } from '../../../../model/port.js'
+import type { Protocol } from '../../../../model/traffic/port.js'
 
 export interface WalledBridge {
   readonly device: string

@@ -1,5 +1,5 @@
 import { Duplex } from 'node:stream'
-import type { Protocol } from '../../../../model/port.js'
+import type { Protocol } from '../../../../model/traffic/port.js'
 import { frame, headerBytes, payloadBytesMax } from './frames.js'
 
 /** Unconsumed bytes that a stream may have in flight. More is faster between distant nodes; less makes slow clients cheaper. */

@@ -1,6 +1,6 @@
 /** One row of a log. Whatever a task wrote becomes text nodes only. */
 import { useMemo, useState } from 'preact/hooks'
-import { type Field, isInline, type JsonLine, jsonLine, levelWord } from '../../../../../model/log-text.js'
+import { type Field, isInline, type JsonLine, jsonLine, levelWord } from '../../../../../model/tasks/log-text.js'
 import { markOf, toneOfLevel } from '../../log-view.js'
 import type { LogRow } from '../../protocol.js'
 import { day, timeOfDay } from '../format.js'

@@ -1,7 +1,7 @@
 /** Refuses clients by their address. Behind a trusted proxy, that is the address which the proxy reports. */
 import { isIP } from 'node:net'
-import { addressMatcher } from '../../../../../model/address-ranges.js'
-import type { RouteOptions } from '../../../../../model/route-options.js'
+import { addressMatcher } from '../../../../../model/traffic/address-ranges.js'
+import type { RouteOptions } from '../../../../../model/traffic/route-options.js'
 import type { Step } from '../visit.js'
 
 export function addressLists({ allow, deny }: RouteOptions): Step | undefined {

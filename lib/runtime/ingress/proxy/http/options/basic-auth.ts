@@ -1,9 +1,9 @@
 /** Demands a user name and a password (RFC 7617). */
 import { createHmac, randomBytes } from 'node:crypto'
 import { messageOf } from '../../../../../base/errors.js'
-import type { CatalogService } from '../../../../../model/catalog.js'
-import { readUsers, type Users } from '../../../../../model/htpasswd.js'
-import type { RouteOptions } from '../../../../../model/route-options.js'
+import type { CatalogService } from '../../../../../model/traffic/catalog.js'
+import { readUsers, type Users } from '../../../../../model/traffic/htpasswd.js'
+import type { RouteOptions } from '../../../../../model/traffic/route-options.js'
 import { type Step, setHeader, type Visit } from '../visit.js'
 import { replaceHeader } from './headers.js'
 import { passwordChecks } from './password-checks.js'

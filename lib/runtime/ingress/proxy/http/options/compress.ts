@@ -1,6 +1,6 @@
 /** Compresses responses. zlib works on the thread pool, and each piece is flushed so that a streamed response does not wait. */
 import { constants, createBrotliCompress, createGzip } from 'node:zlib'
-import type { Compression, RouteOptions } from '../../../../../model/route-options.js'
+import type { Compression, RouteOptions } from '../../../../../model/traffic/route-options.js'
 import { type Answer, headerOf, type Step, setHeader } from '../visit.js'
 import { addVary, valuesOf } from './headers.js'
 

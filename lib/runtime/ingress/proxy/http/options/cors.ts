@@ -1,5 +1,5 @@
 /** Answers preflight requests, and marks the responses that pages of other origins may read (Fetch standard, §3.3). */
-import type { RouteOptions } from '../../../../../model/route-options.js'
+import type { RouteOptions } from '../../../../../model/traffic/route-options.js'
 import { type Step, setHeader } from '../visit.js'
 import { addVary } from './headers.js'
 

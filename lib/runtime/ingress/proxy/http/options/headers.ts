@@ -1,5 +1,5 @@
 /** Sets and removes headers of the request and of the response. */
-import type { RouteOptions } from '../../../../../model/route-options.js'
+import type { RouteOptions } from '../../../../../model/traffic/route-options.js'
 import { type Step, setHeader } from '../visit.js'
 
 export function requestHeaders({ requestHeaders: given, basicAuth, forwardAuth }: RouteOptions): Step | undefined {

@@ -2,7 +2,7 @@
  * Guards a path against its other spellings. With `/admin` guarded and `/` open, the route `/` takes `/ADMIN`, `//admin` and
  * `/admin;x`, and many servers read them as `/admin`. So an open route runs the guards of its service's routes for such paths.
  */
-import { hostPatterns, type ResolvedRoute, sharesHost } from '../../../../../model/http-route.js'
+import { hostPatterns, type ResolvedRoute, sharesHost } from '../../../../../model/traffic/http-route.js'
 import type { Step } from '../visit.js'
 import { replaceHeader } from './headers.js'
 

@@ -1,6 +1,6 @@
 /** The token buckets of one route's clients, in bounded memory. Pure. */
 import { isIP } from 'node:net'
-import type { RateLimit } from '../../../../../model/route-options.js'
+import type { RateLimit } from '../../../../../model/traffic/route-options.js'
 
 /** A full table takes about 1 MB. A smaller table forgets more requests when many clients come at once. */
 const defaultClientsMax = 10_000

@@ -1,8 +1,9 @@
 /** Refuses clients that send too many requests. Behind a trusted proxy, a client has the address which the proxy reports. */
-import type { CatalogService } from '../../../../../model/catalog.js'
-import { type ResolvedRoute, routeKey } from '../../../../../model/http-route.js'
-import { namespaceOf } from '../../../../../model/namespace.js'
-import { resolveRateLimit } from '../../../../../model/route-options.js'
+
+import { namespaceOf } from '../../../../../model/tenants/namespace.js'
+import type { CatalogService } from '../../../../../model/traffic/catalog.js'
+import { type ResolvedRoute, routeKey } from '../../../../../model/traffic/http-route.js'
+import { resolveRateLimit } from '../../../../../model/traffic/route-options.js'
 import type { Counters } from '../../counters.js'
 import type { Step } from '../visit.js'
 import { clientOf, RateBuckets } from './rate-buckets.js'

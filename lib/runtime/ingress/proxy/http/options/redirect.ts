@@ -1,5 +1,5 @@
 /** Sends the client to another host, with the same path and query. */
-import type { RouteOptions } from '../../../../../model/route-options.js'
+import type { RouteOptions } from '../../../../../model/traffic/route-options.js'
 import type { Step } from '../visit.js'
 
 export function redirect({ redirectTo: to }: RouteOptions): Step | undefined {

@@ -1,6 +1,6 @@
 /** Turns the options of a service's routes into steps, in their fixed order. A route without options gets none. */
-import type { CatalogService } from '../../../../../model/catalog.js'
-import type { ResolvedRoute } from '../../../../../model/http-route.js'
+import type { CatalogService } from '../../../../../model/traffic/catalog.js'
+import type { ResolvedRoute } from '../../../../../model/traffic/http-route.js'
 import type { ProxyContext } from '../../context.js'
 import type { Step } from '../visit.js'
 import { addressLists } from './address-lists.js'

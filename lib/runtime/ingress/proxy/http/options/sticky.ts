@@ -1,7 +1,7 @@
 /** Keeps a client with one task by a cookie. The cookie holds a digest of the task's id, so every node reads it alike. */
 import { createHash } from 'node:crypto'
-import type { CatalogService, CatalogTask } from '../../../../../model/catalog.js'
-import type { RouteOptions, StickyCookie } from '../../../../../model/route-options.js'
+import type { CatalogService, CatalogTask } from '../../../../../model/traffic/catalog.js'
+import type { RouteOptions, StickyCookie } from '../../../../../model/traffic/route-options.js'
 import type { Catalog } from '../../../../discovery/index.js'
 import type { Step } from '../visit.js'
 

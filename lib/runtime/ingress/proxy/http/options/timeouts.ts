@@ -1,5 +1,5 @@
 /** Gives a request the route's time limits. */
-import type { RouteOptions } from '../../../../../model/route-options.js'
+import type { RouteOptions } from '../../../../../model/traffic/route-options.js'
 import type { Step } from '../visit.js'
 
 export function timeouts({ timeouts: given }: RouteOptions): Step | undefined {

@@ -1,0 +1,25 @@
+import { SkeinError } from '../errors.js'
+
+/**
+ * Waits for `work` until `signal` aborts. The work is not cancelled, and a later result is ignored.
+ * @throws {SkeinError} ERR_SKEIN_ABORTED (its cause is the signal's reason), or what `work` rejects with
+ */
+export function abortable<T>(work: Promise<T>, signal: AbortSignal, what: string): Promise<T> {
+  return new Promise<T>((resolve, reject) => {
+    const onAbort = (): void => {
+      const cause: unknown = signal.reason
+      reject(new SkeinError('ERR_SKEIN_ABORTED', `${what}: aborted`, { what }, { cause }))
+    }
+    const settled = (): void => signal.removeEventListener('abort', onAbort)
+    if (signal.aborted) onAbort()
+    else signal.addEventListener('abort', onAbort, { once: true })
+    work.finally(settled).then(resolve, reject)
+  })
+}
+
+/** Calls `act` when the signal aborts, or at once if it has. Returns a function that unsubscribes. */
+export function whenAborted(signal: AbortSignal | undefined, act: () => void): () => void {
+  if (signal?.aborted) act()
+  else signal?.addEventListener('abort', act, { once: true })
+  return () => signal?.removeEventListener('abort', act)
+}

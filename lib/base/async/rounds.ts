@@ -1,0 +1,46 @@
+/** Runs many periodic callbacks on a few shared timers. Waking the process costs more than most callbacks do. */
+import type { Clock } from '../clock.js'
+
+/** Callbacks per timer. This many block the event loop for about a millisecond. */
+const roundMax = 64
+
+interface Round {
+  readonly acts: Set<(dueMs: number) => void>
+  readonly cancel: () => void
+}
+
+export class Rounds {
+  readonly #clock: Clock
+  readonly #periodMs: number
+  readonly #rounds = new Set<Round>()
+
+  constructor(clock: Clock, periodMs: number) {
+    this.#clock = clock
+    this.#periodMs = periodMs
+  }
+
+  /** Calls `act` with its due time every period, starting within one period. Returns a cancel function. */
+  add(act: (dueMs: number) => void): () => void {
+    const round = [...this.#rounds].find(({ acts }) => acts.size < roundMax) ?? this.#begin()
+    round.acts.add(act)
+    return () => {
+      if (!round.acts.delete(act) || round.acts.size > 0) return
+      round.cancel()
+      this.#rounds.delete(round)
+    }
+  }
+
+  #begin(): Round {
+    const acts = new Set<(dueMs: number) => void>()
+    let dueMs = this.#clock.now() + this.#periodMs
+    const cancel = this.#clock.every(this.#periodMs, () => {
+      const wasDueMs = dueMs
+      // A callback may cancel itself or another callback.
+      for (const act of [...acts]) if (acts.has(act)) act(wasDueMs)
+      dueMs = this.#clock.now() + this.#periodMs
+    })
+    const round: Round = { acts, cancel }
+    this.#rounds.add(round)
+    return round
+  }
+}

@@ -1,0 +1,66 @@
+/** Gathers a service's access log. Each node has the lines of the requests that it has taken. */
+import { setMaxListeners } from 'node:events'
+import { Channel } from '../../../../base/async/channel.js'
+import { messageOf } from '../../../../base/errors.js'
+import { pause } from '../../../../base/pause.js'
+import { LogPosition } from '../../../../model/tasks/log-position.js'
+import { isSearch, searchLimit, sizeOf } from '../../../../protocol/contract/insight/log-search.js'
+import type { LogLine, LogRequest } from '../../../../protocol/contract/insight/logs.js'
+import type { ControlWorld } from '../world.js'
+import { cutLine, noticeLine, retryMs, sorted, tailedLine, waitingCharsMax, withSpareLine } from './merge-logs.js'
+
+/** Without `follow`, the lines are sorted by time. With `follow`, nodes that join or return are included. */
+export async function* accessLogs(
+  { store, agentLogs, clock }: Pick<ControlWorld, 'store' | 'agentLogs' | 'clock'>,
+  service: string,
+  request: LogRequest,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<LogLine> {
+  const stop = new AbortController()
+  const stopped = AbortSignal.any([stop.signal, ...(signal ? [signal] : [])])
+  setMaxListeners(0, stopped) // each node adds a listener
+  const lines = new Channel<LogLine>(waitingCharsMax, sizeOf)
+  const asked = request.follow ? request : withSpareLine(request)
+  const pumps = new Map<string, Promise<void>>()
+  const pump = async (id: string, node: string): Promise<void> => {
+    const position = new LogPosition(asked)
+    let isReported = false
+    do {
+      try {
+        if (store.view().node(id)?.state === 'down') throw new Error('the node is down')
+        for await (const read of agentLogs(id, service, position.request(), stopped)) {
+          if (stopped.aborted) return
+          const line = { ...read, node, task: /,"task":"([^"]+)"\}$/.exec(read.text)?.[1] ?? '' }
+          isReported = false
+          if (position.isNew(line)) await lines.push(line)
+        }
+      } catch (error) {
+        const text = `the requests that ${node} took are unavailable: ${messageOf(error)}`
+        if (!isReported && !stopped.aborted) await lines.push(noticeLine('unanswered', node, text))
+        isReported = true
+      }
+      if (request.follow) await pause(clock, retryMs, stopped)
+    } while (request.follow && !stopped.aborted && store.view().node(id) !== undefined)
+  }
+  const openNew = (): void => {
+    if (store.view().service(service) === undefined) lines.end()
+    else for (const { id, name } of store.view().nodes()) if (!pumps.has(id)) pumps.set(id, pump(id, name))
+  }
+  const unsubscribe = request.follow ? store.onChange(openNew) : () => undefined
+  stopped.addEventListener('abort', () => lines.end(), { once: true })
+  try {
+    if (stopped.aborted) return
+    openNew()
+    if (request.follow) return yield* lines
+    void Promise.all(pumps.values()).then(() => lines.end())
+    const all = await sorted(lines, asked.tail, ({ node }) => node)
+    const wanted = Math.min(all.length, request.tail ?? all.length)
+    const given = isSearch(request) ? Math.min(wanted, searchLimit.lines) : wanted
+    yield* all.slice(all.length - given)
+    if (given < wanted) yield cutLine(request)
+    else if (request.coverage && wanted < all.length) yield tailedLine(request)
+  } finally {
+    unsubscribe()
+    stop.abort()
+  }
+}

@@ -1,0 +1,220 @@
+/** Gathers the lines that the nodes have of a service. Every node is asked, because no table says where its tasks once ran. */
+import { setMaxListeners } from 'node:events'
+import { abortable } from '../../../../base/async/abort.js'
+import { isSkeinError, messageOf } from '../../../../base/errors.js'
+import { setImmediate } from '../../../../base/timers.js'
+import type { Node } from '../../../../model/nodes/node.js'
+import { invalidOption } from '../../../../model/options.js'
+import { parseTaskId, type Task, taskId } from '../../../../model/tasks/task.js'
+import {
+  BoundedLines,
+  isSearch,
+  type LogLimit,
+  linesPerTurn,
+  searchAnswer,
+} from '../../../../protocol/contract/insight/log-search.js'
+import type { LogLine, LogRequest, NodeLine } from '../../../../protocol/contract/insight/logs.js'
+import type { ControlWorld } from '../world.js'
+import { charsMax, cutLine, mergeLogs, noticeLine, tailedLine, unavailableLine, withSpareLine } from './merge-logs.js'
+
+export type LogWorld = Pick<ControlWorld, 'store' | 'agentLogs' | 'clock'>
+
+export interface LogScope {
+  readonly service: string
+  readonly kept: LogRequest['kept'] & object
+  /** The scope has no earlier lines, so none were deleted. */
+  readonly createdAtMs?: number | undefined
+  /** The tasks in the scope that the cluster lists now. */
+  tasks(): readonly Task[]
+}
+
+interface Sources extends Omit<LogWorld, 'store'> {
+  readonly nodes: Iterable<Answer['node']>
+  readonly listed: readonly { readonly id: string; readonly node: string | undefined }[]
+}
+
+interface Answer {
+  readonly node: Pick<Node, 'id' | 'name' | 'state'>
+  /** Lines up to this time may be deleted. */
+  readonly deletedMs?: number
+  /** The node's time when it began to answer. */
+  readonly beganMs?: number | undefined
+  readonly cut?: NodeLine['mark']
+  readonly failure?: string
+  readonly isOlder?: boolean
+}
+
+/**
+ * The time for a node's first answer, which it sends before it reads anything. A plain read waits long only for the nodes of listed
+ * tasks, so that an unrelated node that hangs hardly delays it.
+ */
+const firstAnswerMs = { search: 5_000, listed: 30_000, other: 2_000 }
+/** The time for a node's whole answer. A node ends its own scan after 15 s. */
+const wholeAnswerMs = { search: 25_000, plain: 300_000 }
+const readLimit: LogLimit = { lines: Infinity, chars: charsMax / 2 }
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export function refuseConflicts({ follow, untilMs, head, tail, access }: LogRequest): void {
+  if (follow && untilMs !== undefined)
+    throw invalidOption('until', 'until does not go with follow; leave one of them out', new Date(untilMs))
+  if (head !== undefined && (follow || access || tail !== undefined))
+    throw invalidOption('head', 'head does not go with follow, tail or access; leave one of them out', head)
+}
+
+/** Yields the present lines sorted by time, then the notices, and with `follow` then the new lines. */
+export async function* keptLogs(
+  world: LogWorld,
+  scope: LogScope,
+  request: LogRequest,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<LogLine> {
+  const { store, agentLogs: open, clock } = world
+  const askedMs = clock.wallMs()
+  const searches = isSearch(request)
+  const tasks = scope.tasks()
+  const listed = tasks.map((task) => ({ id: taskId(task), node: task.node }))
+  const stopped = AbortSignal.any(signal ? [signal] : [])
+  setMaxListeners(0, stopped) // each node adds a listener
+  const sources = { clock, agentLogs: open, nodes: store.view().nodes(), listed }
+  const { lines, notices, answers } = await gatherLogs(sources, scope, request, stopped)
+  if (stopped.aborted) return
+  const byNode = new Map<string | undefined, Answer>(answers.map((answer) => [answer.node.id, answer]))
+  if (!searches && !request.follow) {
+    // A node of an earlier release has only the lines of listed tasks.
+    const onOlder = () => tasks.filter(({ node }) => byNode.get(node)?.isOlder)
+    for await (const line of mergeLogs({ store, clock, tasks: onOlder, open }, request, signal)) lines.push(line)
+    for (const task of tasks) {
+      const { node, failure, isOlder } = byNode.get(task.node) ?? {}
+      if (node && failure !== undefined && !isOlder) lines.push(unavailableLine(taskId(task), node.name, failure))
+    }
+  }
+  // The answers have the earlier lines of these tasks. Tasks that come later are followed from their start.
+  const answered = new Set(scope.tasks().map(({ handle }) => handle))
+  for (const [index, line] of lines.sort(byTime).entries()) {
+    if (index % linesPerTurn === linesPerTurn - 1) await setImmediate()
+    if (stopped.aborted) return
+    yield line
+  }
+  yield* notices
+  if (!request.follow) return
+  const { tail: _, ...untailed } = withSpareLine(request)
+  const requestFor = (task: string, node: string): LogRequest => {
+    const { beganMs, failure } = byNode.get(node) ?? {}
+    if (!answered.has(store.view().taskById(task)?.handle ?? -1)) return untailed
+    if (!searches && failure !== undefined && beganMs === undefined) return request
+    return { ...untailed, sinceMs: Math.max(request.sinceMs ?? 0, beganMs ?? askedMs) }
+  }
+  const followed = () => scope.tasks().filter(({ node }) => !(searches && byNode.get(node)?.isOlder))
+  yield* mergeLogs({ store, clock, tasks: followed, requestFor, open }, request, signal)
+}
+
+const byTime = (a: LogLine, b: LogLine): number => a.at.getTime() - b.at.getTime()
+
+/** The present lines of these nodes, sorted by time, and the notices that say what the lines do not cover. */
+export async function gatherLogs(sources: Sources, scope: LogScope, request: LogRequest, signal: AbortSignal) {
+  const searches = isSearch(request)
+  const hosts = new Set(sources.listed.map(({ node }) => node))
+  // In a plain read, the nodes apply `tail` to each listed task. All other tasks count as one.
+  const listed = new Set(searches ? [] : sources.listed.map(({ id, node }) => `${id} ${node}`))
+  const together = searches ? searchAnswer<LogLine>(request) : new BoundedLines<LogLine>(readLimit, request.tail)
+  const apart = new BoundedLines<LogLine>(readLimit)
+  const answers = await Promise.all(
+    Array.from(sources.nodes, (node) => {
+      const patience = searches ? 'search' : hosts.has(node.id) && !request.follow ? 'listed' : 'other'
+      const take = (line: LogLine): void => (listed.has(`${line.task} ${node.id}`) ? apart : together).add(line)
+      return ask(sources, node, scope, withSpareLine(request), { firstMs: firstAnswerMs[patience], take, signal })
+    }),
+  )
+  const [ofAll, ofListed] = [together.result(), apart.result()]
+  const tails = tailOfEach(ofListed.lines, request.tail)
+  const lines = [...ofAll.lines, ...tails].sort(byTime)
+  const saysAll = request.coverage || searches || request.sinceMs !== undefined || request.streams !== undefined
+  const notices = [...nodeNotices(answers, saysAll ? 'name-nodes' : 'cuts-only')]
+  const isCut = ofAll.isCut || ofListed.isCut || answers.some(({ cut }) => cut === 'full')
+  // Deleted lines do not matter to an answer that has no room for them.
+  const isFull = request.head === undefined && (isCut || lines.length >= (request.tail ?? Infinity))
+  const fromMs = isFull ? (lines[0]?.at.getTime() ?? Infinity) : Math.max(request.sinceMs ?? 1, scope.createdAtMs ?? 1)
+  if (saysAll) notices.push(...deletedNotice(answers, fromMs))
+  if (request.coverage && (ofAll.isTailed || tails.length < ofListed.lines.length)) notices.push(tailedLine(request))
+  if (isCut) notices.push(cutLine(request))
+  return { lines, notices, answers }
+}
+
+function tailOfEach(lines: readonly LogLine[], tail: number | undefined): readonly LogLine[] {
+  if (tail === undefined) return lines
+  const counts = new Map<string, number>()
+  const isWanted = ({ task }: LogLine): boolean => {
+    const count = counts.get(task) ?? 0
+    counts.set(task, count + 1)
+    return count < tail
+  }
+  return lines.toReversed().filter(isWanted).reverse()
+}
+
+/** One notice for all nodes, with the time from which every node has its lines. */
+function deletedNotice(answers: readonly Answer[], fromMs: number): LogLine[] {
+  const [{ node, deletedMs = 0 } = {}] = answers.toSorted((a, b) => (b.deletedMs ?? 0) - (a.deletedMs ?? 0))
+  if (node === undefined || deletedMs < fromMs) return []
+  const time = new Date(deletedMs).toISOString()
+  return [
+    noticeLine(
+      'deleted',
+      node.name,
+      `lines up to ${time} may be missing: ${node.name} deletes old lines (--log-keep, --log-size)`,
+    ),
+  ]
+}
+
+function* nodeNotices(answers: readonly Answer[], extent: 'name-nodes' | 'cuts-only'): Generator<LogLine> {
+  for (const { node, failure, isOlder, cut } of answers) {
+    const { name } = node
+    if (cut === 'late')
+      yield noticeLine('cut', name, `${name} ran out of time before it had read all lines; narrow --since and --until`)
+    if (failure === undefined || extent === 'cuts-only') continue
+    const words = isOlder ? 'runs an earlier release, which cannot search; upgrade it' : `did not answer: ${failure}`
+    yield noticeLine('unanswered', name, `${name} ${words}`)
+  }
+}
+
+/** Never rejects. */
+async function ask(
+  { agentLogs, clock }: Sources,
+  node: Answer['node'],
+  { service, kept, createdAtMs }: LogScope,
+  request: LogRequest,
+  { firstMs, take, signal }: { readonly firstMs: number; readonly take: (line: LogLine) => void; readonly signal: AbortSignal },
+): Promise<Answer> {
+  if (node.state === 'down') return { node, failure: 'the node is down' }
+  const stop = new AbortController()
+  const abort = (): void => stop.abort()
+  let [beganMs, cut]: [number | undefined, NodeLine['mark']] = [undefined, undefined]
+  let deletedMs = 0
+  let cancel = clock.after(firstMs, abort)
+  const wholeMs = wholeAnswerMs[isSearch(request) ? 'search' : 'plain']
+  const read = async (): Promise<void> => {
+    for await (const { mark, task = '', ...line } of agentLogs(node.id, service, { ...request, kept }, stop.signal)) {
+      if (stop.signal.aborted) return
+      if (mark === undefined && parseTaskId(task)?.service === service) take({ ...line, task, node: node.name })
+      else if (mark !== 'begin') cut ??= mark
+      else if (beganMs === undefined) {
+        beganMs = line.at.getTime()
+        cancel()
+        cancel = clock.after(wholeMs, abort)
+      } else deletedMs = Math.max(line.deletedMs ?? 0, (createdAtMs ?? request.sinceMs) === undefined ? 0 : (line.agedMs ?? 0))
+    }
+  }
+  signal.addEventListener('abort', abort)
+  try {
+    await abortable(read(), stop.signal, 'logs')
+    return { node, beganMs, cut, deletedMs }
+  } catch (error) {
+    if (stop.signal.aborted)
+      return { node, beganMs, failure: `it took over ${(beganMs === undefined ? firstMs : wholeMs) / 1000} s` }
+    // An earlier release refuses the request's new field, or takes the service's id for that of a task.
+    const isOlder = isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION') || isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')
+    return { node, beganMs, failure: messageOf(error), isOlder }
+  } finally {
+    cancel()
+    signal.removeEventListener('abort', abort)
+  }
+}

@@ -1,0 +1,88 @@
+/** The `logs` stream: finds what was asked for, and chooses where its lines come from. */
+
+import { isSkeinError, SkeinError } from '../../../../base/errors.js'
+import { levelOf } from '../../../../model/level.js'
+import { parseTaskId } from '../../../../model/tasks/task.js'
+import type { Sight } from '../../../../model/tenants/namespace.js'
+import type { Params } from '../../../../protocol/contract/control.js'
+import { isSearch } from '../../../../protocol/contract/insight/log-search.js'
+import type { LogLine } from '../../../../protocol/contract/insight/logs.js'
+import { findService, findTask } from '../../../../protocol/store/index.js'
+import { within } from '../../../../protocol/store/within.js'
+import type { StreamContext } from '../handlers.js'
+import { presentMode } from '../present/present-mode.js'
+import type { ControlWorld } from '../world.js'
+import { accessLogs } from './access-logs.js'
+import { keptLogs, type LogScope, refuseConflicts } from './kept-logs.js'
+import { mergeLogs } from './merge-logs.js'
+
+export async function* logs(world: ControlWorld, asked: Params<'logs'>, context: StreamContext): AsyncGenerator<LogLine> {
+  // Only the leader may set `kept`: it makes a node take an id for that of a service.
+  const { kept: _, ...request } = asked
+  const { signal } = context
+  const { store, clock, agentLogs: open } = world
+  const isKept = levelOf(store.view().cluster) >= 5
+  if (request.head !== undefined && levelOf(store.view().cluster) < 6) {
+    const words = 'reading logs forward (head) needs cluster level 6; see skein level show'
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level' })
+  }
+  if (!isKept && (request.access || isSearch(request))) {
+    const words = `${request.access ? 'access logs need' : 'a search of logs (grep, until) needs'} cluster level 5; see skein level show`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level' })
+  }
+  refuseConflicts(request)
+  if (request.access) {
+    const { id } = findService(within(store.view(), context), request.service ?? '')
+    return yield* accessLogs(world, id, request, signal)
+  }
+  let scope: LogScope
+  try {
+    scope = scopeOf(world, request, context)
+  } catch (error) {
+    const gone = isKept && isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') ? goneScopeOf(world, request.task, context) : undefined
+    if (gone === undefined) throw error
+    let isKnown = isSearch(request)
+    for await (const line of keptLogs(world, gone, { ...request, follow: false }, signal)) {
+      isKnown ||= line.notice === undefined || request.sinceMs !== undefined || request.streams !== undefined
+      yield line
+    }
+    if (isKnown) return
+    throw error
+  }
+  if (isKept && !request.untilJobEnds) return yield* keptLogs(world, scope, request, signal)
+  const isComplete = (): boolean => {
+    const job = within(store.view(), context).service(request.service ?? '')
+    return job === undefined || presentMode(store.view(), job).job?.state !== 'running'
+  }
+  yield* mergeLogs({ store, clock, tasks: scope.tasks, open, ...(request.untilJobEnds && { isComplete }) }, request, signal)
+}
+
+/** Resolves the name only once, so that followed logs continue while a removed service's tasks stop. */
+function scopeOf({ store }: ControlWorld, request: Params<'logs'>, sight: Sight): LogScope {
+  if (request.service !== undefined) {
+    const { id, createdAtMs } = findService(within(store.view(), sight), request.service)
+    return { service: id, createdAtMs, kept: {}, tasks: () => [...store.view().tasksOfService(id)] }
+  }
+  if (request.task === undefined)
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'logs: name a service or a task', { option: 'service' })
+  const { service, slot, generation, handle, createdAtMs } = findTask(within(store.view(), sight), request.task)
+  // A name like web.1 follows the slot; an id is that one attempt.
+  const isAttempt = parseTaskId(request.task) !== undefined
+  return {
+    service,
+    createdAtMs: isAttempt ? createdAtMs : store.view().service(service)?.createdAtMs,
+    kept: isAttempt ? { slot, generation } : { slot },
+    tasks: () =>
+      [...store.view().tasksOfService(service)].filter((task) => (isAttempt ? task.handle === handle : task.slot === slot)),
+  }
+}
+
+/** A task or a slot that the cluster no longer lists. The caller must be able to see its service. */
+function goneScopeOf({ store }: ControlWorld, ref: string | undefined, sight: Sight): LogScope | undefined {
+  const view = within(store.view(), sight)
+  const attempt = parseTaskId(ref ?? '')
+  const [, name = '', slot] = /^(.+)\.(\d{1,9})$/.exec(ref ?? '') ?? []
+  const service = attempt ? view.service(attempt.service) : (view.serviceByName(name) ?? view.service(name))
+  const kept = attempt ? { slot: attempt.slot, generation: attempt.generation } : { slot: Number(slot) }
+  return service && { service: service.id, createdAtMs: service.createdAtMs, kept, tasks: () => [] }
+}

@@ -1,0 +1,111 @@
+/** Judges a change of several objects by the state that it leaves behind. Pure. */
+
+import type { PayloadKind } from '../../../../model/data/payload.js'
+import { sealingBytesMax } from '../../../../model/data/secret.js'
+import { resolveServiceSpec } from '../../../../model/spec/resolve-service.js'
+import type { Overlap, Release } from '../../../../model/stacks/release.js'
+import { type Namespace, namespaceOf } from '../../../../model/tenants/namespace.js'
+import type { QuotaName } from '../../../../model/tenants/quota.js'
+import type { CheckedChange, SizedPayload } from '../../../../protocol/contract/namespaces.js'
+import { growthOf, refuseSurge, refuseTooManyVolumes } from '../../../../protocol/store/nouns/namespace/admit.js'
+import { demandIn, demandNames, demandOf, demandOfService, nothing } from '../../../../protocol/store/nouns/namespace/demand.js'
+import { scopedIn } from '../../../../protocol/store/nouns/namespace/queries.js'
+import { inUnit, quotaOf, quotas, refuseOverQuota } from '../../../../protocol/store/nouns/namespace/quotas.js'
+import { dispensablePayloads } from '../../../../protocol/store/nouns/payload/reclaim.js'
+import { measured, servicesOfStack } from '../../../../protocol/store/nouns/release/capture.js'
+import { entryBytes } from '../../../../protocol/store/nouns/release/queries.js'
+import type { View } from '../../../../protocol/store/view.js'
+
+/** @throws {SkeinError} ERR_SKEIN_OVER_QUOTA with the present use, and what the whole change adds */
+export function refuseEndState(view: View, tenant: Namespace, change: CheckedChange): void {
+  const { services = [], removed = [], networks = [] } = change
+  refuseSum(
+    view,
+    tenant.name,
+    'network',
+    'networks',
+    networks.map(({ name }) => ({ name, more: 1 })),
+  )
+  for (const kind of ['secret', 'config'] as const) refusePayloads(view, tenant.name, kind, change[`${kind}s`] ?? [])
+  const written = services.map((given) => {
+    const { spec, resolved } = resolveServiceSpec(given)
+    const id = view.serviceByName(spec.name, tenant.name)?.id
+    const scoped = { ...resolved, task: { ...resolved.task, ...scopedIn(view, tenant.name) } }
+    return { id: id ?? '', name: spec.name, spec, resolved: scoped, growth: growthOf(view, tenant, id, spec, resolved) }
+  })
+  refuseTooManyVolumes(view, tenant.name, written)
+  const gone = [...new Set(removed)].flatMap((name) => view.serviceByName(name, tenant.name) ?? [])
+  const freed = gone.map((service) => ({ name: service.spec.name, held: demandOfService(view, tenant, service) }))
+  const peak = { ...nothing }
+  for (const quota of demandNames) {
+    const items = [
+      ...freed.map(({ name, held }) => ({ name, more: -held[quota] })),
+      ...written.map(({ name, growth }) => ({ name, more: growth[quota] })),
+    ]
+    refuseSum(view, tenant.name, 'service', quota, items, (amount) => inUnit(quota, amount))
+    for (const { more } of items) peak[quota] += Math.max(0, more)
+  }
+  const last = written.findLast(({ growth }) => demandNames.some((quota) => growth[quota] > 0))
+  if (last) refuseSurge(view, tenant.name, `service ${last.name}`, demandIn(view, tenant.name, 'unfinished'), peak)
+}
+
+/** Earlier values give way as each new value is written. */
+function refusePayloads(view: View, namespace: string, kind: PayloadKind, added: readonly SizedPayload[]): void {
+  if (added.length === 0) return
+  const items = [
+    ...dispensablePayloads(view, namespace, kind).map(({ name, sizeBytes }) => ({ name, count: -1, more: -sizeBytes })),
+    ...added.map(({ name, sizeBytes }) => ({ name, count: 1, more: sizeBytes + (kind === 'secret' ? sealingBytesMax : 0) })),
+  ]
+  refuseSum(
+    view,
+    namespace,
+    kind,
+    `${kind}s`,
+    items.map(({ name, count }) => ({ name, more: count })),
+  )
+  refuseSum(view, namespace, kind, `${kind}Bytes`, items)
+}
+
+/** The refusal names the first item that does not fit after everything is given back. */
+function refuseSum(
+  view: View,
+  namespace: string,
+  kind: string,
+  quota: QuotaName,
+  items: readonly { readonly name: string; readonly more: number }[],
+  toUnit = (amount: number) => amount,
+): void {
+  const limit = quotaOf(view, namespace, quota)
+  if (limit === undefined || items.length === 0) return
+  const used = quotas[quota].used?.(view, namespace) ?? 0
+  let sum = 0
+  let first: string | undefined
+  for (const { name, more } of [...items.filter(({ more }) => more < 0), ...items.filter(({ more }) => more > 0)]) {
+    sum += more
+    if (more > 0 && used + toUnit(sum) > limit + 1e-9) first ??= name
+  }
+  refuseOverQuota(view, namespace, quota, { subject: `${kind} ${first}`, used, more: toUnit(sum) })
+}
+
+/** What a release that begins will give back, and what it will add to the history. Nothing in `default`. */
+export function forecastOf(
+  view: View,
+  of: Pick<Release, 'namespace' | 'stack'>,
+  { services = [], removed = [] }: CheckedChange,
+): { readonly overlap?: Overlap; readonly comingBytes?: number } {
+  const tenant = view.namespace(namespaceOf(of))
+  if (tenant === undefined) return {}
+  const ends = new Map(removed.map((name) => [name, nothing]))
+  let comingBytes = removed.length * entryBytes
+  for (const given of services) {
+    const { spec, resolved } = resolveServiceSpec(given)
+    ends.set(spec.name, demandOf(view, tenant, spec, resolved))
+    const { digest, sizeBytes } = measured(spec)
+    comingBytes += 2 * entryBytes + (view.releasedSpec(of, digest) === undefined ? sizeBytes : 0)
+  }
+  const leaving = servicesOfStack(view, of).flatMap((service) => {
+    const [held, keeps] = [demandOfService(view, tenant, service), ends.get(service.spec.name)]
+    return keeps && demandNames.some((quota) => keeps[quota] < held[quota]) ? { id: service.id, keeps } : []
+  })
+  return { comingBytes, ...(leaving.length > 0 && { overlap: { before: demandIn(view, tenant.name), leaving } }) }
+}

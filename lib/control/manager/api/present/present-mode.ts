@@ -1,0 +1,68 @@
+/** The public fields of a service that depend on its mode and its dependencies. Pure. */
+
+import { levelOf } from '../../../../model/level.js'
+import type { Service as ServiceRecord } from '../../../../model/spec/service.js'
+import type { RunRecord } from '../../../../model/tasks/job-run.js'
+import { taskId } from '../../../../model/tasks/task.js'
+import type { JobStatus, PastRun, Service } from '../../../../protocol/contract/service-state.js'
+import type { View } from '../../../../protocol/store/view.js'
+import { obstacleFor, summaryOf } from '../../../../scheduler/index.js'
+import { desiredOf, type Gate, gateOf, outcomeOf, runOf, upcomingMs } from '../../../orchestrator/index.js'
+
+export function presentMode(view: View, service: ServiceRecord): Pick<Service, 'desired' | 'gate' | 'job' | 'why'> {
+  const spec = view.spec(service.id, service.specVersion)
+  if (spec === undefined) return { desired: 0 }
+  const { isGlobal, job } = spec.mode
+  const desired = desiredOf(view, spec) + (isGlobal && !job ? runningOnClosed(view, service) : 0)
+  const gate = gateOf(view, service, spec)
+  const obstacle = isGlobal && desired === 0 ? obstacleFor(view, service) : undefined
+  const why = gate.state === 'open' ? obstacle && summaryOf(obstacle) : gate.reason
+  return { desired, ...presentGate(gate), ...(why && { why }), ...(job && presentRun(view, service, gate)) }
+}
+
+function presentGate(gate: Gate): Pick<Service, 'gate'> {
+  if (gate.state === 'open') return {}
+  if (gate.state === 'wait')
+    return { gate: { state: gate.isStuck ? 'stuck' : 'waiting', ...(gate.canaryOf && { canaryOf: gate.canaryOf }) } }
+  return { gate: { state: 'failed', ...(gate.task && { failedTask: taskId(gate.task) }) } }
+}
+
+function presentRun(view: View, service: ServiceRecord, gate: Gate): Pick<Service, 'job' | 'why'> {
+  const run = runOf(view, service)
+  const history = presentHistory(view, service)
+  if (run === undefined) return { job: { state: 'scheduled', completed: 0, ...history } }
+  const facts = { completed: run.succeeded.length, ...history }
+  if (gate.state === 'failed') return { job: { state: 'failed', ...facts, exitCode: 1 } }
+  const outcome = outcomeOf(run)
+  const { state } = outcome
+  if (state === 'failed') return { job: { state, ...facts, exitCode: outcome.exitCode }, why: outcome.why }
+  return { job: { state, ...facts, ...(state === 'succeeded' && { exitCode: 0 }) } }
+}
+
+/** Below level 5 skipped times are not recorded, so the next time is not known either. */
+function presentHistory(view: View, service: ServiceRecord): Partial<JobStatus> {
+  const { runs, succeededAtMs, skipped } = service
+  const nextMs = levelOf(view.cluster) < 5 ? undefined : upcomingMs(view, service)
+  return {
+    ...(runs && { runs: runs.map(presentPastRun).reverse() }),
+    ...(succeededAtMs !== undefined && { lastSuccessAt: new Date(succeededAtMs) }),
+    ...(nextMs !== undefined && { nextRunAt: new Date(nextMs) }),
+    ...(skipped && { lastSkipped: { from: new Date(skipped.fromMs), to: new Date(skipped.toMs), why: skipped.why } }),
+  }
+}
+
+function presentPastRun({ startedAtMs, endedAtMs, scheduledForMs, ...facts }: RunRecord): PastRun {
+  return {
+    ...facts,
+    startedAt: new Date(startedAtMs),
+    ...(endedAtMs !== undefined && { endedAt: new Date(endedAtMs) }),
+    ...(scheduledForMs !== undefined && { scheduledFor: new Date(scheduledForMs) }),
+    ...(facts.state === 'succeeded' && { exitCode: 0 }),
+  }
+}
+
+/** A paused or draining node gets no new task, but the task that it has still belongs to the service. */
+function runningOnClosed(view: View, { id }: ServiceRecord): number {
+  const nodes = [...view.runningOfService(id).keys()].map((node) => view.node(node))
+  return nodes.filter((node) => node !== undefined && node.availability !== 'active' && node.state !== 'down').length
+}

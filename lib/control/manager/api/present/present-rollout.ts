@@ -1,0 +1,86 @@
+/** Rollouts and kept versions as the public API shows them. Pure. */
+
+import type { Service as ServiceRecord, ServiceSpec } from '../../../../model/spec/service.js'
+import { openCanaryOf, periodOf, promotionAtMs } from '../../../../model/tasks/canary.js'
+import { isUnderWay, type Rollout as RolloutRecord, untriedReason } from '../../../../model/tasks/rollout.js'
+import { secretsOfRoutes } from '../../../../model/traffic/http-route.js'
+import { guardWarnings } from '../../../../model/traffic/route-guards.js'
+import type { ServiceVersion } from '../../../../protocol/contract/rollouts.js'
+import type { Rollout, Service } from '../../../../protocol/contract/service-state.js'
+import type { View } from '../../../../protocol/store/view.js'
+import { isIdle, type Traffic } from '../../../orchestrator/index.js'
+
+export function presentRollout(view: View, service: ServiceRecord, record: RolloutRecord): Pick<Service, 'rollout' | 'update'> {
+  const { specVersion, done, total, deadlineAtMs, failedTask, rollback, isDismissed } = record
+  const spec = view.spec(service.id, service.specVersion)
+  // Clients wait for a rollout that is under way, and this one cannot end before the service gets a task.
+  const isPending = isUnderWay(record) && spec !== undefined && record.reason === untriedReason && isIdle(view, service.id, spec)
+  const phase = isPending ? 'pending' : record.phase
+  const reason = [rollback?.failure ?? record.canary?.reason ?? '', record.reason].filter((text) => text !== '').join('; then ')
+  const warnings = rollback && record.startedAtMs >= service.updatedAtMs ? guardWarnings(service.previous, service.spec) : []
+  const rollout: Rollout = {
+    specVersion,
+    phase,
+    done,
+    failed: record.failed.length,
+    total,
+    startedAt: new Date(record.startedAtMs),
+    ...((phase === 'completed' || phase === 'rolled-back') && { endedAt: new Date(record.phaseAtMs) }),
+    ...(deadlineAtMs !== undefined && { deadline: new Date(deadlineAtMs) }),
+    reason,
+    ...(failedTask !== undefined && { failedTask }),
+    ...(rollback && { rollback: { from: rollback.from, to: rollback.to, isAutomatic: rollback.failure !== undefined } }),
+    ...(warnings.length > 0 && { warnings }),
+    ...presentCanary(service, record),
+    ...(isDismissed && { isDismissed }),
+  }
+  return { rollout, update: { state: swarmState(record), message: reason || `${done} of ${total} slots done` } }
+}
+
+/** Adds the requests that the leader has counted for an open canary. */
+export function withRequests(shown: Service, record: ServiceRecord, traffic: Traffic | undefined): Service {
+  const { rollout } = shown
+  if (rollout?.canary === undefined || traffic?.period !== periodOf(record) || openCanaryOf(record) === undefined) return shown
+  return {
+    ...shown,
+    rollout: { ...rollout, canary: { ...rollout.canary, counts: { canary: traffic.canary, old: traffic.old } } },
+  }
+}
+
+function presentCanary(service: ServiceRecord, record: RolloutRecord): Pick<Rollout, 'canary'> {
+  const canary = openCanaryOf(service)
+  if (canary === undefined)
+    return record.canary?.stage === 'promoted' ? { canary: { state: 'promoted', reason: record.canary.reason ?? '' } } : {}
+  if (canary.stage === 'starting') return { canary: { state: 'starting' } }
+  const atMs = promotionAtMs(service, canary)
+  if (atMs === undefined) return { canary: { state: 'waiting' } }
+  return { canary: { state: 'watching', ...(isUnderWay(record) && { promoteAt: new Date(atMs) }) } }
+}
+
+function swarmState({ phase, rollback }: RolloutRecord): string {
+  if (rollback === undefined) return phase
+  if (phase === 'paused') return 'rollback_paused'
+  return phase === 'rolled-back' ? 'rollback_completed' : 'rollback_started'
+}
+
+/** Newest first. */
+export function presentVersions(view: View, { id, spec, specVersion, kept = [] }: ServiceRecord): readonly ServiceVersion[] {
+  const earlier = kept.map(({ specVersion, verdict, replacedAtMs }) => ({
+    specVersion,
+    isCurrent: false,
+    verdict,
+    replacedAt: new Date(replacedAtMs),
+    ...needsOf(view.spec(id, specVersion)?.source ?? spec),
+  }))
+  return [{ specVersion, isCurrent: true, ...needsOf(spec) }, ...earlier.reverse()]
+}
+
+function needsOf({ task, routes }: ServiceSpec): Pick<ServiceVersion, 'image' | 'command' | 'secrets' | 'configs'> {
+  const { image, command = [], secrets = [], configs = [] } = task
+  return {
+    ...(image !== undefined && { image }),
+    command,
+    secrets: secrets.map((use) => (typeof use === 'string' ? use : use.secret)).concat(secretsOfRoutes(routes)),
+    configs: configs.map((use) => (typeof use === 'string' ? use : use.config)),
+  }
+}

@@ -1,0 +1,283 @@
+/** Replicated records as the public API shows them. Pure. */
+
+import type { KeyValue } from '../../../../model/apps/kv.js'
+import { driverTroubles } from '../../../../model/nodes/driver-status.js'
+import { amountOf, ofKind } from '../../../../model/nodes/generic.js'
+import type { Node as NodeRecord } from '../../../../model/nodes/node.js'
+import type { Autoscaled } from '../../../../model/spec/autoscale.js'
+import { isUnready } from '../../../../model/spec/health.js'
+import type { Service as ServiceRecord } from '../../../../model/spec/service.js'
+import { openCanaryOf } from '../../../../model/tasks/canary.js'
+import type { RebalanceRecord } from '../../../../model/tasks/rebalance.js'
+import { isTerminal, rank, type Task as TaskRecord, taskId } from '../../../../model/tasks/task.js'
+import { defaultNamespace, inNamespace } from '../../../../model/tenants/namespace.js'
+import type { Network as NetworkRecord } from '../../../../model/traffic/network.js'
+import type { KeyEntry } from '../../../../protocol/contract/apps/kv.js'
+import type { Network } from '../../../../protocol/contract/networks.js'
+import type { Node, ReportedLoad } from '../../../../protocol/contract/nodes.js'
+import { homeOf, type Principal } from '../../../../protocol/contract/principal.js'
+import type { Service } from '../../../../protocol/contract/service-state.js'
+import type { Task } from '../../../../protocol/contract/tasks.js'
+import type { KeyObject } from '../../../../protocol/contract/watch.js'
+import { portWaitOf } from '../../../../protocol/store/nouns/service/port-wait.js'
+import type { View } from '../../../../protocol/store/view.js'
+import { delayText, heldUpdate, isAway, isNodeAway, isSuspended, unreadyTasksOf } from '../../../orchestrator/index.js'
+import { presentMode } from './present-mode.js'
+import { presentRollout } from './present-rollout.js'
+
+/** Facts that are not in the replicated records: Raft roles, gossiped load and the leader's scheduling reasons. */
+export interface LiveFacts {
+  /** Node id of the leader as this manager knows it. */
+  leaderNode(): string | undefined
+  raftRole(raftId: number): Node['raft']
+  load(node: string): ReportedLoad | undefined
+  /** Set while no leader can record a node's silence: whether the node does not answer this manager. */
+  readonly isSilent?: ((node: NodeRecord) => boolean) | undefined
+  /** Why a pending task is not placed; known on the leader. */
+  pendingWhy(task: TaskRecord): string | undefined
+  current(view: View, task: TaskRecord): boolean
+  /** How the slot ended, if this task is its final attempt. */
+  slotEnd(view: View, task: TaskRecord): 'exhausted' | 'finished' | undefined
+}
+
+export function presentService(view: View, service: ServiceRecord, isSilent?: LiveFacts['isSilent']): Service {
+  const ports = view.spec(service.id, service.specVersion)?.ports
+  let running = 0
+  for (const [id, count] of view.runningOfService(service.id)) {
+    const node = view.node(id)
+    if (!isNodeAway(node) && !(node && isSilent?.(node))) running += count
+  }
+  return {
+    id: service.id,
+    name: service.spec.name,
+    ...inNamespace(service.namespace),
+    version: service.version,
+    createdAt: new Date(service.createdAtMs),
+    updatedAt: new Date(service.updatedAtMs),
+    spec: service.spec,
+    ...(ports && { ports }),
+    ...(service.previous && { previous: service.previous }),
+    specVersion: service.specVersion,
+    ...(running > 0 && presentPortCheck(view, service)),
+    ...(service.spec.task.ready && presentReadiness(view, service, running)),
+    ...presentMode(view, service),
+    ...(service.rebalance && presentRebalance(service.rebalance)),
+    ...(service.shortage && { shortage: service.shortage }),
+    ...(service.autoscaled && presentScaling(service.autoscaled)),
+    ...(service.rollout && presentRollout(view, service, service.rollout)),
+    running,
+  }
+}
+
+function presentPortCheck(view: View, service: ServiceRecord): Pick<Service, 'portCheck' | 'why'> {
+  const port = portWaitOf(view, service)
+  if (port === undefined) return {}
+  const { hasFailed, task, why } = port
+  return { portCheck: { state: hasFailed ? 'failed' : 'waiting', ...(task && { task }) }, ...(why && { why }) }
+}
+
+function presentScaling({ replicas, atMs, reason, obstacle }: Autoscaled): Pick<Service, 'asleep' | 'scaling'> {
+  return {
+    ...(replicas === 0 && { asleep: true }),
+    scaling: { changedAt: new Date(atMs), reason, ...(obstacle && { obstacle }) },
+  }
+}
+
+function presentRebalance({ atMs: _atMs, moves: _moves, ...rebalance }: RebalanceRecord): Pick<Service, 'rebalance'> {
+  return { rebalance }
+}
+
+function presentReadiness(view: View, { id, spec }: ServiceRecord, running: number): Pick<Service, 'ready' | 'why'> {
+  const unready = unreadyTasksOf(view, id)
+  const [first] = unready
+  const ready = Math.max(0, running - unready.filter(({ observed }) => observed === 'running').length)
+  return { ready, ...(first && { why: `${spec.name}.${first.slot} is ${first.message}` }) }
+}
+
+export function presentTask(view: View, task: TaskRecord, facts: LiveFacts): Task {
+  const serviceName = serviceNameOf(view, task)
+  const end = facts.slotEnd(view, task)
+  const node = task.node === undefined || isTerminal(task.observed) ? undefined : view.node(task.node)
+  return {
+    id: taskId(task),
+    name: `${serviceName}.${task.slot}`,
+    ...inNamespace(task.namespace),
+    version: task.version,
+    createdAt: new Date(task.createdAtMs),
+    updatedAt: new Date(task.observedAtMs),
+    service: task.service,
+    serviceName,
+    ...imageOf(view, task),
+    slot: task.slot,
+    generation: task.generation,
+    specVersion: task.specVersion,
+    node: task.node,
+    nodeName: task.node === undefined ? undefined : (view.node(task.node)?.name ?? task.node),
+    // The tasks of a very large service are marked for removal only after the service is gone.
+    desired: view.service(task.service) === undefined ? 'remove' : task.desired,
+    observed: task.observed,
+    why:
+      (task.observed === 'pending' ? facts.pendingWhy(task) : (heldUpdate(view, task) ?? delayText(view, task))) ?? task.message,
+    exitCode: task.exitCode,
+    current: facts.current(view, task),
+    exhausted: end === 'exhausted',
+    finished: end === 'finished',
+    away: isAway(view, task) || isLeftBehind(view, task) || (node !== undefined && facts.isSilent?.(node) === true),
+    ...(isSuspended(view, task) && { suspended: true }),
+    ...readyOf(view, task),
+    ...(isCanary(view, task) && { canary: true }),
+  }
+}
+
+function isCanary(view: View, task: TaskRecord): boolean {
+  const service = view.service(task.service)
+  const canary = service && openCanaryOf(service)
+  if (canary === undefined || isTerminal(task.observed) || rank(task.desired) > rank('running')) return false
+  return task.specVersion >= canary.fromVersion
+}
+
+function readyOf(view: View, task: TaskRecord): Pick<Task, 'ready'> | undefined {
+  if (task.observed !== 'starting' && task.observed !== 'running') return undefined
+  return view.spec(task.service, task.specVersion)?.task.ready && { ready: task.observed === 'running' && !isUnready(task) }
+}
+
+function imageOf(view: View, { service, specVersion, node = '' }: TaskRecord): Pick<Task, 'image'> | undefined {
+  const { image, localImage } = view.spec(service, specVersion)?.task ?? {}
+  if (image === undefined) return undefined
+  const id = localImage?.stored ?? localImage?.ids[view.node(node)?.name ?? '']
+  return { image: typeof id === 'string' && id !== '' ? `${image}@${id}` : image }
+}
+
+/** True if the task should stop but its node is down, so its real state is unknown. */
+function isLeftBehind(view: View, { node, observed, desired }: TaskRecord): boolean {
+  if (node === undefined || isTerminal(observed) || rank(desired) <= rank('running')) return false
+  return view.node(node)?.state === 'down'
+}
+
+/** Falls back to the task's spec, so that the tasks of a removed service still show its name. */
+export function serviceNameOf(view: Pick<View, 'service' | 'spec'>, task: TaskRecord): string {
+  return view.service(task.service)?.spec.name ?? view.spec(task.service, task.specVersion)?.name ?? task.service
+}
+
+/** A drain names a tenant's task `shop/web.1`. A caller that reaches one namespace gets only the tasks of that one. */
+export function withOwnTasks(node: Node, principal: Principal): Node {
+  const home = homeOf(principal)
+  if (node.drain === undefined || home === undefined) return node
+  const prefix = home === defaultNamespace ? '' : `${home}/`
+  const own = node.drain.stopped.filter((name) => name.slice(0, name.indexOf('/') + 1) === prefix)
+  return { ...node, drain: { ...node.drain, stopped: own.map((name) => name.slice(prefix.length)) } }
+}
+
+/** Sums up the tasks on a node, of the services that count. */
+export function reservationsOf(view: View, node: string, counts = (_service: string) => true): Pick<Node, 'reserved' | 'tasks'> {
+  let cpuNanos = 0
+  let memoryBytes = 0
+  let tasks = 0
+  const generic = new Map<string, number>()
+  for (const { service, specVersion, meantToRun } of view.sharesOfNode(node)) {
+    if (!counts(service)) continue
+    const reserve = view.spec(service, specVersion)?.task.reserve
+    cpuNanos += (reserve?.cpuNanos ?? 0) * meantToRun
+    memoryBytes += (reserve?.memoryBytes ?? 0) * meantToRun
+    for (const [kind, need] of Object.entries(reserve?.generic ?? {})) {
+      const amount = amountOf(need, ofKind(view.node(node)?.description?.generic, kind))
+      generic.set(kind, (generic.get(kind) ?? 0) + amount * meantToRun)
+    }
+    tasks += meantToRun
+  }
+  return {
+    reserved: { cpus: cpuNanos / 1e9, memoryBytes, ...(generic.size > 0 && { generic: Object.fromEntries(generic) }) },
+    tasks,
+  }
+}
+
+/** The reasons for closed ports would not fit into a list of thousands of nodes. */
+function presentLoad(load: ReportedLoad | undefined): ReportedLoad | undefined {
+  if (load === undefined) return undefined
+  const { closedPorts: _, ...figures } = load
+  return figures
+}
+
+const silentNode = { state: 'unknown', why: 'does not answer, and no leader can record that', load: undefined } as const
+
+export function presentNode(view: View, node: NodeRecord, facts: LiveFacts): Node {
+  return {
+    id: node.id,
+    name: node.name,
+    version: node.version,
+    createdAt: new Date(node.createdAtMs),
+    updatedAt: new Date(node.stateAtMs),
+    role: node.role,
+    becoming: node.becoming,
+    availability: node.availability,
+    ...(node.drain && { drain: { until: new Date(node.drain.untilMs), stopped: node.drain.stopped } }),
+    state: node.state,
+    why: (node.state === 'ready' && driverTroubles(node)) || node.message,
+    leader: facts.leaderNode() === node.id,
+    raft: node.raftId === undefined ? undefined : facts.raftRole(node.raftId),
+    address: node.address,
+    labels: node.labels,
+    description: node.description,
+    ...reservationsOf(view, node.id),
+    load: presentLoad(facts.load(node.id)),
+    ...(node.state !== 'down' && facts.isSilent?.(node) && silentNode),
+  }
+}
+
+/** The default network has no timestamps and uses the cluster's founding time. */
+export function presentNetwork(
+  view: View,
+  { id, name, labels, version, createdAtMs, updatedAtMs, engine, namespace, note }: NetworkRecord,
+): Network {
+  const foundedMs = view.cluster?.createdAtMs ?? 0
+  return {
+    id,
+    name,
+    labels,
+    version,
+    ...(engine && { engine }),
+    ...(note !== undefined && { note }),
+    ...inNamespace(namespace),
+    createdAt: new Date(createdAtMs || foundedMs),
+    updatedAt: new Date(updatedAtMs || foundedMs),
+  }
+}
+
+export function presentKey({ key, value, version, namespace }: KeyValue): KeyEntry {
+  return { key, value: ownCopy(value), version, ...inNamespace(namespace) }
+}
+
+/** The order of `service ps`: by service name, then slot, then newest attempt first. */
+export function bySlotNewestFirst(a: Task, b: Task): number {
+  if (a.serviceName !== b.serviceName) return a.serviceName < b.serviceName ? -1 : 1
+  return a.slot - b.slot || b.generation - a.generation
+}
+
+/** Presents a key for a watch event. @param atMs the time of the change, because keys store no dates */
+export function presentKeyChange({ key, version, value, namespace }: KeyValue, atMs: number): KeyObject {
+  const at = new Date(atMs)
+  return { id: key, version, createdAt: at, updatedAt: at, value: ownCopy(value), ...inNamespace(namespace) }
+}
+
+/** A caller in this process gets the answer itself. Changing the stored bytes would make this manager's tables differ. */
+export function ownCopy(value: Uint8Array): Uint8Array {
+  return new Uint8Array(value)
+}
+
+const pageBytes = 1024 * 1024
+
+/** Takes the keys that fit in one answer, and reports whether more remain. */
+export function pageOf(
+  keys: Iterable<KeyValue>,
+  limit = Number.POSITIVE_INFINITY,
+): { readonly items: readonly KeyValue[]; readonly more: boolean } {
+  const items: KeyValue[] = []
+  let bytes = 0
+  for (const item of keys) {
+    if (bytes >= pageBytes || items.length >= limit) return { items, more: true }
+    items.push(item)
+    // Add a fixed overhead, because an empty value uses space too.
+    bytes += item.key.length + item.value.length + 32
+  }
+  return { items, more: false }
+}

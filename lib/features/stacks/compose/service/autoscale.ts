@@ -1,0 +1,66 @@
+/** Reads `x-skein-autoscale`. */
+import type { Autoscale, AutoscaleMetric, AutoscaleQueue } from '../../../../model/spec/autoscale.js'
+import { type Field, readCount, readDuration, readText, wrong } from '../fields.js'
+import { type Findings, refuse } from '../notes.js'
+import { defined, mapOf, type Reader, readScalar } from '../readers.js'
+
+const numberOf =
+  (form: RegExp, expected: string): Reader<number> =>
+  (field, findings) => {
+    const text = field.source.kind === 'scalar' ? field.source.text : ''
+    return form.test(text) ? Number.parseFloat(text) : wrong(field, expected, findings)
+  }
+const readAmount = numberOf(/^\d{1,15}(?:\.\d{1,9})?$/, 'a number, as 20')
+const readPercent = numberOf(/^\d{1,9}(?:\.\d{1,9})?%?$/, 'a percentage of the reservation, as 70')
+
+const readMetricKeys = mapOf({ name: readText, target: readAmount, path: readText, port: readScalar })
+
+const readQueueKeys = mapOf({ name: readText, target: readAmount })
+
+const readKeys = mapOf({
+  min: readCount,
+  max: readCount,
+  cpu: readPercent,
+  memory: readPercent,
+  requests_per_second: readAmount,
+  rps: readAmount,
+  metric: readMetric,
+  queue: readQueue,
+  down_after: readDuration,
+  wake_timeout: readDuration,
+})
+
+export function readAutoscale(field: Field, findings: Findings): Autoscale | undefined {
+  const before = findings.problems.length
+  const given = readKeys(field, findings)
+  const {
+    min = 1,
+    max,
+    rps,
+    requests_per_second: requestsPerSecond = rps,
+    down_after: downAfterMs,
+    wake_timeout: wakeTimeoutMs,
+    ...rest
+  } = given
+  if (findings.problems.length > before) return undefined
+  if (max === undefined) return refuse(field, 'missing `max`, the most replicas', findings)
+  return { min, max, ...rest, ...defined({ requestsPerSecond, downAfterMs, wakeTimeoutMs }) }
+}
+
+/** A name alone takes the default target. */
+function readQueue(field: Field, findings: Findings): AutoscaleQueue | undefined {
+  const before = findings.problems.length
+  const { name, target } =
+    field.source.kind === 'scalar' ? { name: readText(field, findings), target: undefined } : readQueueKeys(field, findings)
+  if (findings.problems.length > before) return undefined
+  return name === undefined ? refuse(field, 'missing `name`', findings) : { name, ...defined({ target }) }
+}
+
+function readMetric(field: Field, findings: Findings): AutoscaleMetric | undefined {
+  const before = findings.problems.length
+  const { name, target, path, port } = readMetricKeys(field, findings)
+  if (findings.problems.length > before) return undefined
+  if (name === undefined || target === undefined)
+    return refuse(field, `missing \`${name === undefined ? 'name' : 'target'}\``, findings)
+  return { name, target, ...defined({ path, port: port !== undefined && /^\d+$/.test(port) ? Number(port) : port }) }
+}

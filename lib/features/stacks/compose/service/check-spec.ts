@@ -1,0 +1,160 @@
+import { isSkeinError, type SkeinError } from '../../../../base/errors.js'
+import { resolveServiceSpec } from '../../../../model/spec/resolve-service.js'
+import type { ServiceSpec } from '../../../../model/spec/service.js'
+import type { Note, Place } from '../../../../model/stacks/note.js'
+import { pathTo } from '../../../../model/validate.js'
+import type { Field } from '../fields.js'
+import { type Findings, refuse } from '../notes.js'
+import { fieldAt } from '../readers.js'
+import { entryOf } from '../source/source.js'
+import { plainTaskPaths } from './task-keys.js'
+
+const nameCharsMax = 63
+
+/** Maps a prefix of a spec path to the stack file key that it came from. */
+const keyOfSpecPath: readonly (readonly [string, string])[] = [
+  ['task.resources.reserve.cpus', 'deploy.resources.reservations.cpus'],
+  ['task.resources.reserve.memoryBytes', 'deploy.resources.reservations.memory'],
+  ['task.resources.reserve.generic', 'deploy.resources.reservations'],
+  ['task.resources.limit.cpus', 'deploy.resources.limits.cpus'],
+  ['task.resources.limit.memoryBytes', 'deploy.resources.limits.memory'],
+  ['task.resources.limit.pids', 'deploy.resources.limits.pids'],
+  ['task.image', 'image'],
+  ['task.mounts', 'volumes'],
+  ['task.health.command', 'healthcheck.test'],
+  ['task.health.http', 'healthcheck.x-skein-http'],
+  ['task.health.tcp', 'healthcheck.x-skein-tcp'],
+  ['task.ready.command', 'x-skein-ready.test'],
+  ['task.health', 'healthcheck'],
+  ['task.container.aliases', 'networks'],
+  ['task.container.dns.servers', 'dns'],
+  ['task.container.dns.search', 'dns_search'],
+  ['task.container.dns.options', 'dns_opt'],
+  ['task.container.cdiDevices', 'devices'],
+  ['task.container.pidMode', 'pid'],
+  ['task.container.ipcMode', 'ipc'],
+  ['task.container.groups', 'group_add'],
+  ['task.container.hosts', 'extra_hosts'],
+  ['task.container.securityOptions', 'security_opt'],
+  ['task.container.shmBytes', 'shm_size'],
+  ['task.container.', ''],
+  ['task.command', 'command'],
+  ['task.driver', 'x-skein-driver'],
+  ['task.env', 'environment'],
+  ['task.secrets', 'secrets'],
+  ['task.configs', 'configs'],
+  ['task.networks', 'networks'],
+  ...plainTaskPaths,
+  ['task.files', 'x-skein-files'],
+  ['task.workingDir', 'working_dir'],
+  ['mode.replicas', 'deploy.replicas'],
+  ['mode.job.completions', 'deploy.replicas'],
+  ['mode.job.parallel', 'deploy.x-skein-parallel'],
+  ['mode.schedule', 'deploy.x-skein-schedule'],
+  ['ports', 'ports'],
+  ['routes', 'x-skein-routes'],
+  ['priority', 'deploy.x-skein-priority'],
+  ['drainMs', 'x-skein-drain'],
+  ['update.progressDeadlineMs', 'deploy.update_config.x-skein-progress-deadline'],
+  ['update.skipPortCheck', 'deploy.update_config.x-skein-skip-port-check'],
+  ['update.canary.maxErrorRate', 'deploy.update_config.x-skein-canary.max_error_rate'],
+  ['update.canary', 'deploy.update_config.x-skein-canary'],
+  ['update', 'deploy.update_config'],
+  ['rollback.skipPortCheck', 'deploy.rollback_config.x-skein-skip-port-check'],
+  ['rollback.progressDeadlineMs', 'deploy.rollback_config.x-skein-progress-deadline'],
+  ['rollback', 'deploy.rollback_config'],
+  ['availability.minRunning', 'deploy.x-skein-min-running'],
+  ['availability', 'deploy.x-skein-min-running'],
+  ['dependsOn', 'depends_on'],
+  ['preDeploy', 'x-skein-pre-deploy'],
+  ['backup', 'x-skein-backup'],
+  ['autoscale', 'x-skein-autoscale'],
+  ['labels', 'deploy.labels'],
+  ['placement.constraints', 'deploy.placement.constraints'],
+  ['placement.maxPerNode', 'deploy.placement.max_replicas_per_node'],
+  ['placement.with', 'deploy.placement.x-skein-with'],
+  ['placement.apartFrom', 'deploy.placement.x-skein-apart-from'],
+  ['placement.spread', 'deploy.placement.preferences'],
+  ['restart.attemptsMax', 'deploy.restart_policy.max_attempts'],
+  ['restart.delayMs', 'deploy.restart_policy.delay'],
+  ['restart.when', 'deploy.restart_policy.condition'],
+  ['restart.windowMs', 'deploy.restart_policy.window'],
+]
+
+/**
+ * Collects all of the model's errors for a spec. The model reports one error at a time, so this removes the faulty part and
+ * validates again until nothing new appears.
+ * @param named Problems that were already reported. Errors at the same paths are not reported again.
+ */
+export function checkSpec(spec: ServiceSpec, service: Field, findings: Findings, named: readonly Note[]): void {
+  const leftOut = new Set<string>()
+  let rest: ServiceSpec = spec
+  for (;;) {
+    const error = refusalOf(rest)
+    if (error === undefined) return
+    const specPath = error.detail.path
+    const [part = '', key = ''] = specPath.split(/[.[]/)
+    if (leftOut.has(`${part}.${key}`)) return
+    leftOut.add(`${part}.${key}`)
+    rest = without(rest, part, key)
+    const keyPath = inDeployIfThere(keyPathOf(specPath), service)
+    const path = keyPath === '' ? service.path : pathTo(service.path, keyPath)
+    const why = whyOf(error, spec)
+    if (named.some((each) => path.startsWith(each.path) || each.path.startsWith(path))) continue
+    findings.problems.push({ path, line: fieldAt(service, ...keyPath.split(/[.[]/)).line, why })
+  }
+}
+
+/** `x-skein-autoscale` may stand under `deploy`, or beside it. */
+function inDeployIfThere(keyPath: string, service: Field): string {
+  const key = 'x-skein-autoscale'
+  return keyPath.startsWith(key) &&
+    entryOf(fieldAt(service, 'deploy').source, key) !== undefined &&
+    entryOf(service.source, key) === undefined
+    ? `deploy.${keyPath}`
+    : keyPath
+}
+
+function whyOf({ message, detail: { path } }: SkeinError<'ERR_SKEIN_INVALID_SPEC'>, { name }: ServiceSpec): string {
+  if (path === 'name' && name.length > nameCharsMax)
+    return `with the stack's name it is called ${name}, which has ${name.length} characters, at most ${nameCharsMax}; deploy under a shorter stack name, or shorten the service's name`
+  return message.startsWith(`${path}: `) ? message.slice(path.length + 2) : message
+}
+
+function refusalOf(spec: ServiceSpec): SkeinError<'ERR_SKEIN_INVALID_SPEC'> | undefined {
+  try {
+    resolveServiceSpec(spec)
+    return undefined
+  } catch (error) {
+    if (isSkeinError(error, 'ERR_SKEIN_INVALID_SPEC')) return error
+    throw error
+  }
+}
+
+function without(spec: ServiceSpec, part: string, key: string): ServiceSpec {
+  const parts: Record<string, unknown> = { ...spec }
+  const inner = parts[part]
+  if (part === 'name') parts[part] = 'name'
+  else if (key === 'image') parts[part] = { ...spec.task, image: 'image' }
+  else if (!['task', 'labels', 'placement', 'restart'].includes(part)) parts[part] = undefined
+  else if (typeof inner === 'object' && inner !== null) parts[part] = { ...inner, [key]: undefined }
+  return parts as unknown as ServiceSpec // the same object without one part
+}
+
+export function keyPathOf(specPath: string): string {
+  const [prefix, keyPath] = keyOfSpecPath.find(([beginning]) => specPath.startsWith(beginning)) ?? [specPath, '']
+  const rest = specPath.slice(prefix.length)
+  if (prefix === 'task.env' || prefix === 'labels') return keyPath + rest // the user chose these keys
+  // `startPeriodMs` is `start_period`.
+  return keyPath + rest.replace(/Ms$/, '').replace(/(?<=[a-z])[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)
+}
+
+/** Runs one of the cluster's validations locally, so that the error can name the file and line. */
+export function askModel<Value>(place: Place, check: () => Value, findings: Findings): Value | undefined {
+  try {
+    return check()
+  } catch (error) {
+    if (!isSkeinError(error, 'ERR_SKEIN_INVALID_SPEC') && !isSkeinError(error, 'ERR_SKEIN_TOO_LARGE')) throw error
+    return refuse(place, error.message.replace(/^: /, ''), findings)
+  }
+}

@@ -1,0 +1,206 @@
+/** The keys of a service that apply to containers only. */
+
+import { resolve } from 'node:path'
+import type { ContainerSettings } from '../../../../model/spec/container.js'
+import type { RestartPolicy } from '../../../../model/spec/service.js'
+import { lacksDirectory } from '../enclosure.js'
+import { type Field, readCount, readCpus, readFlag, readMemory, readText, wrong } from '../fields.js'
+import { type Findings, refuse, report } from '../notes.js'
+import {
+  defined,
+  listOf,
+  mapOf,
+  oneOrListOf,
+  type Reader,
+  readInteger,
+  readLabels,
+  readScalar,
+  recordOf,
+  unlessEmpty,
+  type Values,
+} from '../readers.js'
+import { noteBind } from '../sending.js'
+import { isNothing } from '../source/source.js'
+import { seccompFileOf, seccompOptionOf } from '../values/seccomp.js'
+import { readBuild } from './build.js'
+import { readEnvFiles } from './env-files.js'
+import type { FileContext } from './file-context.js'
+import { readMount, readTmpfs } from './volumes.js'
+
+export type ContainerValues = Values<ReturnType<typeof containerKeys>>
+
+export function containerKeys(context: FileContext) {
+  const { lines, volumes, home, enclosure } = context
+  return {
+    image: readText,
+    build: (field, findings) => readBuild(field, context, findings),
+    platform: readScalar,
+    user: readScalar,
+    group_add: listOf(readScalar),
+    hostname: readScalar,
+    container_name: readScalar,
+    labels: readLabels,
+    label_file: (field, findings) =>
+      Object.fromEntries(
+        readEnvFiles(field, lines.dirOf(field.line), { ...context, findings }).map(({ key, value }) => [key, value.text]),
+      ),
+    init: readFlag,
+    tty: readFlag,
+    stdin_open: readFlag,
+    read_only: readFlag,
+    privileged: readFlag,
+    cap_add: listOf(readScalar),
+    cap_drop: listOf(readScalar),
+    security_opt: listOf((field, findings) => readSecurityOption(field, context, findings)),
+    sysctls: readLabels,
+    ulimits: recordOf(readUlimit),
+    extra_hosts: readHosts,
+    dns: oneOrListOf(readScalar),
+    dns_search: oneOrListOf(readScalar),
+    dns_opt: listOf(readScalar),
+    devices: listOf(readDevice),
+    shm_size: readMemory,
+    oom_score_adj: readInteger,
+    logging: mapOf({ driver: readScalar, options: readLabels }),
+    network_mode: readNetworkMode,
+    pid: readNamespace,
+    ipc: readNamespace,
+    links: listOf(readText),
+    expose: listOf(readScalar), // needs no setting: all ports are open to the service's networks
+    volumes: listOf((field, findings) => {
+      const mount = readMount(
+        field,
+        volumes,
+        { dir: enclosure?.hasDirectory === false ? undefined : lines.dirOf(field.line), home },
+        findings,
+      )
+      if (mount?.type !== 'bind') return mount
+      const isPlaced = enclosure === undefined || /^[/~]/.test(mount.source)
+      const placed = isPlaced ? mount : { ...mount, source: resolve(lines.dirOf(field.line), mount.source) }
+      if (noteBind(placed, field, context, findings)) return placed
+      return lacksDirectory(mount.source, field, enclosure, findings) ? undefined : placed
+    }),
+    'x-skein-send': readFlag,
+    tmpfs: oneOrListOf(readTmpfs),
+    restart: readRestart,
+    scale: readCount,
+    cpus: readCpus,
+    mem_limit: readMemory,
+    mem_reservation: readMemory,
+    pids_limit: readInteger,
+  } satisfies Record<string, Reader<unknown>>
+}
+
+/** The settings that follow from single keys. The entrypoint, labels and aliases depend on the rest of the stack. */
+export function containerSettings(given: ContainerValues): ContainerSettings {
+  return defined({
+    platform: given.platform,
+    user: given.user,
+    groups: given.group_add,
+    hostname: given.hostname,
+    init: given.init,
+    tty: given.tty,
+    openStdin: given.stdin_open,
+    readOnly: given.read_only,
+    privileged: given.privileged,
+    capAdd: given.cap_add,
+    capDrop: given.cap_drop,
+    securityOptions: given.security_opt,
+    sysctls: given.sysctls,
+    ulimits: given.ulimits,
+    hosts: given.extra_hosts,
+    dns: unlessEmpty(defined({ servers: given.dns, search: given.dns_search, options: given.dns_opt })),
+    devices: given.devices?.some(isCdiName) ? unlessEmpty(given.devices.filter((each) => !isCdiName(each))) : given.devices,
+    cdiDevices: unlessEmpty(given.devices?.filter(isCdiName)),
+    shmBytes: given.shm_size || undefined,
+    oomScoreAdj: given.oom_score_adj,
+    logging: unlessEmpty(given.logging),
+    pidMode: given.pid,
+    ipcMode: given.ipc,
+  })
+}
+
+function readUlimit(field: Field, findings: Findings): { readonly soft: number; readonly hard: number } | undefined {
+  if (field.source.kind !== 'map') {
+    const both = readInteger(field, findings)
+    return both === undefined ? undefined : { soft: both, hard: both }
+  }
+  const { soft, hard } = mapOf({ soft: readInteger, hard: readInteger })(field, findings)
+  return soft === undefined || hard === undefined
+    ? refuse(field, 'give both `soft` and `hard`, or one number', findings)
+    : { soft, hard }
+}
+
+/** A list of `name:address` or `name=address`, or a map from a name to its addresses. */
+function readHosts(field: Field, findings: Findings): readonly string[] | undefined {
+  const normal = (host: string): string => host.replace('=', ':').replace(/[[\]]/g, '')
+  if (field.source.kind !== 'map') return listOf(readText)(field, findings)?.map(normal)
+  return field.source.entries.flatMap(({ key, line, value: source }) => {
+    // Merging two files turns the item `name:address` into a key without a value.
+    if (isNothing(source)) return [normal(key)]
+    return (oneOrListOf(readText)({ ...field, line, source }, findings) ?? []).map((address) => normal(`${key}:${address}`))
+  })
+}
+
+function isCdiName(device: string): boolean {
+  return /^[^/].*=/.test(device)
+}
+
+/** The engine takes a seccomp profile as text, so its file is read here. */
+function readSecurityOption(field: Field, { lines, contents }: FileContext, findings: Findings): string | undefined {
+  const option = readScalar(field, findings)
+  const file = option === undefined ? undefined : seccompFileOf(option)
+  if (file === undefined) return option
+  const path = resolve(lines.dirOf(field.line), file)
+  const content = contents.get(path)
+  if (content === undefined) return undefined
+  if (!('text' in content)) return refuse(field, `${path} ${content.why}`, findings)
+  return seccompOptionOf(content.text) ?? refuse(field, `${path} is not a seccomp profile; expected a JSON object`, findings)
+}
+
+function readDevice(field: Field, findings: Findings): string | undefined {
+  if (field.source.kind !== 'map') return readText(field, findings)
+  const {
+    source,
+    target = source,
+    permissions = 'rwm',
+  } = mapOf({ source: readText, target: readText, permissions: readText })(field, findings)
+  return source === undefined
+    ? refuse(field, 'missing `source`, the device on the node', findings)
+    : `${source}:${target}:${permissions}`
+}
+
+/** `shared` stands for the network of another container. */
+function readNetworkMode(field: Field, findings: Findings): 'host' | 'none' | 'shared' | undefined {
+  const mode = readScalar(field, findings)
+  if (mode === undefined || mode === 'host' || mode === 'none') return mode
+  if (mode === 'bridge' || mode === 'default') return undefined
+  if (/^(service|container):/.test(mode)) {
+    const outcome = 'so that no traffic bypasses it, the task gets no network except those listed in `networks`'
+    report(field, `a task cannot share the network of ${mode}; ${outcome}`, findings)
+    return 'shared'
+  }
+  return report(
+    field,
+    `the task gets its own address in the stack's networks, and its traffic does not pass through ${mode}`,
+    findings,
+  )
+}
+
+function readNamespace(field: Field, findings: Findings): 'host' | undefined {
+  const mode = readScalar(field, findings)
+  if (mode === undefined || mode === 'host') return mode
+  return mode === 'private'
+    ? undefined
+    : report(field, 'tasks share no namespaces with each other; only `host` is supported', findings)
+}
+
+function readRestart(field: Field, findings: Findings): RestartPolicy | undefined {
+  const text = readScalar(field, findings)
+  if (text === undefined) return undefined
+  if (text === 'always' || text === 'unless-stopped') return { when: 'any' }
+  if (text === 'no' || text === 'false') return { when: 'none' }
+  const [found, attempts] = /^on-failure(?::(\d{1,9}))?$/.exec(text) ?? []
+  if (found === undefined) return wrong(field, 'no, always, unless-stopped or on-failure[:ATTEMPTS]', findings)
+  return { when: 'on-failure', ...(attempts !== undefined && { attemptsMax: Number(attempts) }) }
+}

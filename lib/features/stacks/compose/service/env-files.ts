@@ -1,0 +1,90 @@
+/** `env_file:` of a service: one path, a list of them, or of maps with `path`, `required` and `format`. */
+import { basename, resolve } from 'node:path'
+import { pathTo } from '../../../../model/validate.js'
+import { type Field, readFlag, readMap, readText } from '../fields.js'
+import { knownNowhere } from '../keys.js'
+import type { Reading } from '../reading.js'
+import { valueBytes } from '../source/budget.js'
+import { type EnvText, readEnvText, readRawEnvText } from '../source/env-file.js'
+import type { SourceEntry, SourceScalar } from '../source/source-tree.js'
+
+/** A variable as an entry of `environment`. */
+type Variable = SourceEntry & { readonly value: SourceScalar }
+
+/** Returns the variables of the files as entries of `environment`. A later file wins. */
+export function readEnvFiles(field: Field, dir: string, reading: Reading): readonly Variable[] {
+  const { source, path } = field
+  const items = source.kind === 'list' ? source.items : [source]
+  const entries = new Map<string, Variable>()
+  for (const [index, item] of items.entries()) {
+    const at = source.kind === 'list' ? { path: pathTo(path, index), line: item.line, source: item } : field
+    for (const entry of readEnvFile(at, dir, reading, entries)) entries.set(entry.key, entry)
+  }
+  return [...entries.values()]
+}
+
+function readEnvFile(
+  at: Field,
+  dir: string,
+  { contents, variables, findings }: Reading,
+  before: ReadonlyMap<string, Variable>,
+): readonly Variable[] {
+  let file: string | undefined
+  let isRequired = true
+  let isRaw = false
+  const readers = {
+    path: (child: Field) => {
+      file = readText(child, findings)
+    },
+    required: (child: Field) => {
+      isRequired = readFlag(child, findings) ?? true
+    },
+    format: (child: Field) => {
+      const format = readText(child, findings)
+      if (format === 'raw') isRaw = true
+      else if (format !== undefined) {
+        const why = `expected raw, got ${JSON.stringify(format)}; leave it out for the format of \`.env\``
+        findings.problems.push({ path: child.path, line: child.line, why })
+      }
+    },
+  }
+  const refuse = (why: string): readonly Variable[] => {
+    findings.problems.push({ path: at.path, line: at.line, why })
+    return []
+  }
+  if (at.source.kind === 'map') {
+    const { problems } = findings
+    const problemsBefore = problems.length
+    readMap(at, readers, knownNowhere, findings)
+    if (file === undefined && problems.length === problemsBefore) return refuse('missing `path`, the file to read')
+  } else file = readText(at, findings)
+  if (file === undefined) return []
+  const content = contents.get(resolve(dir, file))
+  if (content === undefined) return []
+  if (!('text' in content)) return content.isAbsent && !isRequired ? [] : refuse(`${resolve(dir, file)} ${content.why}`)
+  findings.budget.spend(content.text.length, at)
+  const lookUp = (name: string): string | undefined => variables.lookUp(name) ?? before.get(name)?.value.text
+  const found = isRaw ? readRawEnvText(content, lookUp) : readEnvText(content, lookUp)
+  return entriesOf(found, basename(file), at, { variables, findings })
+}
+
+/** The service uses every variable of the file, so any problem in the file makes the stack invalid. */
+function entriesOf(
+  { variables, unreadable }: EnvText,
+  file: string,
+  at: Field,
+  { variables: { ifMissing }, findings }: Pick<Reading, 'variables' | 'findings'>,
+): readonly Variable[] {
+  const { path, line } = at
+  findings.budget.spend(valueBytes * unreadable.length, at)
+  for (const each of unreadable) findings.problems.push({ path, line, why: `${file}:${each.line}: ${each.why}` })
+  return [...variables.values()].flatMap(({ name, line: lineThere, value, problem, unset }) => {
+    findings.budget.spend(valueBytes + (value?.length ?? 0), at)
+    if (problem !== undefined) findings.problems.push({ path, line, why: `${file}:${lineThere}: ${name}: ${problem}` })
+    for (const each of unset) {
+      const outcome = ifMissing === 'problems' ? 'pass it in `env`, or write $$ for a dollar sign' : 'the empty text was used'
+      findings[ifMissing].push({ path, line, why: `${file}:${lineThere}: ${name}: the variable ${each} is not set; ${outcome}` })
+    }
+    return value === undefined ? [] : [{ key: name, line, value: { kind: 'scalar', line, value, text: value } }]
+  })
+}

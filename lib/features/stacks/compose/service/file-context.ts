@@ -1,0 +1,29 @@
+/** What the readers of a service are given. */
+
+import type { Declarations } from '../../../../model/nodes/driver-abilities.js'
+import type { Enclosure } from '../enclosure.js'
+import type { Reading } from '../reading.js'
+import type { StackNetworks } from './networks.js'
+import type { StackVolumes } from './volumes.js'
+
+/** The file's top-level definitions, and the means to resolve variables and paths. */
+export interface FileContext extends Omit<Reading, 'findings'> {
+  readonly stack: string
+  /** The directory of the first file. */
+  readonly dir: string
+  /** The directory that `~` stands for. */
+  readonly home: string | undefined
+  /** Set for a stack that is given as text. */
+  readonly enclosure?: Enclosure | undefined
+  readonly secrets: PayloadNames
+  readonly configs: PayloadNames
+  readonly networks: StackNetworks
+  readonly volumes: StackVolumes
+  /** What the drivers of the cluster declare. Without it, only the built-in drivers run images. */
+  readonly drivers?: Declarations | undefined
+  /** The keys of the services with `build` and a command that are containers, even if the file has no other. */
+  readonly containers?: ReadonlySet<string> | undefined
+}
+
+/** Name in the file → name in the cluster. */
+export type PayloadNames = ReadonlyMap<string, string>

@@ -1,0 +1,64 @@
+/** Reads the three ways in which Compose reserves whole resources: `generic_resources`, `devices` of reservations, and `gpus`. */
+import { type GenericNeeds, gpuKind } from '../../../../model/nodes/generic.js'
+import { type Field, readCount, readText } from '../fields.js'
+import { knownDeviceRequestKeys } from '../keys.js'
+import { type Findings, refuse, report, warn } from '../notes.js'
+import { fieldAt, listOf, mapOf, type Reader, readScalar, unlessEmpty } from '../readers.js'
+
+type Need = readonly [kind: string, amount: number | 'all']
+
+const isAll = ({ source }: Field): boolean => source.kind === 'scalar' && (source.text === 'all' || source.text === '-1')
+
+const readDiscrete = mapOf({ discrete_resource_spec: mapOf({ kind: readText, value: readCount }) })
+
+export const readGenericResources = listOf((field, findings): Need | undefined => {
+  const { kind, value } = readDiscrete(field, findings).discrete_resource_spec ?? {}
+  if (kind !== undefined && value !== undefined) return [kind.toLowerCase(), value]
+  return refuse(field, 'expected `discrete_resource_spec` with `kind` and `value`', findings)
+})
+
+const readRequestKeys = mapOf(
+  {
+    capabilities: listOf(readScalar),
+    driver: readScalar,
+    count: (field, findings) => (isAll(field) ? ('all' as const) : readCount(field, findings)),
+    device_ids: listOf(readScalar),
+  },
+  knownDeviceRequestKeys,
+)
+
+/** A container with a GPU gets these capabilities anyway. */
+const usualCapabilities = ['gpu', 'nvidia', 'compute', 'utility']
+
+function readRequest(field: Field, findings: Findings, implied: readonly string[]): Need | undefined {
+  const { capabilities = [], driver, count, device_ids: ids } = readRequestKeys(field, findings)
+  if (driver !== 'nvidia' && ![...implied, ...capabilities].includes('gpu') && !ids?.some((id) => id.includes('/gpu=')))
+    return report(field, 'only GPUs are reserved this way; count other devices with `generic_resources`', findings)
+  if (count !== undefined && ids !== undefined) return refuse(field, 'give `count` or `device_ids`, not both', findings)
+  if (!capabilities.every((each) => usualCapabilities.includes(each)))
+    report(fieldAt(field, 'capabilities'), 'set further capabilities in the variable NVIDIA_DRIVER_CAPABILITIES', findings)
+  if (ids === undefined) return [gpuKind, count ?? 'all']
+  const amount = ids.some((id) => /(?:^|=)all$/.test(id)) ? 'all' : ids.length
+  warn(fieldAt(field, 'device_ids'), `read as \`count: ${amount}\`; each node chooses among the GPUs that it declares`, findings)
+  return [gpuKind, amount]
+}
+
+export const readDeviceRequests = listOf((field, findings) => readRequest(field, findings, []))
+
+export const readGpus: Reader<readonly Need[]> = (field, findings) => {
+  if (field.source.kind !== 'scalar') return listOf((item) => readRequest(item, findings, ['gpu']))(field, findings)
+  const amount = isAll(field) ? 'all' : readCount(field, findings)
+  return amount === undefined ? undefined : [[gpuKind, amount]]
+}
+
+/** Amounts within one key add up. Files often say the same under two keys, for Compose and for Swarm, so there the larger counts. */
+export function genericOf(...keys: readonly (readonly Need[] | undefined)[]): GenericNeeds | undefined {
+  const most = new Map<string, number>()
+  for (const needs of keys) {
+    const sums = new Map<string, number>()
+    for (const [kind, amount] of needs ?? [])
+      sums.set(kind, (sums.get(kind) ?? 0) + (amount === 'all' ? Number.POSITIVE_INFINITY : amount))
+    for (const [kind, sum] of sums) if (sum > (most.get(kind) ?? 0)) most.set(kind, sum)
+  }
+  return unlessEmpty(Object.fromEntries([...most].map(([kind, sum]) => [kind, Number.isFinite(sum) ? sum : ('all' as const)])))
+}

@@ -1,0 +1,74 @@
+/** Reads `healthcheck:` and `x-skein-ready:` of a service. */
+import type { HealthCheck, ReadyCheck } from '../../../../model/spec/health.js'
+import { type Field, readCount, readDuration, readFlag, readText, wrong } from '../fields.js'
+import type { Findings } from '../notes.js'
+import { defined, listOf, mapOf, readScalar, unlessEmpty } from '../readers.js'
+
+const readHttp = mapOf({ path: readText, port: readPort })
+const readTcp = mapOf({ port: readPort })
+const readKeys = mapOf({
+  test: readTest,
+  disable: readFlag,
+  interval: readDuration,
+  timeout: readDuration,
+  retries: readCount,
+  start_period: readDuration,
+  start_interval: readDuration,
+  'x-skein-http': readHttp,
+  'x-skein-tcp': readTcp,
+})
+
+export function readHealth(field: Field, findings: Findings): HealthCheck | undefined {
+  const { test, disable, 'x-skein-http': http, 'x-skein-tcp': tcp, ...times } = readKeys(field, findings)
+  if (disable === true || test === 'none') return { disabled: true }
+  return unlessEmpty(
+    defined({
+      command: test,
+      http: http && { path: '/', ...http },
+      tcp,
+      // For Docker, zero selects the default.
+      intervalMs: times.interval || undefined,
+      timeoutMs: times.timeout || undefined,
+      retries: times.retries || undefined,
+      startPeriodMs: times.start_period,
+      startIntervalMs: times.start_interval || undefined,
+    }),
+  )
+}
+
+const readReadyKeys = mapOf({
+  test: readTest,
+  http: readHttp,
+  tcp: readTcp,
+  // The block may be a copy of `healthcheck:`.
+  'x-skein-http': readHttp,
+  'x-skein-tcp': readTcp,
+  disable: readFlag,
+  interval: readDuration,
+  timeout: readDuration,
+  retries: readCount,
+})
+
+export function readReady(field: Field, findings: Findings): ReadyCheck | undefined {
+  const given = readReadyKeys(field, findings)
+  const { test, http = given['x-skein-http'], tcp = given['x-skein-tcp'], interval, timeout, retries } = given
+  if (given.disable === true || test === 'none') return undefined
+  return defined({ command: test, http: http && { path: '/', ...http }, tcp, intervalMs: interval, timeoutMs: timeout, retries })
+}
+
+function readTest(field: Field, findings: Findings): readonly string[] | 'none' | undefined {
+  const { source } = field
+  if (source.kind === 'scalar') return ['/bin/sh', '-c', source.text]
+  const [kind, ...words] = listOf((item) => readScalar(item, findings) ?? '')(field, findings) ?? []
+  if (kind === undefined) return undefined
+  if (kind === 'NONE') return 'none'
+  if (kind === 'CMD' && words.length > 0) return words
+  if (kind === 'CMD-SHELL' && words.length > 0) return ['/bin/sh', '-c', ...words]
+  return wrong(field, 'a command line, ["CMD", …], ["CMD-SHELL", "…"] or ["NONE"]', findings)
+}
+
+/** A number, or the name of one of the service's ports. */
+export function readPort(field: Field, findings: Findings): number | string | undefined {
+  const text = readScalar(field, findings)
+  return text !== undefined && /^\d+$/.test(text) ? Number(text) : text
+}

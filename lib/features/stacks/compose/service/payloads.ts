@@ -1,0 +1,134 @@
+/** Reads `secrets:` and `configs:`, at the top level and in a service. */
+
+import { checkPayloadName, type PayloadKind } from '../../../../model/data/payload.js'
+import { checkLabels } from '../../../../model/nodes/check-node.js'
+import type { ConfigUse, SecretUse } from '../../../../model/spec/service.js'
+import type { Place } from '../../../../model/stacks/note.js'
+import { definitionsOf, identityKeys, identityOf } from '../definitions.js'
+import { namespaceLabel } from '../deploy-plan.js'
+import { type Field, readCount, readText } from '../fields.js'
+import { type Findings, refuse, report } from '../notes.js'
+import { asField, defined, fieldAt, listOf, mapOf, type Reader, readFileMode, readLabels } from '../readers.js'
+import type { Source } from '../source/source-tree.js'
+import { hostPath } from '../values/mount-text.js'
+import { askModel } from './check-spec.js'
+import type { FileContext, PayloadNames } from './file-context.js'
+
+/** A secret or config that a deploy creates, before its data are read. */
+export interface DesiredPayload {
+  /** The name in the cluster: the value of `name`, or `STACK_KEY`. */
+  readonly name: string
+  readonly labels: Readonly<Record<string, string>>
+  readonly from: { readonly type: 'file'; readonly path: string } | { readonly type: 'text'; readonly text: string }
+  /** The location of the key that gives the data, for error messages. */
+  readonly at: Place
+}
+
+type Context = Pick<FileContext, 'stack' | 'variables' | 'lines' | 'home'>
+type Origin = Pick<DesiredPayload, 'from' | 'at'>
+
+export function readStackPayloads(
+  root: Source,
+  kind: PayloadKind,
+  context: Context,
+  findings: Findings,
+): { readonly names: PayloadNames; readonly desired: readonly DesiredPayload[] } {
+  const names = new Map<string, string>()
+  const desired = new Map<string, DesiredPayload>()
+  for (const field of definitionsOf(root, `${kind}s`, findings)) {
+    const { name, payload } = readDefinition(field, kind, context, findings)
+    names.set(field.key, name)
+    if (payload === undefined) continue
+    if (desired.has(name))
+      refuse(field, `another ${kind} of this file is called ${name} in the cluster; give one another \`name\``, findings)
+    desired.set(name, payload)
+  }
+  return { names, desired: [...desired.values()] }
+}
+
+function readDefinition(
+  field: Field & { readonly key: string },
+  kind: PayloadKind,
+  context: Context,
+  findings: Findings,
+): { readonly name: string; readonly payload: DesiredPayload | undefined } {
+  const before = findings.problems.length
+  const noDriver = (child: Field) =>
+    refuse(child, `the cluster stores ${kind}s itself; give \`file\` or \`external: true\``, findings)
+  const given = mapOf({
+    ...identityKeys,
+    ...originKeys(context),
+    labels: readLabels,
+    driver: noDriver,
+    driver_opts: noDriver,
+    template_driver: (child) =>
+      refuse(child, `${kind}s are given to tasks as they are; write what the template would become`, findings),
+  })(field, findings)
+  const { name, isExternal } = identityOf(given, field.key, context.stack)
+  if (findings.problems.length > before) return { name, payload: undefined }
+  askModel(fieldAt(field, 'name'), () => checkPayloadName(name, ''), findings)
+  askModel(fieldAt(field, 'labels'), () => checkLabels(given.labels ?? {}, ''), findings)
+  const [origin, second] = [given.file, given.content, given.environment].filter((each) => each !== undefined)
+  if (second !== undefined)
+    refuse(second.at, 'its data come from one place; keep one of `file`, `content` and `environment`', findings)
+  else if (origin !== undefined && isExternal)
+    refuse(origin.at, `the cluster has an external ${kind} already; keep one of the two`, findings)
+  else if (origin !== undefined)
+    return { name, payload: { name, labels: { ...given.labels, [namespaceLabel]: context.stack }, ...origin } }
+  else if (!isExternal) refuse(field, 'nothing says where its data are; give `file`, `content` or `external: true`', findings)
+  return { name, payload: undefined }
+}
+
+/** Readers for the keys that give the data. */
+function originKeys({ lines, variables, home }: Context) {
+  const reader =
+    (originOf: (text: string, at: Place, findings: Findings) => Origin['from'] | undefined): Reader<Origin> =>
+    (field, findings) => {
+      const at = { path: field.path, line: field.line }
+      const text = readText(field, findings)
+      const from = text === undefined ? undefined : originOf(text, at, findings)
+      return from && { from, at }
+    }
+  return {
+    file: reader((file, { line }) => ({ type: 'file', path: hostPath(file, { dir: lines.dirOf(line), home }) })),
+    content: reader((text) => ({ type: 'text', text })),
+    environment: reader((variable, at, findings) => {
+      const text = variables.valueOf(variable, at, findings)
+      return text === undefined ? refuse(at, `the variable ${variable} is not set`, findings) : { type: 'text', text }
+    }),
+  }
+}
+
+interface Uses {
+  readonly secret: SecretUse
+  readonly config: ConfigUse
+}
+
+const forContainers: Reader<number> = (field, findings) =>
+  report(field, "the files of a process belong to the peer's user", findings)
+const readContainerUse = mapOf({ source: asField, target: readText, uid: readCount, gid: readCount, mode: readFileMode })
+const readProcessUse = mapOf({ source: asField, target: readText, uid: forContainers, gid: forContainers, mode: forContainers })
+
+/** Reads the list of a service: names from the top level, or maps with `source` and `target`. */
+export function usesOf<Kind extends PayloadKind>(
+  kind: Kind,
+  names: PayloadNames,
+  driver: { readonly runsContainer: boolean },
+): Reader<readonly (string | Uses[Kind])[]> {
+  const readLongForm = driver.runsContainer ? readContainerUse : readProcessUse
+  return listOf((item, findings) => {
+    const given: ReturnType<typeof readLongForm> = item.source.kind === 'map' ? readLongForm(item, findings) : { source: item }
+    const { source, target, ...access } = given
+    if (source === undefined)
+      return refuse(fieldAt(item, 'source'), `missing; name one of the ${kind}s of the top level`, findings)
+    const key = readText(source, findings)
+    if (key === undefined) return undefined
+    const name = names.get(key)
+    if (name === undefined)
+      return refuse(source, `no ${kind} ${key} at the top level; add \`${kind}s: {${key}: {external: true}}\``, findings)
+    const file = { target: target ?? key, ...defined(access) }
+    if (file.target === name && Object.keys(access).length === 0) return name
+    const uses: Uses = { secret: { secret: name, ...file }, config: { config: name, ...file } }
+    return uses[kind]
+  }, `a list of ${kind}s`)
+}

@@ -1,0 +1,65 @@
+/** Reads `ports:` of a service. */
+import type { Port } from '../../../../model/traffic/port.js'
+import { parsePorts } from '../../../../model/traffic/short-ports.js'
+import { type Field, readCount, wrong } from '../fields.js'
+import { knownPortKeys } from '../keys.js'
+import { type Findings, noFindings, report, warn } from '../notes.js'
+import { choiceOf, defined, listOf, mapOf, readScalar } from '../readers.js'
+import { valueBytes } from '../source/budget.js'
+import { askModel } from './check-spec.js'
+
+const readKeys = mapOf(
+  {
+    // Compose takes any text here. In a spec, the name may become part of a variable's name.
+    name: (field, findings) => readScalar(field, findings)?.replace(/[^-\w]+/g, '-'),
+    target: readCount,
+    published: readPublished,
+    protocol: choiceOf('tcp', 'udp'),
+    mode: choiceOf('ingress', 'host'),
+    host_ip: readScalar,
+    'x-skein-balance': choiceOf('least-busy', 'round-robin', 'source'),
+    'x-skein-proxy-protocol': choiceOf('v1', 'v2'),
+  },
+  knownPortKeys,
+)
+
+/** Of two entries for the same port the later wins, because merging files concatenates their lists. */
+export function readPorts(field: Field, findings: Findings): readonly Port[] {
+  const ports = listOf(readPort, 'a list of ports')(field, findings)?.flat() ?? []
+  const keyOf = ({ name, address, published, target, protocol = 'tcp' }: Port) =>
+    [address, published, target ?? name, protocol].join()
+  return [...new Map(ports.map((port) => [keyOf(port), port])).values()]
+}
+
+/** Releases before 0.3.0 did not read the `ports` of a process. Their files must still deploy, so mistakes are only reported. */
+export function readProcessPorts(field: Field, findings: Findings): readonly Port[] | undefined {
+  const { problems } = noFindings()
+  const ports = readPorts(field, { ...findings, problems })
+  return problems[0] === undefined ? ports : report(field, problems[0].why, findings)
+}
+
+function readPort(field: Field, findings: Findings): readonly Port[] | undefined {
+  const { source } = field
+  if (source.kind === 'scalar') {
+    const ports = askModel(field, () => parsePorts(source.text, ''), findings)
+    // A port becomes a map of up to four values.
+    findings.budget.spend(5 * valueBytes * (ports?.length ?? 0), field)
+    return ports
+  }
+  const {
+    host_ip: address,
+    'x-skein-balance': balance,
+    'x-skein-proxy-protocol': proxyProtocol,
+    ...rest
+  } = readKeys(field, findings)
+  return [{ ...rest, ...defined({ address, balance, proxyProtocol }) }]
+}
+
+function readPublished(field: Field, findings: Findings): number | undefined {
+  const text = readScalar(field, findings)
+  if (text === undefined) return undefined
+  const [, first, last] = /^(\d{1,5})(-\d{1,5})?$/.exec(text) ?? []
+  if (first === undefined) return wrong(field, 'a port number', findings)
+  if (last !== undefined) warn(field, `all replicas share port ${first}; the rest of the range is not used`, findings)
+  return Number(first)
+}

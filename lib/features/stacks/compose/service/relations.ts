@@ -1,0 +1,146 @@
+/** What the services of a stack say about each other: `depends_on`, `links` and the rules of placement. */
+import { dependencyConditions, dependencyCycle, namesAwaited } from '../../../../model/spec/order.js'
+import type { Placement, ServiceSpec } from '../../../../model/spec/service.js'
+import type { Place } from '../../../../model/stacks/note.js'
+import { type Field, readFlag, wrong } from '../fields.js'
+import { knownDependencyKeys } from '../keys.js'
+import { nearest } from '../nearest.js'
+import { type Findings, refuse, report, warn } from '../notes.js'
+import { asField, choiceOf, defined, fieldAt, mapOf, recordOf } from '../readers.js'
+import { valueBytes } from '../source/budget.js'
+import { asMap } from '../source/merge.js'
+import { isNothing } from '../source/source.js'
+
+interface Dependency {
+  /** The other service's name in the file. */
+  readonly key: string
+  readonly condition: (typeof dependencyConditions)[number]
+  readonly isRequired: boolean
+  readonly at: Place
+}
+
+interface Related {
+  readonly key: string
+  /** The name in the cluster. */
+  readonly name: string
+  readonly field: Field
+  readonly given: {
+    readonly depends_on?: readonly Dependency[]
+    readonly links?: readonly string[]
+    readonly deploy?: { readonly placement?: Placement }
+  }
+}
+
+/** What follows for one service from all services of its stack. */
+export interface Relations {
+  readonly dependsOn: NonNullable<ServiceSpec['dependsOn']>[number][]
+  /** `deploy.placement`, with the names that the other services have in the cluster. */
+  readonly placement?: Placement
+  /** The names under which other services link to this one. */
+  readonly aliases: string[]
+  /** Another service waits until this one has completed. */
+  isAwaited: boolean
+}
+
+const readOptions = mapOf({ condition: choiceOf(...dependencyConditions), required: readFlag }, knownDependencyKeys)
+
+export function readDependencies(field: Field, findings: Findings): readonly Dependency[] | undefined {
+  const source = asMap(field.source)
+  if (source === undefined) return wrong(field, 'a list or a map of services', findings)
+  return Object.entries(recordOf(asField)({ ...field, source }, findings) ?? {}).map(([key, at]) => {
+    const { condition = 'service_started', required = true } = isNothing(at.source) ? {} : readOptions(at, findings)
+    return { key, condition, isRequired: required, at }
+  })
+}
+
+/** Adds its relations to each service. Refuses cycles, and reports dependencies that are not part of the deploy. */
+export function withRelations<Service extends Related>(
+  services: readonly Service[],
+  findings: Findings,
+): readonly (Service & Relations)[] {
+  const names = new Map(services.map(({ key, name }) => [key, name]))
+  const byKey = new Map<string, Service & Relations>(
+    services.map((service) => [
+      service.key,
+      { ...service, ...placementOf(service, names, findings), dependsOn: [], aliases: [], isAwaited: false },
+    ]),
+  )
+  for (const { given, dependsOn } of byKey.values()) {
+    for (const link of given.links ?? []) {
+      const [key = '', alias = key] = link.split(':')
+      byKey.get(key)?.aliases.push(alias)
+    }
+    for (const { key, condition, isRequired, at } of given.depends_on ?? []) {
+      const other = byKey.get(key)
+      if (other !== undefined) {
+        dependsOn.push({ service: other.name, condition, ...(!isRequired && { required: false }) })
+        other.isAwaited ||= condition === 'service_completed_successfully'
+      } else if (isRequired) {
+        findings.budget.spend(valueBytes * byKey.size, at)
+        const meant = nearest(key, [...byKey.keys()])
+        report(
+          at,
+          `this deploy has no service ${key} to wait for${meant === undefined ? '' : `; did you mean \`${meant}\`?`}`,
+          findings,
+        )
+      }
+    }
+  }
+  const cycle = cycleIn([...byKey.values()])
+  const [first] = cycle
+  if (first !== undefined) {
+    const keys = cycle.map(({ key }) => key)
+    const next = first.given.depends_on?.find(({ key }) => key === keys[1])
+    const at = next?.at ?? fieldAt(first.field, 'deploy', 'placement', 'x-skein-with')
+    refuse(at, `dependency cycle: ${keys.join(' → ')}; remove one of these dependencies`, findings)
+  }
+  return [...byKey.values()]
+}
+
+/** A name that is no service of the file is a name in the cluster, such as that of another stack's service. */
+function placementOf(
+  { given, field }: Related,
+  names: ReadonlyMap<string, string>,
+  findings: Findings,
+): Pick<Relations, 'placement'> {
+  const placement = given.deploy?.placement
+  if (placement === undefined) return {}
+  const named = (keys: readonly string[] | undefined, at: string) =>
+    keys?.map((key) => {
+      const words = `this deploy has no service ${key}, so it is read as a full name in the cluster`
+      if (!names.has(key)) warn(fieldAt(field, 'deploy', 'placement', at), words, findings)
+      return names.get(key) ?? key
+    })
+  const rules = { with: named(placement.with, 'x-skein-with'), apartFrom: named(placement.apartFrom, 'x-skein-apart-from') }
+  return { placement: { ...placement, ...defined(rules) } }
+}
+
+type Ordered = Pick<ServiceSpec, 'name' | 'dependsOn' | 'placement'>
+
+/** Sorts services after their dependencies (Kahn's algorithm). Services in or behind a cycle are left out. */
+export function inStartOrder<Service extends Ordered>(services: readonly Service[]): readonly Service[] {
+  const dependents = new Map(services.map(({ name }) => [name, [] as Service[]]))
+  const waiting = new Map(
+    services.map((service) => [service, new Set(namesAwaited(service).filter((name) => dependents.has(name)))]),
+  )
+  for (const [service, names] of waiting) for (const name of names) dependents.get(name)?.push(service)
+  const sorted = services.filter((service) => waiting.get(service)?.size === 0)
+  for (const { name } of sorted) {
+    for (const service of dependents.get(name) ?? []) {
+      const names = waiting.get(service)
+      if (names?.delete(name) && names.size === 0) sorted.push(service)
+    }
+  }
+  return sorted
+}
+
+/** The services of one cycle, with the first repeated at the end. Empty if there is no cycle. */
+function cycleIn<Service extends Ordered>(services: readonly Service[]): readonly Service[] {
+  const sorted = new Set(inStartOrder(services))
+  const stuck = new Map(services.filter((service) => !sorted.has(service)).map((service) => [service.name, service]))
+  for (const name of stuck.keys()) {
+    const cycle = dependencyCycle(name, (each) => namesAwaited(stuck.get(each)))
+    if (cycle !== undefined) return cycle.flatMap((each) => stuck.get(each) ?? [])
+  }
+  return []
+}

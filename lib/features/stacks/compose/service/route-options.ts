@@ -1,0 +1,99 @@
+/** Reads the options of a route in `x-skein-routes`. */
+import type { RouteOptions } from '../../../../model/traffic/route-options.js'
+import { type Field, readCount, readDuration, readFlag, readMemory, readPairs, readText, wrong } from '../fields.js'
+import { type Findings, refuse } from '../notes.js'
+import { choiceOf, fieldAt, mapOf, oneOrListOf, type Reader } from '../readers.js'
+import { isNothing } from '../source/source.js'
+import { parseRate, rateWords } from '../values/rate.js'
+
+const readWords = oneOrListOf(readText)
+const readHeaders: Reader<unknown> = (field, findings) => readPairs(field, () => '', findings)
+const readRate: Reader<unknown> = (field, findings) =>
+  (field.source.kind === 'scalar' && parseRate(field.source.text)) || wrong(field, rateWords, findings)
+
+/** The keys whose field is not the key in camel case. */
+const fieldOfKey: Readonly<Record<string, string>> = {
+  max_age: 'maxAgeMs',
+  min_size: 'minBytes',
+  response: 'responseMs',
+  idle: 'idleMs',
+  period: 'periodMs',
+  max_body: 'bodyBytesMax',
+}
+
+/** The readers of the options, by their keys. `fieldsOf` renames their values. */
+export function routeOptionReaders(readSecret: Reader<string>) {
+  const shortOr = (short: Reader<unknown>, keys: Record<string, Reader<unknown>>): Reader<unknown> => {
+    return (field, findings) => (field.source.kind === 'scalar' ? short : section(keys))(field, findings)
+  }
+  return {
+    allow: readWords,
+    deny: readWords,
+    redirect_to: readText,
+    cors: section({
+      origins: readWords,
+      methods: readWords,
+      headers: readWords,
+      expose: readWords,
+      credentials: readFlag,
+      max_age: readDuration,
+    }),
+    rate_limit: shortOr(readRate, { requests: readCount, period: readDuration, burst: readCount }),
+    basic_auth: shortOr((field, findings) => named('secret', readSecret(field, findings)), {
+      secret: readSecret,
+      realm: readText,
+      user_header: readText,
+      remove_header: readFlag,
+    }),
+    forward_auth: shortOr((field, findings) => named('url', readText(field, findings)), {
+      url: readText,
+      request_headers: readWords,
+      response_headers: readWords,
+    }),
+    guard_prefix: readFlag,
+    request_headers: readHeaders,
+    response_headers: readHeaders,
+    sticky: shortOr(readFlag, {
+      cookie: readText,
+      max_age: readDuration,
+      secure: readFlag,
+      http_only: readFlag,
+      same_site: choiceOf('lax', 'strict', 'none'),
+      domain: readText,
+    }),
+    compress: shortOr(readFlag, { min_size: readMemory, types: readWords, except_types: readWords }),
+    timeouts: section({ response: readDuration, idle: readDuration }),
+  }
+}
+
+/** Gives the values of a map the names of a spec. The model checks them. */
+export function fieldsOf(values: object): RouteOptions {
+  const camel = (key: string): string => key.replace(/_(.)/g, (_all, letter: string) => letter.toUpperCase())
+  return Object.fromEntries(Object.entries(values).map(([key, value]) => [fieldOfKey[key] ?? camel(key), value]))
+}
+
+/** The reverse of `fieldsOf`, for a whole route. */
+export function keysOf(route: object): object {
+  const entries = Object.entries(route).map(([name, value]: [string, unknown]) => {
+    const key = Object.keys(fieldOfKey).find((each) => fieldOfKey[each] === name)
+    const isSection = typeof value === 'object' && value !== null && !Array.isArray(value) && !name.endsWith('Headers')
+    const written = isSection ? keysOf(value) : name.endsWith('Ms') ? `${value}ms` : value
+    return [key ?? name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`), written]
+  })
+  return Object.fromEntries(entries)
+}
+
+/** Elsewhere a key without a value counts as absent. Here a slip of the indentation would open the route. */
+export function refuseEmptyGuards(field: Field, findings: Findings): void {
+  for (const { key, value } of field.source.kind === 'map' ? field.source.entries : [])
+    if (['allow', 'deny', 'rate_limit', 'basic_auth', 'forward_auth'].includes(key) && isNothing(value))
+      refuse(fieldAt(field, key), 'has no value; give one, or remove the key to open the route', findings)
+}
+
+function section(keys: Record<string, Reader<unknown>>): Reader<unknown> {
+  return (field, findings) => fieldsOf(mapOf(keys)(field, findings))
+}
+
+function named(name: string, value: string | undefined): object | undefined {
+  return value === undefined ? undefined : { [name]: value }
+}

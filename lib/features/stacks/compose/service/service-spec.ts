@@ -1,0 +1,204 @@
+/** Turns the keys of a service into a spec. */
+
+import { builtContainerLabel } from '../../../../model/spec/built-container.js'
+import type { RestartPolicy, ServiceSpec, TaskTemplate } from '../../../../model/spec/service.js'
+import { specFields } from '../../../../model/spec/spec-fields.js'
+import { hasTemplate, templateNames, unknownTemplates } from '../../../../model/tasks/task-templates.js'
+import { defaultNetwork } from '../../../../model/traffic/network.js'
+import type { Port } from '../../../../model/traffic/port.js'
+import { namespaceLabel } from '../deploy-plan.js'
+import { type Findings, refuse, report, warn } from '../notes.js'
+import { defined, fieldAt, unlessEmpty } from '../readers.js'
+import { entryOf } from '../source/source.js'
+import { traefikRoutes } from '../traefik/traefik.js'
+import type { Middlewares } from '../traefik/traefik-middlewares.js'
+import { readCommand } from './command.js'
+import { containerSettings } from './container.js'
+import { modeOf } from './deploy-section.js'
+import type { FileContext } from './file-context.js'
+import { genericOf } from './generic.js'
+import { defaultNetworkOf } from './networks.js'
+import type { Relations } from './relations.js'
+import type { FileService } from './service.js'
+import { plainTaskFields } from './task-keys.js'
+import { lastPerTarget } from './volumes.js'
+
+/** Docker's label for the image as the file names it. */
+const imageLabel = 'com.docker.stack.image'
+
+/** The spec is complete only if no problem was added to `findings`. */
+export function specOf(
+  service: FileService & Relations,
+  context: FileContext,
+  middlewares: Middlewares,
+  findings: Findings,
+): ServiceSpec {
+  const { name, given, driver, field } = service
+  const { deploy = {} } = given
+  const task: TaskTemplate = {
+    ...(driver.runsContainer ? containerTask(service, context, findings) : commandTask(service, context, findings)),
+    ...defined({
+      driver: given['x-skein-driver'],
+      env: given.environment,
+      // No spec of a stack that is given as text may name a folder that a client would read.
+      files: context.enclosure === undefined ? given['x-skein-files'] : undefined,
+      workingDir: given.working_dir,
+      secrets: given.secrets,
+      configs: given.configs,
+      health: given.healthcheck,
+      ...plainTaskFields(given),
+      resources: resourcesOf(service, findings),
+    }),
+  }
+  checkTemplates(task, service, findings)
+  // Compose has no jobs. There, a service is known to end only because another service waits for that.
+  const isJob = service.isAwaited && driver.runsContainer && !deploy.update_config && !deploy.rollback_config
+  const implied = defined({ mode: isJob ? 'replicated-job' : undefined, replicas: given.scale })
+  const mode = modeOf({ ...implied, ...deploy }, fieldAt(field, 'deploy'), findings)
+  const minRunning = deploy['x-skein-min-running']
+  const autoscale = deploy['x-skein-autoscale'] ?? given['x-skein-autoscale']
+  const ignoresReplicas = autoscale !== undefined && mode?.replicas !== undefined
+  if (ignoresReplicas)
+    warn(fieldAt(field, 'deploy', 'replicas'), 'ignored, because `x-skein-autoscale` chooses the count', findings)
+  return {
+    name,
+    labels: {
+      ...deploy.labels,
+      ...defined({ [imageLabel]: given.image, [builtContainerLabel]: context.containers?.has(service.key) ? 'true' : undefined }),
+      [namespaceLabel]: context.stack,
+    },
+    task,
+    ...defined({
+      mode: ignoresReplicas ? undefined : mode,
+      autoscale,
+      placement: service.placement,
+      restart: restartOf(service, findings) ?? (service.isAwaited && !mode?.job ? { when: 'none' as const } : undefined),
+      ports: portsOf(service, task, findings),
+      routes: unlessEmpty(given['x-skein-routes'] ?? traefikRoutes(service, middlewares, findings)),
+      drainMs: given['x-skein-drain'],
+      priority: deploy['x-skein-priority'],
+      update: unlessEmpty(deploy.update_config),
+      rollback: unlessEmpty(deploy.rollback_config),
+      availability: minRunning === undefined ? undefined : { minRunning },
+      dependsOn: unlessEmpty(service.dependsOn),
+      preDeploy: given['x-skein-pre-deploy'],
+      backup: given['x-skein-backup'],
+    }),
+  }
+}
+
+/** The other container is often a VPN. On the stack's default network, the task's traffic would bypass it. */
+function networkModeOf({ network_mode: mode, networks }: FileService['given']): 'host' | 'none' | undefined {
+  if (mode !== 'shared') return mode
+  return unlessEmpty(networks) === undefined ? 'none' : undefined
+}
+
+function containerTask(service: FileService & Relations, { stack, networks }: FileContext, findings: Findings): TaskTemplate {
+  const { key, name, given, field } = service
+  if (given.image === undefined && given.build === undefined && entryOf(field.source, 'image') === undefined)
+    refuse(fieldAt(field, 'image'), 'missing; give `image`, or `build` with a local directory', findings)
+  const uses = unlessEmpty(given.networks) ?? [{ name: defaultNetworkOf(networks, stack, service.driver), aliases: [] }]
+  // Swarm has no `network_mode`. Its files join the engine's network `host` instead.
+  const networkMode = networkModeOf(given) ?? (uses.some((use) => use.name === 'host') ? 'host' : undefined)
+  const joined = networkMode === undefined ? uses : []
+  const hostNames = [key, given.container_name ?? key, ...service.aliases]
+  const aliases = Object.fromEntries(joined.map((use) => [use.name, [...new Set([...use.aliases, ...hostNames])]]))
+  return defined({
+    image: given.image ?? name.toLowerCase(),
+    command: unlessEmpty(given.command),
+    networks: unlessEmpty(Object.keys(aliases)),
+    mounts: unlessEmpty(lastPerTarget([...(given.volumes ?? []), ...(given.tmpfs ?? [])])),
+    container: {
+      ...containerSettings(given),
+      ...defined({ entrypoint: given.entrypoint, networkMode, aliases: unlessEmpty(aliases) }),
+      labels: { ...given.label_file, ...given.labels, [namespaceLabel]: stack },
+    },
+  })
+}
+
+/** The task of a driver that runs no image. */
+function commandTask(service: FileService, { stack, networks }: FileContext, findings: Findings): TaskTemplate {
+  const { given, driver } = service
+  const command = unlessEmpty([...(given.entrypoint ?? []), ...(given.command ?? [])])
+  if (command === undefined && !driver.images) refuseWithoutCommand(service, findings)
+  const named = given.networks?.map(({ name }) => name)
+  const usual = defaultNetworkOf(networks, stack, driver)
+  return defined({ command, networks: usual === defaultNetwork.name ? named : (unlessEmpty(named) ?? [usual]) })
+}
+
+function refuseWithoutCommand({ field, driver }: FileService, findings: Findings): void {
+  const at = fieldAt(field, 'command')
+  const isReported = findings.problems.some(({ path }) => path.startsWith(at.path) || path.startsWith(`${field.path}.entrypoint`))
+  if (field.source.kind !== 'map' || isReported) return
+  if (entryOf(field.source, 'command') !== undefined) {
+    readCommand(at, findings) // refuses the empty value
+    return
+  }
+  const unused = ['image', 'build'].find((key) => entryOf(field.source, key) !== undefined)
+  const because =
+    unused === undefined
+      ? `the ${driver.name} driver has nothing to run`
+      : `\`${unused}\` alone cannot run with the ${driver.name} driver`
+  const example = driver.exec ? 'command: node server.mjs' : 'command: NAME-OF-THE-FUNCTION'
+  refuse(at, `missing: ${because}; give \`command\`, as \`${example}\``, findings)
+}
+
+function resourcesOf({ given, driver, field }: FileService, findings: Findings): TaskTemplate['resources'] {
+  const { limits, reservations } = given.deploy?.resources ?? {}
+  if (limits !== undefined && !driver.limits)
+    warn(
+      fieldAt(field, 'deploy', 'resources', 'limits'),
+      `recorded, but the ${driver.name} driver does not enforce limits`,
+      findings,
+    )
+  // For Docker, 0 and -1 mean no limit. The cluster counts CPUs in thousandths.
+  const amount = (value = 0): number | undefined => (value > 0 ? Math.max(value, 0.001) : undefined)
+  const reserve = defined({
+    cpus: amount(reservations?.cpus),
+    memoryBytes: amount(reservations?.memory ?? given.mem_reservation),
+    generic: genericOf(reservations?.generic_resources, reservations?.devices, given.gpus),
+  })
+  const limit = defined({
+    cpus: amount(limits?.cpus ?? given.cpus),
+    memoryBytes: amount(limits?.memory ?? given.mem_limit),
+    pids: amount(limits?.pids ?? given.pids_limit),
+  })
+  return unlessEmpty(defined({ reserve: unlessEmpty(reserve), limit: unlessEmpty(limit) }))
+}
+
+function restartOf({ given, driver, field }: FileService, findings: Findings): RestartPolicy | undefined {
+  const policy = given.deploy?.restart_policy ?? given.restart
+  const { attemptsMax = 0, windowMs = 0, ...unlimited } = policy ?? {}
+  const delayMs = policy?.delayMs ?? specFields.restart.fields.delayMs.default
+  if (!driver.runsContainer || windowMs === 0 || windowMs > attemptsMax * delayMs) return policy
+  // The cluster refuses such a policy. Swarm accepts it, and never reaches the limit.
+  const why = `${attemptsMax} restarts and their delays never fit into \`window\`, so restarts are not limited`
+  report(fieldAt(field, 'deploy', 'restart_policy', 'max_attempts'), why, findings)
+  return unlimited
+}
+
+function portsOf({ given, driver, field }: FileService, task: TaskTemplate, findings: Findings): readonly Port[] | undefined {
+  const { ports = [], deploy: { replicas = 1, placement } = {} } = given
+  if (ports.length === 0) return undefined
+  const at = fieldAt(field, 'ports')
+  const networkMode = task.container?.networkMode
+  if (networkMode !== undefined) return report(at, `no ports are published in network mode ${networkMode}`, findings)
+  // A fixed port allows one process on each node. Files for releases that ignored `ports` would lose their other replicas.
+  const isFixed = !driver.runsContainer && ports.some(({ target, mode }) => target !== undefined && mode === undefined)
+  if (!isFixed || replicas <= 1 || placement?.maxPerNode === 1) return ports
+  const remedy = 'write `- published: 8080` and listen on $PORT, or set `deploy.placement.max_replicas_per_node: 1`'
+  return report(at, `replicas on one node cannot listen on the same port; ${remedy}`, findings)
+}
+
+/** Reports templates that the nodes would not expand. */
+function checkTemplates({ env = {}, command = [] }: TaskTemplate, { field }: FileService, findings: Findings): void {
+  for (const [name, value] of Object.entries(env)) {
+    const [unknown] = unknownTemplates(value)
+    if (unknown === undefined) continue
+    const known = templateNames.map((each) => `{{.${each}}}`).join(' ')
+    refuse(fieldAt(field, 'environment', name), `${unknown} is not filled in by this version; use one of ${known}`, findings)
+  }
+  const why =
+    'templates are filled in in `environment`, `hostname` and `volumes`, as by Docker; the command gets this text as it is'
+  if (command.some(hasTemplate)) warn(fieldAt(field, 'command'), why, findings)
+}

@@ -1,0 +1,163 @@
+/** Reads the keys of one service. `service-spec.ts` turns them into a spec. */
+
+import { resolve } from 'node:path'
+import {
+  type Abilities,
+  abilitiesOf,
+  type Declarations,
+  defaultCommandDriver,
+  defaultImageDriver,
+} from '../../../../model/nodes/driver-abilities.js'
+import { declarationsForFiles } from '../../../../model/nodes/driver-status.js'
+import { lacksDirectory } from '../enclosure.js'
+import { type Field, readDuration, readPairs, readText } from '../fields.js'
+import { knownServiceKeys, processRemedies } from '../keys.js'
+import { type Findings, refuse, report } from '../notes.js'
+import { defined, mapOf, type Reader, readLabels, type Values } from '../readers.js'
+import { entryOf, isNothing } from '../source/source.js'
+import type { Source } from '../source/source-tree.js'
+import { readAutoscale } from './autoscale.js'
+import { readBackup } from './backup.js'
+import { readCommand, readCommandOrEmpty } from './command.js'
+import { containerKeys } from './container.js'
+import { deployReader } from './deploy-section.js'
+import type { FileContext } from './file-context.js'
+import { readGpus } from './generic.js'
+import { readHealth } from './health.js'
+import { networkUsesOf } from './networks.js'
+import { usesOf } from './payloads.js'
+import { readPorts, readProcessPorts } from './ports.js'
+import { readDependencies } from './relations.js'
+import { routesReader } from './routes.js'
+import { plainTaskReaders } from './task-keys.js'
+
+/** The driver of a service, with what is known of it. */
+export interface FileDriver extends Abilities {
+  readonly name: string
+  /** The service is read as Compose reads it. */
+  readonly runsContainer: boolean
+}
+
+export interface FileService {
+  /** The name in the file. */
+  readonly key: string
+  /** The name in the cluster. */
+  readonly name: string
+  readonly field: Field
+  readonly driver: FileDriver
+  readonly given: Values<ReturnType<typeof commonKeys> & ReturnType<typeof containerKeys>>
+}
+
+/**
+ * Returns the function that chooses the driver for each of a file's services. Releases before 0.3.0 ran `build` with `command`
+ * as a process. That meaning stays for the files that they accepted, in which no service needs a container.
+ * @param containers The keys of the exceptions, which `built-containers` finds.
+ */
+export function driverChooser(
+  services: readonly Source[],
+  declarations: Declarations = declarationsForFiles(),
+  containers: ReadonlySet<string> = new Set(),
+): (service: Source, key: string) => FileDriver {
+  const otherwise = services.some((service) => evidentDriver(service) === defaultImageDriver)
+    ? defaultImageDriver
+    : defaultCommandDriver
+  return (service, key) => {
+    const name = evidentDriver(service) ?? (containers.has(key) ? defaultImageDriver : otherwise)
+    // Another driver that runs images may run commands too.
+    const wantsImage = name === defaultImageDriver || has(service, 'image') || has(service, 'build')
+    const declared = abilitiesOf(name, declarations)
+    // A remote driver needs an image. A file without one may be meant for a user's own driver of the same name.
+    const can = declared.remote && !wantsImage ? abilitiesOf(name) : declared
+    return { ...can, name, runsContainer: wantsImage && can.images && !can.isAssumed }
+  }
+}
+
+/** The driver that a service's own keys ask for. Undefined for `build` with a command. */
+export function evidentDriver(service: Source): string | undefined {
+  const named = entryOf(service, 'x-skein-driver')?.value
+  if (named?.kind === 'scalar' && !isNothing(named)) return named.text
+  if (has(service, 'image')) return defaultImageDriver
+  if (!has(service, 'build')) return defaultCommandDriver
+  return has(service, 'command') || has(service, 'entrypoint') ? undefined : defaultImageDriver
+}
+
+function has(service: Source, key: string): boolean {
+  const entry = entryOf(service, key)
+  return entry !== undefined && !isNothing(entry.value)
+}
+
+export function readService(
+  key: string,
+  field: Field,
+  driver: FileDriver,
+  context: FileContext,
+  findings: Findings,
+): FileService {
+  const common = commonKeys(driver, context)
+  const forContainers = containerKeys(context)
+  if (driver.runsContainer) {
+    const given = mapOf({ ...common, ...forContainers }, knownServiceKeys)(field, findings)
+    return { key, name: serviceName(context.stack, key), field, driver, given }
+  }
+  const reasons = Object.fromEntries(
+    Object.keys(forContainers).map((name) => [name, `the ${driver.name} driver runs \`command\` without it`]),
+  )
+  const given = mapOf(common, { ...knownServiceKeys, ...reasons, ...processRemedies })(field, findings)
+  return { key, name: `${context.stack}_${key}`, field, driver, given }
+}
+
+/** Compose allows dots in a name, and the cluster does not. A container keeps the original as a host name. */
+export function serviceName(stack: string, key: string): string {
+  return `${stack}_${key.replaceAll('.', '-')}`
+}
+
+function commonKeys(driver: FileDriver, { stack, lines, secrets, configs, networks, enclosure }: FileContext) {
+  return {
+    profiles: () => undefined, // services with inactive profiles are already filtered out
+    entrypoint: readCommandOrEmpty,
+    command: readCommandOrEmpty,
+    // Keys without a value were already looked up. A key that still has none is unset.
+    environment: (field, findings) => readPairs(field, () => undefined, findings),
+    working_dir: (field, findings) => {
+      const path = readText(field, findings)
+      if (path && !driver.runsContainer && lacksDirectory(path, field, enclosure, findings)) return undefined
+      return path && resolve(driver.runsContainer ? '/' : lines.dirOf(field.line), path)
+    },
+    secrets: usesOf('secret', secrets, driver),
+    configs: usesOf('config', configs, driver),
+    networks: networkUsesOf(networks, stack, driver),
+    ports: driver.runsContainer ? readPorts : readProcessPorts,
+    healthcheck: (field, findings) => {
+      const health = readHealth(field, findings)
+      if (driver.runsContainer || health?.http || health?.tcp || (health?.command && driver.exec && !driver.isAssumed))
+        return health
+      return health?.disabled ? undefined : report(field, `there is no check that the ${driver.name} driver can run`, findings)
+    },
+    depends_on: readDependencies,
+    gpus: readGpus,
+    ...plainTaskReaders,
+    deploy: deployReader(driver),
+    'x-skein-driver': readText,
+    'x-skein-files': (field, findings) => {
+      if (driver.runsContainer) return refuse(field, 'applies only to processes; mount the folder under `volumes`', findings)
+      const path = readText(field, findings)
+      return path === undefined ? undefined : resolve(lines.dirOf(field.line), path)
+    },
+    'x-skein-routes': routesReader(secrets),
+    'x-skein-drain': readDuration,
+    'x-skein-pre-deploy': readPreDeploy,
+    'x-skein-backup': readBackup,
+    'x-skein-autoscale': readAutoscale,
+  } satisfies Record<string, Reader<unknown>>
+}
+
+/** A command, or a map with `command`, `environment` and `timeout`. */
+function readPreDeploy(field: Field, findings: Findings) {
+  if (field.source.kind !== 'map') return { command: readCommand(field, findings) ?? [] }
+  const {
+    command = [],
+    environment,
+    timeout,
+  } = mapOf({ command: readCommand, environment: readLabels, timeout: readDuration })(field, findings)
+  return { command, ...defined({ env: environment, timeoutMs: timeout }) }
+}

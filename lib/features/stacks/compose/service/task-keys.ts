@@ -1,0 +1,38 @@
+/** The keys of a service that each set one field of its task. Such a key needs only its row here. */
+
+import type { TaskTemplate } from '../../../../model/spec/service.js'
+import { type Field, readDuration, readText } from '../fields.js'
+import type { Findings } from '../notes.js'
+import type { Reader } from '../readers.js'
+import { readReady } from './health.js'
+
+type Row = {
+  [Name in keyof TaskTemplate]-?: { readonly field: Name; readonly read: Reader<NonNullable<TaskTemplate[Name]>> }
+}[keyof TaskTemplate]
+
+const rows = {
+  stop_signal: { field: 'stopSignal', read: readSignal },
+  stop_grace_period: { field: 'stopGraceMs', read: readDuration },
+  'x-skein-self-fence-after': { field: 'selfFenceAfterMs', read: readDuration },
+  'x-skein-ready': { field: 'ready', read: readReady },
+} as const satisfies Record<string, Row>
+
+type Key = keyof typeof rows
+const entries = Object.entries(rows) as [Key, Row][]
+
+export const plainTaskReaders = Object.fromEntries(entries.map(([key, { read }]) => [key, read])) as {
+  [Each in Key]: (typeof rows)[Each]['read']
+}
+
+/** Each field's path in a spec, and its key. */
+export const plainTaskPaths = entries.map(([key, { field }]) => [`task.${field}`, key] as const)
+
+export function plainTaskFields(given: { readonly [Each in Key]?: unknown }): Partial<TaskTemplate> {
+  return Object.fromEntries(entries.map(([key, { field }]) => [field, given[key]]))
+}
+
+/** `TERM` is SIGTERM, as for Docker. */
+function readSignal(field: Field, findings: Findings): string | undefined {
+  const name = readText(field, findings)
+  return name !== undefined && /^[A-Z][A-Z0-9]*$/.test(name) && !name.startsWith('SIG') ? `SIG${name}` : name
+}

@@ -1,0 +1,107 @@
+/** Reads `volumes:` at the top level, and `volumes:` and `tmpfs:` of a service. */
+import { posix } from 'node:path'
+import type { Mount, VolumeMount } from '../../../../model/data/mount.js'
+import { definitionsOf, identityKeys, identityOf } from '../definitions.js'
+import { namespaceLabel } from '../deploy-plan.js'
+import { type Field, readFlag, readMemory, readText, wrong } from '../fields.js'
+import { knownBindKeys, knownMountKeys } from '../keys.js'
+import { type Findings, refuse, report } from '../notes.js'
+import { choiceOf, defined, mapOf, readFileMode, readLabels, readScalar, unlessEmpty } from '../readers.js'
+import { isNothing } from '../source/source.js'
+import type { Source } from '../source/source-tree.js'
+import { type Bases, hostPath, type ParsedMount, parseTmpfs, parseVolume, propagations } from '../values/mount-text.js'
+
+/** Maps a name in the file to the settings that every mount of the volume carries. */
+export type StackVolumes = ReadonlyMap<string, Pick<VolumeMount, 'source' | 'labels' | 'driver' | 'driverOptions' | 'shared'>>
+
+const readDefinition = mapOf({
+  ...identityKeys,
+  driver: readScalar,
+  driver_opts: readLabels,
+  labels: readLabels,
+  'x-skein-shared': readFlag,
+  // Ignoring this key would leave the user without the copies that they count on.
+  'x-skein-backup': (field, findings) => refuse(field, 'belongs to the service that writes the volume; move it there', findings),
+})
+
+export function readStackVolumes(root: Source, stack: string, findings: Findings): StackVolumes {
+  const volumes = definitionsOf(root, 'volumes', findings).map((field) => {
+    const given = isNothing(field.source) ? {} : readDefinition(field, findings)
+    const { name: source, isExternal } = identityOf(given, field.key, stack)
+    const labels = { ...given.labels, [namespaceLabel]: stack }
+    const settings = defined({ labels, driver: given.driver, driverOptions: unlessEmpty(given.driver_opts) })
+    return [field.key, { source, ...(!isExternal && settings), ...(given['x-skein-shared'] && { shared: true }) }] as const
+  })
+  return new Map(volumes)
+}
+
+/** One item of a service's `volumes:`. */
+export function readMount(field: Field, volumes: StackVolumes, bases: Bases, findings: Findings): Mount | undefined {
+  const mount = field.source.kind === 'map' ? readLongForm(field, bases, findings) : readShortForm(field, bases, findings)
+  if (mount?.type !== 'volume' || mount.source === undefined) return mount
+  const volume = volumes.get(mount.source)
+  if (volume !== undefined)
+    return { ...mount, ...volume, ...defined({ labels: unlessEmpty({ ...mount.labels, ...volume.labels }) }) }
+  const remedy = `add \`volumes: {${mount.source}: {}}\`, or write ./${mount.source} for a directory`
+  return refuse(field, `no volume ${mount.source} at the top level; ${remedy}`, findings)
+}
+
+export function readTmpfs(field: Field, findings: Findings): Mount | undefined {
+  const text = readText(field, findings)
+  return text === undefined ? undefined : reportIgnored(parseTmpfs(text), field, findings)
+}
+
+/** Keeps the last mount of each target. That is how a later file overrides a mount of an earlier file. */
+export function lastPerTarget(mounts: readonly Mount[]): readonly Mount[] {
+  return [...new Map(mounts.map((mount) => [posix.resolve('/', mount.target), mount])).values()]
+}
+
+function readShortForm(field: Field, bases: Bases, findings: Findings): Mount | undefined {
+  const parsed = field.source.kind === 'scalar' ? parseVolume(field.source.text, bases) : undefined
+  return parsed ? reportIgnored(parsed, field, findings) : wrong(field, '[SOURCE:]TARGET[:ro], as data:/var/lib/data', findings)
+}
+
+function reportIgnored({ mount, ignored }: ParsedMount<Mount>, field: Field, findings: Findings): Mount {
+  if (ignored.length > 0) report(field, `${mount.target} is mounted without the option ${ignored.join(', ')}`, findings)
+  return mount
+}
+
+const readMountKeys = mapOf(
+  {
+    type: choiceOf('volume', 'bind', 'tmpfs', 'cluster', 'npipe', 'image'),
+    source: readScalar,
+    target: readText,
+    read_only: readFlag,
+    'x-skein-shared': readFlag,
+    'x-skein-send': () => undefined, // see `noteBind`
+    bind: mapOf({ propagation: choiceOf(...propagations), create_host_path: readFlag }, knownBindKeys),
+    volume: mapOf({
+      nocopy: readFlag,
+      labels: readLabels,
+      // Ignoring this key would give the task the wrong directory.
+      subpath: (field, findings) => refuse(field, 'only whole volumes are mounted; use a separate volume', findings),
+    }),
+    tmpfs: mapOf({ size: readMemory, mode: readFileMode }),
+  },
+  knownMountKeys,
+)
+
+function readLongForm(field: Field, bases: Bases, findings: Findings): Mount | undefined {
+  const given = readMountKeys(field, findings)
+  const { type = 'volume', source, target, read_only: readOnly, bind, volume, tmpfs } = given
+  const shared = given['x-skein-shared'] || undefined
+  if (target === undefined) return refuse(field, 'missing `target`, the path in the container', findings)
+  switch (type) {
+    case 'volume':
+      return { type, target, ...defined({ source, readOnly, noCopy: volume?.nocopy, labels: volume?.labels, shared }) }
+    case 'tmpfs':
+      return { type, target, ...defined({ readOnly, sizeBytes: tmpfs?.size, mode: tmpfs?.mode }) }
+    case 'bind': {
+      if (source === undefined) return refuse(field, 'missing `source`, the path on the node', findings)
+      const options = defined({ readOnly, propagation: bind?.propagation, createSource: bind?.create_host_path, shared })
+      return { type, source: hostPath(source, bases), target, ...options }
+    }
+    default:
+      return report(field, `mounts of type ${type} are not supported; nothing is mounted at ${target}`, findings)
+  }
+}

@@ -1,0 +1,80 @@
+/**
+ * One limit on all that reading a stack may expand to. Aliases, `extends`, `include`, env files, variables and port ranges each
+ * multiply a small file, so a limit on the file's size alone bounds neither time nor memory.
+ */
+import type { Place } from '../../../../model/stacks/note.js'
+import type { Source, SourceList, SourceMap } from './source-tree.js'
+
+/** About 500,000 values, which take a few seconds and 300 MB to print. The largest public stacks use a fiftieth of this. */
+const budgetBytes = 64 * 1024 * 1024
+/** What a value costs besides its text. */
+export const valueBytes = 128
+/** Readers recurse, so a deeper value could exhaust the stack. */
+export const depthMax = 64
+
+/** Ends the reading at once, because going on would take the time that the budget saves. */
+export class OverBudget extends Error {
+  readonly place: Place
+
+  constructor({ path, line }: Place, why: string) {
+    super(why)
+    this.place = { path, line }
+  }
+}
+
+export class Budget {
+  #leftBytes = budgetBytes
+
+  /** @throws {OverBudget} */
+  spend(bytes: number, place: Place): void {
+    this.#leftBytes -= bytes
+    if (this.#leftBytes >= 0) return
+    const limit = `${budgetBytes / 1024 / 1024} MiB, counting ${valueBytes} bytes for each value`
+    throw new OverBudget(place, `with its aliases, variables, ranges and other files, the stack grows past ${limit}; split it`)
+  }
+}
+
+/** No reader looks deeper into a service or another definition. Only merging and comparing do. */
+const readDepth = 8
+
+/** A value with its aliases written out. */
+interface Extent {
+  readonly depth: number
+  /** At index n, the size of the value's first n levels. The last item is the size of the whole value. */
+  readonly sizes: readonly number[]
+}
+
+const extents = new WeakMap<Source, Extent>()
+
+/** Takes time in proportion to the values not measured before. Measure an anchor before its aliases, so the recursion stays flat. */
+export function depthOf(source: Source): number {
+  return source.kind === 'scalar' ? 0 : extentOf(source).depth
+}
+
+/** What it costs to walk the whole value. */
+export function wholeBytesOf(source: Source): number {
+  return sizeAt(source, readDepth + 1)
+}
+
+/** What it costs the readers to walk the value. */
+export function readBytesOf(source: Source): number {
+  return sizeAt(source, readDepth)
+}
+
+function sizeAt(source: Source, levels: number): number {
+  return source.kind === 'scalar' ? valueBytes + source.text.length : (extentOf(source).sizes[levels] as number)
+}
+
+function extentOf(source: SourceList | SourceMap): Extent {
+  const known = extents.get(source)
+  if (known !== undefined) return known
+  const parts = source.kind === 'list' ? source.items : source.entries.map(({ value }) => value)
+  const ownBytes = source.kind === 'list' ? valueBytes : source.entries.reduce((sum, { key }) => sum + key.length, valueBytes)
+  const sizes = Array.from({ length: readDepth + 2 }, (_, levels) => {
+    const inner = levels > readDepth ? levels : levels - 1
+    return levels === 0 ? 0 : parts.reduce((sum, part) => sum + sizeAt(part, inner), ownBytes)
+  })
+  const extent = { depth: 1 + parts.reduce((deepest, part) => Math.max(deepest, depthOf(part)), 0), sizes }
+  extents.set(source, extent)
+  return extent
+}

@@ -1,0 +1,198 @@
+import { type Document, isAlias, isMap, isScalar, isSeq, LineCounter, type Node, parseDocument } from 'yaml'
+import { messageOf } from '../../../../base/errors.js'
+import { pathTo } from '../../../../model/validate.js'
+import type { Findings } from '../notes.js'
+import { depthMax, depthOf, OverBudget, readBytesOf, valueBytes } from './budget.js'
+import type { Source, SourceEntry, SourceScalar } from './source-tree.js'
+import type { Variables } from './variables.js'
+
+/** Parsing is slow, so a character of YAML costs more than one of a value. The budget allows for 4 MiB of YAML in all. */
+const characterBytes = 16
+/** Allows for 2,000 files, which take about a second to read. */
+const fileBytes = 32 * 1024
+
+const mergeTags: Readonly<Record<string, SourceEntry['merge']>> = { '!reset': 'reset', '!override': 'override' }
+
+/** Common editing and pasting mistakes that the YAML parser's own messages do not explain. */
+const usualMistakes: readonly (readonly [line: RegExp, why: string])[] = [
+  [/^ *\t/, 'tabs cannot indent YAML; use spaces'],
+  [/^[^"'#]*(?:^|[:\s-])[\u00A0\u202F\u3000]/, 'a no-break space stands in this line; write a plain space'],
+  [/^\s*```/, 'a Markdown fence is not YAML; remove this line'],
+]
+
+function usualMistake(text: string): { readonly line: number; readonly why: string } | undefined {
+  for (const [index, line] of text.split('\n').entries()) {
+    const found = usualMistakes.find(([form]) => form.test(line))
+    if (found !== undefined) return { line: index + 1, why: `YAML: ${found[1]}` }
+  }
+  return undefined
+}
+
+/**
+ * Parses YAML. Syntax errors, duplicate keys and unknown aliases become problems. Returns undefined for an empty or unparsable
+ * document.
+ * @param linesBefore Added to every line number (see `LineBook`).
+ */
+export function parseSource(text: string, findings: Findings, linesBefore = 0): Source | undefined {
+  findings.budget.spend(fileBytes + characterBytes * text.length, { path: '', line: linesBefore + 1 })
+  const before = findings.problems.length
+  const lines = new LineCounter()
+  let document: Document.Parsed
+  try {
+    document = parseDocument(text, { lineCounter: lines, uniqueKeys: false, prettyErrors: false })
+  } catch (error) {
+    // The parser recurses: a file nested thousands deep exhausts the stack instead of giving an error.
+    findings.problems.push({ path: '', line: linesBefore + 1, why: `not readable as YAML: ${messageOf(error)}` })
+    return undefined
+  }
+  const mistake = document.errors.length > 0 ? usualMistake(text) : undefined
+  if (mistake !== undefined) {
+    findings.problems.push({ path: '', line: linesBefore + mistake.line, why: mistake.why })
+    return undefined
+  }
+  for (const { code, message, pos } of [...document.errors, ...document.warnings]) {
+    if (code === 'TAG_RESOLVE_FAILED' && Object.keys(mergeTags).some((tag) => message === `Unresolved tag: ${tag}`)) continue
+    const why = code === 'MULTIPLE_DOCS' ? 'a stack file holds one YAML document; remove what follows `---`' : `YAML: ${message}`
+    // Report an error at the end of the file on the last non-blank line.
+    const at = Math.min(pos[0], text.trimEnd().length)
+    findings.problems.push({ path: '', line: linesBefore + lines.linePos(at).line, why })
+  }
+  if (findings.problems.length > before || document.contents === null) return undefined
+  const lineAt = (offset: number): number => linesBefore + lines.linePos(offset).line
+  return new Reader(lineAt, findings).read(document.contents, '', 0, linesBefore + 1)
+}
+
+class Reader {
+  readonly #anchors = new Map<string, Source>()
+  readonly #lineAt: (offset: number) => number
+  readonly #findings: Findings
+
+  constructor(lineAt: (offset: number) => number, findings: Findings) {
+    this.#lineAt = lineAt
+    this.#findings = findings
+  }
+
+  read(node: Node | null, path: string, depth: number, lineOfKey: number): Source {
+    const line = node?.range ? this.#lineAt(node.range[0]) : lineOfKey
+    const nothing: SourceScalar = { kind: 'scalar', line, value: null, text: '' }
+    if (node === null) return nothing
+    if (depth > depthMax) return this.#refuse(path, line, `nested more than ${depthMax} deep`) ?? nothing
+    if (isAlias(node)) {
+      const target = this.#anchors.get(node.source)
+      // An anchor is known once its node has been read, so a node cannot contain itself.
+      if (target === undefined) return this.#refuse(path, line, `*${node.source} refers to no anchor above it`) ?? nothing
+      if (depthOf(target) <= depthMax) return target
+      throw new OverBudget({ path, line }, `with *${node.source} the value is nested more than ${depthMax} deep`)
+    }
+    const source = this.#readOwn(node, path, depth, line) ?? nothing
+    if ('anchor' in node && typeof node.anchor === 'string') this.#anchors.set(node.anchor, source)
+    return source
+  }
+
+  #readOwn(node: Node, path: string, depth: number, line: number): Source | undefined {
+    if (isMap(node)) return { kind: 'map', line, entries: this.#readPairs(node.items, path, depth, line) }
+    if (isSeq(node)) {
+      const items = node.items.map((item, index) => this.read(item as Node | null, pathTo(path, index), depth + 1, line))
+      return { kind: 'list', line, items }
+    }
+    if (!isScalar(node)) return this.#refuse(path, line, 'not a map, a list or a value')
+    const { value, source } = node
+    if (value === null || typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean') {
+      return { kind: 'scalar', line, value, text: typeof value === 'string' ? value : (source ?? String(value)) }
+    }
+    return this.#refuse(path, line, `not a text, number or boolean: ${String(value)}`)
+  }
+
+  #readPairs(
+    pairs: readonly { key: unknown; value: unknown }[],
+    path: string,
+    depth: number,
+    mapLine: number,
+  ): readonly SourceEntry[] {
+    const own = new Map<string, SourceEntry>()
+    const merged: (readonly SourceEntry[])[] = []
+    for (const { key: keyNode, value: valueNode } of pairs) {
+      const key =
+        isScalar(keyNode) && (typeof keyNode.value === 'string' || typeof keyNode.value === 'number') ? keyNode : undefined
+      const line = key?.range ? this.#lineAt(key.range[0]) : mapLine
+      if (key === undefined) {
+        this.#refuse(path, line, 'a key must be a text')
+        continue
+      }
+      const name = String(key.value)
+      const merge = mergeTags[(valueNode as Node | null)?.tag ?? '']
+      const value = this.read(valueNode as Node | null, pathTo(path, name), depth + 1, line)
+      const entry = { key: name, line, value, ...(merge !== undefined && { merge }) }
+      const first = own.get(name)
+      if (name === '<<') merged.push(this.#mergedEntries(entry.value, path, line))
+      else if (first === undefined) own.set(name, entry)
+      else this.#refuse(pathTo(path, name), line, `the key appears twice, first on line ${first.line}; keep one`)
+    }
+    for (const entry of merged.flat()) if (!own.has(entry.key)) own.set(entry.key, entry)
+    return [...own.values()]
+  }
+
+  /** What `<<: *anchor` or `<<: [*a, *b]` brings in; earlier ones win (YAML 1.1 merge key). */
+  #mergedEntries(value: Source, path: string, line: number): readonly SourceEntry[] {
+    const maps = value.kind === 'list' ? value.items : [value]
+    return maps.flatMap((map) => {
+      if (map.kind !== 'map') return this.#refuse(pathTo(path, '<<'), line, 'merges maps only') ?? []
+      this.#findings.budget.spend(characterBytes * map.entries.length, { path, line })
+      return map.entries
+    })
+  }
+
+  #refuse(path: string, line: number, why: string): undefined {
+    this.#findings.problems.push({ path, line, why })
+    return undefined
+  }
+}
+
+/** Interpolates every string. Skips top-level `x-` keys, whose content is interpolated where an alias uses it. */
+export function interpolateSource(root: Source, variables: Variables, findings: Findings): Source {
+  const done = new Map<Source, Source>() // an anchor is one object however often it is used: replaced once, reported once
+  const visit = (source: Source, path: string): Source => {
+    const after = done.get(source) ?? replace(source, path)
+    done.set(source, after)
+    // A printed stack repeats a text wherever an alias names it, at any depth.
+    if (after.kind === 'scalar') findings.budget.spend(after.text.length, { path, line: after.line })
+    return after
+  }
+  const replace = (source: Source, path: string): Source => {
+    if (source.kind === 'list') return { ...source, items: source.items.map((item, index) => visit(item, pathTo(path, index))) }
+    if (source.kind === 'map') {
+      const entries = source.entries.map((entry) => {
+        const skip = path === '' && entry.key.startsWith('x-')
+        return skip ? entry : { ...entry, value: visit(entry.value, pathTo(path, entry.key)) }
+      })
+      return { ...source, entries }
+    }
+    if (typeof source.value !== 'string') return source
+    const text = variables.fillIn(source.value, { path, line: source.line }, findings)
+    return text === undefined ? source : { ...source, value: text, text }
+  }
+  const whole = visit(root, '')
+  pay(whole, findings)
+  return whole
+}
+
+/** Pays for the written-out size of each service or other definition. Nothing reads the values of top-level `x-` keys. */
+function pay(root: Source, { budget }: Findings): void {
+  if (root.kind !== 'map') return
+  for (const { key, line, value } of root.entries) {
+    if (key.startsWith('x-')) continue
+    if (value.kind !== 'map') budget.spend(readBytesOf(value), { path: key, line })
+    else
+      for (const each of value.entries)
+        budget.spend(valueBytes + readBytesOf(each.value), { path: pathTo(key, each.key), line: each.line })
+  }
+}
+
+export function entryOf(source: Source, key: string): SourceEntry | undefined {
+  return source.kind === 'map' ? source.entries.find((each) => each.key === key) : undefined
+}
+
+/** Whether the value is null, as for a `key:` whose children are all commented out. */
+export function isNothing(source: Source): boolean {
+  return source.kind === 'scalar' && source.value === null
+}

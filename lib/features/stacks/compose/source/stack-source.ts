@@ -1,0 +1,174 @@
+/** Combines the files of a stack into one source, with `include`, `extends` and `env_file` resolved. */
+import { basename, dirname, resolve } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
+import type { Place } from '../../../../model/stacks/note.js'
+import { pathTo } from '../../../../model/validate.js'
+import { type Field, readMap, readText, readTexts, wrong } from '../fields.js'
+import { knownNowhere } from '../keys.js'
+import { refuse } from '../notes.js'
+import { oneOrListOf } from '../readers.js'
+import type { Reading } from '../reading.js'
+import { depthMax, valueBytes, wholeBytesOf } from './budget.js'
+import { mergeServices, mergeStacks, withoutResets } from './merge.js'
+import { ServiceFiles, textOf } from './services.js'
+import { entryOf, interpolateSource, isNothing, parseSource } from './source.js'
+import type { Source, SourceEntry, SourceMap } from './source-tree.js'
+
+/** One of the files of a stack. */
+export interface StackText {
+  /** The file name shown in notes. */
+  readonly file: string
+  readonly text: string
+}
+
+/**
+ * Parses and merges the files. Returns undefined if reading cannot continue; the findings give the reason.
+ * @param dir The absolute base for relative paths.
+ * @param includedBy Absolute paths of the files that include these, to detect cycles.
+ */
+export function readSources(
+  texts: readonly StackText[],
+  dir: string,
+  reading: Reading,
+  includedBy: readonly string[] = [],
+): SourceMap | undefined {
+  const { findings, lines, variables } = reading
+  const services = new ServiceFiles(reading)
+  let merged: SourceMap | undefined
+  let isBroken = false
+  for (const { file, text } of texts) {
+    const linesBefore = lines.add(file, text, dir)
+    const problemsBefore = findings.problems.length
+    const parsed = parseSource(text, findings, linesBefore)
+    isBroken ||= findings.problems.length > problemsBefore
+    if (parsed === undefined) continue
+    const source = interpolateSource(parsed, variables, findings)
+    if (source.kind !== 'map') {
+      wrong({ path: '', line: linesBefore + 1, source }, 'a map', findings)
+      return undefined
+    }
+    const complete = withIncluded(services.complete(source, dir), dir, reading, includedBy)
+    const later = merged && entryOf(complete, 'services')
+    if (later !== undefined) findings.budget.spend(wholeBytesOf(later.value), { path: 'services', line: later.line })
+    merged = merged === undefined ? complete : mergeStacks(merged, complete)
+  }
+  if (isBroken) return undefined
+  if (merged === undefined) findings.problems.push({ path: 'services', line: 1, why: 'the file is empty; it needs `services`' })
+  return merged && withoutResets(merged)
+}
+
+/** Adds the definitions of the files under `include`, each read in its own directory. The including file overrides them. */
+function withIncluded(root: SourceMap, dir: string, reading: Reading, includedBy: readonly string[]): SourceMap {
+  const include = entryOf(root, 'include')
+  if (include === undefined) return root
+  const own: SourceMap = { ...root, entries: root.entries.filter(({ key }) => key !== 'include') }
+  if (isNothing(include.value)) return own
+  let all: SourceMap = { ...root, entries: [] }
+  const items = include.value.kind === 'list' ? include.value.items : [include.value]
+  for (const [index, source] of items.entries()) {
+    const at = { path: pathTo('include', index), line: source.line, source }
+    const included = readIncluded(at, dir, reading, includedBy)
+    if (included === undefined) continue
+    all = joined(all, included, at, reading, (path, first) => {
+      refuse(
+        at,
+        `${path} is defined differently there and in an earlier included file; give one of them another name`,
+        reading.findings,
+      )
+      return first
+    })
+  }
+  return joined(own, all, { path: 'include', line: include.line }, reading, (path, over, base) =>
+    over.merge !== undefined
+      ? over
+      : { ...over, value: isNothing(over.value) ? base.value : mergeServices(path, base.value, over.value) },
+  )
+}
+
+/** A path, or a map of `path`, `project_directory` and `env_file`. */
+function readIncluded(at: Field, dir: string, reading: Reading, includedBy: readonly string[]): SourceMap | undefined {
+  const { findings, contents, variables } = reading
+  let paths: readonly string[] = []
+  let givenDir: string | undefined
+  let envFiles: readonly string[] = []
+  const readers = {
+    path: (child: Field) => {
+      paths = child.source.kind === 'list' ? (readTexts(child, findings) ?? []) : [readText(child, findings) ?? '']
+    },
+    project_directory: (child: Field) => {
+      givenDir = readText(child, findings)
+    },
+    env_file: (child: Field) => {
+      envFiles = oneOrListOf(readText)(child, findings) ?? []
+    },
+  }
+  if (at.source.kind === 'map') readMap(at, readers, knownNowhere, findings)
+  else paths = [readText(at, findings) ?? '']
+  const files = paths.filter((path) => path !== '').map((path) => resolve(dir, path))
+  const [first] = files
+  if (first === undefined)
+    return at.source.kind === 'map' ? refuse(at, 'missing `path`, the file to include', findings) : undefined
+  const again = files.find((file) => includedBy.includes(file))
+  if (again !== undefined) {
+    const circle = [...includedBy.slice(includedBy.indexOf(again)), again].map((file) => basename(file))
+    return refuse(at, `files include each other in a circle: ${circle.join(' → ')}; remove one of these includes`, findings)
+  }
+  if (includedBy.length >= depthMax) return refuse(at, `files include each other more than ${depthMax} deep`, findings)
+  const ownDir = givenDir === undefined ? dirname(first) : resolve(dir, givenDir)
+  const texts: StackText[] = []
+  for (const file of files) {
+    const content = contents.get(file)
+    const text = content && textOf(content)
+    if (typeof text === 'string') texts.push({ file, text })
+    else if (text !== undefined) return refuse(at, `${file} ${text.why}`, findings)
+  }
+  if (texts.length < files.length) return undefined // some files are not loaded yet
+  const dotEnvs = envFiles.length === 0 ? [resolve(ownDir, '.env')] : envFiles.map((file) => resolve(dir, file))
+  // Only the default `.env` is optional.
+  for (const path of envFiles.length === 0 ? [] : dotEnvs) {
+    const content = contents.get(path)
+    if (content !== undefined && !('text' in content) && content.isAbsent)
+      findings[variables.ifMissing].push({ path: at.path, line: at.line, why: `${path} ${content.why}` })
+  }
+  // The including stack's variables win, then those of the last file.
+  const own = {
+    ...reading,
+    variables: dotEnvs.reduceRight((outer, path) => outer.over({ path, contents }), variables),
+  }
+  return readSources(texts, ownDir, own, [...includedBy, ...files])
+}
+
+const joinedKeys = ['services', 'networks', 'volumes', 'secrets', 'configs']
+
+/** Adds the definitions of `included` to `root`. `settle` decides if the two define a name differently. */
+function joined(
+  root: SourceMap,
+  included: SourceMap,
+  at: Place,
+  { findings }: Reading,
+  settle: (path: string, own: SourceEntry, other: SourceEntry) => SourceEntry,
+): SourceMap {
+  const entries = new Map(root.entries.map((entry) => [entry.key, entry]))
+  for (const key of joinedKeys) {
+    const more = entryOf(included, key)
+    if (more?.value.kind !== 'map') continue
+    const given = entries.get(key)
+    const byName = new Map((given?.value.kind === 'map' ? given.value.entries : []).map((entry) => [entry.key, entry]))
+    findings.budget.spend((valueBytes / 8) * byName.size, at)
+    for (const entry of more.value.entries) {
+      const own = byName.get(entry.key)
+      if (own !== undefined) findings.budget.spend(wholeBytesOf(own.value) + wholeBytesOf(entry.value), at)
+      if (own === undefined) byName.set(entry.key, entry)
+      else if (!isDeepStrictEqual(plain(own.value), plain(entry.value)))
+        byName.set(entry.key, settle(pathTo(key, entry.key), own, entry))
+    }
+    entries.set(key, { key, line: more.line, ...given, value: { kind: 'map', line: more.line, entries: [...byName.values()] } })
+  }
+  return { ...root, entries: [...entries.values()] }
+}
+
+function plain(source: Source): unknown {
+  if (source.kind === 'scalar') return source.text
+  if (source.kind === 'list') return source.items.map(plain)
+  return new Map(source.entries.map(({ key, value }) => [key, plain(value)]))
+}

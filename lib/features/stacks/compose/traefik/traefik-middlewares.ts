@@ -1,0 +1,170 @@
+/** The middlewares that the labels of a stack define. A router may use those of any service. Pure. */
+import { isDeepStrictEqual } from 'node:util'
+import { isSkeinError } from '../../../../base/errors.js'
+import { schemaOf } from '../../../../model/spec/spec-field.js'
+import { readUsers } from '../../../../model/traffic/htpasswd.js'
+import { routeOptionFields } from '../../../../model/traffic/route-option-fields.js'
+import { isRestricted, type RouteOptions } from '../../../../model/traffic/route-options.js'
+import { check } from '../../../../model/validate.js'
+import { namespaceLabel } from '../deploy-plan.js'
+import { type Findings, refuse, report } from '../notes.js'
+import { defined, unlessEmpty } from '../readers.js'
+import type { FileContext } from '../service/file-context.js'
+import type { DesiredPayload } from '../service/payloads.js'
+import type { FileService } from '../service/service.js'
+import { isOff, itemsOf, type Label, type Labels, labelsOf } from './traefik-labels.js'
+import { middlewareKinds, Settings } from './traefik-options.js'
+
+export interface Middleware {
+  /** Its labels, without `traefik.http.middlewares.NAME.`. */
+  readonly labels: Labels
+  readonly options: RouteOptions
+  /** Why no route may be made for a router that uses it. */
+  readonly obstacle?: string
+  /** The names of a chain's middlewares. */
+  readonly members?: readonly string[]
+}
+
+const definition = /^traefik\.http\.middlewares\.([^.]+)\.(.+)$/
+const optionsSchema = schemaOf(routeOptionFields)
+const secretNameMax = 64
+/** Chains may name each other, so their members multiply or form a circle. */
+const chainedMax = 64
+
+export class Middlewares {
+  /** The secrets that hold the users of `basicauth.users`, by name. */
+  readonly secrets = new Map<string, DesiredPayload>()
+  readonly #context: Pick<FileContext, 'stack' | 'secrets'>
+  readonly #findings: Findings
+  /** The labels of each middleware, by its name and by the service that defines it. */
+  readonly #definitions = new Map<string, Map<string, Map<string, Label>>>()
+  readonly #read = new Map<Labels, Middleware>()
+  /** Caches `#shared`. */
+  readonly #found = new Map<string, Middleware>()
+
+  constructor(services: readonly FileService[], context: Pick<FileContext, 'stack' | 'secrets'>, findings: Findings) {
+    this.#context = context
+    this.#findings = findings
+    for (const service of services) {
+      const labels = labelsOf(service)
+      for (const [written, label] of isOff(labels.get('traefik.enable')) ? [] : labels) {
+        const [, name, key = ''] = definition.exec(written) ?? []
+        if (name === undefined) continue
+        const byService = this.#definitions.get(name) ?? new Map<string, Map<string, Label>>()
+        byService.set(service.key, (byService.get(service.key) ?? new Map<string, Label>()).set(key, label))
+        this.#definitions.set(name, byService)
+      }
+    }
+  }
+
+  /** The middlewares that a label names, in their order, with the members of each chain in its place. */
+  listed(label: Label | undefined, service: FileService): readonly Middleware[] {
+    let chained = 0
+    const expand = (name: string): readonly Middleware[] => {
+      const middleware = this.#find(name, service)
+      if (middleware.members === undefined) return [middleware]
+      chained += middleware.members.length
+      if (chained <= chainedMax) return middleware.members.flatMap(expand)
+      return [unusable(`the chain ${name} contains itself, or the router's chains have more than ${chainedMax} members`)]
+    }
+    return itemsOf(label).flatMap(expand)
+  }
+
+  /** Labels define the middlewares of Docker's providers only. `auth@file` is another middleware than the labels' `auth`. */
+  #find(written: string, { key }: FileService): Middleware {
+    const name = written.toLowerCase().replace(/@(?:docker|swarm)$/, '')
+    const own = this.#definitions.get(name)?.get(key)
+    const found = own === undefined ? (this.#found.get(name) ?? this.#shared(name)) : this.#middleware(name, own)
+    if (own === undefined) this.#found.set(name, found)
+    return found
+  }
+
+  #shared(name: string): Middleware {
+    const [first, ...others] = this.#definitions.get(name)?.values() ?? []
+    const values = (labels: Labels) => new Map([...labels].map(([key, { value }]) => [key, value]))
+    if (first === undefined) return unusable(`no service of the stack defines the middleware ${name}, which may restrict access`)
+    if (others.every((other) => isDeepStrictEqual(values(other), values(first)))) return this.#middleware(name, first)
+    return unusable(`several services define the middleware ${name} in different ways`)
+  }
+
+  #middleware(name: string, labels: Labels): Middleware {
+    const middleware = this.#read.get(labels) ?? this.#readMiddleware(name, labels)
+    this.#read.set(labels, middleware)
+    return middleware
+  }
+
+  #readMiddleware(name: string, labels: Labels): Middleware {
+    const [kindName = '', second] = new Set([...labels.keys()].map((key) => key.split('.')[0] ?? ''))
+    const kind = Object.hasOwn(middlewareKinds, kindName) ? middlewareKinds[kindName] : undefined
+    if (second !== undefined) return unusable(`the middleware ${name} is both ${kindName} and ${second}`)
+    if (kind === undefined) return unusable(`the middleware ${name} is ${kindName}, which may restrict access`)
+    const settings = new Settings(labels, `${kindName}.`)
+    const given = kind.read(settings)
+    const users = given.basicAuth && this.#usersOf(name, settings)
+    if (users?.obstacle !== undefined) return unusable(users.obstacle)
+    const unknown = [...settings.unread.keys()].find((key) => !kind.harmless.test(key))
+    if (unknown !== undefined) return unusable(`${kindName}.${unknown} of the middleware ${name} may restrict access`)
+    const options = { ...given, ...(given.basicAuth && { basicAuth: { ...given.basicAuth, ...users } }) }
+    const fault = faultOf(options)
+    if (fault !== undefined) {
+      // Such a guard may be valid for a Traefik that runs in the stack, so it costs only the routes.
+      if (!isRestricted(options)) refuse(([...labels.values()] as [Label])[0].place, fault, this.#findings)
+      return unusable(`the middleware ${name} cannot be used (${fault})`)
+    }
+    for (const label of settings.unread.values()) report(label.place, 'routes do not use this Traefik label', this.#findings)
+    return { labels, options, ...(kindName === 'chain' && { members: settings.list('middlewares') ?? [] }) }
+  }
+
+  /** A spec names a secret, so the users in a label become a secret of the stack. */
+  #usersOf(name: string, settings: Settings): { readonly secret?: string; readonly obstacle?: string } {
+    const { stack, secrets } = this.#context
+    const [label, file] = [settings.label('users'), settings.text('usersfile')]
+    if (file !== undefined) {
+      const secret = label === undefined ? secrets.get(/^\/run\/secrets\/(.+)$/.exec(file)?.[1] ?? '') : undefined
+      const obstacle = `the users of the middleware ${name} must be either in \`users\`, or in /run/secrets/ and a secret of the stack`
+      return secret === undefined ? { obstacle } : { secret }
+    }
+    const text = itemsOf(label).join('\n')
+    const { fault } = readUsers(text)
+    if (label === undefined || fault !== undefined)
+      return { obstacle: `in the users of the middleware ${name}, ${fault}, and write each $ of a label as $$` }
+    const taken = new Set(secrets.values())
+    for (let number = 1; ; number++) {
+      const suffix = number === 1 ? '-users' : `-users${number}`
+      const secret = `${stack}_${name.replace(/[^-\w]/g, '-')}`.slice(0, secretNameMax - suffix.length) + suffix
+      const from = { type: 'text', text } as const
+      if (taken.has(secret) || !isDeepStrictEqual(this.secrets.get(secret)?.from ?? from, from)) continue
+      const { path, line } = label.place
+      this.secrets.set(secret, { name: secret, labels: { [namespaceLabel]: stack }, from, at: { path, line } })
+      return { secret }
+    }
+  }
+}
+
+/** Why the model refuses the options. */
+export function faultOf(options: RouteOptions): string | undefined {
+  try {
+    check(optionsSchema, options, '')
+    return undefined
+  } catch (error) {
+    if (!isSkeinError(error, 'ERR_SKEIN_INVALID_SPEC')) throw error
+    return error.message
+  }
+}
+
+/** Undefined if both have a guard of one kind, and the guards differ. Otherwise the later options win. */
+export function combined<Options extends RouteOptions>(first: Options, second: Options): Options | undefined {
+  const differs = (name: keyof RouteOptions): boolean =>
+    first[name] !== undefined && second[name] !== undefined && !isDeepStrictEqual(first[name], second[name])
+  if ((['allow', 'rateLimit', 'basicAuth', 'forwardAuth'] as const).some(differs)) return undefined
+  const headers = defined({
+    requestHeaders: unlessEmpty({ ...first.requestHeaders, ...second.requestHeaders }),
+    // A response passes the middlewares in reverse order.
+    responseHeaders: unlessEmpty({ ...second.responseHeaders, ...first.responseHeaders }),
+  })
+  return { ...first, ...second, ...headers }
+}
+
+function unusable(obstacle: string): Middleware {
+  return { labels: new Map(), options: {}, obstacle }
+}

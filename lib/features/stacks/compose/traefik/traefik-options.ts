@@ -1,0 +1,199 @@
+/** Turns one of Traefik's middlewares, or the sticky cookie of its services, into options of a route. Pure. */
+import { framingHeader } from '../../../../model/traffic/route-option-fields.js'
+import type { RouteOptions } from '../../../../model/traffic/route-options.js'
+import { defined, unlessEmpty } from '../readers.js'
+import { parseDurationMs } from '../values/duration.js'
+import { isOff, itemsOf, type Label, type Labels } from './traefik-labels.js'
+
+/** The labels below one prefix. It remembers which of them were read. */
+export class Settings {
+  readonly unread: Map<string, Label>
+  readonly #all: Labels
+
+  constructor(labels: Labels, prefix: string) {
+    const own = [...labels].filter(([name]) => `${name}.`.startsWith(prefix))
+    this.#all = new Map(own.map(([name, label]) => [name.slice(prefix.length), label]))
+    this.unread = new Map(this.#all)
+  }
+
+  label(key: string): Label | undefined {
+    this.unread.delete(key)
+    return this.#all.get(key)
+  }
+
+  text(key: string): string | undefined {
+    return this.label(key)?.value || undefined
+  }
+
+  flag(key: string): boolean | undefined {
+    return this.text(key) === undefined ? undefined : !isOff(this.label(key))
+  }
+
+  list(key: string): readonly string[] | undefined {
+    return unlessEmpty(itemsOf(this.label(key)))
+  }
+
+  /** Undefined unless it is a whole number above 0. */
+  count(key: string, unit = 1): number | undefined {
+    const text = this.text(key) ?? ''
+    return /^[1-9]\d{0,14}$/.test(text) ? Number(text) * unit : undefined
+  }
+
+  /** Traefik's users often set `Connection` and `Upgrade` for WebSockets, which need neither here. Such headers stay unread. */
+  headers(key: string): Readonly<Record<string, string>> {
+    const names = [...this.#all.keys()].flatMap((each) => (each.startsWith(`${key}.`) ? each.slice(key.length + 1) : []))
+    return Object.fromEntries(
+      names.filter((name) => !framingHeader.test(name)).map((name) => [name, this.text(`${key}.${name}`) ?? '']),
+    )
+  }
+}
+
+export interface Kind {
+  /** Basic auth lacks its secret, which `traefik-middlewares` adds. */
+  read(settings: Settings): RouteOptions
+  /** The settings that guard nothing, so that the route is made although they have no effect. */
+  readonly harmless: RegExp
+}
+
+const anything = /^/
+const addressList: Kind = {
+  read: (settings) => ({ allow: settings.list('sourcerange') ?? [] }),
+  harmless: /^rejectstatuscode$/,
+}
+
+export const middlewareKinds: Readonly<Record<string, Kind>> = {
+  // A route with a certificate redirects to HTTPS by itself. `traefik` reads these two kinds.
+  redirectscheme: {
+    read(settings) {
+      if (settings.unread.get('scheme')?.value === 'https') settings.label('scheme')
+      settings.label('permanent')
+      return {}
+    },
+    harmless: anything,
+  },
+  stripprefix: {
+    read(settings) {
+      settings.label('prefixes')
+      return {}
+    },
+    harmless: anything,
+  },
+  // `traefik-middlewares` reads the members.
+  chain: {
+    read(settings) {
+      settings.label('middlewares')
+      return {}
+    },
+    harmless: /^$/,
+  },
+  stripprefixregex: { read: () => ({}), harmless: anything },
+  retry: { read: () => ({}), harmless: anything },
+  ipallowlist: addressList,
+  ipwhitelist: addressList,
+  ratelimit: { read: rateLimitOf, harmless: /^$/ },
+  compress: {
+    read(settings) {
+      const given = defined({
+        minBytes: settings.count('minresponsebodybytes'),
+        types: settings.list('includedcontenttypes'),
+        exceptTypes: settings.list('excludedcontenttypes'),
+      })
+      return settings.flag('') === false ? {} : { compress: unlessEmpty(given) ?? true }
+    },
+    harmless: anything,
+  },
+  headers: {
+    read: (settings) =>
+      defined({
+        requestHeaders: unlessEmpty(settings.headers('customrequestheaders')),
+        responseHeaders: unlessEmpty({ ...settings.headers('customresponseheaders'), ...securityHeaders(settings) }),
+        cors: corsOf(settings),
+      }),
+    harmless: /^(?:ssl|customre|accesscontrol|(?:hostsproxyheaders|isdevelopment|addvaryheader|forcestsheader)$)/,
+  },
+  basicauth: {
+    read: (settings) => ({
+      basicAuth: {
+        secret: 'users',
+        ...defined({
+          realm: settings.text('realm'),
+          userHeader: settings.text('headerfield'),
+          removeHeader: settings.flag('removeheader'),
+        }),
+      },
+    }),
+    harmless: /^$/,
+  },
+  forwardauth: {
+    read(settings) {
+      settings.label('trustforwardheader') // the peer's trusted proxies decide that
+      const lists = { requestHeaders: settings.list('authrequestheaders'), responseHeaders: settings.list('authresponseheaders') }
+      return { forwardAuth: { url: settings.text('address') ?? '', ...defined(lists) } }
+    },
+    harmless:
+      /^(?:addauthcookiestoresponse|headerfield|maxbodysize|maxresponsebodysize|preservelocationheader|tls\.insecureskipverify)$/,
+  },
+}
+
+/** With Traefik's defaults: no limit without an average, and a burst of 1. A malformed value becomes NaN, which the model refuses. */
+function rateLimitOf(settings: Settings): RouteOptions {
+  const [requests, burst] = [Number(settings.text('average') ?? 0), Number(settings.text('burst') ?? 1)]
+  const period = settings.text('period') ?? '1s'
+  const periodMs = parseDurationMs(/^\d+$/.test(period) ? `${period}s` : period) ?? Number.NaN
+  return requests === 0 ? {} : { rateLimit: { requests, periodMs: periodMs === 0 ? 1_000 : periodMs, burst: Math.max(burst, 1) } }
+}
+
+function securityHeaders(settings: Settings): Readonly<Record<string, string>> {
+  const when = (key: string, value: string): string | undefined => (settings.flag(key) ? value : undefined)
+  const [seconds, frames, filter] = [
+    settings.count('stsseconds'),
+    when('framedeny', 'DENY'),
+    when('browserxssfilter', '1; mode=block'),
+  ]
+  const transport = [`max-age=${seconds}`, when('stsincludesubdomains', 'includeSubDomains'), when('stspreload', 'preload')]
+  settings.label('forcestsheader') // it is always sent, and browsers ignore it over HTTP
+  return defined({
+    'strict-transport-security': seconds === undefined ? undefined : transport.filter(Boolean).join('; '),
+    'x-frame-options': settings.text('customframeoptionsvalue') ?? frames,
+    'x-content-type-options': when('contenttypenosniff', 'nosniff'),
+    'x-xss-protection': settings.text('custombrowserxssvalue') ?? filter,
+    // A policy in a folded YAML text ends with a line break.
+    'content-security-policy': settings.text('contentsecuritypolicy')?.trim(),
+    'content-security-policy-report-only': settings.text('contentsecuritypolicyreportonly')?.trim(),
+    'referrer-policy': settings.text('referrerpolicy'),
+    'permissions-policy': settings.text('permissionspolicy'),
+    'feature-policy': settings.text('featurepolicy'),
+    'public-key-pins': settings.text('publickey'),
+  })
+}
+
+function corsOf(settings: Settings): RouteOptions['cors'] {
+  const origins = settings.list('accesscontrolalloworiginlist')
+  if (origins === undefined) return undefined
+  settings.label('addvaryheader') // it is always sent
+  return {
+    origins,
+    ...defined({
+      methods: settings.list('accesscontrolallowmethods'),
+      headers: settings.list('accesscontrolallowheaders'),
+      expose: settings.list('accesscontrolexposeheaders'),
+      credentials: settings.flag('accesscontrolallowcredentials'),
+      maxAgeMs: settings.count('accesscontrolmaxage', 1000),
+    }),
+  }
+}
+
+/** @param settings Those below `loadbalancer.sticky`. */
+export function stickyOf(settings: Settings): RouteOptions['sticky'] {
+  if (settings.unread.size === 0) return undefined
+  if ([settings.flag(''), settings.flag('cookie')].includes(false)) return undefined
+  const given = defined({
+    cookie: settings.text('cookie.name'),
+    maxAgeMs: settings.count('cookie.maxage', 1000),
+    secure: settings.flag('cookie.secure'),
+    httpOnly: settings.flag('cookie.httponly'),
+    sameSite: (['lax', 'strict', 'none'] as const).find((each) => each === settings.text('cookie.samesite')?.toLowerCase()),
+    domain: settings.text('cookie.domain'),
+  })
+  return unlessEmpty(given) ?? true
+}

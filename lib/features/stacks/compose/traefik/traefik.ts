@@ -1,0 +1,334 @@
+/** Turns Traefik's routers into routes. A router that is not plainly public gives none. Labels without effect are reported. */
+
+import type { Place } from '../../../../model/stacks/note.js'
+import { hostPatterns, isBelow, pathForm, type Route, routeKey, sharesHost } from '../../../../model/traffic/http-route.js'
+import { isRestricted, type RouteOptions } from '../../../../model/traffic/route-options.js'
+import { type Findings, noFindings, refuse, report, warn, withhold } from '../notes.js'
+import { defined, unlessEmpty } from '../readers.js'
+import type { FileService } from '../service/service.js'
+import { OverBudget } from '../source/budget.js'
+import { isOff, itemsOf, type Label, type Labels, labelsOf, parseRule } from './traefik-labels.js'
+import { combined, faultOf, type Middleware, type Middlewares } from './traefik-middlewares.js'
+import { middlewareKinds, Settings, stickyOf } from './traefik-options.js'
+
+const routerLabel = /^(traefik\.http\.routers\.[^.]+)\./
+const portLabel = /^traefik\.http\.services\.([^.]+)\.loadbalancer\.server\.port$/
+const serviceLabel = /^traefik\.http\.services\.([^.]+)\./
+const knownScheme = /^traefik\.http\.services\.[^.]+\.loadbalancer\.server\.scheme=h2c$/
+const otherKnownLabel =
+  /^traefik\.(?:enable|http\.routers\.[^.]+\.(?:rule|service|middlewares|entrypoints|tls|tls\.certresolver|tls\.options)|http\.services\.[^.]+\.loadbalancer\.sticky(?:\.cookie(?:\.(?:name|maxage|secure|httponly|samesite|domain))?)?)$/
+const publicEntryPoints = ['web', 'websecure', 'http', 'https']
+const secureEntryPoint = /^(?:websecure|https)$/i
+/** Stands for a path that is not known, which any route may cover. */
+const anyPath = '*'
+/** Hosts, paths and prefixes multiply, and each result is compared with all others. A service may keep 100 routes of them. */
+const matchesMax = 1_000
+
+/** Why a router gives no route, although its rule could be one. */
+interface Restriction {
+  readonly place: Place
+  readonly why: string
+  /** The requests that no other router of the service may serve either. */
+  readonly guarded: readonly Route[]
+}
+
+interface Router {
+  readonly name: string
+  readonly routes: readonly Route[]
+  readonly restriction: Restriction | undefined
+  /** The label that makes the router send every client to HTTPS, so that it serves nothing itself. */
+  readonly redirect: Place | undefined
+  readonly priority: number
+  /** Its options that restrict access, and the requests to which Traefik applies them. */
+  readonly guard: { readonly place: Place; readonly options: RouteOptions; readonly matches: readonly Route[] } | undefined
+}
+
+interface Reading {
+  readonly labels: Labels
+  readonly findings: Findings
+  readonly count: Count
+  /** The middlewares of a router, in its order. */
+  used(router: string): readonly Middleware[]
+}
+
+/** Adds to the number of matches that the labels of one service describe. */
+type Count = (matches: number, place: Place) => void
+
+export function traefikRoutes(service: FileService, middlewares: Middlewares, findings: Findings): readonly Route[] | undefined {
+  const labels = labelsOf(service)
+  if (isOff(labels.get('traefik.enable'))) return undefined
+  // Traefik's own labels describe its dashboard, which it serves itself.
+  if (/(?:^|\/)traefik(?:[:@]|$)/.test(service.given.image ?? '')) return undefined
+  const names = [...new Set([...labels.keys()].flatMap((name) => routerLabel.exec(name)?.[1] ?? []))]
+  const used = (router: string) => middlewares.listed(labels.get(`${router}.middlewares`), service)
+  const read = (notes: Findings): readonly Router[] => {
+    const reading = { labels, findings: notes, used, count: counter() }
+    return withGuardsInherited(withRedirectsRestricted(names.map((name) => readRouter(service, name, reading))))
+  }
+  // One unknown guard stops all routes of the service, because another router may cover the same requests.
+  for (const name of names) {
+    const [uses, obstacle] = [labels.get(`${name}.middlewares`), used(name).find((each) => each.obstacle)?.obstacle]
+    if (uses === undefined || obstacle === undefined) continue
+    const { all } = merged(read(noFindings()))
+    const words = `no routes are made, because ${obstacle}; write \`x-skein-routes\``
+    withhold(uses.place, words, { keys: all.map(routeKey), routes: all }, findings)
+    return undefined
+  }
+  for (const [name, { place, value }] of labels)
+    if (!portLabel.test(name) && !otherKnownLabel.test(name) && !isKnownMiddleware(name) && !knownScheme.test(`${name}=${value}`))
+      report(place, 'routes do not use this Traefik label; see `x-skein-routes`', findings)
+  const routers = read(findings)
+  const { all, conflicts } = merged(routers)
+  const withheld = new Set<string>()
+  for (const { restriction, routes } of [...routers, ...conflicts]) {
+    if (restriction === undefined) continue
+    // If a guarded route is not made, no wider route may take its requests.
+    const own = new Set(routes.map(routeKey))
+    const closed = [...restriction.guarded, ...all.filter((route) => own.has(routeKey(route)) && isRestricted(route))]
+    const covering = all.filter((route) => closed.some((guarded) => covers(route, guarded)))
+    const keys = [...new Set([...routes, ...covering].map(routeKey))]
+    for (const key of keys) withheld.add(key)
+    const words = `${restriction.why}, so no route is made${keys.length > 0 ? ` for ${keys.join(', ')}` : ''}; write \`x-skein-routes\``
+    withhold(restriction.place, words, { keys, routes: all }, findings)
+  }
+  const open = all.filter((route) => !withheld.has(routeKey(route)))
+  for (const router of routers) warnOfClearText(labels, router, open, findings)
+  return unlessEmpty(open)
+}
+
+function counter(): Count {
+  let total = 0
+  return (matches, place) => {
+    total += matches
+    if (total > matchesMax)
+      throw new OverBudget(
+        place,
+        `the labels combine more than ${matchesMax} hosts, paths and prefixes; write \`x-skein-routes\``,
+      )
+  }
+}
+
+/** `Middlewares` reports the settings of these that have no effect. */
+function isKnownMiddleware(label: string): boolean {
+  return label.startsWith('traefik.http.middlewares.') && Object.hasOwn(middlewareKinds, label.split('.')[4] ?? '')
+}
+
+function readRouter(service: FileService, name: string, reading: Reading): Router {
+  const { labels, findings, count } = reading
+  const middlewares = reading.used(name)
+  const options = optionsOf(reading, name)
+  const hasGuard = middlewares.some((each) => isRestricted(each.options))
+  const rule = labels.get(`${name}.rule`)
+  const matches = rule && parseRule(rule.value, (routes) => count(routes, rule.place))
+  const port = portOf(labels, name)
+  const obstacle =
+    matches === undefined ? 'only rules of Host and PathPrefix become routes' : obstacleOf(service, labels, name, port)
+  if (rule !== undefined && obstacle !== undefined) report(rule.place, `${obstacle}; write \`x-skein-routes\``, findings)
+  const routes = (obstacle === undefined ? (matches ?? []) : []).map((match): Route => {
+    const isAcme = labels.has(`${name}.tls.certresolver`) && /^[^*]*[a-z]$/.test(match.host ?? '')
+    // Traefik's `PathPrefix` compares text, so its guard for `/admin` also covers `/administrator`.
+    const guardPrefix = (hasGuard && /[^/]$/.test(match.path ?? '/')) || undefined
+    return {
+      ...match,
+      ...options,
+      ...defined({ guardPrefix, port, h2c: speaksH2c(labels, name) || undefined, tls: isAcme ? ('acme' as const) : undefined }),
+    }
+  })
+  const stripped = withPrefixesStripped(middlewares, routes, count)
+  const uses = labels.get(`${name}.middlewares`)
+  // A rule that cannot be read may match any request.
+  const requests = matches ?? [{ path: anyPath }]
+  const why = [
+    stripped === undefined && 'a route can remove only its whole path, and this middleware removes something else',
+    options === undefined && 'a route has only one guard of each kind, and one rate limit',
+    hasGuard && obstacle !== undefined && 'this router guards requests, and gives no route for them',
+  ].find((each) => each !== false)
+  const { allow, rateLimit, basicAuth, forwardAuth } = options ?? {}
+  const priority = Number(labels.get(`${name}.priority`)?.value) || (rule?.value.length ?? 0)
+  return {
+    name,
+    routes: stripped ?? routes,
+    restriction:
+      privacyOf(labels, name, requests) ??
+      (uses && why ? { place: uses.place, why, guarded: hasGuard ? requests : [] } : undefined),
+    redirect: redirectOf(labels, name, middlewares),
+    priority,
+    guard:
+      uses && hasGuard
+        ? { place: uses.place, options: defined({ allow, rateLimit, basicAuth, forwardAuth }), matches: matches ?? [] }
+        : undefined,
+  }
+}
+
+/** The label by which the router asks for TLS. */
+function tlsOf(labels: Labels, router: string): Label | undefined {
+  const tls = labels.get(`${router}.tls`)
+  return (isOff(tls) ? undefined : tls) ?? labels.get(`${router}.tls.certresolver`)
+}
+
+function redirectOf(labels: Labels, router: string, middlewares: readonly Middleware[]): Place | undefined {
+  const uses = labels.get(`${router}.middlewares`)
+  const redirects = middlewares.some((each) => each.labels.has('redirectscheme.scheme'))
+  const isSecure = itemsOf(labels.get(`${router}.entrypoints`)).some((name) => secureEntryPoint.test(name))
+  return redirects && tlsOf(labels, router) === undefined && !isSecure ? uses?.place : undefined
+}
+
+/**
+ * A router that redirects often has a wider rule than the router that serves, and must not open the difference. If all routers
+ * redirect, TLS ends before Traefik, and they do serve.
+ */
+function withRedirectsRestricted(routers: readonly Router[]): readonly Router[] {
+  const serving = routers.filter(({ redirect }) => redirect === undefined)
+  if (serving.length === 0) return routers
+  const served = new Set(serving.flatMap(({ routes }) => routes.map(routeKey)))
+  return routers.map((router) => {
+    const routes = router.routes.filter((route) => !served.has(routeKey(route)))
+    if (router.redirect === undefined || router.restriction !== undefined || routes.length === 0) return router
+    return { ...router, routes, restriction: { place: router.redirect, why: 'this router only redirects to HTTPS', guarded: [] } }
+  })
+}
+
+function privacyOf(labels: Labels, router: string, matches: readonly Route[]): Restriction | undefined {
+  const options = labels.get(`${router}.tls.options`)
+  // Traefik applies TLS options in the handshake, so they guard every path of the host.
+  if (options !== undefined) {
+    const guarded = matches.map((match) => ({ ...match, path: anyPath }))
+    return { place: options.place, why: 'TLS options may demand a client certificate', guarded }
+  }
+  // A router to `noop@internal` is the usual way to close one path of a service. With a middleware, it redirects instead.
+  const service = labels.get(`${router}.service`)
+  const closed = matches.filter(({ path = '/' }) => path !== '/')
+  if (service?.value === 'noop@internal' && closed.length > 0 && !labels.has(`${router}.middlewares`))
+    return { place: service.place, why: 'this router keeps requests from the service', guarded: closed }
+  const entryPoints = labels.get(`${router}.entrypoints`)
+  const other = itemsOf(entryPoints).find((name) => !publicEntryPoints.includes(name.toLowerCase()))
+  if (entryPoints === undefined || other === undefined) return undefined
+  const why = `entry point ${other} may be private (only ${publicEntryPoints.join(', ')} count as public)`
+  return { place: entryPoints.place, why, guarded: matches }
+}
+
+/** Whether the route would serve requests that the guarded rule matches. A route below the guarded path is public on purpose. */
+function covers({ host = '*', path = '/' }: Route, { host: guardedHost = '*', path: guardedPath = '/' }: Route): boolean {
+  return sharesHost(host, guardedHost) && (guardedPath === anyPath || isBelow(guardedPath, plainPath(path)))
+}
+
+/** Stacks often have one router for HTTP and one for HTTPS, with the same rule. The route gets the guards of both. */
+function merged(routers: readonly Router[]): { readonly all: readonly Route[]; readonly conflicts: readonly Router[] } {
+  const byKey = new Map<string, Route>()
+  const conflicts: Router[] = []
+  for (const router of routers)
+    for (const route of router.routes) {
+      const both = combined(byKey.get(routeKey(route)) ?? {}, route)
+      if (both !== undefined) byKey.set(routeKey(route), both)
+      else if (router.guard !== undefined) {
+        const why = 'another router guards the same requests in another way'
+        conflicts.push({ ...router, routes: [route], restriction: { place: router.guard.place, why, guarded: [route] } })
+      }
+    }
+  return { all: [...byKey.values()], conflicts }
+}
+
+/** Here the longest path wins, and in Traefik the highest priority. A route gets the guards of the routers that would beat its own. */
+function withGuardsInherited(routers: readonly Router[]): readonly Router[] {
+  const guarding = routers.filter(({ guard, redirect }) => guard && !redirect).sort((a, b) => a.priority - b.priority)
+  return routers.map((router) => {
+    const inherit = (route: Route, { guard, priority }: Router): Route => {
+      const takes = ({ host = '*', path = '/' }: Route): boolean =>
+        hostPatterns(route.host ?? '*').includes(host) && `${route.path ?? ''}/`.startsWith(path)
+      return guard !== router.guard && priority >= router.priority && guard?.matches.some(takes)
+        ? { ...route, ...guard.options }
+        : route
+    }
+    return { ...router, routes: router.routes.map((route) => guarding.reduce(inherit, route)) }
+  })
+}
+
+/** A prefix below a route's path becomes a route of its own. Undefined if routes cannot do what the middlewares do. */
+function withPrefixesStripped(
+  middlewares: readonly Middleware[],
+  routes: readonly Route[],
+  count: Count,
+): readonly Route[] | undefined {
+  if (middlewares.some(({ labels }) => labels.has('stripprefixregex.regex'))) return undefined
+  const [first, ...more] = middlewares.flatMap(({ labels }) => labels.get('stripprefix.prefixes') ?? [])
+  if (first === undefined) return routes
+  if (more.length > 0) return undefined
+  const prefixes = itemsOf(first).map(plainPath)
+  count(routes.length * prefixes.length, first.place)
+  const result: Route[] = []
+  for (const route of routes) {
+    const path = plainPath(route.path ?? '/')
+    // Traefik removes the first prefix that fits.
+    const fitting = prefixes.find((prefix) => isBelow(path, prefix))
+    if (fitting !== undefined && fitting !== path && fitting !== '/') return undefined
+    const below = prefixes.filter((prefix) => prefix !== path && isBelow(prefix, path) && pathForm.test(prefix))
+    const reachable = below.filter((prefix) => prefixes.find((each) => isBelow(prefix, each)) === prefix)
+    result.push(fitting === path ? { ...route, stripPath: true } : route)
+    result.push(...reachable.map((prefix) => ({ ...route, path: prefix, stripPath: true })))
+  }
+  return result
+}
+
+function plainPath(path: string): string {
+  return path.replace(/(?<=.)\/$/, '')
+}
+
+/** Traefik has certificates in its own files, which the labels do not name. */
+function warnOfClearText(labels: Labels, { name, routes }: Router, open: readonly Route[], findings: Findings): void {
+  const entryPoints = labels.get(`${name}.entrypoints`)
+  const isSecureOnly = entryPoints !== undefined && itemsOf(entryPoints).every((each) => secureEntryPoint.test(each))
+  const asks = tlsOf(labels, name) ?? (isSecureOnly ? entryPoints : undefined)
+  const hasCertificate = ({ host }: Route): boolean => open.some((other) => other.host === host && other.tls !== undefined)
+  const clear = routes.find((route) => open.some((each) => routeKey(each) === routeKey(route)) && !hasCertificate(route))
+  if (asks === undefined || clear === undefined) return
+  const words = `${routeKey(clear)} is served over plain HTTP unless its host has a certificate; give \`tls\` in \`x-skein-routes\``
+  warn(asks.place, words, findings)
+}
+
+function wantedService(labels: Labels, router: string): string | undefined {
+  return labels.get(`${router}.service`)?.value.toLowerCase().replace(/@.*/, '') ?? router.split('.').at(-1)
+}
+
+function speaksH2c(labels: Labels, router: string): boolean {
+  const services = [...labels.keys()].flatMap((name) => /^traefik\.http\.services\.([^.]+)\./.exec(name)?.[1] ?? [])
+  const service = services.find((name) => name === wantedService(labels, router)) ?? services[0]
+  return labels.get(`traefik.http.services.${service}.loadbalancer.server.scheme`)?.value === 'h2c'
+}
+
+/** The port of the Traefik service that the router names, else of its namesake, else the first. */
+function portOf(labels: Labels, router: string): number | undefined {
+  const wanted = wantedService(labels, router)
+  const ports = [...labels].filter(([name]) => portLabel.test(name))
+  const [, label] = ports.find(([name]) => portLabel.exec(name)?.[1] === wanted) ?? ports[0] ?? []
+  return label && Number(label.value)
+}
+
+function obstacleOf(
+  { driver, given }: FileService,
+  labels: Labels,
+  router: string,
+  port: number | undefined,
+): string | undefined {
+  if (labels.get(`${router}.service`)?.value.endsWith('@internal')) return 'this router leads to Traefik itself'
+  if (port !== undefined && !(Number.isInteger(port) && port > 0 && port < 65_536))
+    return 'its `server.port` is not a port number'
+  const { replicas = 1, placement } = given.deploy ?? {}
+  const isCrowded = !driver.runsContainer && replicas > 1 && placement?.maxPerNode !== 1
+  const isFixed = port !== undefined && !given.ports?.some(({ target, published }) => target === undefined && published === port)
+  return isCrowded && isFixed ? `replicas on one node cannot all listen on port ${port}` : undefined
+}
+
+/** The options of the router's middlewares, and the sticky cookie of its service. */
+function optionsOf({ labels, used, findings }: Reading, router: string): RouteOptions | undefined {
+  const wanted = wantedService(labels, router)
+  const names = [...labels.keys()].flatMap((name) => serviceLabel.exec(name)?.[1] ?? [])
+  const settings = new Settings(
+    labels,
+    `traefik.http.services.${names.find((name) => name === wanted) ?? names[0]}.loadbalancer.sticky.`,
+  )
+  const [first] = settings.unread.values()
+  const own = defined({ sticky: stickyOf(settings) })
+  const fault = faultOf(own)
+  if (first !== undefined && fault !== undefined) refuse(first.place, fault, findings)
+  return used(router).reduce<RouteOptions | undefined>((all, { options }) => all && combined(all, options), own)
+}

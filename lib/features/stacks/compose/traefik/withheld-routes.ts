@@ -1,0 +1,31 @@
+/** Keeps a deploy from taking a site offline because its Traefik labels no longer give a route. Pure. */
+import { SkeinError } from '../../../../base/errors.js'
+import type { ServiceSpec } from '../../../../model/spec/service.js'
+import type { Note } from '../../../../model/stacks/note.js'
+import { type Route, routeKey } from '../../../../model/traffic/http-route.js'
+import type { DeployPlan } from '../deploy-plan.js'
+import { keysOf } from '../service/route-options.js'
+
+/** @throws {SkeinError} ERR_SKEIN_PRECONDITION with the `x-skein-routes` to write */
+export function refuseLostRoutes(notes: readonly Note[], plan: DeployPlan<{ readonly spec: ServiceSpec }>): void {
+  const keysIn = (specs: readonly ServiceSpec[]) => new Set(specs.flatMap(({ routes = [] }) => routes.map(routeKey)))
+  const before = keysIn([...plan.update.map(({ current }) => current), ...plan.remove].map(({ spec }) => spec))
+  const after = keysIn([...plan.create, ...plan.update.map(({ spec }) => spec)])
+  const refusals = notes.flatMap(({ path, withheld }) => {
+    const lost = withheld?.keys.filter((key) => before.has(key) && !after.has(key)) ?? []
+    if (withheld === undefined || lost.length === 0) return []
+    const list = `[${withheld.routes.map(yamlOf).join(', ')}]`
+    return `${lost.join(', ')} is served now, and would lose its route because of ${path}. To keep it public, give that service \`x-skein-routes: ${list}\``
+  })
+  if (refusals.length === 0) return
+  const words = `${refusals.join('. ')}. To close a route, leave it out of that list, which may be empty; nothing was changed`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'routes' })
+}
+
+function yamlOf({ host, path, port, stripPath, tls, ...options }: Route): string {
+  const fields = Object.entries(keysOf({ host, path, port, stripPath, tls, ...options })).filter(
+    ([, value]) => value !== undefined,
+  )
+  // In a stack file, a single dollar sign begins a variable.
+  return `{ ${fields.map(([key, value]) => `${key}: ${JSON.stringify(value).replaceAll('$', '$$$$')}`).join(', ')} }`
+}

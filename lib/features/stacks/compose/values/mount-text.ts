@@ -1,0 +1,66 @@
+/** Docker's short forms of mounts, shared by stack files and flags. */
+import { resolve } from 'node:path'
+import type { Mount, TmpfsMount } from '../../../../model/data/mount.js'
+import { tmpfsOptionForm } from '../../../../model/data/mount.js'
+import { parseMemoryBytes } from './memory.js'
+
+export const propagations = ['private', 'rprivate', 'shared', 'rshared', 'slave', 'rslave'] as const
+
+/** The directories that `.` and `~` stand for. */
+export interface Bases {
+  readonly dir: string | undefined
+  readonly home: string | undefined
+}
+
+export interface ParsedMount<Kind> {
+  readonly mount: Kind
+  /** Valid options that have no effect. */
+  readonly ignored: readonly string[]
+}
+
+const withoutEffect = ['z', 'Z', 'cached', 'delegated', 'consistent']
+const volumeOptions = ['ro', 'rw', 'nocopy', ...propagations, ...withoutEffect]
+
+/** Parses `[SOURCE:]TARGET[:OPTIONS]`, or returns undefined. A source that begins with `/`, `.` or `~` is a path of the node. */
+export function parseVolume(text: string, bases: Bases): ParsedMount<Mount> | undefined {
+  const parts = text.split(':')
+  const isAnonymous = parts.length === 1 || (parts.length === 2 && volumeOptions.includes(parts[1] as string))
+  const [source, target, optionsText, excess] = isAnonymous ? [undefined, ...parts] : parts
+  const options = optionsText ? optionsText.split(',') : []
+  if (!target || source === '' || excess !== undefined || options.some((each) => !volumeOptions.includes(each))) return undefined
+  const ignored = options.filter((option) => withoutEffect.includes(option))
+  const common = { target, ...(options.includes('ro') && { readOnly: true }) }
+  if (source === undefined || !/^[/.~]/.test(source))
+    return {
+      mount: { type: 'volume', ...(source && { source }), ...common, ...(options.includes('nocopy') && { noCopy: true }) },
+      ignored,
+    }
+  const propagation = propagations.find((each) => options.includes(each))
+  // Compose files rely on `./data` being created. A missing absolute path is an error, as in Swarm.
+  const more = { ...(propagation && { propagation }), ...(!source.startsWith('/') && { createSource: true }) }
+  return { mount: { type: 'bind', source: hostPath(source, bases), ...common, ...more }, ignored }
+}
+
+/** Parses `TARGET[:size=64m,mode=1777,ro,exec,uid=1000]`. */
+export function parseTmpfs(text: string): ParsedMount<TmpfsMount> {
+  const [target = '', options] = text.split(':')
+  let mount: TmpfsMount = { type: 'tmpfs', target }
+  const ignored: string[] = []
+  for (const option of options?.split(',') ?? []) {
+    const [key, value = ''] = option.split('=')
+    const sizeBytes = key === 'size' ? parseMemoryBytes(value) : undefined
+    if (sizeBytes !== undefined) mount = { ...mount, sizeBytes }
+    else if (key === 'mode' && /^[0-7]{3,5}$/.test(value)) mount = { ...mount, mode: Number.parseInt(value, 8) }
+    else if (option === 'ro') mount = { ...mount, readOnly: true }
+    else if (tmpfsOptionForm.test(option)) mount = { ...mount, options: [...(mount.options ?? []), option] }
+    // These four are the engine's defaults.
+    else if (!['rw', 'noexec', 'nosuid', 'nodev'].includes(option)) ignored.push(option)
+  }
+  return { mount, ignored }
+}
+
+/** Makes a path absolute. Without the directory that it starts at, the path stays as it is, and validation refuses it. */
+export function hostPath(path: string, { dir, home = '~' }: Bases): string {
+  if (path === '~' || path.startsWith('~/')) return `${home}${path.slice(1)}`
+  return path.startsWith('/') || dir === undefined ? path : resolve(dir, path)
+}

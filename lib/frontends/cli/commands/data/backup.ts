@@ -1,0 +1,99 @@
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
+import type { Command } from 'commander'
+import { memory } from '../../../../base/text/size-text.js'
+import { invalidOption } from '../../../../model/options.js'
+import type { RestoredCluster } from '../../../../peer/offline/restore.js'
+import { type Act, addSharedOptions, formatOption } from '../../command.js'
+import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { noPassphrase, passphraseOf } from '../../passphrase.js'
+import { refuseTerminal, writeBytes } from '../../print/byte-output.js'
+import { printable } from '../../print/print.js'
+import { dataDir, passphraseIn, type Session } from '../../session.js'
+import type { CliWorld } from '../../world.js'
+
+export function addBackupCommands(program: Command, act: Act): void {
+  const passphrase = 'the passphrase is SKEIN_PASSPHRASE, or the first line of stdin'
+  addSharedOptions(
+    program
+      .command('backup')
+      .description(`write the cluster as it is now to one sealed file; ${passphrase}`)
+      .argument('<file>', 'where to, or - for stdout; a backup that is there already stays until the new one is complete')
+      .option('--images', 'also hold the images that the cluster stores itself'),
+  ).action(act(backup))
+  program
+    .command('restore')
+    .description(`found a new cluster from a backup: makes the directory of its first manager; ${passphrase}`)
+    .argument('<file>', 'what skein backup wrote, or - for stdin')
+    .option('--dir <dir>', 'new data directory, missing or empty (env SKEIN_DIR, default ./.skein)')
+    .option('--name <name>', "the first manager's name; that of a node of the old cluster gives it the labels of that node")
+    .addOption(formatOption())
+    .action(act(restore))
+}
+
+async function backup(session: Session, given: string, { images }: { readonly images?: true }): Promise<ExitCode> {
+  if (given === '-') refuseTerminal(session.world, 'backup')
+  const passphrase = await passphraseOf(session)
+  const pieces = (await session.cluster()).backup({ passphrase, signal: session.signal, ...(images && { images }) })
+  if (given === '-') {
+    await writeBytes(session.world, pieces)
+    return exitCodes.done
+  }
+  const file = resolve(session.world.cwd, given)
+  const { writeBackup } = await import('../../../../features/backup/backup-file.js')
+  const sizeBytes = await writeBackup(file, pieces)
+  const words = `✔ ${file}: ${memory(sizeBytes)}. Keep the passphrase somewhere else: nothing opens the backup without it`
+  session.output.value({ file, sizeBytes }, words, file)
+  return exitCodes.done
+}
+
+async function restore(session: Session, given: string, { name }: { readonly name?: string }): Promise<ExitCode> {
+  const dir = dataDir(session.world, session.options)
+  if (given === '-' && passphraseIn(session.world) === undefined)
+    throw noPassphrase('set SKEIN_PASSPHRASE, because stdin carries the backup')
+  const passphrase = await passphraseOf(session)
+  const { restoreBackup } = await import('../../../../peer/offline/restore.js')
+  const from = (file: string) => restoreBackup(file, { dir, passphrase, ...(name !== undefined && { name }) })
+  const restored = await (given === '-' ? withStdinAsFile(session.world, from) : from(resolve(session.world.cwd, given)))
+  session.output.value(restored, restoredText(restored), dir)
+  return exitCodes.done
+}
+
+/** A restore reads its backup twice, and a backup with images may not fit into memory. */
+async function withStdinAsFile<T>(world: CliWorld, use: (file: string) => Promise<T>): Promise<T> {
+  if (world.isTyped) throw invalidOption('file', 'pipe a backup to this command, or name a file', undefined)
+  const dir = await mkdtemp(join(tmpdir(), 'skein-'))
+  const [file, input] = [join(dir, 'stdin'), world.openInput?.('plain')]
+  try {
+    await writeFile(file, (input?.items as AsyncIterable<Uint8Array> | undefined) ?? (await world.readStdin()))
+    return await use(file)
+  } finally {
+    input?.close()
+    await rm(dir, { recursive: true })
+  }
+}
+
+function restoredText({
+  dir,
+  cluster,
+  name,
+  backup: was,
+  services,
+  keys,
+  secrets,
+  configs,
+  nodes,
+  missing = [],
+}: RestoredCluster): readonly string[] {
+  const lines = [
+    `✔ new cluster ${cluster} in ${dir}, from the backup of cluster ${was.cluster} made at ${was.created}`,
+    `  services ${services}, keys ${keys}, secrets ${secrets}, configs ${configs}`,
+    `start its first manager, ${name}, which says how others join: skein up --dir ${dir}`,
+  ]
+  if (nodes.length > 0) lines.push(`labels and availability wait for nodes that join under these names: ${nodes.join(' ')}`)
+  if (missing.length > 0)
+    lines.push('the backup did not hold these; nothing is collected until each is pushed or deployed again, or removed:')
+  for (const each of missing) lines.push(`  ${each}`)
+  return lines.map(printable)
+}

@@ -1,0 +1,72 @@
+import type { Command } from 'commander'
+import { memory } from '../../../../base/text/size-text.js'
+import type { StoredImage } from '../../../../protocol/contract/data/stored-images.js'
+import { type Act, addSharedOptions, allNamespacesOption } from '../../command.js'
+import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { age, type Column } from '../../print/print.js'
+import { transferView } from '../../print/transfer-view.js'
+import type { Session } from '../../session.js'
+import { removeEach } from '../remove-each.js'
+
+export function addImageCommands(program: Command, act: Act): void {
+  const image = program.command('image').description('images that the cluster stores itself, for all its nodes')
+  const add = (usage: string, words: string): Command => addSharedOptions(image.command(usage).description(words))
+  add('push', "send an image of this host's Docker engine; only missing layers travel")
+    .argument('<image>', 'its name and tag, here and in the cluster')
+    .option('--docker <socket>', "the engine's socket (default: DOCKER_HOST, or a usual socket)")
+    .option('--platform <platform>', "the image's platform, if the nodes can only emulate it")
+    .action(act(push))
+  add('ls', 'list the pushed and built images').addOption(allNamespacesOption()).action(act(list))
+  add('rm', 'remove names; layers stay while a version of a service needs them')
+    .argument('<image...>', 'names with their tags')
+    .option('--force', 'also if a service runs the image')
+    .action(act(remove))
+}
+
+async function push(
+  session: Session,
+  name: string,
+  flags: { readonly docker?: string; readonly platform?: string },
+): Promise<ExitCode> {
+  const { images } = await session.cluster()
+  const [socket, show] = [flags.docker ?? session.world.findEngine?.(), transferView(session)]
+  const pushed = await images.push(name, {
+    signal: session.signal,
+    onProgress: (doneBytes, sizeBytes) => doneBytes < sizeBytes && show(name, doneBytes, sizeBytes),
+    ...(socket !== undefined && { socket }),
+    ...(flags.platform !== undefined && { platform: flags.platform }),
+  })
+  const sizes = `${memory(pushed.sentBytes)} of ${memory(pushed.sizeBytes)} sent`
+  session.output.value(pushed, `✔ ${pushed.name} (${shortId(pushed)}): ${sizes}; every node can run it`, pushed.name)
+  return exitCodes.done
+}
+
+async function list(session: Session): Promise<ExitCode> {
+  const columns: readonly Column<StoredImage>[] = [
+    { head: 'NAME', text: ({ name, isEarlier }) => (isEarlier ? `${name} (earlier)` : name) },
+    { head: 'ID', text: shortId },
+    { head: 'PLATFORM', text: ({ platform }) => platform },
+    { head: 'SIZE', text: ({ sizeBytes }) => memory(sizeBytes) },
+    { head: 'COPIES', text: ({ copies }) => (copies === 0 ? 'missing' : String(copies)) },
+    { head: 'AGE', text: ({ updatedAt }) => age(updatedAt, session.world.clock.wallMs()) },
+    { head: 'SERVICES', text: ({ services }) => services.join(', ') },
+  ]
+  const all = await (await session.cluster()).images.list(session.call)
+  // Scripts pass the bare names to `image rm`.
+  const items = all.items.filter(({ isEarlier }) => !(isEarlier && session.output.options.quiet))
+  session.output.list({ ...all, items }, columns, ({ name }) => name)
+  return exitCodes.done
+}
+
+async function remove(
+  session: Session,
+  names: readonly string[],
+  { force = false }: { readonly force?: boolean },
+): Promise<ExitCode> {
+  const { images } = await session.cluster()
+  return await removeEach(session, names, (name) => images.remove(name, { ...session.call, force }))
+}
+
+function shortId({ digest }: StoredImage): string {
+  return digest.slice('sha256:'.length, 19)
+}

@@ -1,0 +1,129 @@
+/** `skein secret` and `skein config`. The commands are the same, except that a config's data is shown. */
+import { resolve } from 'node:path'
+import type { Command } from 'commander'
+import { SkeinError } from '../../../../base/errors.js'
+import { whyUnreadable } from '../../../../features/stacks/compose/source/contents.js'
+import type { Call } from '../../../../protocol/contract/call.js'
+import type { Cluster } from '../../../../protocol/contract/cluster.js'
+import type { Config, PayloadSpec, Secret } from '../../../../protocol/contract/data/payloads.js'
+import type { Filter, List } from '../../../../protocol/contract/objects.js'
+import { type Act, addSharedOptions, allNamespacesOption } from '../../command.js'
+import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { pair } from '../../flags.js'
+import { type Column, createdColumn, labelsColumn } from '../../print/print.js'
+import { fileReader } from '../../read-file.js'
+import type { Session } from '../../session.js'
+import { removeEach } from '../remove-each.js'
+
+/** The part of the API that secrets and configs share. */
+interface Payloads<Shown> {
+  create(spec: PayloadSpec, o?: Call): Promise<Shown>
+  get(ref: string, o?: Call): Promise<object>
+  list(filter?: Filter, o?: Call): Promise<List<Shown>>
+  remove(ref: string, o?: Call): Promise<void>
+}
+
+interface Noun<Shown> {
+  readonly noun: string
+  readonly words: string
+  readonly listWords: string
+  readonly inspectWords: string
+  readonly of: (cluster: Cluster) => Payloads<Shown>
+  /** Extra columns for this kind of payload. */
+  readonly columns: readonly Column<Shown>[]
+}
+
+const secretNoun: Noun<Secret> = {
+  noun: 'secret',
+  words: 'values that only the tasks they are given to can read',
+  listWords: 'list the secrets; their values are never shown',
+  inspectWords: 'everything about one secret but its value, as JSON',
+  of: ({ secrets }) => secrets,
+  columns: [],
+}
+
+const configNoun: Noun<Config> = {
+  noun: 'config',
+  words: 'files that tasks are given; every operator of the cluster can read them',
+  listWords: 'list the configs',
+  inspectWords: 'everything about one config with its data, as JSON',
+  of: ({ configs }) => configs,
+  columns: [{ head: 'BYTES', text: ({ sizeBytes }) => String(sizeBytes) }],
+}
+
+export function addPayloadCommands(program: Command, act: Act): void {
+  addNoun(program, act, secretNoun)
+  addNoun(program, act, configNoun)
+}
+
+function addNoun<Shown extends Secret | Config>(program: Command, act: Act, noun: Noun<Shown>): void {
+  const command = program.command(noun.noun).description(noun.words)
+  const add = (usage: string, words: string): Command => addSharedOptions(command.command(usage).description(words))
+  // The value is never an argument, because it would appear in the shell history and the process list.
+  add('create <name> [file]', `keep what is in the file as a ${noun.noun}; no file, or -, reads stdin`)
+    .option('--label <key=value>', `label of the ${noun.noun}; may be repeated`, pair)
+    .action(
+      act((session: Session, name: string, file: string | undefined, options: CreateOptions) =>
+        create(session, noun, { name, file, ...options }),
+      ),
+    )
+  add('ls', noun.listWords)
+    .addOption(allNamespacesOption())
+    .action(act((session: Session) => list(session, noun)))
+  add(`inspect <${noun.noun}>`, noun.inspectWords).action(act((session: Session, ref: string) => inspect(session, noun, ref)))
+  add(`rm <${noun.noun}...>`, `remove ${noun.noun}s that no service uses`).action(
+    act((session: Session, refs: readonly string[]) => remove(session, noun, refs)),
+  )
+}
+
+interface CreateOptions {
+  readonly label?: Readonly<Record<string, string>>
+}
+
+async function create<Shown extends Secret | Config>(
+  session: Session,
+  { of }: Noun<Shown>,
+  { name, file, label }: CreateOptions & { readonly name: string; readonly file: string | undefined },
+): Promise<ExitCode> {
+  const data = file === undefined || file === '-' ? await session.world.readStdin() : await contentOf(session, file)
+  const payloads = of(await session.cluster())
+  const payload = await payloads.create({ name, data, ...(label && { labels: label }) }, session.call)
+  session.output.value(payload, `${payload.name} is kept`, payload.id)
+  return exitCodes.done
+}
+
+/** Bounds the read of an endless device. The limit is well above any payload's, so most size errors give the true size. */
+const readMaxBytes = 16 * 1024 * 1024
+
+async function contentOf(session: Session, file: string): Promise<Uint8Array> {
+  try {
+    return await fileReader(session)(resolve(session.world.cwd, file), readMaxBytes)
+  } catch (error) {
+    const words = `file: ${file} cannot be read (${whyUnreadable(error)}); the value comes from a file, or with - from stdin`
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'file', got: file }, { cause: error })
+  }
+}
+
+async function list<Shown extends Secret | Config>(session: Session, { of, columns }: Noun<Shown>): Promise<ExitCode> {
+  const payloads = await of(await session.cluster()).list({}, session.call)
+  const nowMs = session.world.clock.wallMs()
+  const shown: readonly Column<Shown>[] = [
+    { head: 'ID', text: ({ id }) => id },
+    { head: 'NAME', text: ({ name }) => name },
+    ...columns,
+    createdColumn(nowMs),
+    labelsColumn,
+  ]
+  session.output.list(payloads, shown, ({ id }) => id)
+  return exitCodes.done
+}
+
+async function inspect<Shown>(session: Session, { of }: Noun<Shown>, ref: string): Promise<ExitCode> {
+  session.output.whole(await of(await session.cluster()).get(ref, session.call))
+  return exitCodes.done
+}
+
+async function remove<Shown>(session: Session, { of }: Noun<Shown>, refs: readonly string[]): Promise<ExitCode> {
+  const payloads = of(await session.cluster())
+  return removeEach(session, refs, (ref) => payloads.remove(ref, session.call))
+}

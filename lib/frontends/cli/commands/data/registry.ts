@@ -1,0 +1,71 @@
+import type { Command } from 'commander'
+import { SkeinError } from '../../../../base/errors.js'
+import type { Registry } from '../../../../protocol/contract/data/images.js'
+import { type Act, addSharedOptions, allNamespacesOption } from '../../command.js'
+import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { age, type Column, printable } from '../../print/print.js'
+import type { Session } from '../../session.js'
+
+export function addRegistryCommands(program: Command, act: Act): void {
+  const registry = program.command('registry').description('logins to private image registries, for all nodes')
+  const add = (usage: string, words: string): Command => addSharedOptions(registry.command(usage).description(words))
+  const host = ['[registry]', 'host and port', 'docker.io'] as const
+  add('login', 'store a user name and a password for the nodes that pull')
+    .argument(...host)
+    .requiredOption('-u, --username <name>', 'the user name')
+    .option('--password-stdin', 'read the password or token from stdin (the default)')
+    .option('-p, --password <password>', 'the password; other users of this machine can see it')
+    .action(act(login))
+  add('logout', 'delete a login')
+    .argument(...host)
+    .action(act(logout))
+  add('ls', 'list the logins, without passwords').addOption(allNamespacesOption()).action(act(list))
+}
+
+async function login(
+  session: Session,
+  registry: string,
+  flags: { readonly username: string; readonly password?: string },
+): Promise<ExitCode> {
+  session.world.setTitle('skein registry login')
+  const password = flags.password ?? (await passwordOfStdin(session))
+  const { registries } = await session.cluster()
+  const done = await registries.login({ registry, username: flags.username, password }, session.call)
+  if (done.unchecked !== undefined)
+    session.output.say(`the login is stored, but the leader could not check it: ${printable(done.unchecked)}`)
+  session.output.value(
+    done,
+    `${done.namespace === undefined ? 'the cluster' : `namespace ${done.namespace}`} is logged in to ${done.registry} as ${printable(done.username)}`,
+    done.registry,
+  )
+  return exitCodes.done
+}
+
+/** Refuses a terminal, which would show the password as it is typed. */
+async function passwordOfStdin({ world }: Session): Promise<string> {
+  const password = world.isTyped
+    ? ''
+    : Buffer.from(await world.readStdin())
+        .toString()
+        .replace(/\r?\n$/, '')
+  if (password !== '') return password
+  const words = 'password: pipe it in, as in `skein registry login HOST -u NAME --password-stdin < token.txt`'
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'password' })
+}
+
+async function logout(session: Session, registry: string): Promise<ExitCode> {
+  await (await session.cluster()).registries.logout(registry, session.call)
+  session.output.value({ removed: [registry] }, `the cluster is logged out of ${registry}`, registry)
+  return exitCodes.done
+}
+
+async function list(session: Session): Promise<ExitCode> {
+  const logins = await (await session.cluster()).registries.list(session.call)
+  const columns: readonly Column<Registry>[] = [
+    { head: 'REGISTRY', text: ({ registry }) => registry },
+    { head: 'USER', text: ({ username }) => username },
+    { head: 'SINCE', text: ({ updatedAt }) => age(updatedAt, session.world.clock.wallMs()) },
+  ]
+  session.output.list(logins, columns, ({ registry }) => registry)
+  return exitCodes.done
+}

@@ -1,0 +1,232 @@
+/** The commands that move, copy, export and restore the data of volumes. */
+import { open } from 'node:fs/promises'
+import { resolve } from 'node:path'
+import { type Command, Option } from 'commander'
+import { messageOf } from '../../../../base/errors.js'
+import { memory } from '../../../../base/text/size-text.js'
+import { undoWords } from '../../../../model/data/restore.js'
+import { ageText } from '../../../../model/data/transfer.js'
+import { bindCommand, isCalled } from '../../../../model/data/volume.js'
+import { invalidOption } from '../../../../model/options.js'
+import type { SpareCopy, TransferCall, VolumeTransfer } from '../../../../protocol/contract/data/transfers.js'
+import type { Volumes } from '../../../../protocol/contract/data/volumes.js'
+import { type Act, allNamespacesOption } from '../../command.js'
+import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { refuseTerminal, writeBytes } from '../../print/byte-output.js'
+import type { Column } from '../../print/print.js'
+import { amountText, TransferProgress } from '../../print/transfer-progress.js'
+import type { Session } from '../../session.js'
+import { removeEach } from '../remove-each.js'
+
+export function addTransferCommands(add: (usage: string, words: string) => Command, act: Act): void {
+  const detach = ['-d, --detach', 'do not wait'] as const
+  const to = ['--to <node>', 'the node that gets the data'] as const
+  const force = ['-f, --force', 'replace data that is intact, and keep it for a day if there is room'] as const
+  add('move <volume>', 'move a volume or a bound directory to another node, with its tasks')
+    .option(...to)
+    .addOption(new Option('--cancel', 'end the move, copy or restore that is under way').conflicts(['to', 'back']))
+    .addOption(new Option('--back', 'return to the source that a move has kept').conflicts('to'))
+    .option(...detach)
+    .action(act(move))
+  add('transfers', 'list the moves, copies and restores').alias('moves').addOption(allNamespacesOption()).action(act(transfers))
+  add('copy <volume>', 'take a copy on another node now')
+    .option(...to)
+    .option(...detach)
+    .action(act(copy))
+  add('copies [volume]', 'list the spare copies, newest first').addOption(allNamespacesOption()).action(act(copies))
+  add('discard <copy...>', 'delete spare copies').action(act(discard))
+  add('restore <volume>', 'start its tasks on a copy')
+    .option('--copy <id>', 'default: the newest')
+    .option('--all', "also restore the copy's other volumes that are intact")
+    .option(...to)
+    .option(...force)
+    .option(...detach)
+    .action(act(restore))
+  add('export <volume> [file]', 'write a tar archive of its data to stdout, or to a file')
+    .option('-o, --output <file>', 'the same as naming the file')
+    .option('--copy <id>', 'export this copy, or the `newest`')
+    .addOption(new Option('--live', 'read while tasks write, without taking a copy first').conflicts('copy'))
+    .action(act(exportArchive))
+  add('import <volume> [file]', 'fill a volume from a tar archive on stdin, or in a file')
+    .option(...to)
+    .option(...force)
+    .option('--outside-links', 'accept symbolic links that lead outside the archive')
+    .option('-d, --detach', 'wait only for the upload')
+    .action(act(importArchive))
+}
+
+interface Flags {
+  readonly to?: string
+  readonly copy?: string
+  readonly output?: string
+  readonly detach?: boolean
+  readonly cancel?: boolean
+  readonly back?: boolean
+  readonly force?: boolean
+  readonly all?: boolean
+  readonly live?: boolean
+  readonly outsideLinks?: boolean
+}
+
+const doneWords = { move: 'moved to', return: 'back on', restore: 'restored on', copy: 'copied to' } as const
+
+async function follow(
+  session: Session,
+  { detach }: Flags,
+  begin: (volumes: Volumes, o: TransferCall, progress: TransferProgress) => Promise<VolumeTransfer>,
+) {
+  const { volumes } = await session.cluster()
+  const wait = async (): Promise<VolumeTransfer> => {
+    using progress = new TransferProgress(session)
+    const last = await begin(volumes, { ...session.call, wait: detach !== true, onProgress: progress.onProgress }, progress)
+    last.warnings?.forEach(progress.onWarning)
+    return last
+  }
+  const transfer = await wait()
+  const { id, kind, to, phase, totalBytes } = transfer
+  const names = transfer.volumes.join(', ')
+  const done = `✔ ${names}: ${doneWords[kind]} ${to}${totalBytes > 0 ? `, ${memory(totalBytes)}` : ''}${kind === 'copy' ? `, as ${id}` : ''}`
+  session.output.value(transfer, phase === 'done' ? done : `the ${kind} of ${names} to ${to} is ${phase}`, id)
+  if (kind === 'restore') sayOfRestore(session, transfer)
+  if (kind !== 'copy' && phase === 'done') {
+    const { items } = await volumes.copies(session.call)
+    const kept = items.filter((each) => each.kind === 'replaced' && each.volumes.some((name) => transfer.volumes.includes(name)))
+    sayKept(session, kept)
+    const left = kind === 'restore' ? kept.find((each) => each.id === id) : undefined
+    const binds = left?.volumes.map((name) => `\`${bindCommand(name, left.nodeName)}\``)
+    if (binds !== undefined) session.output.say(`to undo this, scale its services to 0 and run ${binds.join(' and ')}`)
+  }
+  return exitCodes.done
+}
+
+function sayOfRestore({ output }: Session, { leg, reason, undo, untouched }: VolumeTransfer): void {
+  if (reason !== '') output.say(reason)
+  if (leg === 'revert') output.say('the earlier data will be put back; to give that up and restore on another node, cancel again')
+  else if (undo !== undefined) output.say(undoWords(undo))
+  if (untouched !== undefined) output.say(`not changed: ${untouched.join(', ')}; --all restores every volume of the copy`)
+}
+
+/** Names the spare copies that stay until an operator deletes them. */
+export function sayKept({ output }: Session, spares: readonly SpareCopy[]): void {
+  for (const { id, namespace, kind, nodeName, volumes } of spares) {
+    const what = `${kind === 'copy' ? 'a copy' : 'the old data'} of ${volumes.join(', ')}`
+    output.say(
+      `${nodeName} keeps ${what}; delete it with skein volume discard ${id}${namespace ? ` --namespace ${namespace}` : ''}`,
+    )
+  }
+}
+
+function move(session: Session, name: string, flags: Flags): Promise<ExitCode> {
+  const { to = '', cancel, back } = flags
+  if (cancel) return follow(session, flags, (volumes) => volumes.cancel(name, session.call))
+  if (to === '' && !back) throw invalidOption('to', 'name the node with --to NODE', undefined)
+  return follow(session, flags, (volumes, o) => (back ? volumes.moveBack(name, o) : volumes.move(name, to, o)))
+}
+
+function copy(session: Session, name: string, flags: Flags): Promise<ExitCode> {
+  return follow(session, flags, (volumes, o) => volumes.copy(name, { ...o, ...(flags.to && { to: flags.to }) }))
+}
+
+function restore(session: Session, name: string, flags: Flags): Promise<ExitCode> {
+  const { to, copy, all, force = false } = flags
+  return follow(session, flags, (volumes, o) =>
+    volumes.restore(name, { ...o, ...(to && { to }), ...(copy && { copy }), ...(all && { all }), force }),
+  )
+}
+
+async function importArchive(
+  session: Session,
+  name: string,
+  file: string | undefined,
+  { to, force = false, outsideLinks = false, detach }: Flags,
+) {
+  const { world } = session
+  const isStdin = file === undefined || file === '-'
+  if (isStdin && world.isTyped) throw invalidOption('file', 'pipe a tar archive to this command, or name a file', undefined)
+  const unreadable = (error: unknown) =>
+    Promise.reject(invalidOption('file', `${file} cannot be read: ${messageOf(error)}`, file))
+  const handle = isStdin ? undefined : await open(resolve(world.cwd, file)).catch(unreadable)
+  const input = isStdin ? world.openInput?.('plain') : undefined
+  const archive =
+    handle?.createReadStream({ highWaterMark: 1024 * 1024 }) ?? (input?.items as AsyncIterable<Uint8Array> | undefined) ?? []
+  try {
+    if ((await handle?.stat())?.isDirectory()) await unreadable(`it is a directory; pipe \`tar -C ${file} -c .\` to this command`)
+    return await follow(session, {}, (volumes, _o, { onProgress, onBytes, onWarning }) =>
+      volumes.import(name, archive, {
+        ...session.call,
+        ...(to && { to }),
+        ...(detach && { wait: false }),
+        force,
+        outsideLinks,
+        onProgress,
+        onBytes,
+        onWarning,
+      }),
+    )
+  } finally {
+    input?.close()
+    await handle?.close()
+  }
+}
+
+async function exportArchive(
+  session: Session,
+  name: string,
+  given: string | undefined,
+  { output = given ?? '-', copy, live = false }: Flags,
+) {
+  const { world, signal } = session
+  if (output === '-') refuseTerminal(world, 'archive')
+  const { volumes } = await session.cluster()
+  const file = resolve(world.cwd, output)
+  let sizeBytes = 0
+  {
+    using progress = new TransferProgress(session)
+    const { onProgress, onBytes, onWarning } = progress
+    const o = { signal, live, ...(copy && { copy }), onProgress, onBytes, onWarning }
+    if (output !== '-') sizeBytes = await volumes.exportFile(name, file, o)
+    else await writeBytes(world, volumes.export(name, o))
+  }
+  if (output !== '-') session.output.value({ file, sizeBytes }, `✔ ${file}: ${memory(sizeBytes)}`, file)
+  return exitCodes.done
+}
+
+async function transfers(session: Session): Promise<ExitCode> {
+  const columns: readonly Column<VolumeTransfer>[] = [
+    { head: 'VOLUMES', text: ({ volumes }) => volumes.join(', ') },
+    { head: 'KIND', text: ({ kind }) => kind },
+    { head: 'FROM', text: ({ from }) => from },
+    { head: 'TO', text: ({ to }) => to },
+    { head: 'PHASE', text: ({ phase }) => phase },
+    { head: 'COPIED', text: ({ copiedBytes, totalBytes }) => amountText(copiedBytes, totalBytes).trim() },
+    { head: 'WHY', text: ({ reason }) => reason },
+  ]
+  session.output.list(await (await session.cluster()).volumes.transfers(session.call), columns, ({ id }) => id)
+  return exitCodes.done
+}
+
+async function copies(session: Session, name: string | undefined): Promise<ExitCode> {
+  const columns: readonly Column<SpareCopy>[] = [
+    { head: 'ID', text: ({ id }) => id },
+    { head: 'KIND', text: ({ kind }) => kind },
+    { head: 'NODE', text: ({ nodeName }) => nodeName },
+    { head: 'AGE', text: ({ takenAt }) => ageText(session.world.clock.wallMs() - takenAt.getTime()) },
+    { head: 'SIZE', text: ({ sizeBytes }) => memory(sizeBytes) },
+    { head: 'VOLUMES', text: ({ volumes }) => volumes.join(', ') },
+    {
+      head: 'EXPIRES',
+      text: ({ expiresAt }) => (expiresAt ? `in ${ageText(expiresAt.getTime() - session.world.clock.wallMs())}` : ''),
+    },
+  ]
+  const all = await (await session.cluster()).volumes.copies(session.call)
+  const items = all.items.filter(
+    ({ volumes }) => name === undefined || volumes.some((each) => each === name || isCalled(each, name)),
+  )
+  session.output.list({ ...all, items }, columns, ({ id }) => id)
+  return exitCodes.done
+}
+
+async function discard(session: Session, ids: readonly string[]): Promise<ExitCode> {
+  const { volumes } = await session.cluster()
+  return removeEach(session, ids, (id) => volumes.discard(id, session.call))
+}

@@ -1,0 +1,71 @@
+import type { Command } from 'commander'
+import { memory } from '../../../../base/text/size-text.js'
+import { ageText } from '../../../../model/data/transfer.js'
+import type { Volume } from '../../../../protocol/contract/data/volumes.js'
+import { type Act, addSharedOptions, allNamespacesOption } from '../../command.js'
+import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import type { Column } from '../../print/print.js'
+import type { Session } from '../../session.js'
+import { removeEach } from '../remove-each.js'
+import { addTransferCommands } from './volume-transfers.js'
+
+export function addVolumeCommands(program: Command, act: Act): void {
+  const volume = program.command('volume').description('named volumes of containers, and the nodes that have their data')
+  const add = (usage: string, words: string): Command => addSharedOptions(volume.command(usage).description(words))
+  add('ls', 'list the volumes').addOption(allNamespacesOption()).action(act(list))
+  add('inspect <volume>', 'everything about one volume, as JSON').action(act(inspect))
+  add('bind <volume> <node>', 'choose the node whose copy of a volume has the data')
+    .option('--empty', 'accept a fresh start if the node lacks the data')
+    .action(act(bind))
+  add('rm <volume...>', 'delete volumes that no service uses, with their data')
+    .option('-f, --force', 'forget a volume whose node is down or gone; its services start again with an empty one')
+    .action(act(remove))
+  addTransferCommands(add, act)
+}
+
+const columnsAt = (wallMs: number): readonly Column<Volume>[] => [
+  { head: 'NAME', text: ({ name }) => name },
+  { head: 'DRIVER', text: ({ copies }) => copies[0]?.driver ?? '-' },
+  { head: 'NODE', text: ({ nodeName }) => nodeName ?? '(unbound)' },
+  { head: 'SERVICES', text: ({ services }) => services.join(', ') || '-' },
+  { head: 'SIZE', text: ({ sizeBytes }) => (sizeBytes === undefined ? '-' : memory(sizeBytes)) },
+  {
+    head: 'NEWEST COPY',
+    text: ({ copiedAt, isCopyOverdue }) =>
+      [copiedAt && `${ageText(wallMs - copiedAt.getTime())} ago`, isCopyOverdue && 'overdue'].filter(Boolean).join(', ') || '-',
+  },
+]
+
+async function list(session: Session): Promise<ExitCode> {
+  session.output.list(
+    await (await session.cluster()).volumes.list(session.call),
+    columnsAt(session.world.clock.wallMs()),
+    ({ name }) => name,
+  )
+  return exitCodes.done
+}
+
+async function inspect(session: Session, name: string): Promise<ExitCode> {
+  session.output.whole(await (await session.cluster()).volumes.get(name, session.call))
+  return exitCodes.done
+}
+
+async function bind(
+  session: Session,
+  name: string,
+  node: string,
+  { empty = false }: { readonly empty?: boolean },
+): Promise<ExitCode> {
+  const volume = await (await session.cluster()).volumes.bind(name, node, { ...session.call, empty })
+  session.output.value(volume, `volume ${volume.name} is bound to ${volume.nodeName}`, volume.name)
+  return exitCodes.done
+}
+
+async function remove(
+  session: Session,
+  names: readonly string[],
+  { force = false }: { readonly force?: boolean },
+): Promise<ExitCode> {
+  const { volumes } = await session.cluster()
+  return removeEach(session, names, (name) => volumes.remove(name, { ...session.call, force }))
+}

@@ -1,0 +1,111 @@
+/** `skein job …`: the runs and the schedules of jobs. */
+import type { Command } from 'commander'
+import { SkeinError } from '../../../../base/errors.js'
+import type { PastRun, Service } from '../../../../protocol/contract/service-state.js'
+import { type Act, addSharedOptions, allNamespacesOption } from '../../command.js'
+import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { type Column, durationText } from '../../print/print.js'
+import type { Session } from '../../session.js'
+import { type WaitOptions, waitFor } from './service-wait.js'
+
+export function addJobCommands(program: Command, act: Act): void {
+  const job = program.command('job').description('services that run to completion, once or on a schedule')
+  const add = (usage: string, words: string): Command => addSharedOptions(job.command(usage).description(words))
+  add('ls', 'list the jobs with their state, last success and next run').addOption(allNamespacesOption()).action(act(list))
+  add('runs <job>', 'list its recent runs, newest first').action(act(listRuns))
+  add('run <job>', 'start a run now in place of any that is under way, and wait for its outcome')
+    .option('-d, --detach', 'do not wait')
+    .action(act(runNow))
+  add('suspend <job>', 'start no scheduled run; a run under way continues').action(
+    act((session, ref: string) => setSuspended(session, ref, { suspended: true })),
+  )
+  add('resume <job>', 'follow the schedule again, from its next time on').action(
+    act((session, ref: string) => setSuspended(session, ref, { suspended: false })),
+  )
+}
+
+/** What `service ps` and `job runs` say about a schedule. Empty for other services. */
+export function scheduleLines(service: Service): readonly string[] {
+  const { name, job, spec } = service
+  if (job === undefined || spec.mode?.schedule === undefined) return []
+  const { lastSuccessAt, lastSkipped } = job
+  return [
+    `${name}: last success ${timeText(lastSuccessAt, 'none')}, next run ${nextText(service)}`,
+    ...(lastSkipped ? [`${name}: last skipped ${timeText(lastSkipped.to)}: ${lastSkipped.why}`] : []),
+  ]
+}
+
+const jobColumns: readonly Column<Service>[] = [
+  { head: 'NAME', text: ({ name }) => name },
+  { head: 'SCHEDULE', text: ({ spec }) => spec.mode?.schedule?.cron ?? '-' },
+  { head: 'STATE', text: ({ job }) => job?.state ?? '-', tone: ({ job }) => toneOf(job?.state) },
+  { head: 'LAST SUCCESS', text: ({ job }) => timeText(job?.lastSuccessAt) },
+  { head: 'NEXT RUN', text: nextText },
+  { head: 'WHY', text: ({ why }) => why ?? '' },
+]
+
+const runColumns: readonly Column<PastRun>[] = [
+  { head: 'VERSION', text: ({ specVersion }) => String(specVersion) },
+  { head: 'STATE', text: ({ state }) => state, tone: ({ state }) => toneOf(state) },
+  { head: 'SCHEDULED FOR', text: ({ scheduledFor }) => timeText(scheduledFor) },
+  { head: 'STARTED', text: ({ startedAt }) => timeText(startedAt) },
+  { head: 'TOOK', text: ({ startedAt, endedAt }) => (endedAt ? durationText(endedAt.getTime() - startedAt.getTime()) : '-') },
+  { head: 'WHY', text: ({ why }) => why ?? '' },
+]
+
+function toneOf(state: string | undefined): 'good' | 'waiting' | 'bad' {
+  if (state === 'failed' || state === 'timed-out') return 'bad'
+  return state === 'succeeded' ? 'good' : 'waiting'
+}
+
+function nextText({ spec, job }: Service): string {
+  return spec.mode?.schedule?.suspended ? 'suspended' : timeText(job?.nextRunAt)
+}
+
+function timeText(at: Date | undefined, absent = '-'): string {
+  return at?.toISOString().replace(/\.\d+Z$/, 'Z') ?? absent
+}
+
+async function list(session: Session): Promise<ExitCode> {
+  const all = await (await session.cluster()).services.list({}, session.call)
+  session.output.list({ ...all, items: all.items.filter(({ job }) => job !== undefined) }, jobColumns, ({ id }) => id)
+  return exitCodes.done
+}
+
+async function listRuns(session: Session, ref: string): Promise<ExitCode> {
+  const service = await jobOf(session, ref)
+  const { job, version, stale = false } = service
+  for (const line of scheduleLines(service)) session.output.say(line)
+  session.output.list({ items: job?.runs ?? [], version, stale }, runColumns, ({ specVersion }) => String(specVersion))
+  return exitCodes.done
+}
+
+async function runNow(session: Session, ref: string, options: WaitOptions): Promise<ExitCode> {
+  const { id } = await jobOf(session, ref)
+  return waitFor(session, [await (await session.cluster()).services.restart(id, session.call)], options, 'restart')
+}
+
+async function setSuspended(session: Session, ref: string, { suspended }: { readonly suspended: boolean }): Promise<ExitCode> {
+  const { services } = await session.cluster()
+  const service = await services.update(
+    ref,
+    ({ mode, ...spec }) => {
+      if (typeof mode !== 'object' || mode.schedule === undefined) throw lacks(spec.name, 'has no schedule')
+      const { suspended: _was, ...schedule } = mode.schedule
+      return { ...spec, mode: { ...mode, schedule: { ...schedule, ...(suspended && { suspended }) } } }
+    },
+    session.call,
+  )
+  session.output.value(service, scheduleLines(service), service.id)
+  return exitCodes.done
+}
+
+async function jobOf(session: Session, ref: string): Promise<Service> {
+  const service = await (await session.cluster()).services.get(ref, session.call)
+  if (service.job === undefined) throw lacks(service.name, 'is not a job')
+  return service
+}
+
+function lacks(name: string, words: string): SkeinError<'ERR_SKEIN_PRECONDITION'> {
+  return new SkeinError('ERR_SKEIN_PRECONDITION', `service ${name} ${words}; skein job ls lists the jobs`, { what: 'job' })
+}

@@ -1,0 +1,132 @@
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { type Command, Option } from 'commander'
+import { abortable } from '../../../../base/async/abort.js'
+import { isSkeinError, SkeinError } from '../../../../base/errors.js'
+import type { Cluster } from '../../../../protocol/contract/cluster.js'
+import type { LogLine } from '../../../../protocol/contract/insight/logs.js'
+import type { Services } from '../../../../protocol/contract/services.js'
+import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { count, instant } from '../../flags.js'
+import { LogPrinter } from '../../print/log-printer.js'
+import { dataDir, type Session } from '../../session.js'
+
+type LogOptions = NonNullable<Parameters<Services['logs']>[1]>
+
+export interface LogFlags {
+  readonly follow?: boolean
+  readonly tail?: number
+  readonly head?: number
+  readonly traces?: boolean
+  readonly coverage?: boolean
+  readonly since?: string
+  readonly until?: string
+  readonly grep?: string
+  readonly ignoreCase?: boolean
+  readonly stream?: LogLine['stream']
+  readonly timestamps?: boolean
+  readonly access?: boolean
+}
+
+export function addLogOptions(command: Command): Command {
+  return command
+    .option('-f, --follow', 'go on with new lines until interrupted')
+    .option('-n, --tail <n>', 'only the last n lines of each task; in a search, of all tasks', count)
+    .option('--head <n>', 'only the first n lines of all tasks', count)
+    .option('--since <when>', 'only lines since, as 10m or 2026-01-31T12:00:00Z')
+    .addOption(new Option('--until <when>', 'only lines up to then').conflicts('follow'))
+    .option('--grep <text>', 'only lines that contain this text; no regular expression')
+    .option('-i, --ignore-case', 'with --grep: match upper and lower case alike')
+    .option('--traces', 'with --grep: the whole stack trace of each match')
+    .option('--coverage', 'say all that the answer leaves out, also in JSON or with --tail in a pipe')
+    .addOption(new Option('--stream <name>', 'only lines of this stream').choices(['stdout', 'stderr']))
+    .option('-t, --timestamps', 'begin each line with its time')
+}
+
+/** Connects. A peer that is stopped, still starts or does not listen gives no lines, so the error then leads to its files. */
+export async function clusterForLogs(session: Session): Promise<Cluster> {
+  return await session.cluster().catch((error: unknown) => {
+    const kept = join(dataDir(session.world, session.options), 'tasks', 'logs')
+    if (!(error instanceof SkeinError) || session.signal.aborted || !existsSync(kept)) throw error
+    const words = `${error.message}; this node's own lines are text files in ${kept}, which \`grep -r\` can search`
+    throw new SkeinError(error.code, words, error.detail, { cause: error })
+  })
+}
+
+/** The flags as the API wants them. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export function logOptions(session: Session, flags: LogFlags): LogOptions {
+  const { follow = false, until, grep, ignoreCase, stream, head, traces } = flags
+  // A script that asks for a number of lines, or for JSON, may count what it gets.
+  const isForPeople =
+    session.output.options.format === 'table' && (session.world.stderr.isTTY || (flags.tail ?? head) === undefined)
+  return {
+    signal: session.signal,
+    follow,
+    ...tailOf(flags),
+    ...(head !== undefined && { head }),
+    ...(traces && { traces }),
+    ...((flags.coverage || isForPeople) && { coverage: true }),
+    ...sinceOf(flags, session),
+    ...(until !== undefined && { until: instantOf('until', until, session) }),
+    ...(grep !== undefined && { grep }),
+    ...(ignoreCase && { ignoreCase }),
+    ...(stream && { streams: [stream] }),
+  }
+}
+
+/**
+ * Prints log lines as they arrive, to their original stream or as JSON on stdout. Ctrl-C ends `--follow`.
+ * @param nameOf Returns the display name for a task id.
+ */
+export async function printLogs(
+  session: Session,
+  flags: LogFlags,
+  lines: AsyncIterable<LogLine>,
+  nameOf: (task: string) => string | Promise<string>,
+): Promise<ExitCode> {
+  const { output, signal, world } = session
+  const isForPeople = output.options.format === 'table'
+  const printer = new LogPrinter(world)
+  // Without `--follow`, `--format json` prints a single value, as in all other commands.
+  const whole: LogLine[] | undefined = output.options.format === 'json' && flags.follow !== true ? [] : undefined
+  try {
+    for await (const line of lines) {
+      if (whole !== undefined) {
+        whole.push(line)
+        continue
+      }
+      const time = flags.timestamps === true ? `${line.at.toISOString()} ` : ''
+      // A pipe or a file must also get the requests that failed.
+      const shown: LogLine = flags.access === true ? { ...line, stream: 'stdout' } : line
+      if (isForPeople && line.notice !== undefined) printer.print('', line)
+      else if (isForPeople) printer.print(`${time}${await nameOf(line.task)}@${line.node} | `, shown)
+      else output.line(line, '')
+      // Respect backpressure: a pager such as `less` may stop reading for a long time.
+      await abortable(output.ready(), signal, 'logs')
+    }
+    signal.throwIfAborted() // an aborted stream may end without an error
+    if (whole !== undefined) output.value({ items: whole }, '', '')
+  } catch (error) {
+    const interrupted = isSkeinError(signal.reason, 'ERR_SKEIN_ABORTED')
+    if (interrupted && flags.follow === true) return exitCodes.interrupted
+    throw error
+  } finally {
+    printer.end()
+  }
+  return exitCodes.done
+}
+
+function tailOf({ tail }: LogFlags): Pick<LogOptions, 'tail'> {
+  return tail === undefined ? {} : { tail }
+}
+
+export function sinceOf({ since }: LogFlags, session: Session): Pick<LogOptions, 'since'> {
+  return since === undefined ? {} : { since: instantOf('since', since, session) }
+}
+
+function instantOf(option: string, text: string, { world }: Session): Date {
+  const at = instant(text, world.clock.wallMs())
+  if (at !== undefined) return at
+  const words = `--${option}: expected a duration as 10m or a date as 2026-01-31T12:00:00Z, got "${text}"`
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option, got: text })
+}

@@ -1,0 +1,130 @@
+/** `skein rollout …` and `skein service rollback`. */
+
+import type { Command } from 'commander'
+import { commandText } from '../../../../base/text/command-text.js'
+import { canaryDefaults } from '../../../../model/tasks/canary.js'
+import { trafficText } from '../../../../model/tasks/canary-traffic.js'
+import type { ServiceVersion } from '../../../../protocol/contract/rollouts.js'
+import type { Canary, Service } from '../../../../protocol/contract/service-state.js'
+import { type Act, addSharedOptions } from '../../command.js'
+import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { age, type Column, printable } from '../../print/print.js'
+import { reportRollback } from '../../print/rollback-report.js'
+import type { Session } from '../../session.js'
+import { showWait, type WaitOptions, waitFor } from './service-wait.js'
+
+export function addRolloutCommands(program: Command, act: Act): void {
+  const rollout = program.command('rollout').description('the change of a service to another version')
+  const add = (usage: string, words: string): Command => addSharedOptions(rollout.command(usage).description(words))
+  add('status <service>', 'phase, slots done and failed, deadline and reason')
+    .option('--wait', 'wait until the rollout has ended, and exit as an update does')
+    .action(act(status))
+  add('history <service>', 'list the versions that a rollback can restore').action(act(history))
+  add('pause <service>', 'replace no further slot').action(act(pause))
+  add('resume <service>', 'continue a paused rollout, and wait').option('-d, --detach', 'do not wait').action(act(resume))
+  add('promote <service>', "let a canary's version replace the other tasks, and wait")
+    .option('-d, --detach', 'do not wait')
+    .action(act(promote))
+  add('abort <service>', 'end an update or its canary, return to the last good version, and wait')
+    .option('-d, --detach', 'do not wait')
+    .action(act(abort))
+}
+
+export async function rollBack(
+  session: Session,
+  ref: string,
+  options: WaitOptions & { readonly to?: number },
+): Promise<ExitCode> {
+  const { services } = await session.cluster()
+  const service = await services.rollback(ref, { ...session.call, ...(options.to !== undefined && { to: options.to }) })
+  reportRollback(session, service)
+  return waitFor(session, [service], options)
+}
+
+async function status(session: Session, ref: string, { wait }: { readonly wait?: boolean }): Promise<ExitCode> {
+  const service = await (await session.cluster()).services.get(ref, session.call)
+  if (!wait) return printStatus(session, service)
+  await showWait(session, [service], 'nothing')
+  return status(session, service.id, {})
+}
+
+async function pause(session: Session, ref: string): Promise<ExitCode> {
+  return printStatus(session, await (await session.cluster()).services.pauseRollout(ref, session.call))
+}
+
+async function resume(session: Session, ref: string, options: WaitOptions): Promise<ExitCode> {
+  return waitFor(session, [await (await session.cluster()).services.resumeRollout(ref, session.call)], options)
+}
+
+async function promote(session: Session, ref: string, options: WaitOptions): Promise<ExitCode> {
+  return waitFor(session, [await (await session.cluster()).services.promoteRollout(ref, session.call)], options)
+}
+
+async function abort(session: Session, ref: string, options: WaitOptions): Promise<ExitCode> {
+  const service = await (await session.cluster()).services.abortRollout(ref, session.call)
+  reportRollback(session, service)
+  return waitFor(session, [service], options)
+}
+
+function printStatus({ output, world }: Session, service: Service): ExitCode {
+  const { id, name, specVersion, running, ready, desired, rollout, stale } = service
+  const value = {
+    service: id,
+    name,
+    specVersion,
+    running,
+    ...(ready !== undefined && { ready }),
+    desired,
+    phase: 'none',
+    ...rollout,
+    ...(stale && { stale }),
+  }
+  output.value(value, statusLines(service, world.clock.wallMs()).map(printable), value.phase)
+  return exitCodes.done
+}
+
+function statusLines(service: Service, nowMs: number): readonly string[] {
+  const { running, ready = running, why } = service
+  return [...rolloutLines(service, nowMs), ...(ready < running ? [`ready     ${ready}/${running}; ${why}`] : [])]
+}
+
+function canaryText({ spec }: Service, { state, promoteAt }: Canary, nowMs: number): string {
+  if (state === 'promoted') return state
+  const { replicas, percent } = { ...canaryDefaults, ...spec.update?.canary }
+  const share = percent === undefined ? '' : `, ${percent}% of the requests`
+  const end = promoteAt === undefined ? '' : `, promoted in ${age(new Date(nowMs), promoteAt.getTime())}`
+  return `${state}: ${replicas} ${replicas === 1 ? 'replica' : 'replicas'}${share}${end}`
+}
+
+function rolloutLines(service: Service, nowMs: number): readonly string[] {
+  const { name, specVersion, running, desired, rollout } = service
+  if (rollout === undefined) return [`${name}: no rollout so far; version ${specVersion}, ${running}/${desired} running`]
+  const { phase, done, failed, total, startedAt, deadline, reason, failedTask, rollback, canary } = rollout
+  return [
+    `${name}: ${phase.replace('-', ' ')}`,
+    `version   ${specVersion}${rollback ? `, which restores ${rollback.to} in place of ${rollback.from}` : ''}`,
+    `slots     ${done}/${total} done, ${failed} failed`,
+    ...(canary ? [`canary    ${canaryText(service, canary, nowMs)}`] : []),
+    ...(canary?.counts ? [`requests  ${trafficText(canary.counts)}`] : []),
+    `started   ${age(startedAt, nowMs)} ago`,
+    ...(deadline ? [`deadline  in ${age(new Date(nowMs), deadline.getTime())}`] : []),
+    ...(reason ? [`reason    ${reason}`] : []),
+    ...(failedTask ? [`logs      skein task logs ${failedTask}`] : []),
+  ]
+}
+
+async function history(session: Session, ref: string): Promise<ExitCode> {
+  const { services } = await session.cluster()
+  const { id, version, stale = false } = await services.get(ref, session.call)
+  const nowMs = session.world.clock.wallMs()
+  const columns: readonly Column<ServiceVersion>[] = [
+    { head: 'VERSION', text: ({ specVersion }) => String(specVersion) },
+    { head: 'STATE', text: ({ verdict }) => verdict ?? 'current' },
+    { head: 'REPLACED', text: ({ replacedAt }) => (replacedAt ? `${age(replacedAt, nowMs)} ago` : '-') },
+    { head: 'USES', text: ({ secrets, configs }) => [...secrets, ...configs].join(' ') || '-' },
+    { head: 'RUNS', text: ({ image = '', command }) => `${image} ${commandText(command)}`.trim() },
+  ]
+  const items = await services.versions(id, session.call)
+  session.output.list({ items, version, stale }, columns, ({ specVersion }) => String(specVersion))
+  return exitCodes.done
+}

@@ -1,0 +1,60 @@
+/** `skein service autoscale`: shows, changes or ends the autoscaling of a service. */
+import type { Command, OptionValues } from 'commander'
+import { SkeinError } from '../../../../base/errors.js'
+import type { ServiceSpec } from '../../../../model/spec/service.js'
+import type { Service } from '../../../../protocol/contract/service-state.js'
+import { type Act, addSharedOptions } from '../../command.js'
+import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { autoscalePrefix, autoscaleSettings } from '../../service-spec/autoscale-settings.js'
+import { changeSpec, valueAt } from '../../service-spec/change.js'
+import { addAutoscaleOptions, autoscaleChangesFrom } from '../../service-spec/options.js'
+import type { FlagWorld } from '../../service-spec/setting.js'
+import type { Session } from '../../session.js'
+import { type WaitOptions, waitFor } from './service-wait.js'
+
+export function addAutoscaleCommand(service: Command, act: Act, surroundings: FlagWorld): void {
+  const command = service
+    .command('autoscale <service>')
+    .description('let the load choose how many tasks run; without flags, show the last decision')
+  addAutoscaleOptions(command, surroundings)
+    .option('--off', 'end autoscaling, and keep the present count')
+    .option('-d, --detach', 'do not wait')
+  addSharedOptions(command).action(act(autoscale))
+}
+
+async function autoscale(session: Session, ref: string, options: OptionValues & WaitOptions): Promise<ExitCode> {
+  const changes = autoscaleChangesFrom(options)
+  if (options.off && changes.length > 0)
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', '--off ends autoscaling; leave the other flags out', { option: 'off' })
+  const { services } = await session.cluster()
+  if (!options.off && changes.length === 0) {
+    const service = await services.get(ref, session.call)
+    session.output.value(service, [settingsText(service), ...decisionLines(service)], service.id)
+    return exitCodes.done
+  }
+  const change = (spec: ServiceSpec): ServiceSpec => {
+    const { autoscale: _ended, ...fixed } = spec
+    const { mode: _replaced, ...unsized } = spec
+    if (options.off) return fixed
+    return changeSpec(spec.mode?.replicas === undefined ? spec : unsized, changes)
+  }
+  const service = await services.update(ref, change, session.call)
+  if (!session.output.options.quiet) session.output.say(settingsText(service))
+  return waitFor(session, [service], options, 'scale')
+}
+
+function settingsText({ name, spec }: Service): string {
+  if (spec.autoscale === undefined) return `${name} does not scale by itself`
+  const given = autoscaleSettings.flatMap(({ flag, path, show }) => {
+    const value = valueAt(spec, path)
+    return value === undefined ? [] : `${flag.slice(autoscalePrefix.length)} ${show(value)}`
+  })
+  return `${name} scales by itself: ${given.join(', ')}`
+}
+
+function decisionLines({ running, desired, asleep, scaling }: Service): readonly string[] {
+  if (scaling === undefined) return []
+  const { changedAt, reason, obstacle } = scaling
+  const count = asleep ? 'asleep' : `${running}/${desired} replicas`
+  return [`${count} since ${changedAt.toISOString()}: ${reason}`, ...(obstacle ? [obstacle.text] : [])]
+}

@@ -1,0 +1,105 @@
+/** `skein service create`, and what it shares with `update`: a checked spec from flags, and files of variables. */
+
+import { basename, resolve } from 'node:path'
+import type { OptionValues } from 'commander'
+import { SkeinError } from '../../../../base/errors.js'
+import { makeId } from '../../../../base/ids.js'
+import { loadEnvFile } from '../../../../features/stacks/compose/load-env-file.js'
+import type { ReadFile } from '../../../../features/stacks/compose/source/contents.js'
+import { ignoredReplicasText } from '../../../../model/spec/autoscale.js'
+import type { ServiceSpec } from '../../../../model/spec/service.js'
+import type { ExitCode } from '../../exit-codes.js'
+import { sayRemark } from '../../print/progress.js'
+import { transferView } from '../../print/transfer-view.js'
+import { fileReader } from '../../read-file.js'
+import { changeSpec } from '../../service-spec/change.js'
+import { changesFrom, modes } from '../../service-spec/options.js'
+import type { Session } from '../../session.js'
+import { type WaitOptions, waitFor } from './service-wait.js'
+
+export interface SpecFlags extends OptionValues, WaitOptions {
+  readonly name?: string
+  readonly image?: string
+  readonly mode?: keyof typeof modes
+  readonly envFile?: readonly string[]
+}
+
+export async function createService(session: Session, command: readonly string[], options: SpecFlags): Promise<ExitCode> {
+  if (command.length === 0 && options.image === undefined) {
+    const words = "missing required argument 'command'; write it after --, or give --image IMAGE"
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'command' })
+  }
+  const spec = await specFrom(session, command, options)
+  const { services } = await session.cluster()
+  return waitFor(
+    session,
+    [await services.create(await withImagePinned(session, await withFilesSent(session, spec)), session.call)],
+    options,
+  )
+}
+
+/** Uploads the folders that the spec names, and shows the progress. */
+export async function withFilesSent(session: Session, spec: ServiceSpec): Promise<ServiceSpec> {
+  const show = transferView(session)
+  const { services } = await session.cluster()
+  return await services.sendFiles(spec, {
+    signal: session.signal,
+    onProgress: (sent) => show(sent.what, sent.doneBytes, sent.sizeBytes),
+  })
+}
+
+/** Resolves the spec's tag, and says so if the registry did not deliver. */
+export async function withImagePinned(session: Session, spec: ServiceSpec): Promise<ServiceSpec> {
+  const onWarning = (text: string): void => sayRemark(session, { type: 'warning', about: 'image', text })
+  return await (await session.cluster()).images.pin(spec, { ...session.call, onWarning })
+}
+
+/** `skein run IMAGE`. */
+export function runImage(session: Session, image: string, command: readonly string[], options: SpecFlags): Promise<ExitCode> {
+  return createService(session, command, { ...options, image })
+}
+
+/**
+ * Builds a spec from the command and the flags. The default name is the image or the command, plus a random suffix.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_INVALID_SPEC
+ */
+export async function specFrom(session: Session, command: readonly string[], options: SpecFlags): Promise<ServiceSpec> {
+  const { world } = session
+  const fileEnv = await readEnvFiles(session, options.envFile)
+  const name =
+    options.name ?? `${nameOf(options.image?.replace(/[:@][^/]*$/, '') ?? command[0])}-${makeId(world.random).slice(0, 5)}`
+  const isJob = (options.schedule ?? options.maxConcurrent ?? options.jobDeadline) !== undefined
+  const mode = modes[options.mode ?? (isJob ? 'replicated-job' : 'replicated')]
+  const bare = { name, task: command.length === 0 ? {} : { command }, ...(mode && { mode }) }
+  const spec = await checked(changeSpec(bare, changesFrom('create', options, { ...world, fileEnv })))
+  if (spec.autoscale !== undefined && options.replicas !== undefined) session.output.say(`warning: ${ignoredReplicasText(name)}`)
+  return spec
+}
+
+/** Validates locally, so that mistakes are reported even without a cluster. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
+async function checked(spec: ServiceSpec): Promise<ServiceSpec> {
+  // Imported lazily because it loads the validation library.
+  const { resolveServiceSpec } = await import('../../../../model/spec/resolve-service.js')
+  resolveServiceSpec(spec)
+  return spec
+}
+
+function nameOf(file = ''): string {
+  const name = basename(file)
+    .replace(/[^A-Za-z0-9]+/g, '-')
+    .replace(/^-+|-+$/g, '')
+  return name.slice(0, 50) || 'service'
+}
+
+/** The variables of all files together; a later file wins. @throws {SkeinError} naming file and line */
+export async function readEnvFiles(session: Session, files: readonly string[] = []): Promise<Readonly<Record<string, string>>> {
+  const { env, cwd } = session.world
+  const read: ReadFile = (file, bytesMax) => fileReader(session)(resolve(cwd, file), bytesMax)
+  let all: Readonly<Record<string, string>> = {}
+  for (const file of files) {
+    const { vars, warnings } = await loadEnvFile(file, { env: { ...all, ...env }, read })
+    for (const { line, why } of warnings) session.output.say(`${file}:${line}  ${why}`)
+    all = { ...all, ...vars }
+  }
+  return all
+}

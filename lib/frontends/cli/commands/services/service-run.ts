@@ -1,0 +1,61 @@
+/** `skein service run`: one command in a fresh task with a service's image, environment, secrets and networks. */
+import type { Command } from 'commander'
+import { abortable } from '../../../../base/async/abort.js'
+import type { JobRun } from '../../../../protocol/contract/jobs.js'
+import { type Act, addSharedOptions } from '../../command.js'
+import { addCommandRunner } from '../../command-runner.js'
+import { type ExitCode, exitCodeOf, exitCodes } from '../../exit-codes.js'
+import { pair } from '../../flags.js'
+import { LogPrinter } from '../../print/log-printer.js'
+import type { Session } from '../../session.js'
+
+interface RunFlags {
+  readonly env?: Readonly<Record<string, string>>
+}
+
+/** A task that has not started after this long is explained on stderr. */
+const explainAfterMs = 3_000
+
+export function addServiceRun(service: Command, act: Act): void {
+  const command = addCommandRunner(service, 'run', '<service> <command...>')
+    .usage('[flags] <service> -- <command...>')
+    .description("run a command once in a fresh task of the service, and exit with the command's code")
+    .option('-e, --env <KEY=VALUE>', 'set a variable for this command; may be repeated', pair)
+  addSharedOptions(command).action(act(runOnce))
+}
+
+async function runOnce(session: Session, ref: string, command: readonly string[], { env }: RunFlags): Promise<ExitCode> {
+  const { output, world, signal } = session
+  const { services } = await session.cluster()
+  const service = await services.get(ref, session.call)
+  const run = await services.run(service, command, { ...session.call, env }).catch((error: unknown) => {
+    if (signal.aborted || exitCodeOf(error) === exitCodes.timedOut)
+      output.say('the command may have started, and then runs on: skein job ls lists it, and skein service rm stops it')
+    throw error
+  })
+  // The explanation is optional. The loop below reports a lost cluster.
+  const cancel = world.clock.after(explainAfterMs, () => void explainWait(session, run).catch(() => {}))
+  const sayStopped = (): void => output.say(`${run.name} is being stopped and removed`)
+  signal.addEventListener('abort', sayStopped)
+  const printer = new LogPrinter(world)
+  try {
+    for await (const event of run) {
+      if (output.options.format !== 'table') output.line(event, '')
+      else if (event.type === 'output') printer.print('', event)
+      await abortable(output.ready(), signal, 'run')
+    }
+  } finally {
+    signal.removeEventListener('abort', sayStopped)
+    cancel()
+    printer.end()
+  }
+  const { exitCode, why } = await run.wait()
+  if (exitCode !== 0) output.say(`✖ ${run.name}: ${why}`)
+  return exitCode as ExitCode // the command's own code, as with `docker run`
+}
+
+async function explainWait(session: Session, { id }: JobRun): Promise<void> {
+  const { items } = await (await session.cluster()).tasks.list({ service: id }, session.call)
+  const task = items.find(({ observed }) => observed === 'pending' || observed === 'preparing')
+  if (task !== undefined) session.output.say(`${task.name} is ${task.observed}: ${task.why}`)
+}

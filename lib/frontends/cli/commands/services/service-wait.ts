@@ -1,0 +1,68 @@
+/** Waits for changed services and prints the result. */
+import type { Service } from '../../../../protocol/contract/service-state.js'
+import type { ServiceOutcome, ServiceWaitEvent, ServiceWaitOptions } from '../../../../protocol/contract/waiting.js'
+import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { reachedText, shownCall } from '../../print/progress.js'
+import { addressLines, failureWith } from '../../print/service-outcomes.js'
+import type { Session } from '../../session.js'
+
+export interface WaitOptions {
+  readonly detach?: boolean
+}
+
+export type ChangeKind = NonNullable<ServiceWaitOptions['after']>
+
+/** Waits for all services unless `detach` is set. Prints their final state: one service as an object, several as a list. */
+export async function waitFor(
+  session: Session,
+  changed: readonly Service[],
+  { detach = false }: WaitOptions,
+  kind: ChangeKind = 'deploy',
+): Promise<ExitCode> {
+  const { services } = await session.cluster()
+  // A service that is named twice is shown once.
+  const latest = [...new Map(changed.map((service) => [service.name, service])).values()]
+  const outcomes = detach ? latest.map((service) => ({ service, waited: undefined })) : await showWait(session, changed, kind)
+  const addresses = await Promise.all(outcomes.map(({ service }) => services.addresses(service, session.call)))
+  const texts = [
+    ...(detach ? changed.map(({ name, desired }) => `${name} is to run ${desired}`) : []),
+    ...outcomes.flatMap(({ waited }) => (waited ? reachedText(waited) : [])),
+    ...outcomes.flatMap(({ service }, index) => addressLines(service.name, addresses[index] ?? [])),
+  ]
+  const values = outcomes.map(({ service, waited }, index) => {
+    if (waited === undefined) return { ...service, converged: false }
+    const { running, desired, tookMs, away, unplaced } = waited
+    return {
+      ...service,
+      running,
+      desired,
+      tookMs,
+      converged: true,
+      ...(away.length > 0 && { away }),
+      ...(unplaced.length > 0 && { unplaced }),
+      ...(service.ports?.length && { addresses: addresses[index] }),
+    }
+  })
+  const ids = outcomes.map(({ service }) => service.id)
+  const value = changed.length === 1 ? (values[0] as object) : { items: values }
+  session.output.value(value, texts, ids)
+  return exitCodes.done
+}
+
+/** Waits with progress on stderr. After a failure, the JSON holds the outcome of each service beside the error. */
+export async function showWait(
+  session: Session,
+  changed: readonly Service[],
+  after: ChangeKind,
+): Promise<readonly ServiceOutcome[]> {
+  const { services } = await session.cluster()
+  const call = shownCall(session)
+  let outcomes: readonly ServiceOutcome[] = []
+  const onProgress = (event: ServiceWaitEvent): void => {
+    if (event.type === 'failed') outcomes = event.services
+    else call.onProgress(event)
+  }
+  return await services.wait(changed, { ...call, after, onProgress }).catch((error: unknown) => {
+    throw failureWith(session, error, outcomes)
+  })
+}

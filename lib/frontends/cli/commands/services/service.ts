@@ -1,0 +1,243 @@
+import type { Command } from 'commander'
+import { SkeinError } from '../../../../base/errors.js'
+import { formatHostPort } from '../../../../base/host-port.js'
+import { driverOf } from '../../../../model/nodes/driver-abilities.js'
+import { parseTaskId } from '../../../../model/tasks/task.js'
+import type { Endpoint } from '../../../../protocol/contract/networks.js'
+import type { Node } from '../../../../protocol/contract/nodes.js'
+import type { Service } from '../../../../protocol/contract/service-state.js'
+import type { Services } from '../../../../protocol/contract/services.js'
+import type { NamedGoal } from '../../../../protocol/contract/waiting.js'
+import { type Act, addSharedOptions, allNamespacesOption } from '../../command.js'
+import { addCommandRunner } from '../../command-runner.js'
+import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { count, planVersion } from '../../flags.js'
+import { exitCodeWords } from '../../print/plan-text.js'
+import type { Column } from '../../print/print.js'
+import { shownCall } from '../../print/progress.js'
+import { notesOn } from '../../print/service-notes.js'
+import { addChangeOptions, addSpecOptions } from '../../service-spec/options.js'
+import type { FlagWorld } from '../../service-spec/setting.js'
+import type { Session } from '../../session.js'
+import { addHoldCommands } from '../http.js'
+import { removeEach } from '../remove-each.js'
+import { scheduleLines } from './job.js'
+import { addLogOptions, clusterForLogs, type LogFlags, logOptions, printLogs } from './logs.js'
+import { rollBack } from './rollout.js'
+import { addAutoscaleCommand } from './service-autoscale.js'
+import { createService, runImage } from './service-create.js'
+import { rebalanceServices } from './service-rebalance.js'
+import { addServiceRun } from './service-run.js'
+import { UpdateCommand, updateService } from './service-update.js'
+import { type ChangeKind, type WaitOptions, waitFor } from './service-wait.js'
+import { inSlotOrder, taskColumns } from './task.js'
+
+export function addServiceCommands(program: Command, act: Act, surroundings: FlagWorld): void {
+  const service = program.command('service').description('what the cluster keeps running')
+  const add = (usage: string, words: string): Command => addSharedOptions(service.command(usage).description(words))
+  const create = service.command('create').description('create a service and wait until it runs')
+  create.argument('[command...]', 'what to run, after --; with --image, the arguments of its entrypoint')
+  addSharedOptions(addSpecOptions(create, surroundings).option('-d, --detach', 'do not wait until it runs'))
+    .passThroughOptions()
+    .action(act(createService))
+  const run = addCommandRunner(program, 'run', '<image> [command...]').description(
+    'run an image as a service, and print its address',
+  )
+  addSpecOptions(run.usage('<image> [flags] [-- <command...>]'), surroundings).option('-d, --detach', 'do not wait until it runs')
+  run.options.find(({ long }) => long === '--image')?.hideHelp()
+  addSharedOptions(run).action(act(runImage))
+  const update = new UpdateCommand('update').description(
+    'change the settings that flags name, and wait until they run everywhere',
+  )
+  service.addCommand(update.copyInheritedSettings(service))
+  update.argument('[service...]', 'the service; a new command follows after --').usage('[flags] <service> [-- <command...>]')
+  addChangeOptions(update, surroundings)
+    .option('--force', 'replace all tasks, also where nothing changes')
+    .option('--plan', 'show what would happen, and change nothing')
+    .option('--exit-code', `with --plan: ${exitCodeWords}`)
+    .option('--if-version <version>', 'refuse if the service has changed since this plan', planVersion)
+  addSharedOptions(update.option('-d, --detach', 'do not wait until it runs'))
+    .addHelpText('after', replaceHelp)
+    .action(act(updateService))
+  addServiceRun(service, act)
+  addHoldCommands(service, act)
+  add('ls', 'list the services').addOption(allNamespacesOption()).action(act(list))
+  add('ps <service>', 'list its tasks, newest attempt first').action(act(ps))
+  add('inspect <service>', 'everything about one service, as JSON').action(act(inspect))
+  add('endpoints <service>', 'where its running tasks answer').action(act(endpoints))
+  add('scale <service=n...>', 'change how many tasks run, and wait until they run or have ended')
+    .option('-d, --detach', 'do not wait')
+    .action(act(scale))
+  addAutoscaleCommand(service, act, surroundings)
+  add('restart <service...>', 'replace all tasks one by one, start what had given up or run a job now, and wait')
+    .option('-d, --detach', 'do not wait')
+    .action(act(restart))
+  add('rebalance [service...]', 'move the fewest tasks that spread services evenly again, and wait; default: all services')
+    .option('--plan', 'show the moves, and change nothing')
+    .option('-d, --detach', 'do not wait')
+    .action(act(rebalanceServices))
+  add('rollback <service>', 'return to an earlier version, and wait')
+    .option('--to <version>', 'a version from skein rollout history (default: the last good one)', count)
+    .option('-d, --detach', 'do not wait')
+    .action(act(rollBack))
+  add('rm <service...>', 'remove services, and wait until their processes have ended')
+    .option('-d, --detach', 'do not wait')
+    .action(act(remove))
+  addLogOptions(add('logs <service>', 'what its tasks have written'))
+    .option('--access', 'the requests by route instead, one line of JSON each')
+    .action(act(logs))
+}
+
+const replaceHelp = `
+With --name SERVICE before a whole command, update replaces the spec by the one that create makes of the same flags:
+  skein service update --name web --env A=1 -- node server.js
+What is not repeated is dropped then, except replicas and labels.`
+
+export const serviceColumns: readonly Column<Service>[] = [
+  { head: 'ID', text: ({ id }) => id },
+  { head: 'NAME', text: ({ name }) => name },
+  {
+    head: 'REPLICAS',
+    text: (service) => `${marks[toneOf(service)]} ${[countText(service), ...notesOn(service)].join(', ')}`,
+    tone: toneOf,
+  },
+  { head: 'DRIVER', text: ({ spec }) => driverOf(spec.task) },
+  { head: 'COMMAND', text: ({ spec }) => (spec.task.command ?? []).join(' ') },
+]
+
+const marks = { good: '✔', waiting: '○', bad: '✖' } as const
+
+function toneOf({ running, ready = running, desired, job }: Service): keyof typeof marks {
+  if (job?.state === 'failed') return 'bad'
+  return (job === undefined ? running === desired && ready === running : job.state !== 'running') ? 'good' : 'waiting'
+}
+
+function countText({ running, desired, job, spec: { mode } }: Service): string {
+  if (job === undefined) return `${running}/${desired}${mode === 'global' ? ' (global)' : ''}`
+  return `${job.completed}/${desired} completed${mode?.schedule ? ` (${mode.schedule.cron}${mode.schedule.suspended ? ', suspended' : ''})` : ''}`
+}
+
+async function list(session: Session): Promise<ExitCode> {
+  const services = await (await session.cluster()).services.list({}, session.call)
+  session.output.list(services, serviceColumns, ({ id }) => id)
+  return exitCodes.done
+}
+
+async function ps(session: Session, ref: string): Promise<ExitCode> {
+  const cluster = await session.cluster()
+  const service = await cluster.services.get(ref, session.call)
+  const { id, name, why } = service
+  if (why !== undefined) session.output.say(`${name}: ${why}`)
+  if (service.asleep) session.output.say(`${name} is asleep; the next request or connection wakes it`)
+  if (service.scaling?.obstacle) session.output.say(`${name}: ${service.scaling.obstacle.text}`)
+  for (const line of scheduleLines(service)) session.output.say(line)
+  const tasks = await cluster.tasks.list({ service: id }, session.call)
+  session.output.list(
+    { ...tasks, items: inSlotOrder(tasks.items) },
+    taskColumns(session.world.clock.wallMs(), tasks.items),
+    (task) => task.id,
+  )
+  return exitCodes.done
+}
+
+async function inspect(session: Session, ref: string): Promise<ExitCode> {
+  session.output.whole(await (await session.cluster()).services.get(ref, session.call))
+  return exitCodes.done
+}
+
+function endpointStateText({ state, eligible, failing, withheld }: Endpoint): string {
+  if (state !== 'ready') return `○ ${state}`
+  if (failing) return '○ failing'
+  if (withheld) return '○ withheld'
+  return eligible ? '✔ ready' : '○ away'
+}
+
+function endpointColumns(nodes: readonly Node[]): readonly Column<Endpoint>[] {
+  const nodeNames = new Map(nodes.map(({ id, name }) => [id, name]))
+  return [
+    { head: 'NAME', text: ({ name }) => name },
+    { head: 'NODE', text: ({ node }) => nodeNames.get(node) ?? node },
+    {
+      head: 'ADDRESS',
+      text: ({ host, ports: [port] }) => (port === undefined ? host : formatHostPort({ host, port })),
+    },
+    { head: 'NETWORKS', text: ({ networks }) => networks.join(' ') },
+    {
+      head: 'STATE',
+      text: endpointStateText,
+      tone: ({ eligible }) => (eligible ? 'good' : 'waiting'),
+    },
+  ]
+}
+
+async function endpoints(session: Session, ref: string): Promise<ExitCode> {
+  const cluster = await session.cluster()
+  const found = await cluster.services.endpoints(ref, session.call)
+  const nodes = await cluster.nodes.list(session.call)
+  session.output.list(found, endpointColumns(nodes.items), ({ task }) => task)
+  return exitCodes.done
+}
+
+async function scale(session: Session, targets: readonly string[], options: WaitOptions): Promise<ExitCode> {
+  const parsed = targets.map((target) => {
+    const found = /^([^=]+)=(\d{1,9})$/.exec(target)
+    if (found !== null) return { ref: found[1] as string, replicas: Number(found[2]) }
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `scale: expected SERVICE=N with a whole number from 0, got "${target}"`, {
+      option: 'scale',
+      got: target,
+    })
+  })
+  const changes = parsed.map(({ ref, replicas }) => ({
+    ref,
+    change: (services: Services) => services.scale(ref, replicas, session.call),
+  }))
+  return changeEach(session, changes, options, 'scale')
+}
+
+async function restart(session: Session, refs: readonly string[], options: WaitOptions): Promise<ExitCode> {
+  const changes = refs.map((ref) => ({ ref, change: (services: Services) => services.restart(ref, session.call) }))
+  return changeEach(session, changes, options, 'restart')
+}
+
+async function changeEach(
+  session: Session,
+  changes: readonly { readonly ref: string; readonly change: (services: Services) => Promise<Service> }[],
+  options: WaitOptions,
+  kind: ChangeKind,
+): Promise<ExitCode> {
+  const { services } = await session.cluster()
+  // Look up all services before changing any, so that a typo changes nothing.
+  if (changes.length > 1) for (const { ref } of changes) await services.get(ref, session.call)
+  const changed: Service[] = []
+  for (const { change } of changes) changed.push(await change(services))
+  return waitFor(session, changed, options, kind)
+}
+
+async function remove(session: Session, refs: readonly string[], { detach = false }: WaitOptions): Promise<ExitCode> {
+  const { services } = await session.cluster()
+  const removed: NamedGoal[] = []
+  const removal = async (ref: string): Promise<void> => {
+    // Follow the service by id, because a new service may take over its name.
+    const { id, name } = await services.get(ref, session.call)
+    await services.remove(id, session.call)
+    removed.push({ name, goal: { type: 'removed', service: id } })
+  }
+  return removeEach(session, refs, removal, async () => {
+    if (!detach) await (await session.cluster()).waitFor(removed, shownCall(session))
+  })
+}
+
+async function logs(session: Session, ref: string, flags: LogFlags & { readonly access?: true }): Promise<ExitCode> {
+  const options = { ...logOptions(session, flags), ...(flags.access && { access: true }) }
+  const { services } = await clusterForLogs(session)
+  let name: string | undefined
+  const nameOf = async (task: string): Promise<string> => {
+    const parts = parseTaskId(task)
+    if (parts === undefined) return task || (name ?? ref)
+    // Only an id needs a look-up. Logs can be read without a leader, so it must not wait for one.
+    const lookUp = () => services.get(ref, { ...session.call, deadlineMs: 1_000 }).catch(() => undefined)
+    name ??= (parts.service.startsWith(ref) ? (await lookUp())?.name : undefined) ?? ref
+    return `${name}.${parts.slot}`
+  }
+  return printLogs(session, flags, services.logs(ref, options), nameOf)
+}

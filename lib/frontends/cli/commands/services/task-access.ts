@@ -1,0 +1,106 @@
+/** `skein task exec` and `skein task stats`. */
+import type { Command } from 'commander'
+import { limited } from '../../../../base/async/limited.js'
+import { isSkeinError, messageOf } from '../../../../base/errors.js'
+import { memory } from '../../../../base/text/size-text.js'
+import { isContainer } from '../../../../model/nodes/driver-abilities.js'
+import type { UnitStats } from '../../../../model/tasks/task-io.js'
+import type { Cluster } from '../../../../protocol/contract/cluster.js'
+import type { Task } from '../../../../protocol/contract/tasks.js'
+import { type Act, addSharedOptions } from '../../command.js'
+import { addCommandRunner } from '../../command-runner.js'
+import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { type Column, printable } from '../../print/print.js'
+import type { Session } from '../../session.js'
+
+interface ExecFlags {
+  readonly interactive?: boolean
+  readonly tty?: boolean
+}
+
+type Row = UnitStats & Pick<Task, 'id' | 'name' | 'nodeName'>
+
+/** A measurement takes two seconds. More of them at once would run into a link's limit on open streams. */
+const measurementsMax = 32
+
+export function addTaskAccessCommands(task: Command, act: Act): void {
+  addSharedOptions(addCommandRunner(task, 'exec', '<task> <command...>'))
+    .description('run a command in a running task, and exit with its code; flags of skein stand before the command')
+    .option('-i, --interactive', 'pass standard input to the command (default: if it has a terminal)')
+    .option('-t, --tty', 'give the command a terminal (default: for a container, if this is one)')
+    .option('-T, --no-tty', 'give it none')
+    .action(act(exec))
+  addSharedOptions(task.command('stats [task...]'))
+    .description('processor, memory, network and disk use of containers and processes; takes tasks or services (default: all)')
+    .action(act(stats))
+}
+
+async function exec(session: Session, ref: string, command: readonly string[], flags: ExecFlags): Promise<ExitCode> {
+  const { world, signal } = session
+  const cluster = await session.cluster()
+  const hasTerminal = flags.tty ?? (world.isTyped && world.stdout.isTTY && (await runsContainers(session, cluster, ref)))
+  const input = flags.interactive || (hasTerminal && world.isTyped) ? world.openInput?.(hasTerminal ? 'raw' : 'plain') : undefined
+  try {
+    return (await cluster.tasks.exec(ref, command, {
+      signal,
+      input: input?.items,
+      terminal: hasTerminal ? { columns: world.stdout.columns || 80, rows: world.stdout.rows || 24 } : undefined,
+      onOutput(stream, data) {
+        world[stream].write(data)
+        return world[stream].ready()
+      },
+    })) as ExitCode
+  } finally {
+    input?.close()
+  }
+}
+
+async function runsContainers(session: Session, { services }: Cluster, ref: string): Promise<boolean> {
+  // Names and ids of tasks begin with those of their service.
+  return isContainer((await services.get(ref.split('.')[0] as string, session.call)).spec.task)
+}
+
+const columns: readonly Column<Row>[] = [
+  { head: 'NAME', text: ({ name }) => name },
+  { head: 'NODE', text: ({ nodeName }) => nodeName ?? '-' },
+  { head: 'CPU', text: ({ cpus }) => `${(cpus * 100).toFixed(1)}%` },
+  { head: 'MEMORY', text: (row) => `${memory(row.memoryBytes)} / ${memory(row.memoryLimitBytes)}` },
+  { head: 'PIDS', text: ({ pids }) => String(pids) },
+  { head: 'NET IN / OUT', text: (row) => pair(row.receivedBytes, row.sentBytes) },
+  { head: 'DISK READ / WRITTEN', text: (row) => pair(row.readBytes, row.writtenBytes) },
+]
+
+function pair(a: number | undefined, b: number | undefined): string {
+  return a === undefined || b === undefined ? '-' : `${memory(a)} / ${memory(b)}`
+}
+
+async function stats(session: Session, refs: readonly string[]): Promise<ExitCode> {
+  const { tasks, services } = await session.cluster()
+  const running = async (filter: { service?: string }): Promise<readonly Task[]> =>
+    (await tasks.list(filter, session.call)).items.filter(({ observed, away }) => observed === 'running' && !away)
+  const named = async (ref: string): Promise<readonly Task[]> =>
+    ref.includes('.')
+      ? [await tasks.get(ref, session.call)]
+      : await running({ service: (await services.get(ref, session.call)).id })
+  const chosen = refs.length === 0 ? await running({}) : (await Promise.all(refs.map(named))).flat()
+  const inTurn = limited(measurementsMax)
+  let code: ExitCode = exitCodes.done
+  const measure = async ({ id, name, nodeName }: Task): Promise<readonly Row[]> => {
+    try {
+      return [{ id, name, nodeName, ...(await inTurn(() => tasks.stats(id, { signal: session.signal }))) }]
+    } catch (error) {
+      // A list of everything leaves out tasks that cannot be measured, and tasks that have just ended.
+      if (refs.length === 0 && isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what !== 'stats') return []
+      if (chosen.length === 1 || session.signal.aborted) throw error
+      session.output.say(`✖ ${name}: ${printable(messageOf(error))}`)
+      code = exitCodes.failed
+      return []
+    }
+  }
+  const items = (await Promise.all(chosen.map(measure)))
+    .flat()
+    .sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }))
+  const version = chosen.reduce((newest, task) => Math.max(newest, task.version), 0)
+  session.output.list({ items, version, stale: false }, columns, ({ id }) => id)
+  return code
+}

@@ -1,0 +1,129 @@
+import type { Command } from 'commander'
+import type { TaskState } from '../../../../model/tasks/task.js'
+import type { Task, Why } from '../../../../protocol/contract/tasks.js'
+import { type Act, addSharedOptions, allNamespacesOption } from '../../command.js'
+import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { age, type Column, printable } from '../../print/print.js'
+import type { Session } from '../../session.js'
+import { addLogOptions, clusterForLogs, type LogFlags, logOptions, printLogs } from './logs.js'
+import { addTaskAccessCommands } from './task-access.js'
+
+export function addTaskCommands(program: Command, act: Act): void {
+  const task = program.command('task').description('single runs of the replicas of services')
+  const add = (usage: string, words: string): Command => addSharedOptions(task.command(usage).description(words))
+  add('ls', 'list the tasks')
+    .addOption(allNamespacesOption())
+    .option('--service <service>', 'only of this service')
+    .option('--node <node>', 'only on this node')
+    .action(act(list))
+  add('why <task>', 'why a task is where it is').action(act(why))
+  add('inspect <task>', 'everything about one task, as JSON').action(act(inspect))
+  addLogOptions(add('logs <task>', 'what it has written')).action(act(logs))
+  addTaskAccessCommands(task, act)
+}
+
+const failed: ReadonlySet<TaskState> = new Set(['failed', 'rejected', 'orphaned'])
+
+/** Shortens the digest to twelve digits, as Docker does. */
+export function shortImage(image: string): string {
+  return image.replace(/(@\w+:\w{12})\w+/, '$1')
+}
+
+const imageColumn: Column<Task> = { head: 'IMAGE', text: ({ image = '-' }) => shortImage(image) }
+
+export function taskColumns(nowMs: number, tasks: readonly Task[]): readonly Column<Task>[] {
+  return [
+    { head: 'ID', text: ({ id }) => id },
+    { head: 'NAME', text: ({ name }) => name },
+    ...(tasks.some(({ image }) => image !== undefined) ? [imageColumn] : []),
+    { head: 'NODE', text: ({ nodeName, node }) => nodeName ?? node ?? '-' },
+    { head: 'DESIRED', text: ({ desired }) => desired },
+    { head: 'STATE', text: (task) => `${signOf(task)} ${task.observed}`, tone: toneOf },
+    { head: 'SINCE', text: ({ updatedAt }) => age(updatedAt, nowMs) },
+    { head: 'EXIT', text: ({ exitCode }) => (exitCode === undefined ? '-' : String(exitCode)) },
+    { head: 'WHY', text: whyOf },
+  ]
+}
+
+function whyOf({ why: reason, observed, away, ready, canary }: Task): string {
+  const why = away ? 'its node is down' : observed === 'running' && ready !== false ? '' : reason
+  if (!canary) return why
+  return why === '' ? 'canary' : `canary; ${why}`
+}
+
+/** By service, then slot, the newest attempt first. */
+export function inSlotOrder(tasks: readonly Task[]): readonly Task[] {
+  return [...tasks].sort((a, b) => compare(a.serviceName, b.serviceName) || a.slot - b.slot || b.generation - a.generation)
+}
+
+/** Compares by code units, so that the order is the same on every host. */
+export function compare(a: string, b: string): number {
+  return a < b ? -1 : a > b ? 1 : 0
+}
+
+const signs = { good: '✔', bad: '✖', waiting: '○' } as const
+
+function signOf(task: Task): string {
+  return signs[toneOf(task)]
+}
+
+/** When a task's node is down, the observed state is only the last one reported. */
+function toneOf({ observed, away, ready }: Task): keyof typeof signs {
+  if (ready === false && !away) return 'waiting'
+  if (failed.has(observed)) return 'bad'
+  return observed === 'complete' || (observed === 'running' && !away) ? 'good' : 'waiting'
+}
+
+async function list(session: Session, options: { readonly service?: string; readonly node?: string }): Promise<ExitCode> {
+  const cluster = await session.cluster()
+  const filter = {
+    ...(options.service === undefined ? {} : { service: (await cluster.services.get(options.service, session.call)).id }),
+    ...(options.node === undefined ? {} : { node: (await cluster.nodes.get(options.node, session.call)).id }),
+  }
+  const tasks = await cluster.tasks.list(filter, session.call)
+  session.output.list(
+    { ...tasks, items: inSlotOrder(tasks.items) },
+    taskColumns(session.world.clock.wallMs(), tasks.items),
+    ({ id }) => id,
+  )
+  return exitCodes.done
+}
+
+async function why(session: Session, ref: string): Promise<ExitCode> {
+  const answer = await (await session.cluster()).tasks.why(ref, session.call)
+  if (answer.stale === true) session.output.sayStale()
+  session.output.value(answer, whyText(answer, session.world.clock.wallMs()), answer.text)
+  return exitCodes.done
+}
+
+function whyText({ task, text, placement, history }: Why, nowMs: number): readonly string[] {
+  const reasons = placement?.reasons.map(({ reason }) => reason) ?? []
+  // Strip the reasons from the manager's summary, because they are printed on separate lines below.
+  const summary = `: ${reasons.join('; ')}`
+  const head = reasons.length > 0 && text.endsWith(summary) ? text.slice(0, -summary.length) : text
+  const exit = task.exitCode === undefined ? '' : `, exit code ${task.exitCode}`
+  const lines = [
+    `${signOf(task)} ${printable(head)}`,
+    `  task ${task.id}, ${task.observed} for ${age(task.updatedAt, nowMs)}${exit}`,
+  ]
+  if (placement !== undefined) {
+    lines.push(`${placement.evaluated === 1 ? '1 node' : `${placement.evaluated} nodes`} looked at:`)
+    for (const reason of reasons) lines.push(`  ${printable(reason)}`)
+  }
+  if (history.length > 0) lines.push('earlier attempts, newest first:')
+  for (const before of history) {
+    lines.push(`  ${before.id}  ${signOf(before)} ${before.observed} on ${before.nodeName ?? '-'}  ${printable(before.why)}`)
+  }
+  return lines
+}
+
+async function inspect(session: Session, ref: string): Promise<ExitCode> {
+  session.output.whole(await (await session.cluster()).tasks.get(ref, session.call))
+  return exitCodes.done
+}
+
+async function logs(session: Session, ref: string, flags: LogFlags): Promise<ExitCode> {
+  const options = logOptions(session, flags)
+  const { tasks } = await clusterForLogs(session)
+  return printLogs(session, flags, tasks.logs(ref, options), (id) => id)
+}

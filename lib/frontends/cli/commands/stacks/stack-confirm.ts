@@ -1,0 +1,55 @@
+/** Shows what `skein deploy` will change, and asks. */
+
+import { SkeinError } from '../../../../base/errors.js'
+import { commandText } from '../../../../base/text/command-text.js'
+import { memory } from '../../../../base/text/size-text.js'
+import type { StackDiff } from '../../../../protocol/contract/stacks.js'
+import { differences } from '../../service-spec/differences.js'
+import type { Session } from '../../session.js'
+
+/** Returns whether to go on. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION if there is no terminal to ask on */
+export async function confirm(
+  { world, output }: Session,
+  diff: StackDiff,
+  { yes = false }: { readonly yes?: boolean },
+): Promise<boolean> {
+  const name = diff.stack
+  const lines = changeLines(diff)
+  output.say(
+    lines.length === 0 ? `stack ${name}: nothing changes` : [`stack ${name} will change:`, ...lines.map((line) => `  ${line}`)],
+  )
+  if (yes || lines.length === 0) return true
+  if (!world.isTyped) {
+    const words = 'there is no terminal to ask on; add --yes to deploy; nothing was changed'
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'yes' })
+  }
+  world.stderr.write('Deploy? [y/N] ')
+  return /^y(?:es)?$/i.test(new TextDecoder().decode(await world.readStdin({ line: true })).trim())
+}
+
+/** The images, files, networks, secrets and configs that a deploy adds or changes. */
+export function definitionLines(diff: StackDiff): readonly string[] {
+  return [
+    ...diff.builds.map(({ service, context }) => `+ image of ${service}, built from ${context}`),
+    ...diff.files.flatMap(({ path, services, action, sizeBytes = 0, count }) =>
+      action === 'send'
+        ? `+ send ${path} to ${services.join(', ')}: ${count} ${count === 1 ? 'file' : 'files'}, ${memory(sizeBytes)}`
+        : [],
+    ),
+    ...diff.definitions.map(({ kind, action, name }) =>
+      action === 'create' ? `+ ${kind} ${name}` : `~ ${kind} ${name}: labels`,
+    ),
+  ]
+}
+
+function changeLines(diff: StackDiff): readonly string[] {
+  return [
+    ...definitionLines(diff),
+    ...diff.create.map(({ name, task }) => `+ ${name}: ${task.image ?? commandText(task.command ?? [])}`),
+    ...diff.update.flatMap(({ current, spec }) => [
+      `~ ${spec.name}`,
+      ...differences(current.spec, spec).map(({ text }) => `    ${text}`),
+    ]),
+    ...diff.remove.map(({ name }) => `- ${name}`),
+  ]
+}

@@ -1,0 +1,69 @@
+/** `skein stack deploy` and `skein deploy`. */
+import { isSkeinError } from '../../../../base/errors.js'
+import type { Stack } from '../../../../model/stacks/loaded-stack.js'
+import type { DeployResult, StackDiff, StackEvent } from '../../../../protocol/contract/stacks.js'
+import type { LongCall } from '../../../../protocol/contract/waiting.js'
+import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { reachedText } from '../../print/progress.js'
+import { addressLines, failureWith, outcomeValues } from '../../print/service-outcomes.js'
+import type { Session } from '../../session.js'
+import { confirm } from './stack-confirm.js'
+import { type FileFlags, readStackFiles } from './stack-files.js'
+import type { PlanFlags } from './stack-plan.js'
+import { doneLines, shownStackCall } from './stack-progress.js'
+
+export interface DeployFlags extends FileFlags, PlanFlags {
+  readonly detach?: boolean
+  /** Shows the changes first, and asks unless `yes` is set. */
+  readonly isConfirming?: boolean
+  readonly yes?: boolean
+  /** The version that `stack plan` has printed. */
+  readonly ifVersion?: number
+}
+
+export async function deploy(session: Session, name: string | undefined, flags: DeployFlags): Promise<ExitCode> {
+  return await deployStack(session, await readStackFiles(session, name, flags), flags)
+}
+
+export async function deployStack(session: Session, loaded: Stack, flags: DeployFlags): Promise<ExitCode> {
+  const { prune, build, ifVersion, detach, isConfirming } = flags
+  const { stacks } = await session.cluster()
+  const ask = isConfirming ? (diff: StackDiff) => confirm(session, diff, flags) : undefined
+  return await showDeploy(session, (call) =>
+    stacks.deploy({ loaded }, { ...call, prune, build, ifVersion, wait: !detach, confirm: ask }),
+  )
+}
+
+/** Runs a deploy or a rollback with its progress, and prints the result. */
+export async function showDeploy(
+  session: Session,
+  run: (call: LongCall<StackEvent>) => Promise<DeployResult>,
+): Promise<ExitCode> {
+  let partial: DeployResult | undefined
+  const call = shownStackCall(session, (result) => {
+    partial = result
+  })
+  try {
+    printResult(session, await run(call))
+    return exitCodes.done
+  } catch (error) {
+    if (partial !== undefined) throw failureWith(session, error, partial.services, factsOf(partial))
+    if (!isSkeinError(error, 'ERR_SKEIN_ABORTED') || error.detail.what !== 'confirm') throw error
+    session.output.say('nothing was changed')
+    return exitCodes.failed
+  }
+}
+
+function printResult({ output }: Session, result: DeployResult): void {
+  const { stack, converged, services, ended } = result
+  const lines = [
+    ...doneLines(result),
+    ...[...services.flatMap(({ waited }) => waited ?? []), ...ended].map(reachedText),
+    ...services.flatMap(({ service, addresses }) => addressLines(service.name, addresses)),
+  ]
+  output.value({ ...factsOf(result), converged, services: outcomeValues(services) }, lines, stack)
+}
+
+function factsOf({ converged: _converged, services: _services, ended: _ended, ...facts }: DeployResult): object {
+  return facts
+}

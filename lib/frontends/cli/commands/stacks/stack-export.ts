@@ -1,0 +1,115 @@
+/** `skein stack export --kubernetes`. The manifests go to stdout, and the notes and commands to stderr. */
+
+import { relative } from 'node:path'
+import { SkeinError } from '../../../../base/errors.js'
+import { firstNames, namesUsed, withGenerations } from '../../../../features/stacks/compose/generations.js'
+import type { PayloadKind } from '../../../../model/data/payload.js'
+import { isOneOff } from '../../../../model/spec/one-off.js'
+import type { StackNetwork } from '../../../../model/stacks/loaded-stack.js'
+import { stackLabel } from '../../../../model/stacks/stack-label.js'
+import { hiddenValue } from '../../../../model/tenants/hidden.js'
+import type { ExportInput, ExportNote, LocalPath, PayloadOrigin } from '../../../kubernetes/index.js'
+import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { readLocalFiles } from '../../local-files.js'
+import { finderOf, repeatedSecrets } from '../../repeated-secrets.js'
+import type { Session } from '../../session.js'
+import { type FileFlags, filesOf, loadOptions, sayNotes } from './stack-files.js'
+import { servicesOf } from './stack-services.js'
+
+interface ExportFlags extends FileFlags {
+  readonly registry?: string
+}
+
+interface Source {
+  readonly input: ExportInput
+  say(notes: readonly ExportNote[]): void
+}
+
+export async function printExport(session: Session, name: string | undefined, flags: ExportFlags): Promise<ExitCode> {
+  const { exportStack, printManifests } = await import('../../../kubernetes/index.js')
+  const isRunning = name !== undefined && (flags.composeFile ?? flags.envFile ?? flags.profile) === undefined
+  const source = isRunning ? await fromCluster(session, name) : await fromFiles(session, name, flags)
+  const exported = exportStack({ ...source.input, registry: flags.registry })
+  const { output } = session
+  const items = exported.manifests.map(({ object }) => object)
+  const ids = items.map(({ kind, metadata }) => `${kind.toLowerCase()}/${metadata.name}`)
+  if (output.options.format === 'table' && !output.options.quiet) output.bytes(Buffer.from(printManifests(exported)))
+  else output.value({ apiVersion: 'v1', kind: 'List', items }, [], ids)
+  source.say(exported.notes)
+  if (exported.commands.length > 0) output.say('Before kubectl apply, run:')
+  for (const command of exported.commands) output.quote(`  ${command}`)
+  return exitCodes.done
+}
+
+async function fromFiles(session: Session, name: string | undefined, flags: FileFlags): Promise<Source> {
+  const { surveyStack } = await import('../../../../features/stacks/compose/survey.js')
+  const survey = await surveyStack(filesOf(session, flags), await loadOptions(session, name, flags))
+  const { stack, configs, exposed } = survey
+  const shown = (path: string): string => `./${relative(session.world.cwd, path)}`.replace(/^\.\/(?=\.\.)|\/$/, '')
+  const sent = new Set(survey.paths.flatMap(({ path, target, send }) => (target === undefined || send === false ? [] : path)))
+  const paths = new Map<string, LocalPath>([...sent].map((path) => [path, { shown: shown(path), files: readLocalFiles(path) }]))
+  const typed = (origins: ReadonlyMap<string, PayloadOrigin>) =>
+    new Map([...origins].map(([payload, origin]) => [payload, 'file' in origin ? { file: shown(origin.file) } : origin]))
+  const secretFiles = [...survey.origins.secret.values()].flatMap(
+    (origin) => ('file' in origin && readLocalFiles(origin.file)) || [],
+  )
+  const builds = stack.builds.map(({ hasImage: _hasImage, files: _files, ...build }) => ({
+    ...build,
+    context: shown(build.context),
+  }))
+  return {
+    input: {
+      stack: stack.name,
+      services: stack.services,
+      configs,
+      origins: { secret: typed(survey.origins.secret), config: typed(survey.origins.config) },
+      holdsSecret: finderOf([...survey.secretTexts, ...secretFiles.map(({ data }) => data)]),
+      paths,
+      exposed,
+      builds,
+      internalNetworks: internalOf(stack.networks),
+    },
+    say(notes) {
+      const inactive = stack.leftOut.map((service) => ({ service, path: '', why: 'left out, because no --profile names it' }))
+      const placed = [...notes, ...inactive].map(({ service, path, why }) => ({ ...survey.placeOf(service, path), why }))
+      sayNotes(session, { ...stack, warnings: [...stack.warnings, ...placed] })
+    },
+  }
+}
+
+function internalOf(networks: readonly Pick<StackNetwork, 'name' | 'engine'>[]): readonly string[] {
+  return networks.flatMap(({ name, engine }) => (engine?.internal ? name : []))
+}
+
+async function fromCluster(session: Session, stack: string): Promise<Source> {
+  const cluster = await session.cluster()
+  const running = (await servicesOf(session, cluster, stack)).items.map(({ spec }) => spec).filter((spec) => !isOneOff(spec))
+  if (running.some(({ task, preDeploy }) => Object.values({ ...task.env, ...preDeploy?.env }).includes(hiddenValue))) {
+    const words = "this key may not read the values of variables; export with a deployer's key, or from the stack file with -c"
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'compose-file' })
+  }
+  const used = (kind: PayloadKind) => new Set(running.flatMap((spec) => namesUsed(spec, kind)))
+  const stored = []
+  for (const config of used('config')) stored.push(await cluster.configs.get(config, session.call))
+  const usedSecrets = used('secret')
+  const { items: allSecrets } = await cluster.secrets.list({}, session.call)
+  const secrets = allSecrets.filter(({ name }) => usedSecrets.has(name))
+  // The stack file knows `NAME-2` as `NAME`.
+  const [configNames, secretNames] = [firstNames(stored), firstNames(secrets)]
+  const services = running.map((spec) => withGenerations(withGenerations(spec, 'config', configNames), 'secret', secretNames))
+  const configs = new Map(stored.map(({ name, data }) => [configNames.get(name) ?? name, data]))
+  const sought = allSecrets.filter(({ name, labels }) => usedSecrets.has(name) || labels[stackLabel] === stack)
+  const holdsSecret = finderOf(await repeatedSecrets(cluster, sought, { services, configs }, session.call))
+  return {
+    input: {
+      stack,
+      services,
+      configs,
+      holdsSecret,
+      internalNetworks: internalOf((await cluster.networks.list({}, session.call)).items),
+    },
+    say(notes) {
+      for (const { service, path, why } of notes) session.output.say(`${service}${path === '' ? '' : `  ${path}`}: ${why}`)
+    },
+  }
+}

@@ -1,0 +1,82 @@
+/** `skein stack history` and `skein stack rollback`. */
+
+import { stackLabel } from '../../../../model/stacks/stack-label.js'
+import type { StackRelease } from '../../../../protocol/contract/releases.js'
+import type { DeployResult, StackEvent } from '../../../../protocol/contract/stacks.js'
+import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { age, type Column, type Tone } from '../../print/print.js'
+import { changeLines } from '../../print/rollback-report.js'
+import type { Session } from '../../session.js'
+import { shortImage } from '../services/task.js'
+import { showDeploy } from './stack-deploy.js'
+import { printPlan } from './stack-plan.js'
+import { shownStackCall } from './stack-progress.js'
+
+const outcomeTones = {
+  succeeded: 'good',
+  failed: 'bad',
+  interrupted: 'bad',
+  superseded: 'waiting',
+  'under-way': 'waiting',
+} as const satisfies Record<StackRelease['outcome'], Tone>
+const toneSigns = { good: '✔', bad: '✖', waiting: '○' } as const
+const actionSigns = { create: '+', update: '~', remove: '-' } as const
+
+export async function history(session: Session, stack: string): Promise<ExitCode> {
+  const releases = await (await session.cluster()).stacks.history(stack, session.call)
+  const nowMs = session.world.clock.wallMs()
+  const columns: readonly Column<StackRelease>[] = [
+    { head: 'RELEASE', text: ({ number }) => String(number) },
+    { head: 'DEPLOYED', text: ({ at, isFound }) => (isFound ? 'earlier' : `${age(at, nowMs)} ago`) },
+    { head: 'BY', text: ({ by = '-' }) => by },
+    {
+      head: 'OUTCOME',
+      text: ({ outcome }) => `${toneSigns[outcomeTones[outcome]]} ${outcome}`,
+      tone: ({ outcome }) => outcomeTones[outcome],
+    },
+    { head: 'CHANGES', text: changesText },
+  ]
+  if (releases.items.length === 0) session.output.say(`${stack} has no history yet; its next deploy begins one`)
+  session.output.list(releases, columns, ({ number }) => String(number))
+  return exitCodes.done
+}
+
+function changesText({ changes, services, rollbackTo, isFound, reason }: StackRelease): string {
+  if (isFound) return 'as found by the first recorded deploy'
+  const images = new Map(services.map(({ name, image }) => [name, image]))
+  const texts = changes.map(({ kind, action, name }) => {
+    const image = kind === 'service' ? images.get(name) : undefined
+    return `${actionSigns[action]} ${kind === 'service' ? '' : `${kind} `}${name}${image ? ` (${shortImage(image)})` : ''}`
+  })
+  const head = rollbackTo === undefined ? '' : `rollback to ${rollbackTo}: `
+  return `${head}${texts.join(', ') || 'no service changed'}${reason === undefined ? '' : `; ${reason}`}`
+}
+
+interface RollbackFlags {
+  readonly to?: number
+  readonly plan?: boolean
+  readonly exitCode?: boolean
+  readonly ifVersion?: number
+  readonly detach?: boolean
+}
+
+export async function rollBackStack(session: Session, stack: string, flags: RollbackFlags): Promise<ExitCode> {
+  const { to, ifVersion, detach } = flags
+  const { stacks, services } = await session.cluster()
+  if (flags.plan) return printPlan(session, await stacks.planRollback(stack, { ...shownStackCall(session), to }), flags)
+  const { items } = await services.list({ labels: { [stackLabel]: stack } }, session.call)
+  const report = (result: DeployResult): DeployResult => {
+    for (const { service } of session.output.options.quiet ? [] : result.services) {
+      const was = items.find(({ id }) => id === service.id) ?? service
+      for (const text of changeLines(was.spec, service.spec)) session.output.say(`${service.name}: ${text}`)
+    }
+    return result
+  }
+  return await showDeploy(session, async (call) => {
+    const onProgress = (event: StackEvent): void => {
+      if (event.type === 'failed') report(event.result)
+      call.onProgress?.(event)
+    }
+    return report(await stacks.rollback(stack, { ...call, onProgress, to, ifVersion, wait: !detach }))
+  })
+}

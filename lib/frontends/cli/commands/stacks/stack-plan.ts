@@ -1,0 +1,56 @@
+/** `skein stack plan`: what a deploy would do. Changes nothing. */
+import type { StackPlan } from '../../../../protocol/contract/stacks.js'
+import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { planExitCode, planLines, planValue } from '../../print/plan-text.js'
+import type { Session } from '../../session.js'
+import { definitionLines } from './stack-confirm.js'
+import { type FileFlags, readStackFiles } from './stack-files.js'
+import { shownStackCall } from './stack-progress.js'
+
+export interface PlanFlags {
+  readonly prune?: boolean
+  /** False with `--no-build`. */
+  readonly build?: boolean
+}
+
+export async function planStack(
+  session: Session,
+  name: string | undefined,
+  flags: FileFlags & PlanFlags & { readonly exitCode?: boolean },
+): Promise<ExitCode> {
+  const loaded = await readStackFiles(session, name, flags)
+  const { stacks } = await session.cluster()
+  const plan = await stacks.plan({ loaded }, { ...shownStackCall(session), prune: flags.prune, build: flags.build })
+  return printPlan(session, plan, flags)
+}
+
+export function printPlan(session: Session, plan: StackPlan, flags: { readonly exitCode?: boolean }): ExitCode {
+  const { stack, version, rollbackTo, services: plans } = plan
+  const built = plan.builds.map(({ service }) => service)
+  const unchanged = plan.unchanged.map((service) => service.name).filter((each) => !built.includes(each))
+  const definitions = definitionLines(plan)
+  const lines = [
+    ...(rollbackTo === undefined ? [] : [`${stack} would return to release ${rollbackTo}`]),
+    ...definitions,
+    ...plan.files.flatMap(({ path, action, why }) => (action === 'stay' ? `= ${path} is not sent: ${why}` : [])),
+    ...plans.flatMap(planLines),
+    ...built.map((each) => `${each}: its steps depend on the image that the deploy builds`),
+    ...unchanged.filter((each) => !plans.some((other) => other.name === each)).map((each) => `${each}: no change`),
+    ...plan.remove.map((service) => `${service.name}: remove, and stop ${service.running} running`),
+    `nothing was changed; to ${rollbackTo === undefined ? 'deploy' : 'roll back'} only from this state, add --if-version ${version}`,
+  ]
+  const removed = plan.remove.map((service) => service.name)
+  const value = {
+    stack,
+    version,
+    rollbackTo,
+    definitions,
+    services: plans.map(planValue),
+    built,
+    unchanged,
+    removed,
+    ...(plan.files.length > 0 && { files: plan.files }),
+  }
+  session.output.value(value, lines, String(version))
+  return flags.exitCode ? planExitCode(plans, { hasOtherChanges: plan.hasChanges }) : exitCodes.done
+}

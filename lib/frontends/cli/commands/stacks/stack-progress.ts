@@ -1,0 +1,67 @@
+/** Shows the events of `cluster.stacks`. */
+
+import type { DeployResult, StackEvent } from '../../../../protocol/contract/stacks.js'
+import type { LongCall } from '../../../../protocol/contract/waiting.js'
+import { shownCall } from '../../print/progress.js'
+import { transferView } from '../../print/transfer-view.js'
+import type { Session } from '../../session.js'
+
+/** The lists of a deploy's result, each with the line that is printed for a name in it. */
+const steps = {
+  networksCreated: '+ network % created',
+  secretsCreated: '+ secret % created',
+  secretsUpdated: '~ secret % updated',
+  configsCreated: '+ config % created',
+  configsUpdated: '~ config % updated',
+  created: '+ % created',
+  updated: '~ % updated',
+  unchanged: '= % unchanged',
+  removed: '- % removed',
+  secretsRemoved: '- secret % removed',
+  configsRemoved: '- config % removed',
+}
+
+export function doneLines(result: DeployResult): readonly string[] {
+  return Object.entries(steps).flatMap(([step, line]) =>
+    result[step as keyof typeof steps].map((name) => line.replace('%', name)),
+  )
+}
+
+/** @param onFailed Receives what a failed deploy has done. */
+export function shownStackCall(session: Session, onFailed?: (result: DeployResult) => void): LongCall<StackEvent> {
+  const { output } = session
+  const call = shownCall(session)
+  const showTransfer = transferView(session)
+  let endRepair: (() => void) | undefined
+  const onProgress = (event: StackEvent): void => {
+    switch (event.type) {
+      case 'change':
+        break // the result lists them
+      case 'build':
+        if (!output.options.quiet) output.quote(`${event.service} | ${event.line}`)
+        break
+      case 'transfer':
+        showTransfer(`${event.service}: ${event.what}`, event.doneBytes, event.sizeBytes)
+        break
+      case 'halted': {
+        const sofar = doneLines({ ...event.result, unchanged: [] }).join(', ') || 'nothing'
+        const { rollbackTo } = event.result
+        const [what, more] = rollbackTo === undefined ? ['deploy', ''] : ['rollback', ` with --to ${rollbackTo}`]
+        output.say(`the ${what} stopped half way; confirmed so far: ${sofar}; the same command${more} goes on from here`)
+        break
+      }
+      case 'restoring':
+        endRepair = session.beginRepair()
+        break
+      case 'restored':
+        endRepair?.()
+        break
+      case 'failed':
+        onFailed?.(event.result)
+        break
+      default:
+        call.onProgress(event)
+    }
+  }
+  return { ...call, onProgress }
+}

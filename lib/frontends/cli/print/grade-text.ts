@@ -1,0 +1,42 @@
+import { commandText } from '../../../base/text/command-text.js'
+import type { Seeds, StageResult, StoryStep } from '../../../lab/grader/report.js'
+import type { Lines } from './output.js'
+
+interface Context {
+  readonly file: string
+  readonly seeds: Seeds
+  /** Later stages usually fail for the same mistake, so only the first failure gets its story. */
+  readonly isFirstFailure: boolean
+}
+
+const indent = ' '.repeat(8)
+
+export function stageLines({ stage, failure, trace }: StageResult, { file, seeds, isFirstFailure }: Context): Lines {
+  const name = stage.padEnd(12)
+  if (failure === null) {
+    const text = `${name} passed ${seeds.count === 1 ? `seed ${seeds.from}` : `${seeds.count} seeds`}`
+    return [...(trace ?? []).flatMap(stepLines), { sign: '✔', tone: 'good', text }]
+  }
+  const { seed, scenario, claim, message, story } = failure
+  const where = `${name} failed${seed === null ? '' : ` at seed ${seed}`}`
+  if (!isFirstFailure) return { sign: '✖', tone: 'bad', text: `${where}: ${message}` }
+  const steps = (trace ?? story).flatMap(stepLines)
+  return [
+    { sign: '✖', tone: 'bad', text: scenario === null ? where : `${where}: ${scenario}` },
+    ...(steps.length === 0 ? [] : ['', ...steps]),
+    '',
+    `  Broken: ${claim}.`,
+    `  Reason: ${message}${/[.?]$/.test(message) ? '' : '.'}`,
+    ...(seed === null ? [] : [`  Replay: skein lab check ${commandText([file])} --stage ${stage} --seed ${seed}`]),
+    '',
+  ]
+}
+
+function stepLines({ step, text, state, printed = [], mistake }: StoryStep): string[] {
+  return [
+    step === null ? `      ${text}` : `${String(step).padStart(4)}. ${text}`,
+    ...printed.map((line) => `${indent}| ${line}`),
+    ...(state === undefined ? [] : [indent + state]),
+    ...(mistake === undefined ? [] : [`${indent}Mistake: ${mistake}.`]),
+  ]
+}

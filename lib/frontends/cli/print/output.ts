@@ -1,0 +1,145 @@
+import { isUtf8 } from 'node:buffer'
+import { visible, visibleJson } from '../../../base/text/visible.js'
+import { type InNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
+import { withNamespaceFlag } from '../../../model/tenants/namespace-flag.js'
+import type { CliWorld } from '../world.js'
+import { type Column, type Paint, paintFor, type Tone, table } from './print.js'
+
+export type Format = 'table' | 'json' | 'jsonl'
+
+export interface OutputOptions {
+  readonly format: Format
+  /** Only ids, in the table format. */
+  readonly quiet: boolean
+  readonly wide: boolean
+  /** Lists begin with a column for the namespace. */
+  readonly showsNamespaces?: boolean
+  /** The value of `--namespace`, for the commands that messages suggest. */
+  readonly hintNamespace?: string | undefined
+}
+
+/** A line may begin with a coloured sign. */
+type Line = string | { readonly sign: string; readonly tone: Tone; readonly text: string }
+
+/** One line, or a list of lines. A line feed within a line is shown as `^J`, because it can only come from a user's text. */
+export type Lines = Line | readonly Line[]
+
+/**
+ * Data goes to stdout and messages go to stderr. With `json`, stdout holds exactly one JSON value. Control characters are shown
+ * as text here, so commands need not escape anything.
+ */
+export class Output {
+  readonly options: OutputOptions
+  readonly paint: Paint
+  readonly #world: CliWorld
+
+  constructor(world: CliWorld, options: OutputOptions) {
+    this.#world = world
+    this.options = options
+    this.paint = paintFor(world.stdout, world.env)
+  }
+
+  /** Prints a message for the user on stderr. */
+  say(text: Lines): void {
+    this.#world.stderr.write(withNamespaceFlag(this.#shown(text), this.options.hintNamespace))
+  }
+
+  /** Prints another program's line on stderr. */
+  quote(text: string): void {
+    this.#world.stderr.write(this.#shown(text))
+  }
+
+  list<Item>(
+    list: { readonly items: readonly Item[]; readonly version: number; readonly stale: boolean },
+    columns: readonly Column<Item>[],
+    idOf: (item: Item) => string,
+  ): void {
+    const { stale } = list
+    if (stale) this.sayStale()
+    const { format, quiet, showsNamespaces } = this.options
+    const items = showsNamespaces ? byNamespace(list.items) : list.items
+    if (format === 'json') this.#json({ ...list, items })
+    else if (format === 'jsonl') for (const item of items) this.#json(stale ? { ...item, stale } : item)
+    else if (quiet) for (const item of items) this.#text(this.#shown(idOf(item)))
+    else
+      this.#text(
+        table(items, showsNamespaces ? [namespaceColumn, ...columns] : columns, { width: this.tableWidth, paint: this.paint }),
+      )
+  }
+
+  /** One answer: `text` in the table format, `id` alone when quiet. */
+  value(value: object, text: Lines, id: Lines): void {
+    if (this.options.format !== 'table') this.#json(value)
+    else this.#text(this.#shown(this.options.quiet ? id : text))
+  }
+
+  /** Prints one item of a stream, such as a log line or an event. */
+  line(value: object, text: Lines): void {
+    if (this.options.format !== 'table') this.#json(value)
+    else this.#text(this.#shown(text))
+  }
+
+  /** Resolves when there is room for more. */
+  async ready(): Promise<void> {
+    await this.#world.stdout.ready()
+    await this.#world.stderr.ready()
+  }
+
+  /** Prints a whole object as JSON, indented in every format except `jsonl`. */
+  whole(value: object): void {
+    this.#text(`${visibleJson(JSON.stringify(value, jsonValue, this.options.format === 'jsonl' ? 0 : 2))}\n`)
+  }
+
+  /** Prints one piece of a long answer. The caller is responsible for the format. */
+  part(text: string): void {
+    this.#text(visibleJson(text)) // the cells of a table are escaped already
+  }
+
+  /** Columns of the terminal that a table may take; undefined: as many as it needs. */
+  get tableWidth(): number | undefined {
+    return this.options.wide ? undefined : this.#world.stdout.columns
+  }
+
+  /** A pipe receives the exact bytes. A terminal receives their lines as text. */
+  bytes(bytes: Uint8Array): void {
+    const { stdout } = this.#world
+    stdout.write(stdout.isTTY ? new TextDecoder().decode(bytes).split(/\r?\n/).map(visible).join('\n') : bytes)
+  }
+
+  sayStale(): void {
+    this.say('(stale: this manager has no quorum)')
+  }
+
+  #shown(text: Lines): string {
+    const show = (line: Line): string =>
+      typeof line === 'string' ? visible(line) : `${this.paint(line.tone, line.sign)} ${visible(line.text)}`
+    return `${[text].flat().map(show).join('\n')}\n`
+  }
+
+  #json(value: unknown): void {
+    this.#text(`${visibleJson(JSON.stringify(value, jsonValue))}\n`)
+  }
+
+  #text(text: string): void {
+    this.#world.stdout.write(text)
+  }
+}
+
+export const namespaceColumn: Column<unknown> = { head: 'NAMESPACE', text: (item) => namespaceOf(item as InNamespace) }
+
+/** Keeps the order within each namespace. */
+function byNamespace<Item>(items: readonly Item[]): readonly Item[] {
+  const { text } = namespaceColumn
+  return [...items].sort((a, b) => (text(a) < text(b) ? -1 : Number(text(a) > text(b))))
+}
+
+function jsonValue(this: Readonly<Record<string, unknown>>, key: string, value: unknown): unknown {
+  if (typeof value === 'bigint') return String(value)
+  const bytes = this[key] // `Buffer.toJSON` has already turned `value` into a list of numbers
+  return bytes instanceof Uint8Array ? bytesAsJson(bytes) : value
+}
+
+/** Returns a string for valid UTF-8, otherwise `{ base64 }`. */
+export function bytesAsJson(bytes: Uint8Array): string | { readonly base64: string } {
+  return isUtf8(bytes) ? new TextDecoder().decode(bytes) : { base64: Buffer.from(bytes).toString('base64') }
+}

@@ -1,0 +1,51 @@
+/** The plan of a change as lines for people. Pure. */
+import type { FieldChange, PlannedStep, ServicePlan } from '../../../model/tasks/service-plan.js'
+import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { cut, printable } from './print.js'
+
+const valueWidthMax = 160
+
+export function planLines({
+  name,
+  action,
+  changes,
+  steps,
+  isCut,
+  leastRunning,
+  unplaced,
+}: Omit<ServicePlan, 'spec' | 'version'>): readonly string[] {
+  const interrupted = steps.filter(({ order }) => order === 'stop-first').length
+  const rest = leastRunning === 0 ? 'for a moment no task runs' : `at least ${leastRunning} keep running`
+  const lines = [
+    ...changes.map(changeText),
+    ...steps.map(stepText),
+    ...(isCut ? [`only the first ${steps.length} steps are listed`] : []),
+    ...(interrupted > 0 ? [`! ${interrupted} interrupted; ${rest}`] : []),
+    ...(unplaced ? [`✖ ${unplaced.count} cannot be placed: ${unplaced.why}`] : []),
+    ...(unplaced?.remedy ? [`  to make room: ${unplaced.remedy}`] : []),
+  ]
+  return [`${name}: ${action === 'none' ? 'no change' : action}`, ...lines.map((line) => `  ${printable(line)}`)]
+}
+
+/** A plan for `--format json`. The spec is left out, because its variables may be secret. */
+export function planValue({ spec: _spec, ...plan }: ServicePlan): Omit<ServicePlan, 'spec'> {
+  return plan
+}
+
+export const exitCodeWords = 'exit 0 without changes, 6 with changes, and 4 if something cannot be placed'
+
+/** The exit code of a plan with `--exit-code`. */
+export function planExitCode(plans: readonly ServicePlan[], { hasOtherChanges = false } = {}): ExitCode {
+  if (plans.some(({ unplaced }) => unplaced !== undefined)) return exitCodes.exhausted
+  return hasOtherChanges || plans.some(({ action }) => action !== 'none') ? exitCodes.changes : exitCodes.done
+}
+
+function changeText({ path, type, from, to }: FieldChange): string {
+  const values = [from, to].filter((value) => value !== undefined).map((value) => cut(JSON.stringify(value), valueWidthMax))
+  return `${{ added: '+', removed: '-', changed: '~' }[type]} ${path} ${values.join(' → ')}`.trimEnd()
+}
+
+function stepText({ wave, action, task, from, to, order }: PlannedStep): string {
+  const where = action === 'move' ? `from ${from} to ${to}` : `on ${to ?? from}`
+  return `${wave}. ${action} ${task} ${where}${order === undefined ? '' : ` (${order})`}`
+}

@@ -1,0 +1,30 @@
+/** The list of problems as `skein status` prints it. Pure. */
+
+import { ageText } from '../../../model/data/transfer.js'
+import type { Problem, ProblemList } from '../../../protocol/contract/insight/problems.js'
+import type { Lines } from './output.js'
+
+export function problemLines(
+  { items, omitted, stale, asOf, unchecked = [] }: ProblemList,
+  wallMs: number,
+): Extract<Lines, readonly unknown[]> {
+  const gaps = unchecked.map((what) => `? not checked, for lack of reports: ${what}`)
+  if (items.length === 0) return gaps.length === 0 ? ['problems ✔ none'] : ['problems none found', ...gaps]
+  const age = (since: Date): string => ageText(wallMs - since.getTime())
+  const caveat = stale ? `; others may be missing${asOf === undefined ? '' : `, because the records are ${age(asOf)} old`}` : ''
+  const linesOf = ({ severity, title, detail, remedy, since, stale, unknown }: Problem) => [
+    {
+      ...(severity === 'critical' ? ({ sign: '✖', tone: 'bad' } as const) : ({ sign: '○', tone: 'waiting' } as const)),
+      text: `${title} (for ${age(since)}${stale ? ', may be out of date' : ''})`,
+    },
+    ...(detail === '' ? [] : [`  ${detail}`]),
+    ...(unknown === undefined ? [] : [`  ? not known now: ${unknown}`]),
+    `  → ${remedy}`,
+  ]
+  return [
+    `problems ${items.length + omitted}${caveat}`,
+    ...items.flatMap(linesOf),
+    ...(omitted > 0 ? [`and ${omitted} more`] : []),
+    ...gaps,
+  ]
+}

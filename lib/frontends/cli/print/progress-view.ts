@@ -1,0 +1,182 @@
+/** Shows progress on stderr: a redrawn block on a terminal, otherwise one line per change. */
+
+import { waitingMessage } from '../../../model/tasks/task.js'
+import type { Progress } from '../../../protocol/contract/watch.js'
+import type { Session } from '../session.js'
+import { cut, type Paint, paintFor, printable, widthOf } from './print.js'
+
+export interface View {
+  /** @param name The name of the service or node. */
+  show(name: string, progress: Progress): void
+  /** Called after the last update. */
+  end(): void
+}
+
+const barWidthMax = 30
+const barWidthMin = 5
+/** Rows kept free around a redrawn block, so that it never scrolls. */
+const rowsAround = 4
+/** A task that takes longer to stop is listed, so that the user sees what the command waits for. */
+const namedAfterMs = 2_000
+
+/** Transient states before `running`. They need no attention. */
+const passing: ReadonlySet<string> = new Set(['new', 'assigned', 'accepted', 'preparing', 'ready', 'starting'])
+
+/** What has already been printed for one service or node. */
+interface Said {
+  /** The printed states, by slot. */
+  readonly slots: Map<number, Set<string>>
+  /** Slots that have reported a problem. */
+  readonly troubled: Set<number>
+  /** Tasks already listed as slow to stop, or as being on a node that is down. */
+  readonly named: Set<string>
+  last: Progress
+  cancelNaming: (() => void) | undefined
+}
+
+/** Prints a line when a slot runs or reports a problem. A slot that keeps retrying prints each distinct line once. */
+export class Lines implements View {
+  readonly #session: Session
+  readonly #said = new Map<string, Said>()
+
+  constructor(session: Session) {
+    this.#session = session
+  }
+
+  show(name: string, progress: Progress): void {
+    const said = this.#said.get(name) ?? {
+      slots: new Map(),
+      troubled: new Set(),
+      named: new Set(),
+      last: progress,
+      cancelNaming: undefined,
+    }
+    const reason = reasonText(progress)
+    if (reason !== undefined && (!this.#said.has(name) || reason !== reasonText(said.last))) this.#say(`${name} ${reason}`)
+    this.#said.set(name, said)
+    said.last = progress
+    for (const each of progress.slots) this.#showSlot(name, each, said)
+    const present = new Set(progress.slots.map(({ slot }) => slot))
+    const ending = new Set(progress.ending?.map((task) => task.name))
+    for (const slot of said.slots.keys()) {
+      if (present.has(slot) || ending.has(`${name}.${slot}`)) continue
+      said.slots.delete(slot)
+      this.#say(`${name}.${slot} removed`)
+    }
+    this.#nameAway(said)
+    if (progress.ending !== undefined)
+      said.cancelNaming ??= this.#session.world.clock.after(namedAfterMs, () => this.#nameEnding(said))
+  }
+
+  end(): void {
+    for (const { cancelNaming } of this.#said.values()) cancelNaming?.()
+  }
+
+  #showSlot(name: string, each: Progress['slots'][number], { slots, troubled }: Said): void {
+    const { slot, state, node, why } = each
+    const said = slots.get(slot) ?? new Set()
+    slots.set(slot, said)
+    if (passing.has(state) || why === waitingMessage) {
+      // An update is replacing the running task, so print the next `running` again.
+      if (!troubled.has(slot)) said.clear()
+      return
+    }
+    if (state !== 'running') troubled.add(slot)
+    // Do not repeat a reason just because the node differs.
+    const key = `${state} ${state === 'running' ? node : why}`
+    if (said.has(key)) return
+    said.add(key)
+    this.#say(`${name}.${slot} ${slotText(each)}`)
+  }
+
+  #nameAway({ last: { away = [] }, named }: Said): void {
+    for (const { task, name, node } of away) {
+      // A task that was named as slow to stop is named again when its node goes down.
+      if (named.has(`${task} away`)) continue
+      named.add(`${task} away`)
+      this.#say(awayText(name, node))
+    }
+  }
+
+  #nameEnding(said: Said): void {
+    said.cancelNaming = undefined
+    for (const { task, name, node } of said.last.ending ?? []) {
+      if (said.named.has(task)) continue
+      said.named.add(task)
+      this.#say(endingText(name, node))
+    }
+  }
+
+  #say(text: string): void {
+    this.#session.output.say(printable(text))
+  }
+}
+
+/** A block that is drawn over itself: each service or node with a bar, and below it what it waits for. */
+export class Block implements View {
+  readonly #session: Session
+  readonly #paint: Paint
+  readonly #shown = new Map<string, Progress>()
+  #height = 0
+
+  constructor(session: Session) {
+    this.#session = session
+    this.#paint = paintFor(session.world.stderr, session.world.env)
+  }
+
+  show(name: string, progress: Progress): void {
+    this.#shown.set(name, progress)
+    const { stderr } = this.#session.world
+    const room = Math.max(1, (stderr.rows ?? 24) - rowsAround)
+    const columns = stderr.columns ?? 80
+    // Show unfinished items first, in case the screen is too small for all.
+    const all = [...this.#shown].sort(([, a], [, b]) => Number(a.phase === 'converged') - Number(b.phase === 'converged'))
+    const slotsEach = Math.max(0, Math.floor((room + 2) / all.length) - 2)
+    const lines = all.slice(0, room).flatMap(([each, at]) => this.#drawOne(each, at, columns, slotsEach))
+    if (all.length > room) lines.push(`and ${all.length - room} more`)
+    const up = this.#height === 0 ? '' : `\u001b[${this.#height}A\u001b[J`
+    stderr.write(`${up}${lines.join('\n')}\n`)
+    this.#height = lines.length
+  }
+
+  end(): void {}
+
+  #drawOne(name: string, progress: Progress, columns: number, room: number): readonly string[] {
+    const { running, desired, phase, slots, ending = [], away = [] } = progress
+    const before = `${printable(name)}  ${running}/${desired}  `
+    const barWidth = Math.max(barWidthMin, Math.min(barWidthMax, columns - widthOf(before) - phase.length - 3))
+    const filled = desired === 0 ? barWidth : Math.round((barWidth * Math.min(running, desired)) / desired)
+    const head = cut(`${before}${'█'.repeat(filled)}${'░'.repeat(barWidth - filled)}  ${phase}`, columns - 1)
+    const sorted = [...slots].sort((a, b) => Number(a.state === 'running') - Number(b.state === 'running') || a.slot - b.slot)
+    const reason = reasonText(progress)
+    const texts = [
+      ...(reason === undefined ? [] : [{ tone: 'waiting' as const, text: reason }]),
+      ...away.map((task) => ({ tone: 'waiting' as const, text: awayText(task.name, task.node) })),
+      ...ending.map((task) => ({ tone: 'waiting' as const, text: endingText(task.name, task.node) })),
+      ...sorted.map((slot) => ({
+        tone: slot.state === 'running' ? ('good' as const) : ('waiting' as const),
+        text: `${name}.${slot.slot}  ${slotText(slot)}`,
+      })),
+    ]
+    const lines = texts.slice(0, room).map(({ tone, text }) => this.#paint(tone, cut(`  ${printable(text)}`, columns - 1)))
+    if (room > 0 && texts.length > room) lines.push(`  and ${texts.length - room} more`)
+    return [head, ...lines]
+  }
+}
+
+function reasonText({ phase, reason }: Progress): string | undefined {
+  return reason && `${phase === 'rolling-back' ? 'rolls back' : 'is held up'}: ${reason}`
+}
+
+function endingText(name: string, node: string): string {
+  return `${name} is stopping on ${node}: its process has not ended yet`
+}
+
+function awayText(name: string, node: string): string {
+  return `${name} is not waited for: its node ${node} is down`
+}
+
+function slotText({ state, node, why }: Progress['slots'][number]): string {
+  const where = node === undefined ? '' : ` ${node}`
+  return printable(`${state}${where}${why === '' || state === 'running' ? '' : `: ${why}`}`)
+}

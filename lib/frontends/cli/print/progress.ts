@@ -1,0 +1,80 @@
+/** Shows the events of a call that waits, on stderr. Ctrl-C stops the waiting; what was asked for goes on. */
+
+import { isSkeinError } from '../../../base/errors.js'
+import { visibleMessage } from '../../../base/text/visible.js'
+import type { GoalOutcome, LongCall, NamedGoal, Remark, WaitEvent } from '../../../protocol/contract/waiting.js'
+import { exitCodeOf, exitCodes } from '../exit-codes.js'
+import { codeOf } from '../failure.js'
+import type { Session } from '../session.js'
+import { Block, Lines, type View } from './progress-view.js'
+
+/** The options of a long call: the command's signal and time limit, and a listener that prints. */
+export function shownCall(session: Session): LongCall<WaitEvent> & { readonly onProgress: (event: WaitEvent) => void } {
+  const { world, output, signal, remainingMs } = session
+  let view: View | undefined
+  const onProgress = (event: WaitEvent): void => {
+    if (event.type === 'waiting') view = output.options.quiet ? undefined : new (world.stderr.isTTY ? Block : Lines)(session)
+    else if (event.type === 'progress') view?.show(event.name, event.progress)
+    else if (event.type === 'waited') {
+      view?.end()
+      const timedOut = event.outcomes.filter(({ error }) => exitCodeOf(error) === exitCodes.timedOut)
+      for (const each of signal.aborted ? event.open : timedOut) output.say(goesOn(each))
+    } else if (event.type === 'unmet') sayUnmet(session, event.outcomes, event.errors)
+    else sayRemark(session, event)
+  }
+  return { signal, ...(remainingMs !== undefined && { deadlineMs: remainingMs }), onProgress }
+}
+
+const imageWarnings = new WeakMap<Session, Set<string>>()
+
+export function sayRemark(session: Session, { type, about, text, details = [] }: Remark): void {
+  if (type === 'warning' && about === 'image') {
+    // A command may learn the same fact when it resolves an image, and again when it waits.
+    const said = imageWarnings.get(session) ?? new Set()
+    if (said.has(text)) return
+    imageWarnings.set(session, said.add(text))
+  }
+  // The note about `prune` begins with the name of that option.
+  const prefix = type === 'warning' ? 'warning: ' : about === 'prune' ? '--' : ''
+  if (about === 'stale') session.output.sayStale()
+  else session.output.say([`${prefix}${text}`, ...details.map((line) => `  ${line}`)])
+}
+
+/** Prints what has worked, and all failures except the first, which is the command's own. */
+function sayUnmet({ output }: Session, outcomes: readonly GoalOutcome[], errors: readonly Error[]): void {
+  for (const each of outcomes) if (each.error === undefined && each.goal.type === 'converged') output.say(reachedText(each))
+  for (const error of errors)
+    if (isSkeinError(error, 'ERR_SKEIN_TASKS_EXHAUSTED') && error.detail.task !== undefined && !isRejected(error.detail.task))
+      output.say(`logs of the failing task: skein task logs ${taskRef(error.detail.task)}`)
+  for (const error of errors.slice(1)) output.say(visibleMessage(`✖ ${codeOf(error)}: ${error.message}`).split('\n'))
+}
+
+/** The line for a service that has converged, or whose processes have ended. */
+export function reachedText({ name, goal, running, desired, tookMs, away }: GoalOutcome): string {
+  const what =
+    goal.type === 'converged'
+      ? ` converged: ${running}/${desired} in ${(tookMs / 1000).toFixed(1)}s`
+      : ': its processes have ended'
+  return `✔ ${name}${what}${away.length === 0 ? '' : `; not waited for, since their nodes are down: ${away.join(', ')}`}`
+}
+
+function goesOn({ name, goal }: NamedGoal): string {
+  switch (goal.type) {
+    case 'converged':
+      return `${name} goes on by itself; nothing is undone (skein service ps ${name})`
+    case 'removed':
+      return `${name} is removed; its processes end by themselves`
+    case 'drained':
+      return `${name} stays drained; its tasks end by themselves (skein task ls --node ${name})`
+  }
+}
+
+function taskRef(task: unknown): string {
+  if (typeof task === 'object' && task !== null && 'id' in task) return String(task.id)
+  return String(task)
+}
+
+/** A rejected task never started, so it has no logs. */
+function isRejected(task: unknown): boolean {
+  return typeof task === 'object' && task !== null && 'observed' in task && task.observed === 'rejected'
+}

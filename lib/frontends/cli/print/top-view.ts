@@ -1,0 +1,124 @@
+/** The tables of `skein top`. Pure. */
+import { memory } from '../../../base/text/size-text.js'
+import type { LiveUsage, NodeUsage, ServiceUsage, TaskUsage, UsageFigures } from '../../../protocol/contract/insight/usage.js'
+import { namespaceColumn } from './output.js'
+import { type Column, cut, printable, table } from './print.js'
+
+export const subjects = ['nodes', 'services', 'tasks'] as const
+export type Subject = (typeof subjects)[number]
+
+const sortFigures = { cpu: 'cpus', memory: 'memoryBytes', requests: 'requestsPerSecond', name: undefined } as const
+export type Sort = keyof typeof sortFigures
+export const sorts = Object.keys(sortFigures) as readonly Sort[]
+
+export interface Frame {
+  readonly nodes?: readonly NodeUsage[]
+  readonly services?: readonly ServiceUsage[]
+  readonly tasks?: readonly TaskUsage[]
+  readonly unreported: readonly string[]
+  readonly stale: boolean
+  /** Why there are no tables. */
+  readonly failure?: string
+}
+
+export interface Screen {
+  readonly showsNamespaces?: boolean | undefined
+  /** Default: no limit. */
+  readonly width?: number
+  readonly height?: number
+}
+
+const notesMax = 3
+
+const shown = (value: number | undefined, text: (value: number) => string): string => (value === undefined ? '-' : text(value))
+const percent = (share: number): string => `${(share * 100).toFixed(1)}%`
+const amount = (value: number): string => String(Math.abs(value) >= 100 ? Math.round(value) : Number(value.toPrecision(2)))
+const duration = (ms: number): string => (ms >= 1_000 ? `${amount(ms / 1_000)}s` : `${amount(ms)}ms`)
+const share = (part: number | undefined, whole = 0): string =>
+  whole > 0 ? shown(part, (used) => `${Math.round((100 * used) / whole)}%`) : '-'
+
+const figures: readonly Column<UsageFigures>[] = [
+  { head: 'CPU', text: ({ cpus }) => shown(cpus, percent) },
+  { head: 'MEMORY', text: ({ memoryBytes }) => shown(memoryBytes, memory) },
+  { head: 'REQ/S', text: ({ requestsPerSecond }) => shown(requestsPerSecond, amount) },
+  { head: 'ERR/S', text: ({ errorsPerSecond }) => shown(errorsPerSecond, amount) },
+]
+const latency: Column<UsageFigures> = { head: 'P95', text: ({ latencyP95Ms }) => shown(latencyP95Ms, duration) }
+const open: Column<LiveUsage> = {
+  head: 'OPEN',
+  text: ({ connections, requestsInFlight = 0 }) => shown(connections, (count) => String(count + requestsInFlight)),
+}
+const tasks: Column<{ readonly tasks: number }> = { head: 'TASKS', text: (item) => String(item.tasks) }
+const gauge: Column<ServiceUsage | TaskUsage> = { head: 'METRIC', text: ({ metric }) => shown(metric, amount) }
+
+const nodeColumns: readonly Column<NodeUsage>[] = [
+  { head: 'NODE', text: ({ name }) => name },
+  tasks,
+  ...figures,
+  open,
+  { head: 'HOST CPU', text: ({ hostCpus, capacity }) => share(hostCpus, capacity?.cpus) },
+  { head: 'HOST MEMORY', text: ({ hostMemoryBytes, capacity }) => share(hostMemoryBytes, capacity?.memoryBytes) },
+]
+const serviceColumns: readonly Column<ServiceUsage>[] = [
+  { head: 'SERVICE', text: ({ name }) => name },
+  tasks,
+  ...figures,
+  latency,
+  open,
+]
+const taskColumns: readonly Column<TaskUsage>[] = [
+  { head: 'TASK', text: ({ name }) => name },
+  { head: 'NODE', text: ({ nodeName }) => nodeName },
+  ...figures,
+  latency,
+]
+
+/** The largest first, and unknown figures last. Equal rows keep their order, which is by name. */
+export function sorted<Item extends UsageFigures>(items: readonly Item[], by: Sort): readonly Item[] {
+  const figure = sortFigures[by]
+  return figure === undefined ? items : items.toSorted((a, b) => (b[figure] ?? -1) - (a[figure] ?? -1))
+}
+
+/** The tables share the screen's height. A short table leaves its rest to the others. */
+export function topLines(frame: Frame, { showsNamespaces, width, height = Number.POSITIVE_INFINITY }: Screen): readonly string[] {
+  const ofWorkload = <Item extends ServiceUsage | TaskUsage>(items: readonly Item[], columns: readonly Column<Item>[]) => {
+    const hasGauge = items.some(({ metric, metricFault }) => (metric ?? metricFault) !== undefined)
+    return linesOf(items, [...(showsNamespaces ? [namespaceColumn] : []), ...columns, ...(hasGauge ? [gauge] : [])])
+  }
+  const notes = notesOf(frame)
+  const tables = [
+    frame.nodes && linesOf(frame.nodes, nodeColumns),
+    frame.services && ofWorkload(frame.services, serviceColumns),
+    frame.tasks && ofWorkload(frame.tasks, taskColumns),
+  ].filter((lines) => lines !== undefined)
+  let left = height - (notes.length > 0 ? notes.length + 1 : 0) - (tables.length - 1)
+  for (const [index, lines] of tables.toSorted((a, b) => a.length - b.length).entries()) {
+    const room = Math.max(2, Math.floor(left / (tables.length - index)))
+    if (lines.length > room) lines.splice(room - 1, lines.length, `… and ${lines.length - room + 1} more`)
+    left -= lines.length
+  }
+  return [notes, ...tables]
+    .filter((lines) => lines.length > 0)
+    .flatMap((lines, index) => (index === 0 ? lines : ['', ...lines]))
+    .slice(0, height)
+    .map((line) => (width === undefined ? line : cut(line, width)))
+}
+
+function linesOf<Item>(items: readonly Item[], columns: readonly Column<Item>[]): string[] {
+  return table(items, columns, { width: undefined, paint: (_, text) => text })
+    .trimEnd()
+    .split('\n')
+}
+
+function notesOf({ failure, stale, unreported, services, tasks = [] }: Frame): readonly string[] {
+  if (failure !== undefined) return [printable(`no figures: ${failure}`)]
+  const faults = (services ?? tasks).flatMap(({ name, metricFault }) =>
+    metricFault === undefined ? [] : `${name}: ${metricFault}`,
+  )
+  const more = unreported.length > notesMax ? ` and ${unreported.length - notesMax} more` : ''
+  return [
+    ...(stale ? ['(stale: this manager has no quorum)'] : []),
+    ...(unreported.length > 0 ? [`no figures from ${unreported.slice(0, notesMax).join(', ')}${more}`] : []),
+    ...faults.slice(0, notesMax),
+  ].map(printable)
+}

@@ -1,0 +1,76 @@
+/** Shows the progress of transfers on stderr: one redrawn line on a terminal, otherwise a line for each phase and every few seconds. */
+import { memory } from '../../../base/text/size-text.js'
+import { undoWords } from '../../../model/data/restore.js'
+import { isFinalPhase } from '../../../model/data/transfer.js'
+import type { VolumeTransfer } from '../../../protocol/contract/data/transfers.js'
+import type { Session } from '../session.js'
+import { cut, printable } from './print.js'
+
+const everyMs = { terminal: 200, other: 5_000 }
+const legWords = {
+  fetch: 'the new data',
+  save: 'the present data, to keep it',
+  write: 'the new data into place',
+  revert: 'the earlier data back',
+}
+
+export class TransferProgress implements Disposable {
+  readonly #session: Session
+  /** By subject, the last text without its numbers. */
+  readonly #said = new Map<string, string>()
+  readonly #warnings = new Set<string>()
+  #saidAtMs = Number.NEGATIVE_INFINITY
+  #isDrawn = false
+  #open: VolumeTransfer | undefined
+
+  constructor(session: Session) {
+    this.#session = session
+  }
+
+  readonly onProgress = (transfer: VolumeTransfer): void => {
+    const { id, volumes, from, to, phase, reason, copiedBytes, totalBytes, leg } = transfer
+    transfer.warnings?.forEach(this.onWarning)
+    const what = leg && (phase === 'syncing' || (phase === 'copying' && leg !== 'write')) ? ` ${legWords[leg]}` : ''
+    this.#open = isFinalPhase(phase) ? undefined : transfer
+    if (phase === 'starting' || phase === 'done') transfer.omissions?.forEach(this.onWarning)
+    const amount = phase === 'copying' && totalBytes > 0 ? amountText(copiedBytes, totalBytes) : ''
+    if (this.#open !== undefined)
+      this.#show(id, `${volumes.join(', ')}: ${from} → ${to}: ${phase}${what}${reason && ` (${reason})`}`, amount)
+  }
+
+  /** Shows each warning once, also with --quiet. */
+  readonly onWarning = (text: string): void => {
+    if (this.#warnings.has(text)) return
+    this.#warnings.add(text)
+    if (this.#isDrawn) this.#session.world.stderr.write('\r\x1b[K')
+    this.#session.output.say(`warning: ${printable(text)}`)
+  }
+
+  readonly onBytes = (doneBytes: number, totalBytes = 0): void => this.#show('', 'archive:', amountText(doneBytes, totalBytes))
+
+  #show(subject: string, text: string, amount: string): void {
+    const { world, output } = this.#session
+    const { stderr, clock } = world
+    const isNew = this.#said.get(subject) !== text
+    if (output.options.quiet || (!isNew && clock.now() - this.#saidAtMs < everyMs[stderr.isTTY ? 'terminal' : 'other'])) return
+    this.#said.set(subject, text)
+    this.#saidAtMs = clock.now()
+    this.#isDrawn = stderr.isTTY
+    if (stderr.isTTY) stderr.write(`\r\x1b[K${cut(printable(text + amount), (stderr.columns ?? 80) - 1)}`)
+    else output.say(text + amount)
+  }
+
+  [Symbol.dispose](): void {
+    const { world, output, signal } = this.#session
+    if (this.#isDrawn) world.stderr.write('\r\x1b[K')
+    if (signal.aborted && this.#open !== undefined)
+      output.say(
+        `the ${this.#open.kind} goes on by itself; repeat the command to follow it, or end it with skein volume move ${this.#open.volumes[0]} --cancel`,
+      )
+    if (signal.aborted && this.#open?.undo !== undefined) output.say(undoWords(this.#open.undo))
+  }
+}
+
+export function amountText(doneBytes: number, totalBytes: number): string {
+  return totalBytes < doneBytes || totalBytes === 0 ? ` ${memory(doneBytes)}` : ` ${memory(doneBytes)} of ${memory(totalBytes)}`
+}

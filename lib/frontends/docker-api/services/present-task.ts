@@ -1,0 +1,100 @@
+/** A task as Docker's clients see it. Pure. */
+
+import { modeName } from '../../../model/spec/mode.js'
+import { isTerminal, type TaskState, waitingMessage } from '../../../model/tasks/task.js'
+import type { Network } from '../../../protocol/contract/networks.js'
+import type { Task } from '../../../protocol/contract/tasks.js'
+import { stateOf } from '../containers/state.js'
+import { metaOf } from '../meta.js'
+import { showPort } from '../service-spec/network-fields.js'
+import type { ShownService } from './present-service.js'
+import { containerIdOf, dockerTaskId } from './task-id.js'
+
+/** Swarm's slot: none for a global service, and counted from zero for a job. */
+export function dockerSlotOf({ slot }: Task, shown: ShownService | undefined): number | undefined {
+  const mode = modeName(shown?.service.spec.mode)
+  return mode === 'replicated' ? slot : mode === 'replicated-job' ? slot - 1 : undefined
+}
+
+/** `web.1.ID`, with the node's id in place of a missing slot. It is also the name of the task's container. */
+export function dockerTaskName(task: Task, shown: ShownService | undefined): string {
+  return `${task.serviceName}.${dockerSlotOf(task, shown) || task.node}.${dockerTaskId(task)}`
+}
+
+/**
+ * @param shown Undefined if the service has been removed.
+ * @param address The IP address at which the task is reached on each of its networks.
+ */
+export function presentTask(task: Task, shown: ShownService | undefined, address?: string) {
+  const { service } = shown ?? {}
+  // Docker's clients take a running task for a success.
+  const state = task.observed === 'running' && task.current && service?.portCheck ? 'starting' : task.observed
+  const hostPorts = task.observed === 'running' ? (service?.ports ?? []).filter(({ mode }) => mode === 'host') : []
+  return {
+    ...metaOf(task),
+    ID: dockerTaskId(task),
+    Labels: {},
+    Spec: templateOf(task, shown),
+    ServiceID: task.service,
+    Slot: dockerSlotOf(task, shown) || undefined,
+    NodeID: task.node,
+    Status: {
+      Timestamp: task.updatedAt.toISOString(),
+      State: state,
+      Message: messages[state] ?? (task.why || task.observed),
+      Err: errorOf(task),
+      ContainerStatus: containerStatusOf(task),
+      PortStatus: hostPorts.length === 0 ? {} : { Ports: hostPorts.map(showPort) },
+    },
+    DesiredState: desiredStateOf(task, shown),
+    NetworksAttachments: address === undefined ? undefined : shown?.networks.map((network) => attachment(network, address)),
+    JobIteration: service?.job && { Index: (task.current ? service.specVersion : task.specVersion) - 1 },
+  }
+}
+
+export function desiredStateOf({ desired, observed }: Task, shown: ShownService | undefined): string {
+  const isOfJob = shown?.service.job !== undefined
+  if (isOfJob && desired !== 'remove' && (observed === 'complete' || desired === 'running')) return 'complete'
+  return isTerminal(observed) && desired !== 'remove' ? 'shutdown' : desired
+}
+
+/** Of an outdated task, the public client knows only the image. */
+function templateOf({ current, image }: Task, shown: ShownService | undefined) {
+  const { Runtime: _runtime, ...template } = shown?.spec.TaskTemplate ?? {}
+  if (current && shown !== undefined) return template
+  const { Image: latest = '', Labels } = template.ContainerSpec ?? {}
+  const Image = (latest.includes('@') ? image : image?.replace(/@.*/, '')) ?? latest
+  return { ContainerSpec: { Image, Labels }, ForceUpdate: 0 }
+}
+
+/** Swarm's messages. In the other states skein's own reason says more. */
+const messages: Partial<Readonly<Record<TaskState, string>>> = {
+  new: 'created',
+  pending: 'pending task scheduling',
+  assigned: 'scheduler assigned task to node',
+  accepted: 'accepted',
+  ready: 'prepared',
+  running: 'started',
+  complete: 'finished',
+  shutdown: 'shutdown',
+  failed: 'started',
+  rejected: 'preparing',
+}
+
+/** Ansible reads the status of every task that has ended, also of one that never had a container. */
+function containerStatusOf(task: Task) {
+  const hasContainer = stateOf(task) !== undefined
+  if (!hasContainer && !isTerminal(task.observed)) return undefined
+  return { ContainerID: hasContainer ? containerIdOf(task) : '', PID: 0, ExitCode: task.exitCode ?? 0 }
+}
+
+function errorOf({ observed, why, exitCode }: Task): string | undefined {
+  if (observed === 'pending') return why === '' || why === waitingMessage ? undefined : `no suitable node (${why})`
+  if (observed !== 'failed' && observed !== 'rejected') return undefined
+  return why.replace(`exited with code ${exitCode}`, `task: non-zero exit (${exitCode})`)
+}
+
+function attachment(network: Network, address: string) {
+  const Spec = { Name: network.name, Labels: network.labels, DriverConfiguration: { Name: 'overlay' }, Scope: 'swarm' }
+  return { Network: { ...metaOf(network), Spec, DriverState: { Name: 'overlay' } }, Addresses: [`${address}/32`] }
+}

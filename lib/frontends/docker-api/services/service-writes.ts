@@ -1,0 +1,188 @@
+/** Creates, updates and rolls back services for Docker's clients. Each write resolves with its warnings. */
+
+import { randomBytes } from 'node:crypto'
+import { isDeepStrictEqual } from 'node:util'
+import { isSkeinError } from '../../../base/errors.js'
+import { dataSwitchWarnings } from '../../../model/data/data-switch.js'
+import { changedFields } from '../../../model/spec/changed-fields.js'
+import { modeName } from '../../../model/spec/mode.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import { haveSameTemplate } from '../../../model/spec/spec-settings.js'
+import { stackLabel } from '../../../model/stacks/stack-label.js'
+import { hasRollouts } from '../../../model/tasks/rollout-policy.js'
+import type { ResolvedPort } from '../../../model/traffic/port.js'
+import { guardWarnings } from '../../../model/traffic/route-guards.js'
+import { withFence } from '../../../protocol/contract/call-options.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import { string, struct } from '../decode.js'
+import { outOfSequence, rpcError } from '../errors.js'
+import { withSentGenerations } from '../generations.js'
+import { storeLogin } from '../registry-auth.js'
+import type { ApiRequest, ApiWorld } from '../route.js'
+import { noteOf } from '../service-spec/note.js'
+import { platformWarnings, withNodeNames } from '../service-spec/placement.js'
+import {
+  changedRouteLabels,
+  promiseWarnings,
+  refuseStaleRoutes,
+  splitFolderWarnings,
+  unroutedWarnings,
+} from '../service-spec/promises.js'
+import { withNames } from '../service-spec/references.js'
+import { type DockerSpec, readDockerSpec } from '../service-spec/shape.js'
+import { type Translation, toSkein } from '../service-spec/translate.js'
+import { hasMisleadingStatus, hasPrevious } from './present-service.js'
+
+type Warnings = readonly string[]
+
+const dockerModes = { replicated: 'Replicated', global: 'Global', 'replicated-job': 'ReplicatedJob', 'global-job': 'GlobalJob' }
+
+export async function createService(world: ApiWorld, request: ApiRequest): Promise<{ id: string; warnings: Warnings }> {
+  const { sent } = await readSent(world, request)
+  const { spec, warnings } = await prepare(
+    world,
+    request,
+    sent,
+    toSkein({ Name: `service_${randomBytes(4).toString('hex')}`, ...sent }),
+  )
+  const { id } = await world.cluster.services
+    .create(spec, asDeploy(request, spec))
+    .catch((error: unknown) => inSwarmWords(world, error))
+  return { id, warnings }
+}
+
+export async function updateService(world: ApiWorld, request: ApiRequest): Promise<Warnings> {
+  const { services } = world.cluster
+  const { sent, isEcho } = await readSent(world, request)
+  const was = await unchangedService(world, request)
+  if ((sent.Name ?? was.name) !== was.name) throw rpcError('Unimplemented', 'renaming services is not supported')
+  const translation = toSkein({ Name: was.name, ...sent }, was, { isEcho, mustWrite: hasMisleadingStatus(was) })
+  const [mode = 'Replicated'] = Object.keys(sent.Mode ?? {})
+  if (mode !== dockerModes[modeName(was.spec.mode)]) throw rpcError('Unimplemented', 'service mode change is not allowed')
+  const { spec, warnings } = await prepare(world, request, sent, translation, was.spec)
+  const ofPromises = isEcho ? [] : promiseWarnings(was.spec, spec)
+  const isForced = sent.TaskTemplate?.ForceUpdate !== (noteOf(was.spec).sent.TaskTemplate?.ForceUpdate ?? 0)
+  // An echo does not ask for another of skein's own builds, which may be the one that was rolled back.
+  const changesTask = !(isDeepStrictEqual(spec.task, was.spec.task) || (isEcho && spec.task.localImage?.stored))
+  const readsTag = isForced || changesTask || (!isEcho && needsNewTasks(was))
+  // Swarm takes any new image, and lets the update fail by its `FailureAction`.
+  const options = {
+    ...(isEcho ? request.call : asDeploy(request, spec)),
+    acceptMissingImage: spec.task.image !== was.spec.task.image,
+  }
+  const now = await services
+    .replace(was.id, readsTag ? withImageAsSent(spec, sent) : spec, was.version, options)
+    .catch((error: unknown) => inSwarmWords(world, error))
+  // No signal: a client that leaves now must not record the counter without its restart.
+  if (isForced && isDeepStrictEqual(now.spec.task, was.spec.task)) await services.restart(was.id)
+  return [...warnings, ...ofPromises, ...(isForced ? [] : jobWarnings(was, now))]
+}
+
+/** Swarm's nodes would read the tag for these tasks, so a fix under the same tag arrives with an unchanged deploy. */
+function needsNewTasks({ job, running, desired, update }: Service): boolean {
+  return job === undefined ? running < desired || update?.state === 'paused' : job.state === 'failed'
+}
+
+/** Swarm runs a job at every update, and the docker command reports the last run as if it were new. */
+function jobWarnings(was: Service, { name, job, specVersion }: Service): Warnings {
+  if (specVersion !== was.specVersion || (job?.state !== 'succeeded' && job?.state !== 'failed')) return []
+  return [`the job ${name} is unchanged, and does not run again; to run it, use \`docker service update --force ${name}\``]
+}
+
+/** Swarm undoes the last write, whatever that has changed. skein's own rollback would go to the last good version. */
+export async function rollBackService(world: ApiWorld, request: ApiRequest): Promise<Warnings> {
+  const { services } = world.cluster
+  const was = await unchangedService(world, request)
+  const { id, spec, previous } = was
+  if (previous === undefined || !hasPrevious(was))
+    throw rpcError('FailedPrecondition', `service ${id} does not have a previous spec`)
+  const isOtherVersion = hasRollouts(spec) && !haveSameTemplate(previous, spec)
+  const versions = isOtherVersion ? await services.versions(id, { ...request.call, changes: true }) : []
+  const to = versions.find(({ changesOnRollback = [] }) => changesOnRollback.length > 0)?.specVersion
+  const now =
+    to === undefined
+      ? await services.replace(id, previous, was.version, { ...request.call, acceptMissingImage: true })
+      : await services.rollback(id, { ...request.call, to })
+  const paths = changedFields(spec, now.spec).flatMap(({ path }) => (path === 'note' ? [] : path))
+  return [
+    ...(paths.length === 0 ? [] : [`the rollback changes ${paths.join(', ')}`]),
+    ...guardWarnings(spec, now.spec),
+    ...dataSwitchWarnings(spec, now.spec),
+  ]
+}
+
+/** A whole spec with a stack's label comes from `docker stack deploy`, which overtakes the deploys of that stack. */
+function asDeploy({ call }: ApiRequest, { labels }: ServiceSpec) {
+  const stack = labels?.[stackLabel]
+  return withFence(call, stack === undefined ? undefined : { stack, kind: 'socket' })
+}
+
+async function unchangedService({ cluster }: ApiWorld, { ref, query, call }: ApiRequest): Promise<Service> {
+  const version = query.version('service')
+  const service = await cluster.services.get(ref, call)
+  if (service.version !== version) throw outOfSequence()
+  return service
+}
+
+/** Only a server writes `Runtime`, so a spec that has the field was read from one. */
+const readRuntime = struct({ TaskTemplate: struct({ Runtime: string }) })
+
+async function readSent({ cluster }: ApiWorld, { body, call }: ApiRequest): Promise<{ sent: DockerSpec; isEcho: boolean }> {
+  const given = await body((value) => value)
+  const spec = readDockerSpec(given)
+  const { Mode, Ports = [] } = spec.EndpointSpec ?? {}
+  if (Mode === 'dnsrr' && Ports.some(({ PublishMode }) => PublishMode === 'ingress'))
+    throw rpcError('InvalidArgument', "EndpointSpec: port published with ingress mode can't be used with dnsrr mode")
+  const networks = spec.TaskTemplate?.Networks === undefined ? [] : (await cluster.networks.list({}, call)).items
+  const [sent, isEcho] = [withNames(spec, networks), Boolean(readRuntime(given, '').TaskTemplate?.Runtime)]
+  return { sent: isEcho ? sent : await withSentGenerations(cluster, sent, call), isEcho }
+}
+
+/** An update that replaces the tasks looks the tag up again, as Swarm's nodes do when they start the new tasks. */
+function withImageAsSent(spec: ServiceSpec, sent: DockerSpec): ServiceSpec {
+  const { localImage: _pin, ...task } = spec.task
+  const image = sent.TaskTemplate?.ContainerSpec?.Image
+  return task.image === undefined || image === undefined ? spec : { ...spec, task: { ...task, image } }
+}
+
+/** Completes a translation with what depends on the cluster, and stores the registry's login, which the write needs. */
+async function prepare(
+  world: ApiWorld,
+  request: ApiRequest,
+  sent: DockerSpec,
+  translation: Translation,
+  was?: ServiceSpec,
+): Promise<Translation> {
+  const { Constraints, Platforms } = sent.TaskTemplate?.Placement ?? {}
+  const nodes = (Constraints ?? Platforms) ? (await world.reads.get('nodes', () => world.cluster.nodes.list())).items : []
+  const spec = withNodeNames(translation.spec, was, nodes)
+  const ofStack = await checkInStack(world, spec, was)
+  const ofLogin = await storeLogin(world, request, spec)
+  return { spec, warnings: [...translation.warnings, ...platformWarnings(sent, spec, nodes), ...ofStack, ...ofLogin] }
+}
+
+/** Reads the stack's services only for a write that can concern them. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
+async function checkInStack({ cluster, reads }: ApiWorld, spec: ServiceSpec, was: ServiceSpec | undefined): Promise<Warnings> {
+  const name = (was ?? spec).labels?.[stackLabel]
+  const hasNewBind = spec.task.mounts !== was?.task.mounts && spec.task.mounts?.some(({ type }) => type === 'bind')
+  const isConcerned = name !== undefined && (hasNewBind || changedRouteLabels(was, spec).length > 0)
+  const services = isConcerned ? (await reads.get('services', () => cluster.services.list())).items : []
+  const stack = services.map((each) => each.spec).filter(({ labels }) => labels?.[stackLabel] === name)
+  if (was !== undefined) refuseStaleRoutes(was, spec, stack)
+  return [...splitFolderWarnings(spec, stack), ...unroutedWarnings(was, spec, stack)]
+}
+
+async function inSwarmWords({ cluster }: ApiWorld, error: unknown): Promise<never> {
+  if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') && ['secret', 'config'].includes(error.detail.kind))
+    throw rpcError('InvalidArgument', `${error.detail.kind} not found: ${error.detail.ref}`)
+  if (!isSkeinError(error, 'ERR_SKEIN_PORT_IN_USE')) throw error
+  const [port, protocol] = error.detail.address.split('/')
+  const isIt = (each: ResolvedPort): boolean =>
+    `${each.published}` === port && each.protocol === protocol && each.mode === 'ingress'
+  const holder = (await cluster.services.list()).items.find(({ ports }) => ports?.some(isIt))
+  if (holder === undefined) throw error
+  throw rpcError(
+    'InvalidArgument',
+    `port '${port}' is already in use by service '${holder.name}' (${holder.id}) as an ingress port`,
+  )
+}

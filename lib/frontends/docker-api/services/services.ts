@@ -1,0 +1,50 @@
+/** `/services`, except their logs. */
+import { modeName } from '../../../model/spec/mode.js'
+import { badRequest } from '../errors.js'
+import { type ApiWorld, empty, json, type Route, route } from '../route.js'
+import { presentService, type ShownService } from './present-service.js'
+import { createService, rollBackService, updateService } from './service-writes.js'
+import { shownServicesOf } from './shown-services.js'
+
+export function serviceRoutes(world: ApiWorld): readonly Route[] {
+  const services = shownServicesOf(world)
+  const present = async (found: readonly ShownService[], options: { insertDefaults?: boolean; status?: boolean }) => {
+    const addressOf = await world.addresses.of(
+      found.flatMap(({ service, spec }) => (spec.EndpointSpec?.Mode === 'dnsrr' ? [] : service)),
+    )
+    return found.map((shown) => presentService(shown, options, addressOf(shown.service)))
+  }
+  return [
+    route('GET /services', async ({ query }) => {
+      const filters = query.filters(['id', 'name', 'label', 'mode', 'runtime'])
+      const found = await services.list(
+        ({ id, name, spec }) =>
+          filters.prefix('id', id) &&
+          filters.prefix('name', name) &&
+          filters.labels('label', spec.labels ?? {}) &&
+          filters.exact('mode', modeName(spec.mode)) &&
+          filters.exact('runtime', 'container'),
+      )
+      return json(await present(found, { status: query.flag('status') }))
+    }),
+    route('POST /services/create', async (request) => {
+      const { id, warnings } = await createService(world, request)
+      return json({ ID: id, Warnings: warnings.length === 0 ? undefined : warnings }, 201)
+    }),
+    route('GET /services/{id}', async ({ ref, query }) => {
+      const shown = await services.get(ref)
+      services.awaited.inspected(shown.service)
+      return json((await present([shown], { insertDefaults: query.flag('insertDefaults') }))[0])
+    }),
+    route('POST /services/{id}/update', async (request) => {
+      const rollback = request.query.text('rollback')
+      if (!['', 'none', 'previous'].includes(rollback)) throw badRequest(`unrecognized rollback option ${rollback}`)
+      const warnings = await (rollback === 'previous' ? rollBackService : updateService)(world, request)
+      return json({ Warnings: warnings.length === 0 ? null : warnings })
+    }),
+    route('DELETE /services/{id}', async ({ ref, call }) => {
+      await world.cluster.services.remove(ref, call)
+      return empty()
+    }),
+  ]
+}

@@ -1,0 +1,103 @@
+/** Reads services and translates their specs. Waiting commands poll, so a spec is translated once for each version. */
+import { isSkeinError } from '../../../base/errors.js'
+import { defaultNetwork } from '../../../model/traffic/network.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import type { ApiWorld } from '../route.js'
+import { type Directory, withIds } from '../service-spec/references.js'
+import { toDocker } from '../service-spec/translate.js'
+import { AwaitedUpdates } from './awaited-updates.js'
+import type { ShownService } from './present-service.js'
+
+/** Bounds the translations of removed services, for a server that nobody asks for the whole list. */
+const keptMax = 5_000
+
+type Translated = Omit<ShownService, 'service'>
+
+const ofWorlds = new WeakMap<ApiWorld, ShownServices>()
+
+/** All nouns of one server share the translations. */
+export function shownServicesOf(world: ApiWorld): ShownServices {
+  const shown = ofWorlds.get(world) ?? new ShownServices(world)
+  ofWorlds.set(world, shown)
+  return shown
+}
+
+class ShownServices {
+  readonly awaited = new AwaitedUpdates()
+  readonly #world: ApiWorld
+  readonly #byId = new Map<string, Translated & { readonly state: string }>()
+
+  constructor(world: ApiWorld) {
+    this.#world = world
+  }
+
+  /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
+  async get(ref: string): Promise<ShownService> {
+    const { reads, cluster } = this.#world
+    const [shown] = await this.#translated([await reads.get(`service ${ref}`, () => cluster.services.get(ref))])
+    return shown as ShownService
+  }
+
+  /** Undefined if the service has been removed. */
+  async find(id: string): Promise<ShownService | undefined> {
+    return await this.get(id).catch((error: unknown) => {
+      if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return undefined
+      throw error
+    })
+  }
+
+  async list(fits: (service: Service) => boolean = () => true): Promise<readonly ShownService[]> {
+    const { reads, cluster } = this.#world
+    const { items } = await reads.get('services', () => cluster.services.list())
+    const ids = new Set(items.map(({ id }) => id))
+    for (const id of this.#byId.keys()) if (!ids.has(id)) this.#byId.delete(id)
+    return await this.#translated(items.filter(fits))
+  }
+
+  async #translated(services: readonly Service[]): Promise<readonly ShownService[]> {
+    const known = services.map((service) => {
+      const kept = this.#byId.get(service.id)
+      return kept?.state === stateOf(service) ? kept : undefined
+    })
+    const missing = services.filter((_, index) => known[index] === undefined)
+    const directory = await this.#directoryFor(missing)
+    return services.map((service, index) => ({ ...(known[index] ?? this.#translate(service, directory)), service }))
+  }
+
+  #translate(service: Service, directory: Directory): Translated {
+    const { id, spec, previous, desired } = service
+    const names = spec.task.container?.networkMode ? [] : spec.task.networks?.length ? spec.task.networks : [defaultNetwork.name]
+    const translated = {
+      state: stateOf(service),
+      spec: withIds(toDocker(service), directory),
+      previous: previous && withIds(toDocker({ spec: previous, desired }), directory),
+      networks: names.flatMap((name) => directory.networks.find((network) => network.name === name) ?? []),
+    }
+    if (this.#byId.size >= keptMax) this.#byId.delete(this.#byId.keys().next().value as string)
+    this.#byId.set(id, translated)
+    return translated
+  }
+
+  /** An object cannot be removed while a service uses it, so its id holds for the whole version. */
+  async #directoryFor(services: readonly Service[]): Promise<Directory> {
+    const { reads, cluster, rights } = this.#world
+    const tasks = services.flatMap(({ spec, previous = spec }) => [spec.task, previous.task])
+    const wantsSecrets = tasks.some((task) => task.secrets) && (await rights()).seesValues
+    const [networks, secrets, configs] = await Promise.all([
+      tasks.length > 0 ? reads.get('networks', () => cluster.networks.list()) : undefined,
+      wantsSecrets ? reads.get('secrets', () => cluster.secrets.list()).catch(unlessForbidden) : undefined,
+      tasks.some((task) => task.configs) ? reads.get('configs', () => cluster.configs.list()).catch(unlessForbidden) : undefined,
+    ])
+    return { networks: networks?.items ?? [], secrets: secrets?.items ?? [], configs: configs?.items ?? [] }
+  }
+}
+
+/** An autoscaler changes the count without a new version. */
+function stateOf({ version, desired }: Service): string {
+  return `${version} ${desired}`
+}
+
+/** A worker's own key reads services, but no secrets and no configs. */
+function unlessForbidden(error: unknown): undefined {
+  if (!isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')) throw error
+}

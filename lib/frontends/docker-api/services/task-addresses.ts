@@ -1,0 +1,100 @@
+/**
+ * The addresses that the API reports for tasks, and for services as their virtual IPs. The node of this host hands them out and
+ * keeps them, so they outlast the server.
+ */
+
+import { limited } from '../../../base/async/limited.js'
+import type { Clock } from '../../../base/clock.js'
+import { messageOf } from '../../../base/errors.js'
+import type { Logger } from '../../../base/logger.js'
+import { pause } from '../../../base/pause.js'
+import type { TaskAddresses as Answer, Task, Tasks } from '../../../protocol/contract/tasks.js'
+
+export interface AddressWorld {
+  readonly cluster: { readonly tasks: Pick<Tasks, 'addresses'> }
+  readonly clock: Clock
+  readonly logger: Pick<Logger, 'warn'>
+  readonly stopping: AbortSignal
+  /** The id of the node on this host. Undefined on a laptop. */
+  readonly node: string | undefined
+}
+
+/** A task, or a service. */
+type Owner = Pick<Task, 'id'> & Partial<Pick<Task, 'observed'>>
+
+/**
+ * How often the node is asked for all addresses again. A restarted peer then serves them before a client's next poll, and the
+ * owners that got none have another chance.
+ */
+const renewMs = 5_000
+/** The most that `tasks.addresses` takes. */
+const idsPerCall = 10_000
+
+export class TaskAddresses {
+  readonly #world: AddressWorld
+  readonly #inTurn = limited(1)
+  /** By id. Undefined for an owner that got none. */
+  readonly #known = new Map<string, string | undefined>()
+  #isRenewing = false
+  #obstacle: string | undefined
+
+  constructor(world: AddressWorld) {
+    this.#world = world
+  }
+
+  /** Gets the missing addresses of services and running tasks, and returns the look-up. Never rejects: a failure is a warning. */
+  async of(owners: readonly Owner[]): Promise<(owner: Owner) => string | undefined> {
+    const isDue = ({ observed = 'running' }: Owner): boolean => observed === 'running' && this.#world.node !== undefined
+    const missing = () => owners.flatMap((owner) => (isDue(owner) && !this.#known.has(owner.id) ? owner.id : []))
+    if (missing().length > 0) await this.#inTurn(() => this.#learn(missing()))
+    return (owner) => (isDue(owner) ? this.#known.get(owner.id) : undefined)
+  }
+
+  async #learn(ids: readonly string[]): Promise<void> {
+    for (let at = 0; at < ids.length; at += idsPerCall) {
+      const some = ids.slice(at, at + idsPerCall)
+      const { addresses, obstacle } = await this.#ask(some)
+      if (obstacle !== undefined) this.#warn(obstacle)
+      for (const id of some) this.#known.set(id, addresses[id])
+    }
+    if (!this.#isRenewing) void this.#renewWhileUsed()
+  }
+
+  async #renewWhileUsed(): Promise<void> {
+    const { clock, stopping } = this.#world
+    this.#isRenewing = true
+    while (this.#known.size > 0) {
+      await pause(clock, renewMs, stopping)
+      if (stopping.aborted) return
+      await this.#renew()
+    }
+    this.#isRenewing = false
+  }
+
+  /** Without an answer the addresses stay, because the node's proxy needs no manager to serve them. */
+  async #renew(): Promise<void> {
+    for (const [id, address] of this.#known) if (address === undefined) this.#known.delete(id)
+    const held = [...this.#known.keys()].slice(0, idsPerCall)
+    if (held.length === 0) return
+    const { addresses, obstacle } = await this.#ask(held)
+    if (obstacle !== undefined && Object.keys(addresses).length === 0) return
+    for (const id of held) {
+      if (addresses[id] === undefined) this.#known.delete(id)
+      else this.#known.set(id, addresses[id])
+    }
+  }
+
+  #ask(ids: readonly string[]): Promise<Answer> {
+    const { cluster, stopping: signal, node = '' } = this.#world
+    return cluster.tasks
+      .addresses(node, ids, { signal })
+      .catch((error: unknown) => ({ addresses: {}, obstacle: messageOf(error) }))
+  }
+
+  /** Clients poll, so the same reason is logged only once in a row. */
+  #warn(obstacle: string): void {
+    if (obstacle !== this.#obstacle && !this.#world.stopping.aborted)
+      this.#world.logger.warn({}, `running tasks get no address, so Traefik and Prometheus cannot dial them: ${obstacle}`)
+    this.#obstacle = obstacle
+  }
+}

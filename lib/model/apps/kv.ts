@@ -1,0 +1,19 @@
+/** The records of the key-value table, and the limits of its transactions and lifetimes. */
+import type { InNamespace } from '../tenants/namespace.js'
+
+/** The most checks, and the most writes, of one transaction. Applying that many holds a manager for a few milliseconds. */
+export const transactionItemsMax = 1_000
+/** All keys and values of one transaction. The rest of a command's 1.5 MiB is left for the operations. */
+export const transactionBytesMax = 1.25 * 1024 * 1024
+export const ttlMsMax = 365 * 24 * 3_600_000
+
+/** A replicated key with its value. */
+export interface KeyValue extends InNamespace {
+  readonly key: string
+  readonly value: Uint8Array
+  readonly version: number
+  /** In the leader's time. */
+  readonly expiresAtMs?: number
+  /** The key is deleted when this lease ends. */
+  readonly lease?: string
+}

@@ -1,0 +1,137 @@
+/** The records behind locks, singletons, leader work and schedules. See docs/concepts/internals/leases.md. */
+import { defaultNamespace, type InNamespace } from '../tenants/namespace.js'
+
+/** A process keeps its lease alive by renewing it with the leader. Everything that the process claimed ends with the lease. */
+export interface Lease extends InNamespace {
+  /** Lists never show the id, because it is enough to end the lease. */
+  readonly id: string
+  /** A node id, or an id that a client generated for itself. */
+  readonly node: string
+  /** Rises with each start of the node. 0 for a client. */
+  readonly epoch: number
+  /** Where the leader could connect to the process when the lease opened, or '' if it could not. */
+  readonly address: string
+  readonly ttlMs: number
+  /** `Counters.fenceBase` when the lease opened. A lease from before a recovery cannot be renewed. */
+  readonly fenceBase: number
+  /** The id of the task in which the process works on a queue. Needs level 6. */
+  readonly task?: string
+}
+
+export const claimKinds = ['lock', 'singleton', 'schedule', 'leader'] as const
+export type ClaimKind = (typeof claimKinds)[number]
+
+/** The name that all `onLeader` work shares. */
+export const leaderDuty = '(leader)'
+
+export interface Timetable {
+  readonly expression: string
+  readonly timezone: string
+  readonly missed: 'skip' | 'run-once'
+}
+
+export interface ClaimRequest {
+  /** Chosen by the process, and never reused. */
+  readonly ticket: string
+  readonly lease: string
+  readonly name: string
+  readonly kind: ClaimKind
+  readonly timetable?: Timetable
+}
+
+/** One place in the queue for a name. */
+export interface Claim extends ClaimRequest, InNamespace {
+  readonly node: string
+  /** The index of the command that asked, which orders the queue. */
+  readonly version: number
+  /** When the claim began to wait, or was granted. */
+  readonly sinceMs: number
+  /** Set once the claim is granted. */
+  readonly fence?: number
+}
+
+export const runOutcomes = ['running', 'ok', 'failed', 'stopped', 'lost'] as const
+
+/** One call of an app's work. */
+export interface Run {
+  readonly ticket: string
+  readonly node: string
+  readonly fence: number
+  readonly startedMs: number
+  readonly outcome: (typeof runOutcomes)[number]
+  /** The scheduled time, for the run of a schedule. */
+  readonly forMs?: number
+  readonly endedMs?: number
+  readonly error?: string
+}
+
+/** An inclusive range of scheduled times. */
+export interface Span {
+  readonly fromMs: number
+  readonly toMs: number
+}
+
+export const skipReasons = {
+  busy: 'the previous run had not ended',
+  absent: 'no process was ready to start it in time',
+} as const
+
+/** Consecutive scheduled times that passed without a run. */
+export interface Skip extends Span {
+  readonly why: keyof typeof skipReasons
+  /** The holder that reported the times. */
+  readonly node: string
+  /** Orders the record among the runs. No work receives this fence. */
+  readonly fence: number
+  readonly atMs: number
+}
+
+/** The history of a singleton, of a schedule or of leader work. The record outlives its claims. Locks have no history. */
+export interface DutyRecord extends InNamespace {
+  readonly name: string
+  readonly kind: ClaimKind
+  /** When a holder first brought this timetable. Earlier times do not count as missed. */
+  readonly sinceMs: number
+  /** Newest first. */
+  readonly runs: readonly Run[]
+  /** Newest first. Recorded from level 5 on. */
+  readonly skips?: readonly Skip[]
+  /** Covers every scheduled time that was ever started. Ascending. */
+  readonly started: readonly Span[]
+  /** When a run outside the timetable was requested. Absent once that run has started. From level 5 on. */
+  readonly requestedMs?: number
+  /** The timetable of the latest holder. */
+  readonly timetable?: Timetable
+}
+
+/** Includes the version, so that a delayed duplicate of the request cannot revive a lease that has ended. */
+export function leaseId(nonce: string, version: number): string {
+  return `${nonce}.${version}`
+}
+
+/** What the tables file a name or a ticket under. Neither has control characters, so no key of `default` looks like a tenant's. */
+export function keyIn(namespace: string | undefined, text: string): string {
+  return namespace === undefined || namespace === defaultNamespace ? text : `\x01${namespace}\x01${text}`
+}
+
+/** The key of a queue, and of a duty's record. */
+export function nameKey({ namespace, name }: InNamespace & { readonly name: string }): string {
+  return keyIn(namespace, name)
+}
+
+/** The key of a claim. */
+export function ticketKey({ namespace, ticket }: InNamespace & { readonly ticket: string }): string {
+  return keyIn(namespace, ticket)
+}
+
+/** A shorter lease would end during an ordinary garbage collection or election. */
+export const leaseMsMin = 500
+export const leaseMsMax = 24 * 3_600_000
+export const claimNameBytesMax = 256
+export const runErrorCharsMax = 200
+
+/**
+ * The leader ends a lease this long after the holder's connection broke, if the holder's port refuses connections. A firewall
+ * can produce the same evidence, so a holder that finds itself refused gives up after half of this time.
+ */
+export const deathGraceMs = 500

@@ -1,0 +1,202 @@
+/** The records of job queues, and their limits. See docs/concepts/internals/queues.md. */
+import type { InNamespace } from '../tenants/namespace.js'
+
+/** The level of cancelling, replacing, rates, stacks and late successes. */
+export const jobControlLevel = 6
+
+export const jobStates = ['waiting', 'delayed', 'blocked', 'active', 'completed', 'dead', 'cancelled'] as const
+/** A `blocked` job stands behind another job of its group. A `dead` job has failed for good. */
+export type QueueJobState = (typeof jobStates)[number]
+
+/** Counts since the queue was last empty and without settings. */
+export interface QueueTotals {
+  /** Jobs that were added. */
+  readonly added: number
+  /** Jobs that were completed. */
+  readonly completed: number
+  /** Attempts that failed or ran out of time. */
+  readonly failed: number
+  /** Attempts whose worker was lost. */
+  readonly lost: number
+  /** Jobs that failed for good. */
+  readonly dead: number
+}
+
+export const settingNames = ['concurrencyMax', 'keepCompleted', 'keepDead', 'keepMs', 'rateMax', 'rateWindowMs'] as const
+
+/** Exists while the queue has a job or a setting. */
+export interface QueueRecord extends InNamespace, QueueTotals {
+  readonly name: string
+  readonly nextSeq: number
+  readonly isPaused: boolean
+  readonly settings: { readonly [Name in (typeof settingNames)[number]]?: number }
+  /** The recent starts of a queue with a rate, oldest first. */
+  readonly starts?: readonly (readonly [atMs: number, count: number])[] | undefined
+}
+
+/** A `timeoutMs` of 0 means no limit. */
+export type JobPolicy = readonly [attemptsMax: number, backoffMs: number, backoffMaxMs: number, timeoutMs: number]
+
+/** `result`: the job was completed, but its handler's value could not be stored. */
+export const errorReasons = ['failed', 'timeout', 'commit', 'lost', 'result'] as const
+
+export interface JobError {
+  readonly attempt: number
+  readonly atMs: number
+  readonly node: string
+  readonly reason: (typeof errorReasons)[number]
+  readonly message: string
+  /** '' stands for the stack of the next error. */
+  readonly stack?: string
+}
+
+export interface Tries {
+  /** How often the job was started. */
+  readonly attempt: number
+  readonly failures: number
+  /** How often its worker was lost. */
+  readonly losses: number
+  /** Oldest first. */
+  readonly errors: readonly JobError[]
+  /** The turn of the attempt that lost its lease, while its success would still count. */
+  readonly lostTurn?: string | undefined
+}
+
+export interface Hold {
+  readonly lease: string
+  readonly node: string
+  /** The id of the exchange that took the job. An end must name it, so an older attempt cannot end a newer one. */
+  readonly turn: string
+  /** Set once the hold is revoked: the group that the attempt still occupies, or ''. */
+  readonly group?: string
+  readonly revokedAtMs?: number
+}
+
+/** Every field is always present, so that a million records share one shape. */
+export interface JobRecord {
+  /** `keyIn(namespace, name)`. */
+  readonly queue: string
+  readonly id: string
+  /** The order of adding within the queue. */
+  readonly seq: number
+  /** Encoded bytes as Latin-1 text. A typed array would cost 200 bytes more. */
+  readonly data: string
+  readonly priority: number
+  /** '' for none. */
+  readonly group: string
+  readonly policy: JobPolicy
+  readonly addedAtMs: number
+  readonly state: QueueJobState
+  /** In the leader's time: when the job is or was due, when its attempt began, or when it finished. */
+  readonly atMs: number
+  readonly tries: Tries
+  /** A job that was cancelled or replaced while it ran keeps a revoked hold, until that attempt has ended. */
+  readonly hold: Hold | undefined
+  /** Like `data`. '' for undefined. */
+  readonly result: string
+}
+
+/** A job as it travels to the log. Empty `data` stands for undefined. */
+export type NewJob = readonly [id: string, data: Uint8Array, delayMs: number, priority: number, group: string, policy: JobPolicy]
+
+/** `final` allows no retry. `released` and `unstarted` come from a worker that stops, and are no failures. */
+export const endOutcomes = ['completed', 'failed', 'final', 'timeout', 'released', 'unstarted'] as const
+
+/** Limits for the whole cluster. Every manager holds all jobs in memory. */
+export const jobsMax = 1_000_000
+export const jobsBytesMax = 256 * 1024 * 1024
+/** In one namespace. One answer lists them all. */
+export const queuesMax = 1_000
+export const dataBytesMax = 1024 * 1024
+export const resultBytesMax = 256 * 1024
+/** The keys and values of a handler's commit. With the result they fit into one command. */
+export const commitBytesMax = 1024 * 1024
+/** Of a queue's name, a job's id and a group. */
+export const nameBytesMax = 256
+/** Applying this many jobs holds a manager for a few milliseconds. */
+export const jobsPerCommand = 1_000
+export const errorCharsMax = 500
+export const stackCharsMax = 2_000
+export const defaultRateWindowMs = 1_000
+export const delayMsMax = 365 * 24 * 3_600_000
+
+/** Apply trims by these, so a change needs a new level. */
+export const defaultKeep = { keepCompleted: 10_000, keepDead: 10_000, keepMs: 24 * 3_600_000 } as const
+
+/** The whole numbers that each option takes. */
+export const ranges = {
+  delayMs: [0, delayMsMax],
+  priority: [-(2 ** 30), 2 ** 30],
+  attemptsMax: [1, 1_000_000],
+  backoffMs: [0, delayMsMax],
+  backoffMaxMs: [0, delayMsMax],
+  timeoutMs: [1, 2 ** 31 - 1],
+  stopMs: [0, 2 ** 31 - 1],
+  concurrency: [1, 10_000],
+  concurrencyMax: [1, jobsMax],
+  keepCompleted: [0, jobsMax],
+  keepDead: [0, jobsMax],
+  keepMs: [0, delayMsMax],
+  rateMax: [1, 2 ** 30],
+  rateWindowMs: [1, delayMsMax],
+} as const
+
+export function isInRange(name: keyof typeof ranges, value: unknown): value is number {
+  return Number.isInteger(value) && (value as number) >= ranges[name][0] && (value as number) <= ranges[name][1]
+}
+
+export function rangeWords(name: keyof typeof ranges): string {
+  return `expected a whole number from ${ranges[name][0]} to ${ranges[name][1]}`
+}
+
+export const nameWords = `expected text of 1 to ${nameBytesMax} bytes without control characters`
+
+/** For queues, ids and groups. */
+export function isName(value: unknown): value is string {
+  if (typeof value !== 'string' || value === '' || value.length > nameBytesMax) return false
+  return /^[ -~]*$/.test(value) || (Buffer.byteLength(value) <= nameBytesMax && !/[\p{Cc}\p{Cs}]/u.test(value))
+}
+
+export function isPolicy(value: unknown): value is JobPolicy {
+  if (!Array.isArray(value) || value.length !== 4) return false
+  const hasLimit = value[3] === 0 || isInRange('timeoutMs', value[3])
+  return isInRange('attemptsMax', value[0]) && isInRange('backoffMs', value[1]) && isInRange('backoffMaxMs', value[2]) && hasLimit
+}
+
+/** Written out, because a schema would cost more than the rest of adding a job. */
+export function isNewJob(value: unknown): value is NewJob {
+  if (!Array.isArray(value) || value.length !== 6) return false
+  const [id, data, delayMs, priority, group, policy] = value as readonly unknown[]
+  if (!isName(id) || !(data instanceof Uint8Array) || data.length > dataBytesMax) return false
+  return isInRange('delayMs', delayMs) && isInRange('priority', priority) && (group === '' || isName(group)) && isPolicy(policy)
+}
+
+export function isFinished({ state }: Pick<JobRecord, 'state'>): boolean {
+  return state === 'completed' || state === 'dead' || state === 'cancelled'
+}
+
+/** The state under which a job is counted and listed. A revoked attempt still takes its place among the active jobs. */
+export function listedState({ state, hold }: JobRecord): QueueJobState {
+  return hold === undefined ? state : 'active'
+}
+
+export function isRevoked({ state, hold }: JobRecord): boolean {
+  return hold !== undefined && state !== 'active'
+}
+
+/** The key of a job's row. */
+export function jobKey(queue: string, id: string): string {
+  return `${queue}\0${id}`
+}
+
+export function asText(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1')
+}
+
+export function asBytes(text: string): Uint8Array {
+  return Buffer.from(text, 'latin1')
+}
+
+export function isFailure({ outcome }: { readonly outcome: (typeof endOutcomes)[number] }): boolean {
+  return outcome === 'failed' || outcome === 'final' || outcome === 'timeout'
+}

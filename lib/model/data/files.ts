@@ -1,0 +1,87 @@
+/** Files that travel with a service: their limits, and the names of the copies that tasks may write. Pure. */
+import { createHash } from 'node:crypto'
+import type { TaskTemplate } from '../spec/service.js'
+import { type Scoped, scopeOf } from '../tenants/scope.js'
+import { blobDigestForm } from './blob.js'
+import type { FilesMount } from './mount.js'
+
+export const filesLevel = 5
+
+export interface FilesLimit {
+  readonly bytesMax: number
+  /** Files, directories and links. */
+  readonly entriesMax: number
+}
+
+/**
+ * A node compares a mount with its new version while the task is down, so a higher limit would lengthen that gap. The code of a
+ * process is unpacked beforehand, and must have room for its dependencies.
+ */
+export const filesLimits = {
+  mount: { bytesMax: 100 * 2 ** 20, entriesMax: 20_000 },
+  code: { bytesMax: 2 ** 30, entriesMax: 200_000 },
+} as const satisfies Record<string, FilesLimit>
+
+/** The action of the event that names the files which tasks have changed. */
+export const keptAction = 'files-kept'
+
+/** What a node reports about the files of one of its tasks. */
+export type FilesReport =
+  /** A new version did not replace these paths. `count` includes those that are not listed. */
+  | { readonly type: 'kept'; readonly source: string; readonly paths: readonly string[]; readonly count: number }
+  /** A process wrote these paths into the folder of an earlier version. They remain below `dir`. */
+  | { readonly type: 'left'; readonly dir: string; readonly paths: readonly string[]; readonly count: number }
+  /** The result of a check of the copy. The node reports it for each new task, and when it changes. */
+  | { readonly type: 'checked'; readonly copy: string; readonly isData: boolean }
+  /** The last task that used the copy on this node has ended, and no task has changed it. */
+  | { readonly type: 'unchanged'; readonly copy: string }
+
+/** An event holds 300 characters. */
+export const reportedPathsMax = 5
+
+/** False for a path that a client has yet to send. */
+export function isDigest(text: string): boolean {
+  return blobDigestForm.test(text)
+}
+
+export function isUnsent({ digest, copy }: FilesMount): boolean {
+  return digest === undefined && copy === undefined
+}
+
+/** The key path of the first files that are still a path of the caller's host. */
+export function unsentPathOf({ files, mounts }: Pick<TaskTemplate, 'files' | 'mounts'>): string | undefined {
+  if (typeof files === 'string' && !isDigest(files)) return 'task.files'
+  const index = Array.isArray(mounts) ? mounts.findIndex((mount) => mount?.type === 'files' && isUnsent(mount)) : -1
+  return index < 0 ? undefined : `task.mounts[${index}].source`
+}
+
+const copiesRoot = '/skein-files/'
+
+/** Segments of a path, none of them a dot segment. */
+export const copyForm = /^(?=.{1,900}$)(?!(?:.*\/)?\.\.?(?:\/|$))[-\w.%]+(?:\/[-\w.%]+)*$/
+
+/** @param path Relative, with slashes. */
+export function copyNameOf(owner: string, path: string): string {
+  const escaped = (text: string): string => [...Buffer.from(text)].map((byte) => `%${byte.toString(16)}`).join('')
+  const segments = path.split('/').filter((segment) => segment !== '' && segment !== '.')
+  return [owner, ...segments.map((segment) => segment.replace(/^\.\.$|[^-\w.]+/g, escaped))].join('/')
+}
+
+/** A copy is bound to its node as a directory is, under this path. No node has such a directory. */
+export function copyPathOf(copy: string): string {
+  return copiesRoot + copy
+}
+
+export function isCopyPath(path: string): boolean {
+  return path.startsWith(copiesRoot)
+}
+
+/** The engine's volume that holds a copy, or a read-only version. */
+export function filesVolumeOf(owner: Scoped, path: string): string {
+  const shown = path.slice(copiesRoot.length).replace(/\W+/g, '_').slice(0, 48)
+  return `${scopeOf(owner)}skein-files-${shown}-${createHash('sha256').update(path).digest('hex').slice(0, 32)}`
+}
+
+export function isFilesVolume(name: string): boolean {
+  return /(?:^|\.)skein-files-\w*-[0-9a-f]{32}$/.test(name)
+}

@@ -1,0 +1,125 @@
+/** Image references and registry logins. @see The reference grammar of the OCI distribution project */
+import { type InNamespace, inNamespace } from '../tenants/namespace.js'
+import { invalid } from '../validate.js'
+
+export const dockerHub = 'docker.io'
+
+export interface ImageReference {
+  /** Host and port. `docker.io` if the reference names none. */
+  readonly registry: string
+  readonly namesRegistry: boolean
+  /** The path within the registry, such as `library/nginx`. */
+  readonly repository: string
+  readonly tag: string
+  readonly digest: string | undefined
+}
+
+/** Pins an image that no registry serves. Such an image has no digest, only an id in each engine that holds it. */
+export interface LocalImage {
+  /** The value of `task.image` that was resolved. With another image this pin is void. */
+  readonly name: string
+  /** The image's id by node name. An empty id means that the node lacked the image. */
+  readonly ids: Readonly<Record<string, string>>
+  /** The digest under which the cluster itself stores the image. Every node can then get it, and `ids` is empty. */
+  readonly stored?: string
+  /** The platform of a stored image, such as `linux/amd64`. Nodes of another platform get no task. */
+  readonly platform?: string
+}
+
+export interface Credentials {
+  readonly username: string
+  readonly password: string
+}
+
+/** With this user name, a credential helper gives a refresh token, which only an engine can exchange. */
+export const tokenUser = '<token>'
+
+/** The replicated record of a login. */
+export interface RegistryLogin {
+  /** See `loginIdOf`. */
+  readonly id: string
+  readonly username: string
+  /** The password, encrypted like a secret with this id. */
+  readonly sealed: Uint8Array
+  readonly updatedAtMs: number
+}
+
+/** The registry's host and port, after `NAMESPACE/` outside `default`. */
+export function loginIdOf(namespace: string | undefined, registry: string): string {
+  return inNamespace(namespace) === undefined ? registry : `${namespace}/${registry}`
+}
+
+export function loginPlaceOf({ id }: Pick<RegistryLogin, 'id'>): InNamespace & { readonly registry: string } {
+  const at = id.indexOf('/')
+  return { registry: id.slice(at + 1), ...(at >= 0 && { namespace: id.slice(0, at) }) }
+}
+
+export const digestForm = /^(?:sha256:[0-9a-f]{64}|sha512:[0-9a-f]{128})$/
+const hostForm = /^(?:[a-z0-9][-a-z0-9.]{0,252}|\[[0-9a-f:]{2,45}\])(?::\d{1,5})?$/
+const repositoryForm = /^[a-z0-9]+(?:(?:[._/]|__|-+)[a-z0-9]+)*$/
+const tagForm = /^\w[-\w.]{0,127}$/
+const hubAliases = new Set(['index.docker.io', 'registry-1.docker.io'])
+
+/** Returns undefined if the text is not a reference. */
+export function readImage(image: string): ImageReference | undefined {
+  const [, name = '', tag = 'latest', digest] = /^([^@]{1,255}?)(?::([^:/@]*))?(?:@(.*))?$/.exec(image) ?? []
+  const [first = '', ...rest] = name.split('/')
+  const namesRegistry = rest.length > 0 && (/[.:]/.test(first) || first === 'localhost')
+  const registry = namesRegistry ? canonicalHost(first) : dockerHub
+  const path = namesRegistry ? rest.join('/') : name
+  if (!hostForm.test(registry) || !repositoryForm.test(path) || !tagForm.test(tag)) return undefined
+  if (digest !== undefined && !digestForm.test(digest)) return undefined
+  const repository = registry === dockerHub && !path.includes('/') ? `library/${path}` : path
+  return { registry, namesRegistry, repository, tag, digest }
+}
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
+export function parseImage(image: string, path = 'task.image'): ImageReference {
+  const reference = readImage(image)
+  if (reference !== undefined) return reference
+  const words = `expected [registry/]name[:tag][@sha256:digest] with the name in lower case, got ${JSON.stringify(image)}`
+  throw invalid(path, words, image)
+}
+
+/** One spelling for all references to the same image. A digest makes the tag irrelevant. */
+export function canonicalImage({ registry, repository, tag, digest }: ImageReference): string {
+  return `${registry}/${repository}${digest === undefined ? `:${tag}` : `@${digest}`}`
+}
+
+/** Accepts a host, or a URL as `docker login` does. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
+export function parseRegistry(given: string): string {
+  const host = canonicalHost(given.replace(/^https?:\/\//, '').replace(/\/[^@]*$/, ''))
+  if (hostForm.test(host)) return host
+  // The text is not echoed, because a URL may contain a password.
+  throw invalid('registry', 'expected a host such as ghcr.io or registry.example.com:5000', undefined)
+}
+
+function canonicalHost(given: string): string {
+  const host = given.toLowerCase()
+  return hubAliases.has(host) ? dockerHub : host
+}
+
+/** The prefix of a task's message while its node pulls the image. */
+export const pullingWords = 'pulling '
+
+/** Engines reach a registry on their own host without TLS. */
+export function isLoopbackRegistry(registry: string): boolean {
+  return /^(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d+)?$/.test(registry)
+}
+
+/** Explains why a registry did not deliver or take an image, with the remedy. */
+export function refusalWords(
+  registry: string,
+  { type, why }: { readonly type: string; readonly why: string },
+  login: Pick<Credentials, 'username'> | undefined,
+): string {
+  if (type === 'missing') return `not found in ${registry}; check the name and the tag (${why})`
+  if (type !== 'denied') return `the registry ${registry} cannot be reached (${why})`
+  const remedy = `run \`skein registry login ${registry}\``
+  if (login !== undefined)
+    return `access denied by ${registry} for ${login.username}; check the name, or ${remedy} again (${why})`
+  return `access denied by ${registry}: the image is not found, or needs credentials; check the name, or ${remedy} (${why})`
+}
+
+/** Matches the messages of rejected tasks that waiting will not cure. */
+export const lastingRejection = /^image \S+: (?:not found|access denied|wrong platform)|bind source path does not exist/

@@ -1,0 +1,180 @@
+/** Moves, copies and restores of bound data, and the spare copies that they leave on nodes. */
+import type { InNamespace } from '../tenants/namespace.js'
+import { isPath, sourceOf } from './volume.js'
+
+/** `return` takes a move back, to the source that was kept. An import ends with a `restore`. */
+export type TransferKind = 'move' | 'return' | 'restore' | 'copy'
+
+/**
+ * - `preparing`: the target gets the images, or `before` runs.
+ * - `copying`: passes while the tasks run.
+ * - `stopping`: the tasks stop, and no other starts.
+ * - `syncing`: the last pass.
+ * - `starting`: the binding has switched, and the tasks are not healthy yet.
+ */
+export type TransferPhase = 'preparing' | 'copying' | 'stopping' | 'syncing' | 'starting' | 'done' | 'failed' | 'cancelled'
+
+export interface NodeRef {
+  readonly node: string
+  readonly nodeName: string
+}
+
+/** One volume or outermost path that is copied. */
+export interface TransferPart {
+  readonly source: string
+  /** For a volume that the target creates. */
+  readonly labels?: Readonly<Record<string, string>>
+  /** A restore writes over the data that is bound to the target. */
+  readonly overwrites?: boolean
+  /** For a restore of some of a copy's parts: the position of this part in the copy. */
+  readonly index?: number
+}
+
+/**
+ * What the passes of a restore over existing data copy.
+ * - `fetch`: the copy to the target, while the tasks run.
+ * - `save`: the present data into the undo copy. Its last pass follows the stop of the tasks.
+ * - `write`: the new data over the present data.
+ * - `revert`: the undo copy over what `write` has left, after a failure or a cancellation.
+ */
+export type RestoreLeg = 'fetch' | 'save' | 'write' | 'revert'
+
+/** How a restore protects the data that it overwrites. */
+export interface Safeguards {
+  /** The copy is fetched into a volume of the target first. */
+  readonly isStaged: boolean
+  /** The sources that the undo copy holds. Empty if there is no undo copy. */
+  readonly saved: readonly string[]
+}
+
+export interface TransferPlan {
+  readonly id: string
+  readonly kind: TransferKind
+  /** The bindings, sorted. */
+  readonly names: readonly string[]
+  readonly parts: readonly TransferPart[]
+  readonly from: NodeRef
+  readonly to: NodeRef
+  /** The spare copy that a restore reads, or to which a move returns. */
+  readonly spare?: string
+  /** For a copy: the id of the task in which its service's `before` runs. */
+  readonly task?: string
+  /** For a copy: the number that stay. Without it, the copy serves one export and then expires. */
+  readonly keep?: number
+  /** For a scheduled copy: the wall clock time at which it began. */
+  readonly scheduledAtMs?: number
+  /** For a restore over existing data, from level 6. */
+  readonly safeguards?: Safeguards
+  /** For a restore: what its operator should know before a task stops. */
+  readonly warnings?: readonly string[]
+}
+
+/** The replicated record. */
+export interface Transfer extends TransferPlan, InNamespace {
+  readonly phase: TransferPhase
+  /** Rises with each pass and each phase. A node begins only the current pass, and only the current pass can end the transfer. */
+  readonly pass: number
+  /** The last pass had so little to send that the tasks may stop. */
+  readonly isCaughtUp: boolean
+  /** How often the tasks were stopped in vain. */
+  readonly interruptions: number
+  readonly copiedBytes: number
+  readonly totalBytes: number
+  /** Why it waits or has failed. */
+  readonly reason: string
+  /** What the tasks see, and the last pass has left out. */
+  readonly omissions?: readonly string[]
+  /** While `starting`: the id of a task that has failed on the target. */
+  readonly failedTask?: string
+  /** Set with `safeguards`. */
+  readonly leg?: RestoreLeg
+  /** How the restore ends after its `revert`. */
+  readonly outcome?: { readonly phase: 'failed' | 'cancelled'; readonly reason: string }
+  readonly startedAtMs: number
+  readonly phaseAtMs: number
+}
+
+/**
+ * Data on a node that no task runs on.
+ * - `copy`, `upload`: a state of the data, in a volume of its own.
+ * - `source`: what a move has left, until the tasks are healthy.
+ * - `replaced`: what a restore or a return has left, and a directory that has moved. It may be newer than the bound data, so only an
+ *   operator discards it.
+ * - `partial`: what a transfer has written before it failed.
+ */
+export type SpareKind = 'copy' | 'upload' | 'source' | 'replaced' | 'partial'
+
+export interface Spare extends NodeRef, InNamespace {
+  /** The id of the transfer that made it. */
+  readonly id: string
+  readonly kind: SpareKind
+  readonly names: readonly string[]
+  readonly sources: readonly string[]
+  readonly sizeBytes: number
+  readonly atMs: number
+  /** By source, what tells the data from a later namesake. */
+  readonly marks?: Readonly<Record<string, string>>
+  readonly expiresAtMs?: number
+  /** Of a `copy`: the retention under which it was taken. */
+  readonly keep?: number
+  /** Of a `copy`: the cluster knows it only from the note on its node. */
+  readonly isFound?: boolean
+  /** An upload that has not arrived completely. */
+  readonly isOpen?: boolean
+  /** Of a `source`: a task has been given the data on the target. */
+  readonly isTried?: boolean
+  /** Of a `copy`: what a restore has overwritten. It has `expiresAtMs`, counts towards no quota or `keep`, and blocks no removal. */
+  readonly isUndo?: boolean
+  /** Its node is to delete it. This is never taken back. */
+  readonly isDropped?: boolean
+}
+
+export function isFinalPhase(phase: TransferPhase): boolean {
+  return phase === 'done' || phase === 'failed' || phase === 'cancelled'
+}
+
+/** The binding has not switched, and may still. */
+export function isActive({ phase }: Pick<Transfer, 'phase'>): boolean {
+  return phase === 'preparing' || phase === 'copying' || phase === 'stopping' || phase === 'syncing'
+}
+
+/** No task with its data may start. */
+export function isHolding({ kind, phase }: Transfer): boolean {
+  return kind !== 'copy' && (phase === 'stopping' || phase === 'syncing')
+}
+
+/** True if the data lies in a volume of its own, and not under its usual name. */
+export function liesApart({ kind }: Pick<Spare, 'kind'>): boolean {
+  return kind === 'copy' || kind === 'upload'
+}
+
+/** True if `inner` is the same volume or path as `outer`, or lies in it. */
+export function isWithin(inner: string, outer: string): boolean {
+  return inner === outer || (isPath(outer) && inner.startsWith(outer === '/' ? outer : `${outer}/`))
+}
+
+export function overlaps(a: string, b: string): boolean {
+  return isWithin(a, b) || isWithin(b, a)
+}
+
+/** The volumes and the outermost paths of these bindings. */
+export function outermostOf(names: readonly string[]): readonly string[] {
+  const sources = [...new Set(names.map(sourceOf))]
+  return sources.filter((source) => !sources.some((other) => other !== source && isWithin(source, other)))
+}
+
+export function sharesName(a: Pick<Spare, 'names'>, b: Pick<Spare, 'names'>): boolean {
+  return a.names.some((name) => b.names.includes(name))
+}
+
+export function coversNames(outer: Pick<Spare, 'names'>, inner: Pick<Spare, 'names'>): boolean {
+  return inner.names.every((name) => outer.names.includes(name))
+}
+
+/** Such as `5 min`, for the age of a copy. */
+export function ageText(ageMs: number): string {
+  const seconds = Math.max(0, Math.floor(ageMs / 1000))
+  if (seconds < 120) return `${seconds} s`
+  if (seconds < 7_200) return `${Math.floor(seconds / 60)} min`
+  return seconds < 172_800 ? `${Math.floor(seconds / 3_600)} h` : `${Math.floor(seconds / 86_400)} days`
+}

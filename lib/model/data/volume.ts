@@ -1,0 +1,211 @@
+/** Named volumes and created paths, and the rule for which of them tie a task to one node. Pure. */
+
+import { posix } from 'node:path'
+import { oneOffLabel, preDeployLabels } from '../spec/one-off.js'
+import type { ResolvedServiceSpec } from '../spec/service.js'
+import { fillTemplates, hasTemplate, withServiceFacts } from '../tasks/task-templates.js'
+import { ownerOf, type Scoped, scopeOf } from '../tenants/scope.js'
+import { copyNameOf, copyPathOf, filesVolumeOf, isCopyPath } from './files.js'
+import type { Mount, VolumeMount } from './mount.js'
+
+/** From this level on, paths are bound too, and bindings have `mark` and `awaits`. */
+export const marksLevel = 5
+
+/** The label by which a volume names the cluster that created it. */
+export const clusterLabel = 'skein.cluster'
+
+/** The replicated record of where the data of a volume or a path is. */
+export interface VolumeBinding {
+  /** A volume's name in the engine, or `PATH@SERVICE.SLOT`. In a namespace, the scope precedes the volume's or the service's name. */
+  readonly name: string
+  /** The node's id. Undefined for an existing volume that turned out to be network storage. */
+  readonly node: string | undefined
+  /** Identifies the node once its id is gone: after a restore, or when the host has joined again. */
+  readonly nodeName: string
+  /** False until a task has started with the volume. Until then, a task that ends unprepared releases the binding. */
+  readonly hasData: boolean
+  /** Tells the volume from a later one of the same name. Absent until the node has been asked. */
+  readonly mark?: string
+  /**
+   * `writers`: skein found the volume, and foreign containers may still write it. `creation`: a fresh start was accepted.
+   * `restore`: a restore has overwritten a part of the data.
+   */
+  readonly awaits?: 'writers' | 'creation' | 'restore'
+  /** Of a copy of sent files: at its node's last check, no task had changed it. The binding then ends with the node's loss. */
+  readonly isUnchanged?: true
+}
+
+/** The node's id and name in a binding whose data a backup does not locate. No node can have this name. */
+export const unknownNode = 'an unknown node'
+
+/** The mark of a path that the engine has, but that its peer cannot see. */
+export const unseenMark = 'unseen'
+
+/** The prefix of the message of a task that may not start because of its data. */
+export const dataWaitWords = 'waits for its data: '
+
+export function waitsForData(message: string): boolean {
+  return message.startsWith(dataWaitWords)
+}
+
+/** The action of the event that names the VOLUME paths of an image whose data does not follow the task. */
+export const unboundAction = 'unbound'
+
+/** A volume or a path on the node's disk, as one slot mounts it. */
+export interface SlotData {
+  /** The name of the slot's binding. */
+  readonly name: string
+  /** The volume's name, or the path. */
+  readonly source: string
+  readonly isWritten: boolean
+  /** False for a path that is only read, or that a one-off job mounts. The task then follows the bindings of other services. */
+  readonly binds: boolean
+}
+
+const none: readonly never[] = []
+
+/** The names of a slot's volumes. A name that depends on the node or on the attempt keeps those templates. */
+export function volumesOf(spec: ResolvedServiceSpec, service: string, slot: number): readonly string[] {
+  if (spec.task.mounts === undefined) return none
+  return (withServiceFacts(spec).mounts ?? []).flatMap((mount) =>
+    mount.type === 'volume' && mount.source !== undefined ? [fillForSlot(mount.source, spec, service, slot)] : [],
+  )
+}
+
+/** The data that a slot's tasks must follow. A global service has separate data on each node instead. */
+export function dataOf(spec: ResolvedServiceSpec, service: string, slot: number): readonly SlotData[] {
+  if (spec.task.mounts === undefined || spec.mode.isGlobal) return none
+  const isOneOff = spec.mode.job !== undefined && (oneOffLabel in spec.labels || preDeployLabels.service in spec.labels)
+  return (withServiceFacts(spec).mounts ?? []).flatMap((mount): readonly SlotData[] => {
+    if (mount.type === 'tmpfs' || mount.source === undefined || mount.shared === true) return none
+    if (mount.type === 'files' && mount.copy === undefined) return none
+    const source = mount.type === 'files' ? copyPathOf(mount.copy ?? '') : fillForSlot(mount.source, spec, service, slot)
+    const isWritten = mount.readOnly !== true
+    if (hasTemplate(source)) return none
+    if (mount.type === 'volume') return isOnNodeDisk(mount) ? [{ name: source, source, isWritten, binds: true }] : none
+    if (mount.type === 'bind' && mount.createSource !== true) return none
+    const path = posix.resolve(source)
+    const name = `${path}@${scopeOf(spec.task)}${spec.name}.${slot}`
+    return [{ name, source: sourceOf(name), isWritten, binds: isWritten && !isOneOff }]
+  })
+}
+
+/** The named volumes among `dataOf`. */
+export function boundVolumesOf(spec: ResolvedServiceSpec, service: string, slot: number): readonly string[] {
+  return dataOf(spec, service, slot).flatMap(({ name }) => (isPath(name) ? [] : [name]))
+}
+
+/** The image's VOLUME paths at which the task mounts nothing, or only an anonymous volume. */
+export function imagePathsOf(declared: readonly string[], mounts: readonly Mount[] = []): readonly string[] {
+  const covered = new Set(mounts.filter((mount) => !isPlainAnonymous(mount)).map(({ target }) => posix.resolve(target)))
+  return [...new Set(declared.map((path) => posix.resolve('/', path)))].filter((path) => !covered.has(path))
+}
+
+/** The innermost mount that holds a path of the container, if that mount keeps what tasks write. */
+export function mountAround(path: string, mounts: readonly Mount[] = []): Mount | undefined {
+  const around = mounts.filter(({ target }) => path.startsWith(`${posix.resolve(target)}/`))
+  const [mount] = around.sort((a, b) => posix.resolve(b.target).length - posix.resolve(a.target).length)
+  return mount?.type !== 'tmpfs' && mount?.source !== undefined && mount.readOnly !== true ? mount : undefined
+}
+
+/** Undefined unless one of the image's VOLUME paths lies inside a mount, which then seems to hold its data. */
+export function innerWords(paths: readonly string[], mounts: readonly Mount[] | undefined): string | undefined {
+  const inner = paths.filter((path) => mountAround(path, mounts) !== undefined)
+  return inner.length === 0
+    ? undefined
+    : unboundWords(inner, 'is no part of the mount around it, and is deleted with the service')
+}
+
+function isPlainAnonymous(mount: Mount): boolean {
+  return mount.type === 'volume' && Object.keys(mount).every((key) => key === 'type' || key === 'target')
+}
+
+/** Tells a user what becomes of the data at an image's VOLUME paths. */
+export function unboundWords(
+  paths: readonly string[],
+  fate = 'does not follow the task to another node or through a start-first update',
+): string {
+  return `the image's VOLUME ${paths.slice(0, 5).join(', ')} ${fate}; mount a named volume there to keep its data`
+}
+
+/** With another driver or with driver options, the data is taken to be reachable from every node. */
+export function isOnNodeDisk({ driver = 'local', driverOptions = {} }: Pick<VolumeMount, 'driver' | 'driverOptions'>): boolean {
+  return driver === 'local' && Object.keys(driverOptions).length === 0
+}
+
+/** @param name The name or the source of a binding. */
+export function isPath(name: string): boolean {
+  return name.startsWith('/')
+}
+
+/** The volume's name or the path in a binding's name. */
+export function namedSourceOf(name: string): string {
+  return isPath(name) ? name.slice(0, name.lastIndexOf('@')) : name
+}
+
+export function isRelative(given: string): boolean {
+  return /^\.\.?(?:\/|$)/.test(given)
+}
+
+/** A sent folder is also known by the path that its stack file gives. */
+export function isCalled(binding: string, given: string): boolean {
+  const source = namedSourceOf(binding)
+  return source === (isRelative(given) ? copyPathOf(copyNameOf(source.split('/')[2] ?? '', given)) : given)
+}
+
+/** Where a node has a binding's data: a volume of its engine, or a path. A copy of sent files is bound as a path, but is a volume. */
+export function sourceOf(name: string): string {
+  const source = namedSourceOf(name)
+  return isCopyPath(source) ? filesVolumeOf(ownerOfData(name), source) : source
+}
+
+/** A binding's name without its service. Slots with the same key mean the same data. */
+export function keyOf(name: string): string {
+  return isPath(name) ? `${sourceOf(name)}@${scopeOf(ownerOfData(name))}${name.slice(name.lastIndexOf('.'))}` : name
+}
+
+/** The name of the binding that a namespace's users know as `plain`. */
+export function scopedData(owner: Scoped, plain: string): string {
+  const at = scopeAt(plain)
+  return plain.slice(0, at) + scopeOf(owner) + plain.slice(at)
+}
+
+/** The name of a binding as the users of its namespace know it. */
+export function unscopedData(name: string): string {
+  const at = scopeAt(name)
+  return name.slice(0, at) + name.slice(at + scopeOf(ownerOfData(name)).length)
+}
+
+export function ownerOfData(name: string): Scoped {
+  return ownerOf(name.slice(scopeAt(name)))
+}
+
+function scopeAt(name: string): number {
+  return isPath(name) ? name.lastIndexOf('@') + 1 : 0
+}
+
+/** `volume NAME` or `directory PATH`, for messages. */
+export function dataWords(name: string): string {
+  return `${isPath(name) ? 'directory' : 'volume'} ${namedSourceOf(unscopedData(name))}`
+}
+
+/** The command that binds the data, ready for a shell. */
+export function bindCommand(binding: string, node = 'NODE'): string {
+  return `skein volume bind ${shellName(binding)} ${node}`
+}
+
+/** A binding's name as its users type it. */
+export function shellName(binding: string): string {
+  const name = unscopedData(binding)
+  return /^[-\w./@]+$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`
+}
+
+function fillForSlot(text: string, spec: ResolvedServiceSpec, service: string, slot: number): string {
+  return fillTemplates(text, { 'Service.ID': service, 'Service.Name': spec.name, 'Task.Slot': String(slot) })
+}
+
+/** The leader's answer to a task that is about to mount data. */
+export type Admission =
+  | { readonly type: 'wait' }
+  /** `existing`: the paths that have data, and that the engine must not create again. */
+  | { readonly type: 'go'; readonly existing: readonly string[]; readonly isGlobal: boolean }

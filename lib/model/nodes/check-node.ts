@@ -1,0 +1,75 @@
+/** Validates node names, labels and descriptions that come from peers and operators. */
+
+import { labelsSchema, nameSchema } from '../spec/spec-values.js'
+import { check, flag, listOf, mapOf, openObject, optional, plainData, text, wholeNumber } from '../validate.js'
+import { genericCountsSchema } from './generic.js'
+import type { DriverStatus, NodeDescription } from './node.js'
+
+// Node names may contain dots, as host names do. Service names may not, because `service.slot` names a task.
+const nodeNameForm = /^(?=.{1,63}$)[A-Za-z0-9](?:[-_.A-Za-z0-9]*[A-Za-z0-9])?$/
+const nodeNameWords = '1 to 63 letters, digits, - _ and ., first and last a letter or digit'
+const line = text(/^[^\0]{0,255}$/, 'text of at most 255 characters')
+
+const descriptionSchema = openObject({
+  hostname: line,
+  os: line,
+  arch: line,
+  pid: wholeNumber(0, 2 ** 31, 'process id'),
+  resources: openObject({
+    cpuNanos: wholeNumber(0, Number.MAX_SAFE_INTEGER, 'billionths of a CPU'),
+    memoryBytes: wholeNumber(0, Number.MAX_SAFE_INTEGER, 'bytes'),
+  }),
+  generic: optional(genericCountsSchema),
+  drivers: listOf(nameSchema, 64, 'driver names'),
+  driverStatus: optional(
+    mapOf(
+      nameSchema,
+      openObject({
+        runtime: optional(line),
+        trouble: optional(line),
+        warning: optional(line),
+        namesObstacle: optional(line),
+        allowsPrivileged: optional(flag()),
+      }),
+    ),
+  ),
+  driverAbilities: optional(mapOf(nameSchema, listOf(nameSchema, 64, 'abilities'))),
+  software: optional(
+    openObject({
+      version: text(/^[-+.0-9A-Za-z]{1,64}$/, 'a version'),
+      level: wholeNumber(1, 2 ** 31, 'the level it understands'),
+    }),
+  ),
+})
+
+/** A node's name. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
+export function checkNodeName(value: unknown, path = 'name'): string {
+  return check(text(nodeNameForm, nodeNameWords), value, path)
+}
+
+/** Labels of a node. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC with the label's path */
+export function checkLabels(value: unknown, path = 'labels'): Readonly<Record<string, string>> {
+  return check(labelsSchema, plainData(value, path), path)
+}
+
+/** The description that a peer sends when it registers. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
+export function checkNodeDescription(value: unknown, path = 'description'): NodeDescription {
+  const {
+    software,
+    generic,
+    driverStatus = {},
+    driverAbilities = {},
+    ...rest
+  } = check(descriptionSchema, plainData(value, path), path)
+  // Keeping only offered drivers bounds the size.
+  const statuses = Object.entries(driverStatus).filter(([name]) => rest.drivers.includes(name)) as [string, DriverStatus][]
+  const declared = Object.entries(driverAbilities).filter(([name]) => rest.drivers.includes(name))
+  // Always set the `software` property, because a record restored from a snapshot has it too.
+  return {
+    ...rest,
+    software,
+    ...(generic && { generic }),
+    ...(statuses.length > 0 && { driverStatus: Object.fromEntries(statuses) }),
+    ...(declared.length > 0 && { driverAbilities: Object.fromEntries(declared) }),
+  }
+}

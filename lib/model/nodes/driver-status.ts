@@ -1,0 +1,80 @@
+/** What the abilities and the condition of a node's drivers mean for tasks. Pure. */
+
+import { runsPlatform } from '../data/stored-image.js'
+import type { ResolvedServiceSpec } from '../spec/service.js'
+import {
+  type Abilities,
+  abilitiesOf,
+  type Declarations,
+  kubernetesAbilities,
+  kubernetesDriverName,
+  unmetNeed,
+} from './driver-abilities.js'
+import type { Node } from './node.js'
+
+/** Ends the trouble of a driver whose peer may not open the engine's socket. `runtime/drivers/docker/engine` writes these words. */
+export const closedSocketWords = 'refuses this user; add the user to the group docker'
+
+/** Begins the `namesObstacle` of a node whose containers resolve no name at all. */
+export const firewallWords = 'the firewall of the host drops what containers send to their node'
+
+type Described = Pick<Node, 'description'>
+
+/** What the named driver can do on this node. */
+export function abilitiesOn(node: Described | undefined, driver: string): Abilities {
+  return abilitiesOf(driver, node?.description?.driverAbilities)
+}
+
+/** The declarations of the nodes that offer a driver, for code that has no node yet. An ability counts if one node has it. */
+export function declarationsIn(nodes: Iterable<Described>): Declarations {
+  const words = new Map<string, readonly string[]>()
+  for (const { description } of nodes)
+    for (const [driver, own] of Object.entries(description?.driverAbilities ?? {}))
+      words.set(driver, [...new Set([...(words.get(driver) ?? []), ...own])])
+  return Object.fromEntries(words)
+}
+
+/** What a driver can do, if nodes offer it and all of them declare it `remote`. */
+export function remoteAbilitiesIn(nodes: Iterable<Described>, driver: string): Abilities | undefined {
+  const offering = [...nodes].filter(({ description }) => description?.drivers.includes(driver))
+  if (offering.length === 0 || !offering.every((node) => abilitiesOn(node, driver).remote)) return undefined
+  return abilitiesOf(driver, declarationsIn(offering))
+}
+
+/**
+ * The declarations for reading a stack file. `kubernetes` means the driver of `skein/kubernetes` while no node offers that name.
+ * Otherwise the file would lose its image in an export, or in a deploy that comes before the peer.
+ */
+export function declarationsForFiles(nodes: readonly Described[] = []): Declarations {
+  const isOffered = nodes.some(({ description }) => description?.drivers.includes(kubernetesDriverName))
+  return { ...(!isOffered && { [kubernetesDriverName]: kubernetesAbilities }), ...declarationsIn(nodes) }
+}
+
+/** The name of the node's driver that has a store of images and volumes, if there is one. */
+export function engineDriverOf(node: Described): string | undefined {
+  return node.description?.drivers.find((driver) => abilitiesOn(node, driver).store)
+}
+
+/** Why the node's driver takes no new task of this template, or undefined. Tasks that already run there stay. */
+export function driverObstacle({ description }: Described, task: ResolvedServiceSpec['task']): string | undefined {
+  const { driver, container } = task
+  const status = description?.driverStatus?.[driver]
+  if (container?.privileged === true && status?.allowsPrivileged === false)
+    return 'privileged containers are not allowed; start the peer with --allow-privileged'
+  const builtFor = container?.platform === undefined ? task.localImage?.platform : undefined
+  if (builtFor !== undefined && !runsPlatform({ description }, builtFor))
+    return `wrong platform: the image is built for ${builtFor}`
+  return unmetNeed(task, abilitiesOf(driver, description?.driverAbilities)) ?? status?.trouble
+}
+
+/** The troubles of all of a node's drivers in one line, or undefined if there are none. */
+export function driverTroubles({ description }: Described): string | undefined {
+  return (
+    Object.values(description?.driverStatus ?? {})
+      .flatMap(
+        ({ trouble, warning, namesObstacle }) =>
+          trouble ?? (namesObstacle?.startsWith(firewallWords) ? namesObstacle : (warning ?? [])),
+      )
+      .join('; ') || undefined
+  )
+}

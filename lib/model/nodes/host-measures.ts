@@ -1,0 +1,104 @@
+/** The figures that a node reports about its host, and from which value on each is a problem. `doctor` and the list of problems share them. */
+
+import { memory } from '../../base/text/size-text.js'
+
+const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000]
+const mebibyte = 1024 ** 2
+
+/** The thresholds at which a value needs attention (`watch`) and at which it blocks stopping a peer (`stop`). */
+export const limits = {
+  certificateLeftMs: {
+    // Nodes renew with at least 18 days left, workers without a directory with 2.8. Less means that renewal keeps failing.
+    watch: 2 * dayMs,
+    // A worker whose certificate expires while it is stopped must join again. Half a day covers a failed upgrade.
+    stop: dayMs / 2,
+  },
+  clockMs: {
+    // Clock skew misorders task and log timestamps, and distorts restart delays after a leader change. A difference of a few
+    // seconds may be only the delay of the message that reported it.
+    watch: 10_000,
+    // New certificates begin an hour in the past, so that clocks may differ by as much.
+    stop: hourMs,
+  },
+  syncMs: {
+    // Every write waits for a majority's disks. A solid-state disk syncs in a few milliseconds, a spinning disk in about 20.
+    watch: 100,
+    // The next election needs two syncs in a row, the candidate's and a voter's, within an election timeout: 1 s at least by default.
+    stop: 500,
+  },
+  diskFreeBytes: {
+    // Task logs and the next release's packages need space in addition to the Raft log.
+    watch: 2_048 * mebibyte,
+    // A starting manager may create a log segment (64 MiB) and a snapshot before it removes the files they replace.
+    stop: 256 * mebibyte,
+  },
+} as const
+
+/** The part of a node's load that is judged. */
+interface Figures {
+  readonly diskFreeBytes?: number
+  readonly syncMs?: number
+  readonly certificateEnds?: Date
+  readonly clockAheadMs?: number
+}
+
+export interface HostMeasure {
+  readonly limits: { readonly watch: number; readonly stop: number }
+  /** Which values are the bad ones. */
+  readonly badness: 'high' | 'low'
+  value(figures: Figures, wallMs: number): number | undefined
+  /** Describes a bad value. The text follows the node's name. */
+  words(value: number, figures: Figures): string
+  readonly remedy: string
+}
+
+export const hostMeasures = {
+  certificates: {
+    limits: limits.certificateLeftMs,
+    badness: 'low',
+    value: ({ certificateEnds }, wallMs) => certificateEnds && certificateEnds.getTime() - wallMs,
+    words: (left) => (left <= 0 ? 'has one that ended' : `has one for ${span(left)}`),
+    remedy: 'see why it is not renewed in the log of that peer',
+  },
+  clocks: {
+    limits: limits.clockMs,
+    badness: 'high',
+    value: ({ clockAheadMs }) => clockAheadMs && Math.abs(clockAheadMs),
+    words: (off, { clockAheadMs = 0 }) => `is ${span(off)} ${clockAheadMs > 0 ? 'ahead' : 'behind'}`,
+    remedy: 'have it set by NTP',
+  },
+  log: {
+    limits: limits.syncMs,
+    badness: 'high',
+    value: ({ syncMs }) => syncMs,
+    words: (ms) => `takes ${span(ms)} to write and sync`,
+    remedy: 'give it a faster disk, or one that nothing else keeps busy',
+  },
+  disks: {
+    limits: limits.diskFreeBytes,
+    badness: 'low',
+    value: ({ diskFreeBytes }) => diskFreeBytes,
+    words: (free) => `has ${memory(free)} free`,
+    remedy: 'make room there',
+  },
+} as const satisfies Record<string, HostMeasure>
+
+export function isPast({ badness, limits }: HostMeasure, value: number, limit: 'watch' | 'stop'): boolean {
+  return badness === 'high' ? value >= limits[limit] : value <= limits[limit]
+}
+
+/** The most nodes named in one line, so that it stays readable with hundreds of nodes. */
+const namedMax = 5
+
+export function listOf(texts: readonly string[]): string {
+  const more = texts.length - namedMax
+  return `${texts.slice(0, namedMax).join(', ')}${more > 0 ? ` and ${more} more` : ''}`
+}
+
+/** Formats a duration, rounded to one unit. */
+export function span(ms: number): string {
+  if (ms < 1_000) return `${Math.round(ms)} ms`
+  if (ms < 2 * minuteMs) return `${Math.round(ms / 1_000)} s`
+  if (ms < 2 * hourMs) return `${Math.round(ms / minuteMs)} min`
+  return ms < 2 * dayMs ? `${Math.round(ms / hourMs)} h` : `${Math.floor(ms / dayMs)} days`
+}

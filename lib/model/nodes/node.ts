@@ -1,0 +1,115 @@
+import type { Resources } from '../spec/resources.js'
+import type { Drain } from '../tasks/rollout.js'
+import type { NodeCertificate } from './access.js'
+import type { Declarations } from './driver-abilities.js'
+
+/** The most nodes in a cluster. The list of all nodes must fit in one message. */
+export const nodesMax = 15_000
+/** The limit on the total size of all nodes' names, addresses, labels and descriptions. */
+export const nodesBytesMax = 8 * 1024 * 1024
+
+export type NodeRole = 'manager' | 'worker'
+export type Availability = 'active' | 'pause' | 'drain'
+/**
+ * - `ready`: the node accepts tasks.
+ * - `degraded`: the node is silent or paused and may return soon. It keeps its tasks but gets no new ones.
+ * - `unknown`: the node has not contacted a new leader yet. It is treated as degraded.
+ * - `down`: the node's tasks are replaced.
+ */
+export const nodeStates = ['ready', 'degraded', 'unknown', 'down'] as const
+export type NodeState = (typeof nodeStates)[number]
+
+/** The message of a node that is down because its peer shut down gracefully. */
+export const stoppedNodeMessage = 'stopped'
+/** Like `stoppedNodeMessage`, for a peer that left its containers running. */
+export const keptNodeMessage = 'stopped; its containers keep running'
+/** The message of a node whose orderly stop the leader learned of by gossip. */
+export const leftNodeMessage = 'left the cluster'
+/** The message of a node whose host answers and whose peer is gone. */
+export const diedNodeMessage = 'its process died'
+/** A new leader reports a death only after the grace period, which by default is this long. */
+export const lateDeath = { afterMs: 3_000, message: 'its process died at least 3 s earlier' } as const
+
+/** The condition of one runtime driver on a node. */
+export interface DriverStatus {
+  /** What runs the tasks, such as `Docker 27.3.1, API 1.47`. */
+  readonly runtime?: string
+  /** Why the driver can take no new task now. */
+  readonly trouble?: string
+  /** A trouble that keeps no task away, such as probes that do not reach their tasks. Recorded from level 6 on. */
+  readonly warning?: string
+  readonly allowsPrivileged?: boolean
+  /** Why this node's containers find only each other by name. Known from the first container on. */
+  readonly namesObstacle?: string
+}
+
+/** A peer's release, and the highest cluster level that it supports. */
+export interface Software {
+  /** The release of skein, such as `0.5.0`. */
+  readonly version: string
+  /** The highest cluster level that the release supports. */
+  readonly level: number
+}
+
+/** The description that a peer sends when it registers. */
+export interface NodeDescription {
+  /** The name of the peer's host. */
+  readonly hostname: string
+  /** The operating system, such as `linux`. */
+  readonly os: string
+  /** The architecture of the processors. */
+  readonly arch: string
+  /** The id of the peer's process. */
+  readonly pid: number
+  /** What the node offers to tasks. */
+  readonly resources: Resources
+  /** How many generic resources, such as GPUs, the node has of each kind. Recorded from level 5 on. */
+  readonly generic?: Readonly<Record<string, number>>
+  /** Names of the runtime drivers that the peer offers. */
+  readonly drivers: readonly string[]
+  /** By driver name, for the drivers that report a status. Recorded from level 3 on. */
+  readonly driverStatus?: Readonly<Record<string, DriverStatus>>
+  /** By driver name, what the drivers declare. Built-in drivers need no entry. Recorded from level 5 on. */
+  readonly driverAbilities?: Declarations
+  /** Absent if the peer, or the manager that recorded the description, runs release 0.1.0. */
+  readonly software?: Software | undefined
+}
+
+/** The replicated record of a peer. */
+export interface Node {
+  readonly id: string
+  readonly name: string
+  /** The role in the node's certificates. */
+  readonly role: NodeRole
+  readonly availability: Availability
+  readonly labels: Readonly<Record<string, string>>
+  /** The host:port on which the node accepts links. */
+  readonly address: string
+  /** The node's current raft id, while it is a manager. */
+  readonly raftId: number | undefined
+  /** The node's key, and the root that last certified it. */
+  readonly certificate?: NodeCertificate | undefined
+  readonly state: NodeState
+  /** A human-readable reason for the state. */
+  readonly message: string
+  readonly description: NodeDescription | undefined
+  readonly createdAtMs: number
+  readonly stateAtMs: number
+  readonly version: number
+  /** The desired role while a promotion or demotion is pending. */
+  readonly becoming?: NodeRole | undefined
+  /** The peer has no data directory. After its process ends the node cannot return, and its name may be reused. */
+  readonly isEphemeral?: boolean | undefined
+  /** The node paused or drained itself while it was active. Only in that case may a worker reactivate itself. */
+  readonly isOwnAvailability?: boolean | undefined
+  /** Present only while `availability` is 'drain'. */
+  readonly drain?: Drain
+}
+
+/** Values of an error's `what` when a name belongs to an ephemeral worker that is not down yet. */
+export const heldName = { alive: 'held name', silent: 'name of a silent node' } as const
+
+/** True for a node that is gone for good once it is down. Managers are excluded because they count towards the quorum. */
+export function isEphemeralWorker({ isEphemeral, role, becoming }: Pick<Node, 'isEphemeral' | 'role' | 'becoming'>): boolean {
+  return isEphemeral === true && role === 'worker' && becoming === undefined
+}

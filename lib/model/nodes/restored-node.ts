@@ -1,0 +1,39 @@
+/**
+ * A restore keeps the labels and availability of the old cluster's nodes in placeholder records, until nodes join under those
+ * names. A placeholder looks like an ephemeral worker that is down, so every release lets a new node of the same name replace it.
+ */
+
+import type { ServiceSpec } from '../spec/service.js'
+import type { Availability, Node } from './node.js'
+
+export const restoredNodeMessage = 'known from a backup: has not joined this cluster yet'
+
+/** Only placeholders lack a certificate. A real worker gets one in the command that creates its record. */
+export function isRestoredNode({ isEphemeral, role, certificate }: Pick<Node, 'isEphemeral' | 'role' | 'certificate'>): boolean {
+  return isEphemeral === true && role === 'worker' && certificate === undefined
+}
+
+interface Brought {
+  readonly availability: Availability
+  readonly labels: Readonly<Record<string, string>>
+}
+
+/** Merges a joining node's settings with its placeholder. The node's labels win, and so does its availability unless `active`. */
+export function withRestored({ availability, labels }: Brought, known: Node | undefined): Brought {
+  if (known === undefined || !isRestoredNode(known)) return { availability, labels }
+  return { availability: availability === 'active' ? known.availability : availability, labels: { ...known.labels, ...labels } }
+}
+
+interface Placed extends Pick<ServiceSpec, 'placement'> {
+  readonly task: Pick<ServiceSpec['task'], 'localImage'>
+}
+
+/** Below level 5 a deploy ties a built image to the id of its node. Ids do not outlast a restore, so the node's name takes over. */
+export function withBuilderByName<Spec extends Placed>(spec: Spec): Spec {
+  const [builder, ...others] = Object.keys(spec.task.localImage?.ids ?? {})
+  if (builder === undefined || others.length > 0 || spec.placement?.constraints === undefined) return spec
+  const constraints = spec.placement.constraints.map((each) =>
+    each.startsWith('node.id == ') ? `node.name == ${builder}` : each,
+  )
+  return { ...spec, placement: { ...spec.placement, constraints } }
+}

@@ -1,0 +1,14 @@
+/** A stack file's service with a Dockerfile, a command and volumes is a container only for a loader that asks the cluster. Pure. */
+
+import { invalid } from '../validate.js'
+import type { ServiceSpec } from './service.js'
+
+/** Marks such a container. Release 0.5.0, and `loadStack` without `services`, read the same file as a process. */
+export const builtContainerLabel = 'skein.built-container'
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
+export function refuseAccidentalProcess({ name, labels }: ServiceSpec, { task }: ServiceSpec): void {
+  if (labels?.[builtContainerLabel] === undefined || (task.image ?? task.driver) !== undefined) return
+  const words = `${name} is a container, and this update would run its command on the host, without volumes; write \`x-skein-driver: docker\` or \`x-skein-driver: process\` in the stack file`
+  throw invalid('task.driver', words, undefined)
+}

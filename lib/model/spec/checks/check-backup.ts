@@ -1,0 +1,21 @@
+/** Validates `backup`. */
+import { cronFault, defaultTimezone, timezoneFault } from '../../apps/cron.js'
+import { dataOf } from '../../data/volume.js'
+import { invalid } from '../../validate.js'
+import type { ResolvedServiceSpec, ServiceSpec } from '../service.js'
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
+export function checkBackup({ backup }: ServiceSpec, resolved: ResolvedServiceSpec): void {
+  if (backup === undefined) return
+  const { cron, timezone = defaultTimezone, before } = backup
+  const inCron = cronFault(cron)
+  if (inCron !== undefined) throw invalid('backup.cron', inCron, cron)
+  const inTimezone = timezoneFault(timezone)
+  if (inTimezone !== undefined) throw invalid('backup.timezone', inTimezone, timezone)
+  if (before !== undefined && !before[0]?.trim())
+    throw invalid('backup.before', 'expected a program and its arguments, like ["redis-cli", "save"]', undefined)
+  if (resolved.mode.job !== undefined || resolved.mode.isGlobal)
+    throw invalid('backup', 'only the data of a replicated service is copied; remove it', undefined)
+  if (!dataOf(resolved, 'new', 1).some(({ binds, isWritten }) => binds && isWritten))
+    throw invalid('backup', 'the tasks write no data that is bound to a node; mount a named volume, or remove it', undefined)
+}

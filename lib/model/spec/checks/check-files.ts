@@ -1,0 +1,33 @@
+/** Validates the files that travel with a task, and the directory in which it starts. */
+
+import { isDigest, unsentPathOf } from '../../data/files.js'
+import { isContainer } from '../../nodes/driver-abilities.js'
+import { check, invalid, text } from '../../validate.js'
+import type { TaskTemplate } from '../service.js'
+
+const absoluteForm = /^(?:\/|[A-Za-z]:[\\/])/
+const absolute = text(absoluteForm, 'an absolute path')
+const inside = text(/^(?!\/|(?:.*\/)?\.\.(?:\/|$))/s, 'a relative path inside the files that are sent')
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
+export function checkFiles(task: TaskTemplate): void {
+  const { files, workingDir, mounts = [] } = task
+  if (files !== undefined && isContainer(task))
+    throw invalid('task.files', 'applies only to processes; give a container its files by a mount', undefined)
+  // The client makes an absolute directory relative when it sends the folder.
+  const isAbsolute = files === undefined || (!isDigest(files) && absoluteForm.test(workingDir ?? ''))
+  if (workingDir !== undefined) check(isAbsolute ? absolute : inside, workingDir, 'task.workingDir')
+  for (const [index, mount] of mounts.entries()) {
+    if (mount.type !== 'files') continue
+    const where = `task.mounts[${index}]`
+    if (mount.subpath !== undefined) check(inside, mount.subpath, `${where}.subpath`)
+    if (mount.copy === undefined && (mount.subpath !== undefined || (mount.digest !== undefined && !mount.readOnly)))
+      throw invalid(`${where}.copy`, 'is missing; only a whole, read-only mount needs no copy', undefined)
+  }
+}
+
+/** The managers cannot read the caller's disk. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
+export function refuseUnsent(task: TaskTemplate): void {
+  const path = unsentPathOf(task)
+  if (path !== undefined) throw invalid(path, 'names files that have not been sent; use a client of release 0.5.0', undefined)
+}

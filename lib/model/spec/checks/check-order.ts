@@ -1,0 +1,29 @@
+/** Validates `dependsOn` and `preDeploy`. */
+
+import { invalid } from '../../validate.js'
+import { dependencyCycle, namesAwaited, resolveDependency } from '../order.js'
+import type { ServiceSpec } from '../service.js'
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
+export function checkOrder({ dependsOn = [], preDeploy, mode }: ServiceSpec): void {
+  const names = dependsOn.map((each) => resolveDependency(each).service)
+  for (const [index, name] of names.entries()) {
+    if (names.indexOf(name) < index) throw invalid(`dependsOn[${index}]`, 'is named twice; name it once', name)
+  }
+  if (preDeploy === undefined) return
+  if (!preDeploy.command[0]?.trim()) {
+    throw invalid('preDeploy.command', 'expected a program and its arguments, like ["npm", "run", "migrate"]', undefined)
+  }
+  if (mode?.job !== undefined) throw invalid('preDeploy', 'a job has no rollout; let it depend on another job instead', undefined)
+}
+
+/** Refuses a spec that would close a cycle with the services that `specOf` finds. */
+export function refuseCycle(spec: ServiceSpec, specOf: (name: string) => ServiceSpec | undefined): void {
+  const cycle = dependencyCycle(spec.name, (name) => namesAwaited(name === spec.name ? spec : specOf(name)))
+  if (cycle === undefined) return
+  if (cycle.length > 2 && spec.placement?.with?.includes(cycle[1] as string)) {
+    const words = `the services would wait for each other (${cycle.join(' → ')}); one side is enough to keep two services together`
+    throw invalid('placement.with', words, undefined)
+  }
+  throw invalid('dependsOn', `the dependencies form a cycle (${cycle.join(' → ')}); remove one of them`, undefined)
+}

@@ -1,0 +1,64 @@
+/** Finds what a spec needs and a `remote` driver cannot give, so that a deploy is refused before it writes anything. Pure. */
+
+import { type Abilities, driverOf, lacksOf } from '../nodes/driver-abilities.js'
+import type { InNamespace } from '../tenants/namespace.js'
+import type { Objection } from '../tenants/wall.js'
+import { defaultNetwork } from '../traffic/network.js'
+import type { ServiceSpec } from './service.js'
+
+type Named = Pick<ServiceSpec, 'name' | 'task'>
+
+const exportRemedy = 'use another driver, or move the whole stack with `skein stack export --kubernetes`'
+
+/** @param others The services of the same namespace. The list may include the spec itself. */
+export function objectionsOfRemote(spec: Named, can: Abilities, others: readonly Named[], owner: InNamespace = {}): Objection[] {
+  const { task } = spec
+  const lacks = lacksOf({ ...task, ...owner, networks: task.networks?.map((name) => ({ name })) }, can)
+  const unresolved = namesUsed(spec, others).map(({ path, name }) => ({
+    path,
+    why: `the ${driverOf(task)} driver does not resolve the service name ${name}; give the address of a route or a published port`,
+  }))
+  return [...lacks, ...unresolved].map(withRemedy)
+}
+
+/** For an image that a deploy would build, or that is in the built-in registry. */
+export function ownImageObjection({ task }: Named): Objection {
+  const why = `the ${driverOf(task)} driver cannot run ${task.image}, which only skein has; name a registry in \`image\``
+  return withRemedy({ path: 'task.image', why })
+}
+
+function withRemedy({ path, why }: Objection): Objection {
+  return { path, why: `${why}; ${why.includes(';') ? 'or else ' : ''}${exportRemedy}` }
+}
+
+/** The variables and arguments that give another service as a host. A name inside a file or an image cannot be seen. */
+function namesUsed({ name: own, task }: Named, others: readonly Named[]): { readonly path: string; readonly name: string }[] {
+  const networks = task.networks ?? [defaultNetwork.name]
+  const names = new Set(others.flatMap((other) => (other.name === own ? [] : hostNamesOf(other, networks))))
+  const texts = [
+    ...Object.entries(task.env ?? {}).map(([key, text]) => ({ path: `task.env.${key}`, text: `${key}=${text}` })),
+    { path: 'task.command', text: [...(task.container?.entrypoint ?? []), ...(task.command ?? [])].join(' ') },
+  ]
+  return texts.flatMap(({ path, text }) => {
+    const name = hostsIn(text).find((host) => names.has(host))
+    return name === undefined ? [] : { path, name }
+  })
+}
+
+function hostNamesOf({ name, task }: Named, networks: readonly string[]): readonly string[] {
+  const shared = (task.networks ?? [defaultNetwork.name]).filter((each) => networks.includes(each))
+  if (shared.length === 0) return []
+  const aliases = Object.entries(task.container?.aliases ?? {}).flatMap(([network, own]) => (shared.includes(network) ? own : []))
+  return [name, ...aliases].map((each) => each.toLowerCase())
+}
+
+/** A bare word is no host: `POSTGRES_USER=db` must pass. Each repetition has a bound, which keeps the search linear. */
+const hostForms = [
+  /:\/\/(?:[^\s/@]{0,256}@)?([-\w.]{1,253})(?=$|[\s/?#,;'")]|:\d{1,5}(?![^\s/]{0,256}@))/g,
+  /(?:^|[\s=,;('"])([-\w.]{1,253}):\d{2,5}(?=$|[\s/,;'")])/g,
+  /(?:host|hostname|server|addr|address)s?[= ]([-\w.]{1,253})(?=$|[\s,;'"])/gi,
+]
+
+export function hostsIn(text: string): readonly string[] {
+  return hostForms.flatMap((form) => Array.from(text.matchAll(form), ([, host = '']) => host.toLowerCase()))
+}

@@ -1,0 +1,205 @@
+/** Validates a user's service spec and fills in its defaults. */
+
+import type { FileAccess, PayloadKind, PayloadRef } from '../data/payload.js'
+import { abilitiesOf, driverOf, isContainer } from '../nodes/driver-abilities.js'
+import { inNamespace } from '../tenants/namespace.js'
+import type { Scoped } from '../tenants/scope.js'
+import { secretsOfRoutes } from '../traffic/http-route.js'
+import { defaultNetwork, type NetworkRef } from '../traffic/network.js'
+import { resolvePorts } from '../traffic/resolve-ports.js'
+import { resolveRoutes } from '../traffic/resolve-routes.js'
+import { check, invalid, optional, plainData } from '../validate.js'
+import { leastAwake } from './autoscale.js'
+import { checkAutoscale } from './checks/check-autoscale.js'
+import { checkBackup } from './checks/check-backup.js'
+import { checkContainerTask } from './checks/check-container.js'
+import { checkFiles } from './checks/check-files.js'
+import { checkHealth } from './checks/check-health.js'
+import { checkMounts, checkScopedMounts } from './checks/check-mounts.js'
+import { checkOrder } from './checks/check-order.js'
+import { checkPlacement } from './checks/check-placement.js'
+import { refuseContradictoryRollout, refuseImpossibleCanary } from './checks/check-rollout.js'
+import { parseConstraints, parseSpread } from './constraints.js'
+import { checkMode, jobRestart, resolveMode } from './resolve-mode.js'
+import { cpuNanosOf } from './resources.js'
+import type { ConfigUse, ResolvedServiceSpec, SecretUse, ServiceSpec, TaskTemplate } from './service.js'
+import { schemaOf, withDefaults } from './spec-field.js'
+import { specFields } from './spec-fields.js'
+import { fileName, filePath, labelsSchema, nameSchema, proxyLabelsSchema } from './spec-values.js'
+
+const specSchema = schemaOf(specFields)
+/** Proxies get `drainMs` from the resolved spec, and `spec-change` compares resolved specs. */
+const resolvedAsGiven = new Set(
+  Object.entries(specFields).flatMap(([name, { change }]) =>
+    name === 'drainMs' || change === 'replace' || change === 'version' ? name : [],
+  ),
+)
+
+/** Finds the id of what a spec names, or throws. */
+export type IdFinder = (kind: PayloadKind | 'network', name: string) => string
+
+/** Specs passed to `markChecked`. They must not be modified afterwards. */
+const checked = new WeakSet<object>()
+
+/** Lets later steps of the same request skip validation of this spec, which is slow for large maps. */
+export function markChecked(spec: ServiceSpec): ServiceSpec {
+  checked.add(spec)
+  return spec
+}
+
+/**
+ * Checks a service spec and fills in its defaults. `spec` is what was given, cleaned of undefined keys; both are new objects.
+ * @param idOf Finds the id of a secret, config or network by name, or throws. By default the name is used as the id.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC with the key path, and what `idOf` throws
+ * @see Docker Swarm's service spec and its limits
+ */
+export function resolveServiceSpec(
+  value: unknown,
+  idOf: IdFinder = (_kind, name) => name,
+  namespace?: string,
+): { readonly spec: ServiceSpec; readonly resolved: ResolvedServiceSpec } {
+  const spec = checkSpec(value)
+  const resolved = resolveRoutes(resolvePorts(fillDefaults(spec, idOf, namespace), spec.ports), spec.routes)
+  for (const name of secretsOfRoutes(spec.routes)) idOf('secret', name)
+  refuseWithoutCommand(resolved)
+  refuseLimitBelowReserve(resolved)
+  checkScopedMounts(resolved.task)
+  checkHealth(spec, resolved.task.ports ?? [])
+  checkBackup(spec, resolved)
+  checkAutoscale(spec, resolved)
+  parseConstraints(resolved.placement.constraints)
+  parseSpread(resolved.placement.spread)
+  refuseContradictoryRollout(spec)
+  refuseImpossibleCanary(spec, resolved)
+  return { spec, resolved }
+}
+
+function checkSpec(value: unknown): ServiceSpec {
+  if (typeof value === 'object' && value !== null && checked.has(value)) return value as ServiceSpec
+  const plain = plainData(value, '')
+  check(specSchema, plain, '')
+  // Checked key by key above; the cast only drops valibot's "or undefined", which plainData has removed.
+  const spec = plain as ServiceSpec
+  checkMode(spec)
+  checkOrder(spec)
+  checkPlacement(spec)
+  check(optional(isContainer(spec.task) ? proxyLabelsSchema : labelsSchema), spec.labels, 'labels')
+  checkSecretTargets(spec)
+  checkContainerTask(spec.task)
+  checkMounts(spec.task)
+  checkFiles(spec.task)
+  return spec
+}
+
+/** Only a container has a file system of its own, in which a secret may lie at any path. */
+function checkSecretTargets({ task }: ServiceSpec): void {
+  for (const [index, use] of (task.secrets ?? []).entries()) {
+    if (typeof use === 'string' || use.target === undefined) continue
+    const schema = isContainer(task) ? filePath : fileName
+    check(schema, use.target, `task.secrets[${index}].target`)
+  }
+}
+
+/** Names of services. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
+export function checkName(value: unknown, path = 'name'): string {
+  return check(nameSchema, value, path)
+}
+
+function fillDefaults(spec: ServiceSpec, idOf: IdFinder, namespace: string | undefined): ResolvedServiceSpec {
+  const { name, labels, task, mode, placement = {}, restart = {} } = withDefaults(specFields, spec)
+  return {
+    // Readers take every other field from the spec as the user gave it.
+    ...(Object.fromEntries(Object.entries(spec).filter(([key]) => resolvedAsGiven.has(key))) as Pick<ServiceSpec, 'drainMs'>),
+    name,
+    labels,
+    task: { ...findTask(task, idOf), ...scopeFields(idOf, namespace) },
+    // The store replaces the count of an existing service by its present count.
+    mode: spec.autoscale === undefined ? resolveMode(mode) : { replicas: leastAwake(spec) },
+    placement: withDefaults(specFields.placement.fields, placement),
+    restart: { ...withDefaults(specFields.restart.fields, restart), ...(mode?.job && jobRestart(restart)) },
+  }
+}
+
+/** A namespace has the id of its network `default`. */
+function scopeFields(idOf: IdFinder, namespace: string | undefined): Scoped | undefined {
+  const named = inNamespace(namespace)
+  return named && { ...named, namespaceId: idOf('network', defaultNetwork.name) }
+}
+
+/** A field that is not named here reaches the worker as it was given. */
+function findTask(task: TaskTemplate, idOf: IdFinder): ResolvedServiceSpec['task'] {
+  const rows = specFields.task.fields
+  const { localImage, mounts = [], resources, secrets = [], configs = [], networks = [], ...rest } = withDefaults(rows, task)
+  const { cpus: reservedCpus, ...reserve } = withDefaults(rows.resources.fields.reserve.fields, resources?.reserve ?? {})
+  const { cpus, ...limit } = withDefaults(rows.resources.fields.limit.fields, resources?.limit ?? {})
+  return {
+    ...rest,
+    driver: driverOf(task),
+    ...(localImage && localImage.name === task.image && { localImage }),
+    ...(mounts.length > 0 && { mounts }),
+    ...(isContainer(task) && task.stopSignal === undefined && { usesImageStopSignal: true }),
+    reserve: { cpuNanos: cpuNanosOf(reservedCpus), ...reserve },
+    limit: { cpuNanos: cpus === undefined ? undefined : cpuNanosOf(cpus), ...limit },
+    secrets: payloadRefs('secret', secrets.map(useOf), idOf),
+    configs: payloadRefs('config', configs.map(useOf), idOf),
+    networks: networkRefs(networks, idOf),
+  }
+}
+
+type PayloadUse = FileAccess & { readonly name: string; readonly target?: string }
+
+function useOf(given: string | SecretUse | ConfigUse): PayloadUse {
+  if (typeof given === 'string') return { name: given }
+  const { secret, config, ...rest }: Partial<SecretUse & ConfigUse> = given
+  return { ...rest, name: secret ?? (config as string) }
+}
+
+function payloadRefs(kind: PayloadKind, uses: readonly PayloadUse[], idOf: IdFinder): readonly PayloadRef[] {
+  const taken = new Set<string>()
+  return uses.map(({ name, target: given = name, ...access }, index) => {
+    const target = given.replace(kind === 'secret' ? /^\/run\/secrets\// : /^\//, '')
+    const inTheWay = [...taken].find((each) => each === target || each.startsWith(`${target}/`) || target.startsWith(`${each}/`))
+    if (inTheWay !== undefined) {
+      const words = `another ${kind} is found under ${inTheWay} already; give this one a target of its own`
+      throw invalid(`task.${kind}s[${index}]`, words, target)
+    }
+    taken.add(target)
+    return { id: idOf(kind, name), target, ...access }
+  })
+}
+
+function networkRefs(names: readonly string[], idOf: IdFinder): readonly NetworkRef[] {
+  if (names.length === 0) return [{ id: idOf('network', defaultNetwork.name), name: defaultNetwork.name }]
+  return names.map((name, index) => {
+    if (names.indexOf(name) < index) throw invalid(`task.networks[${index}]`, 'is named twice; name it once', name)
+    return { id: idOf('network', name), name }
+  })
+}
+
+/** The built-in drivers without images run a command; another driver may find what to run in `options`. */
+function refuseWithoutCommand({ task }: ResolvedServiceSpec): void {
+  const needsCommand = !abilitiesOf(task.driver).images
+  if (task.command.length === 0 && needsCommand) {
+    throw invalid(
+      'task.command',
+      `is missing; name what the ${task.driver} driver shall run, as a list: ["node", "server.js"]`,
+      undefined,
+    )
+  }
+  if (task.command[0]?.trim() === '')
+    throw invalid('task.command[0]', 'expected a file or function to run, got an empty text', '')
+}
+
+function refuseLimitBelowReserve({ task: { reserve, limit } }: ResolvedServiceSpec): void {
+  if (limit.cpuNanos !== undefined && limit.cpuNanos < reserve.cpuNanos) {
+    throw invalid(
+      'task.resources.limit.cpus',
+      'is below resources.reserve.cpus; raise the limit or lower the reserve',
+      limit.cpuNanos / 1e9,
+    )
+  }
+  if (limit.memoryBytes !== undefined && limit.memoryBytes < reserve.memoryBytes) {
+    const words = 'is below resources.reserve.memoryBytes; raise the limit or lower the reserve'
+    throw invalid('task.resources.limit.memoryBytes', words, limit.memoryBytes)
+  }
+}

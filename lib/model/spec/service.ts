@@ -1,0 +1,314 @@
+/** The desired state of a service: its spec and its record. `resolveServiceSpec` fills in the defaults. */
+
+import { isDeepStrictEqual } from 'node:util'
+import type { LocalImage } from '../data/image.js'
+import type { Mount } from '../data/mount.js'
+import type { FileAccess, PayloadRef } from '../data/payload.js'
+import type { VolumeBackup } from '../data/volume-backup.js'
+import type { GenericNeeds } from '../nodes/generic.js'
+import type { RunRecord, SkippedTimes } from '../tasks/job-run.js'
+import type { RebalanceRecord } from '../tasks/rebalance.js'
+import type { KeptVersion, LastingChange, PortCheck, Rollout } from '../tasks/rollout.js'
+import type { AvailabilityBudget, RollbackPolicy, UpdatePolicy } from '../tasks/rollout-policy.js'
+import type { Shortage } from '../tasks/shortage.js'
+import type { InNamespace } from '../tenants/namespace.js'
+import type { SettingGroup } from '../tenants/tenant.js'
+import type { ResolvedRoute, Route } from '../traffic/http-route.js'
+import type { NetworkRef } from '../traffic/network.js'
+import type { Port, ResolvedPort, TaskPort } from '../traffic/port.js'
+import type { Autoscale, Autoscaled, ParkedSlot } from './autoscale.js'
+import type { ContainerSettings } from './container.js'
+import type { HealthCheck, ReadyCheck } from './health.js'
+import type { ResolvedMode, ServiceMode } from './mode.js'
+import type { Dependency, PreDeploy } from './order.js'
+
+/** What each task of a service runs, with its environment, mounts and checks. */
+export interface TaskTemplate {
+  /** Runtime driver by name. Default: 'docker' with an `image`, otherwise 'process'. */
+  readonly driver?: string
+  /** The container image, as `docker pull` takes it. The leader appends the digest that a tag has at deploy. */
+  readonly image?: string
+  /** Set by the leader instead of a digest if only engines hold the image. Leave it out to resolve the tag anew. */
+  readonly localImage?: LocalImage
+  /** Settings that apply only to containers. An omitted setting is left to the image or the engine. */
+  readonly container?: ContainerSettings
+  /** The volumes, directories of the node and file systems in memory that a container gets. */
+  readonly mounts?: readonly Mount[]
+  /** How the node finds out whether the task works. Default: the image's HEALTHCHECK, if it has one. */
+  readonly health?: HealthCheck
+  /** How the node finds out whether the task can take traffic now. A failure never stops the task. Default: no check. */
+  readonly ready?: ReadyCheck
+  /** What to run; for `process` the file and its arguments, for `inline` the function's name and its arguments. */
+  readonly command?: readonly string[]
+  /** Environment variables. Values may hold templates such as `{{.Task.Slot}}`. */
+  readonly env?: Readonly<Record<string, string>>
+  /** The input of a job, given to its tasks as `SKEIN_PAYLOAD`. Unlike in `env`, templates are not filled in. */
+  readonly payload?: string
+  /**
+   * A folder on the caller's machine, which is sent to the task's node. The process starts in it. `.skeinignore` in the folder
+   * lists what stays behind. A stored spec has the digest of the folder instead. See docs/guides/files.md.
+   */
+  readonly files?: string
+  /** The absolute working directory on the task's node. With `files`, a directory inside that folder. */
+  readonly workingDir?: string
+  /** Signal that asks the task to stop. Default: the image's STOPSIGNAL, or else 'SIGTERM'. */
+  readonly stopSignal?: string
+  /** Milliseconds between the stop signal and SIGKILL. Default 10,000. */
+  readonly stopGraceMs?: number
+  /**
+   * Milliseconds without a manager after which the node stops the task, from 5,000 to 3,600,000. By default the task keeps
+   * running. Use this for a task that must never run twice: its replacement starts only when the task has certainly stopped. A
+   * larger value delays the replacement.
+   */
+  readonly selfFenceAfterMs?: number
+  /** Secrets that the tasks may read, each as a name or with a target file name. At most 64. */
+  readonly secrets?: readonly (string | SecretUse)[]
+  /** Configs that the tasks receive, each as a name or with a target path. At most 64. */
+  readonly configs?: readonly (string | ConfigUse)[]
+  /** Names of the networks that the tasks join. At most 16. Default: only the network `default`. */
+  readonly networks?: readonly string[]
+  /** The processors and memory of each task. */
+  readonly resources?: {
+    /** What the scheduler sets aside on the node. A task waits until a node has this much left. */
+    readonly reserve?: {
+      /** Processors to set aside, such as 0.5. */
+      readonly cpus?: number
+      /** Memory to set aside. */
+      readonly memoryBytes?: number
+      /**
+       * Whole resources that nodes declare, by kind, such as `{ gpu: 1 }`. `all` takes all that the node has of a kind. The task
+       * finds its ids in `SKEIN_RESOURCE_GPU` and the like.
+       */
+      readonly generic?: Readonly<Record<string, number | 'all'>>
+    }
+    /** The most that a task may use. The `process` and `inline` drivers do not enforce it. */
+    readonly limit?: {
+      /** The most processors, such as 1.5. */
+      readonly cpus?: number
+      /** The most memory, swap included. */
+      readonly memoryBytes?: number
+      /** The most processes and threads. */
+      readonly pids?: number
+    }
+  }
+  /** Driver-specific; passed through. */
+  readonly options?: unknown
+}
+
+/** Gives a task a stored secret, under a name of its choice. */
+export interface SecretUse extends FileAccess {
+  /** The secret's name. */
+  readonly secret: string
+  /** The file name or map key under which a task finds the secret; in a container also a path. Default: the secret's name. */
+  readonly target?: string
+}
+
+/** Gives a task a stored config as a file. */
+export interface ConfigUse extends FileAccess {
+  /** The config's name. */
+  readonly config: string
+  /** The file path or map key under which a task finds the config. A leading slash is dropped. Default: the config's name. */
+  readonly target?: string
+}
+
+/** Which nodes may run a service's tasks, and how the scheduler chooses among them. */
+export interface Placement {
+  /** `node.labels.zone == eu` and the like; all must hold. */
+  readonly constraints?: readonly string[]
+  /** `node.labels.zone`, …: spread evenly over the values, in order. */
+  readonly spread?: readonly string[]
+  /** At most this many tasks of the service on one node; 0: no bound. */
+  readonly maxPerNode?: number
+  /** `binpack` fills the fullest node that has room, so that other nodes stay empty. Default 'spread'. */
+  readonly strategy?: 'spread' | 'binpack'
+  /** Names of services of the same namespace. Tasks run only on nodes that have a task of each, and follow when those move. */
+  readonly with?: readonly string[]
+  /** Names of services of the same namespace. No node runs tasks of both this service and one of those. */
+  readonly apartFrom?: readonly string[]
+  /** Moves running tasks to even the service out, as after a node has joined or returned. Default false. */
+  readonly rebalance?: boolean
+}
+
+/** Whether, how soon and how often a task that has ended is replaced. */
+export interface RestartPolicy {
+  /** Which ends of a task lead to a replacement. A job's task that has succeeded is never replaced. Default 'any'. */
+  readonly when?: 'any' | 'on-failure' | 'none'
+  /** Milliseconds before the replacement may start. Default 5,000. */
+  readonly delayMs?: number
+  /** Restarts per slot and spec version, up to 1,000; 0: no bound. Default: 0, and 3 for a job without `windowMs`. */
+  readonly attemptsMax?: number
+  /** Only restarts within this many milliseconds count against `attemptsMax`; 0: all (default). */
+  readonly windowMs?: number
+}
+
+/** What should run, how many times and where. The cluster keeps its tasks in line with it. */
+export interface ServiceSpec {
+  /** Unique in the cluster: 1 to 63 letters, digits, `-` and `_`, with a letter or digit first and last. */
+  readonly name: string
+  /** Your own notes on the service, by which lists can be filtered. */
+  readonly labels?: Readonly<Record<string, string>>
+  /**
+   * Up to 262,144 characters that a client keeps with this version of the spec. skein never reads them, and a change replaces no
+   * task. Viewers can read the note, so it must hold no secret.
+   */
+  readonly note?: string
+  /** What each task of the service runs. */
+  readonly task: TaskTemplate
+  /**
+   * How many tasks run, and whether they run for good or as a job. Default: one replica. A service cannot change from one kind
+   * of mode to another.
+   */
+  readonly mode?: ServiceMode
+  /** Lets the load choose the number of replicas. `mode.replicas` is then ignored. A change replaces no task. */
+  readonly autoscale?: Autoscale
+  /** Services that must be ready before the tasks of a new version start. At most 64. */
+  readonly dependsOn?: readonly (string | Dependency)[]
+  /** A command, such as a migration, that must succeed once before the tasks of a new version start. */
+  readonly preDeploy?: PreDeploy
+  /** Keeps recent copies of the tasks' bound data on another node. */
+  readonly backup?: VolumeBackup
+  /** Which nodes may run the tasks, and how the tasks spread over them. */
+  readonly placement?: Placement
+  /** When a task that has ended is replaced. */
+  readonly restart?: RestartPolicy
+  /** Each item is a port, or a short form of Compose such as '8080:80'. */
+  readonly ports?: readonly (Port | string | number)[]
+  /** The HTTP requests that every node passes to this service. */
+  readonly routes?: readonly Route[]
+  /**
+   * Milliseconds for which open connections of any kind may delay the stop signal of a task. By default they have 30 s, but idle
+   * connections delay nothing while no other task can serve. A change replaces no task.
+   */
+  readonly drainMs?: number
+  /**
+   * When room is scarce, pending tasks of a higher priority are placed first. From -1,000 to 1,000, and at most the ceiling of
+   * the namespace. No running task is stopped for it. Default 0.
+   */
+  readonly priority?: number
+  /** How a rollout replaces the tasks with those of a new version. */
+  readonly update?: UpdatePolicy
+  /**
+   * How a rollback replaces the tasks. Its order and times follow the `update` of the restored version, unless they are set
+   * here.
+   */
+  readonly rollback?: RollbackPolicy
+  /** How many tasks must keep running while others are stopped on purpose. */
+  readonly availability?: AvailabilityBudget
+}
+
+/** A spec with every default filled in. Optional fields came with level 3: they are absent where unused, and hold no `undefined`. */
+export interface ResolvedServiceSpec {
+  readonly name: string
+  readonly labels: Readonly<Record<string, string>>
+  readonly ports?: readonly ResolvedPort[]
+  readonly routes?: readonly ResolvedRoute[]
+  readonly drainMs?: number
+  readonly task: ResolvedTask
+  readonly mode: ResolvedMode
+  readonly placement: Placement & Required<Pick<Placement, 'constraints' | 'spread' | 'maxPerNode'>>
+  readonly restart: RestartPolicy & Required<Pick<RestartPolicy, 'when' | 'delayMs' | 'attemptsMax' | 'windowMs'>>
+  /** The groups of settings that its namespace must allow. Absent in `default`. */
+  readonly groups?: readonly SettingGroup[]
+  /** The spec as the user gave it. Only a replaced version has it. */
+  readonly source?: ServiceSpec
+}
+
+/** A task template as a driver gets it. Fields that are not listed here are those of the template. */
+export interface ResolvedTask
+  extends Omit<TaskTemplate, 'workingDir' | 'selfFenceAfterMs' | 'resources' | 'secrets' | 'configs' | 'networks'> {
+  /** The service's namespace. Absent in `default`. */
+  readonly namespace?: string
+  /** Tells the namespace from an earlier or later one of the same name. Absent in `default`. */
+  readonly namespaceId?: string
+  readonly driver: string
+  /** One for each port of the service, in the same order. */
+  readonly ports?: readonly TaskPort[]
+  readonly command: readonly string[]
+  readonly env: Readonly<Record<string, string>>
+  readonly workingDir: string | undefined
+  readonly stopSignal: string
+  /** The user set no stop signal, so the image's STOPSIGNAL takes precedence over the default. */
+  readonly usesImageStopSignal?: true
+  readonly stopGraceMs: number
+  readonly selfFenceAfterMs: number | undefined
+  readonly reserve: { readonly cpuNanos: number; readonly memoryBytes: number; readonly generic?: GenericNeeds }
+  readonly limit: { readonly cpuNanos: number | undefined; readonly memoryBytes: number | undefined; readonly pids?: number }
+  readonly options: unknown
+  readonly secrets: readonly PayloadRef[]
+  readonly configs: readonly PayloadRef[]
+  /** At least one. */
+  readonly networks: readonly NetworkRef[]
+}
+
+/** The replicated record of a service. */
+export interface Service extends InNamespace {
+  readonly id: string
+  /** The spec as the user gave it, without defaults. */
+  readonly spec: ServiceSpec
+  readonly previous: ServiceSpec | undefined
+  /** Increases when the task template, placement or restart policy changes, and on `service.restart`. Scaling leaves it alone. */
+  readonly specVersion: number
+  readonly createdAtMs: number
+  readonly updatedAtMs: number
+  /** Raft index of the last change to the spec. A conditional update is compared against this version. */
+  readonly version: number
+  /** Set by `service.restart` of all tasks. Tasks of earlier spec versions are replaced even if their template is unchanged. */
+  readonly restartedVersion?: number | undefined
+  readonly ensured?: Ensured | undefined
+  /** The wall clock time at which the schedule last started a run. */
+  readonly scheduledAtMs?: number | undefined
+  /** The last spec version whose pre-deploy task succeeded. */
+  readonly preDeployedVersion?: number | undefined
+  /** The log index at which one of its routes last received an ACME certificate. */
+  readonly certifiedVersion?: number
+  /** The latest rollout. Absent until the service is updated. */
+  readonly rollout?: Rollout
+  /** The versions that a rollback can restore, oldest first. */
+  readonly kept?: readonly KeptVersion[]
+  /** The settings that were changed apart from a version. Needs level 6. */
+  readonly lasting?: readonly LastingChange[]
+  /** The spec version during which the service was last scaled below level 6. A rollback to an earlier version keeps that scale. */
+  readonly scaledVersion?: number
+  /** The spec version that the leader saw run for `monitorMs` where no rollout records that. Needs level 5. */
+  readonly provenVersion?: number
+  /** Tasks up to this spec version may have data in their image's own VOLUME. Needs level 5. */
+  readonly imageVolumesVersion?: number
+  /** The latest runs of a job, oldest first. Needs level 5, as do the next two fields. */
+  readonly runs?: readonly RunRecord[]
+  /** When a run of the job last succeeded. */
+  readonly succeededAtMs?: number
+  readonly skipped?: SkippedTimes
+  /** Needs level 5, as does the next field. */
+  readonly rebalance?: RebalanceRecord
+  readonly shortage?: Shortage
+  /** Set while the spec has `autoscale`. */
+  readonly autoscaled?: Autoscaled
+  /**
+   * Set while a slot with data is parked: all slots, in the order in which they are filled. Those that run come first, because a
+   * backup has no tasks that would name them. Needs level 6.
+   */
+  readonly parked?: readonly ParkedSlot[]
+  readonly portCheck?: PortCheck
+  /** The handles of the moved tasks that have lately accepted a connection. Needs level 6. */
+  readonly arrived?: readonly number[]
+}
+
+/** What `services.ensure` remembers. See `model/spec/ensure`. */
+export interface Ensured {
+  /** Oldest first. */
+  readonly digests: readonly string[]
+  /** The count in the last ensured spec. A service with another count has been scaled. */
+  readonly replicas: number
+}
+
+/** True if the specs differ, but only in their labels, note, replicas or `autoscale`. */
+export function isScaledOrRelabelled(was: ServiceSpec, spec: ServiceSpec): boolean {
+  const rest = ({ labels: _labels, note: _note, mode: _mode, autoscale: _autoscale, ...others }: ServiceSpec) => others
+  return !isDeepStrictEqual(was, spec) && isDeepStrictEqual(rest(was), rest(spec))
+}
+
+/** Undefined for global services and jobs. */
+export function givenReplicas({ mode }: ServiceSpec): number | undefined {
+  if (mode === undefined) return 1
+  return typeof mode === 'object' && 'replicas' in mode ? mode.replicas : undefined
+}

@@ -1,0 +1,51 @@
+/** The level that a spec needs, by the column `level` of `spec-fields`. A field without a row counts as this release's level. */
+
+import { releaseLevel } from '../../base/version.js'
+import { isWildcard } from '../traffic/http-route.js'
+import { resolvedTaskFields } from './resolved-fields.js'
+import type { ResolvedServiceSpec, ServiceSpec } from './service.js'
+import type { Facts } from './spec-field.js'
+import { specFields } from './spec-fields.js'
+
+/** The field that needs the highest level, such as `task.mounts.shared`. */
+export interface NewestField {
+  readonly path: string
+  readonly level: number
+}
+
+export function newestFieldOf(spec: ServiceSpec): NewestField {
+  // Older managers refuse mounts without an image.
+  if (spec.task?.image === undefined && spec.task?.mounts?.length) return { path: 'task.mounts', level: 5 }
+  // Older managers refuse a wildcard by ACME.
+  if (Array.isArray(spec.routes) && spec.routes.some((route) => route?.tls === 'acme' && isWildcard(route.host)))
+    return { path: 'routes.tls for a wildcard', level: 5 }
+  const newest = newestIn(spec, specFields)
+  // The mode 'global' has a level of its own.
+  return typeof spec.mode === 'string' && newest.level < 3 ? { path: 'mode', level: 3 } : newest
+}
+
+/** The level that all managers must understand before this spec is stored. */
+export function levelOfSpec(spec: ServiceSpec): number {
+  return newestFieldOf(spec).level
+}
+
+/** A worker below this level would ignore a field of the task. */
+export function levelOfTaskFields(resolved: ResolvedServiceSpec['task']): number {
+  return newestIn(resolved, resolvedTaskFields).level
+}
+
+function newestIn(value: unknown, table: Readonly<Record<string, Facts>>): NewestField {
+  let newest: NewestField = { path: '', level: 1 }
+  for (const item of Array.isArray(value) ? value : [value]) {
+    if (typeof item !== 'object' || item === null) continue
+    for (const [name, field] of Object.entries(item)) {
+      if (field === undefined) continue
+      const row = Object.hasOwn(table, name) ? table[name] : undefined
+      const level = row?.level ?? releaseLevel
+      if (level > newest.level) newest = { path: name, level }
+      const inner = row?.fields && newestIn(field, row.fields)
+      if (inner !== undefined && inner.level > newest.level) newest = { path: `${name}.${inner.path}`, level: inner.level }
+    }
+  }
+  return newest
+}

@@ -1,0 +1,142 @@
+/** The replicated record of one deploy of a stack. It needs level 5 and holds no `undefined`. */
+import type { InNamespace } from '../tenants/namespace.js'
+
+export const releasesLevel = 5
+/** The number of releases that a stack keeps. Its last successful release stays in any case. */
+export const releasesKept = 10
+/**
+ * A deploy that writes keeps other deploys of its stack waiting, until it has been silent for this long. A longer time delays the
+ * deploy after a crash; a shorter time lets a slow write be overtaken.
+ */
+export const claimMs = 10_000
+
+/**
+ * - `writing`: the deploy writes, and others wait.
+ * - `partial`: the deploy has stopped writing, and more is to be written. It waits for its services, or has ended.
+ * - `written`: everything is written.
+ */
+export const releaseStages = ['writing', 'partial', 'written'] as const
+export type ReleaseStage = (typeof releaseStages)[number]
+
+export const releaseOutcomes = ['under-way', 'succeeded', 'failed', 'interrupted', 'superseded'] as const
+export type ReleaseOutcome = (typeof releaseOutcomes)[number]
+
+export type DefinitionKind = 'network' | 'secret' | 'config'
+
+export interface ReleaseChange {
+  readonly kind: 'service' | DefinitionKind
+  readonly action: 'create' | 'update' | 'remove'
+  readonly name: string
+}
+
+export interface ReleasedService {
+  readonly name: string
+  readonly id: string
+  readonly specVersion: number
+  /** Names the row of its spec. Releases of a stack share the rows of equal specs. */
+  readonly digest: string
+  /** The size of the encoded spec. */
+  readonly sizeBytes: number
+}
+
+/** A network, secret or config that the services of a release use. */
+export interface UsedDefinition {
+  readonly kind: DefinitionKind
+  readonly name: string
+  readonly id: string
+}
+
+export interface Release extends InNamespace {
+  /** Tells a release from that of a removed stack with the same name and number. */
+  readonly id: string
+  readonly stack: string
+  readonly number: number
+  /** Empty for a stack that was found without a history. */
+  readonly by: string
+  readonly startedAtMs: number
+  readonly stage: ReleaseStage
+  /** The time and the version of the last report of a stage. */
+  readonly stageAtMs: number
+  readonly version: number
+  /** As last recorded. The newest release is judged anew at each reading, unless it has succeeded. */
+  readonly outcome: ReleaseOutcome
+  readonly reason: string
+  /** All services of the stack when the deploy last stopped writing. */
+  readonly services: readonly ReleasedService[]
+  readonly uses: readonly UsedDefinition[]
+  readonly changes: readonly ReleaseChange[]
+  /** The services whose scale the stack's files state. */
+  readonly scaled: readonly string[]
+  /** The release that this one restores. */
+  readonly rollbackTo?: number
+  /** Only in the newest release of a namespace's stack, if its deploy prunes or shrinks a service. */
+  readonly overlap?: Overlap
+}
+
+/** What a deploy will give back, by quota. Its own writes may use that room in advance. */
+export interface Overlap {
+  /** The namespace's use when the deploy began. */
+  readonly before: Readonly<Record<string, number>>
+  /** Each service that is pruned or shrinks, with its use at the end. */
+  readonly leaving: readonly { readonly id: string; readonly keeps: Readonly<Record<string, number>> }[]
+}
+
+/** @param releases Oldest first. */
+export function lastSuccess(releases: readonly Release[]): Release | undefined {
+  return releases.findLast(({ outcome }) => outcome === 'succeeded')
+}
+
+export function isClaimed({ stage, stageAtMs }: Release, nowMs: number): boolean {
+  return stage === 'writing' && nowMs < stageAtMs + claimMs
+}
+
+export const fencesLevel = 6
+
+/** What each write of a deploy carries. */
+export interface DeployFence {
+  readonly stack: string
+  /** The deploy's place in line: the log index at which it began. */
+  readonly place: number
+  /** The id of the deploy's release. A write without it changes no spec, and overtakes nobody. */
+  readonly release?: string | undefined
+  /** The names of a service that this write stops, and of its successors. They keep the room that they have. */
+  readonly handover?: readonly string[] | undefined
+}
+
+/**
+ * Marks a write that has no place in line.
+ * - `socket`: `docker stack deploy` sends each service alone. Each write overtakes the deploys that have begun.
+ * - `removal`: a write of `stack rm`. It is refused once the stack was deployed again.
+ */
+export interface StackWrite {
+  readonly stack: string
+  readonly kind: (typeof stackWriteKinds)[number]
+}
+export const stackWriteKinds = ['socket', 'removal'] as const
+
+/** The replicated record of the latest deploy of a stack that has written, or has succeeded unchanged. Earlier deploys are overtaken. */
+export interface StackFence extends InNamespace {
+  readonly stack: string
+  readonly place: number
+  readonly by: string
+  /** The number of the newest release at that time, or 0. */
+  readonly release: number
+  /** Absent for a deploy by skein's own client. */
+  readonly kind?: StackWrite['kind']
+  /** The place of the last deploy that wrote, and the version of that write. Both are 0 before the first write. */
+  readonly writer: number
+  readonly version: number
+  readonly room?: HandoverRoom
+}
+
+/** What the tasks on one node reserve: `cpuNanos`, `memoryBytes`, and `generic KIND`. */
+export type Amounts = Readonly<Record<string, number>>
+
+/** The room of services that a deploy has stopped for their successors. No other service gets it until a deploy succeeds. */
+export interface HandoverRoom {
+  /** The names of the stopped services and of their successors. */
+  readonly services: readonly string[]
+  /** By the id of the node. */
+  readonly nodes: Readonly<Record<string, Amounts>>
+  readonly untilMs: number
+}

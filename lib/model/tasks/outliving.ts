@@ -1,0 +1,33 @@
+/** Containers outlive their peer, so the cluster waits for the peer before it replaces them. Pure. */
+
+import { type Abilities, driverOf, isContainer } from '../nodes/driver-abilities.js'
+import { abilitiesOn } from '../nodes/driver-status.js'
+import { diedNodeMessage, keptNodeMessage, lateDeath, type Node } from '../nodes/node.js'
+import type { ResolvedServiceSpec } from '../spec/service.js'
+import { isTerminal, rank, type Task, type TaskState } from './task.js'
+
+type Template = Pick<ResolvedServiceSpec['task'], 'image' | 'selfFenceAfterMs'> & { readonly driver?: string }
+
+/** The wait after a crash of a peer or an engine. It covers a restart by a supervisor; a longer wait prolongs real outages. */
+export const containerWaitMs = 5_000
+/** The wait after a peer stopped and kept its containers. It covers an upgrade of skein. */
+export const keptWaitMs = 60_000
+
+/** Whether a task in this state keeps running without its peer. A self-fencing task never does. */
+export function outlivesPeer(template: Template, state: TaskState, { recover }: Abilities): boolean {
+  const isKept = recover && isContainer(template) && template.selfFenceAfterMs === undefined
+  return isKept && rank(state) >= rank('starting') && !isTerminal(state)
+}
+
+/**
+ * The leader time until which a task on a down node is not replaced, or undefined if there is no wait. A node that went down
+ * through silence gets no wait, because that verdict itself takes longer than `containerWaitMs`.
+ */
+export function awaitedUntilMs(task: Task, template: Template, node: Node | undefined): number | undefined {
+  if (task.desired !== 'running' || !outlivesPeer(template, task.observed, abilitiesOn(node, driverOf(template))))
+    return undefined
+  if (node?.state !== 'down' || node.availability === 'drain' || node.isEphemeral === true) return undefined
+  if (node.message === keptNodeMessage) return node.stateAtMs + keptWaitMs
+  if (node.message === lateDeath.message) return node.stateAtMs + containerWaitMs - lateDeath.afterMs
+  return node.message === diedNodeMessage ? node.stateAtMs + containerWaitMs : undefined
+}

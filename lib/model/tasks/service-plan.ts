@@ -1,0 +1,71 @@
+/** What a change to a service would do, if every task starts and the cluster stays as it is. */
+
+import type { ServiceSpec } from '../spec/service.js'
+import type { UpdateOrder } from './rollout-policy.js'
+
+/** What writing a spec would do to a service and its tasks. `services.apply` carries it out. */
+export interface ServicePlan {
+  /** The service's name. */
+  readonly name: string
+  /** `none`: the service has this spec already. */
+  readonly action: 'create' | 'update' | 'none'
+  /** The service's version from which the plan was made, or 0 for a new service. The plan applies only at this version. */
+  readonly version: number
+  /** The spec that `services.apply` would write. */
+  readonly spec: ServiceSpec
+  /** The fields that differ from the present spec. */
+  readonly changes: readonly FieldChange[]
+  /** In the order in which they begin. */
+  readonly steps: readonly PlannedStep[]
+  /** There are more steps than the 1,000 that are listed. */
+  readonly isCut: boolean
+  /** The fewest slots that run at any moment. */
+  readonly leastRunning: number
+  /** Slots that would not get a task of the new spec. */
+  readonly unplaced?: Unplaced
+}
+
+/** What the drain of a node would do to one service that has tasks on it. */
+export interface DrainedService extends Pick<ServicePlan, 'name' | 'steps' | 'isCut' | 'leastRunning' | 'unplaced'> {
+  /** The service's namespace. Absent in `default`. */
+  readonly namespace?: string
+}
+
+/** The values of environment variables are left out, because they may be secret. */
+export interface FieldChange {
+  /** Such as `task.env.LOG_LEVEL`. */
+  readonly path: string
+  /** What happens to the field. */
+  readonly type: 'added' | 'removed' | 'changed'
+  /** The present value. */
+  readonly from?: unknown
+  /** The new value. */
+  readonly to?: unknown
+}
+
+/** One start, stop, replacement or move of a task that a change would cause. */
+export interface PlannedStep {
+  /** From 1. The steps of a wave begin together. */
+  readonly wave: number
+  /** `move` replaces a task by one on another node. */
+  readonly action: 'start' | 'stop' | 'replace' | 'move'
+  /** `web.1` */
+  readonly task: string
+  /** The number of the task's slot. */
+  readonly slot: number
+  /** The name of the node on which a task stops. */
+  readonly from?: string
+  /** The name of the node on which a task starts. */
+  readonly to?: string
+  /** With 'stop-first', the slot is interrupted. */
+  readonly order?: UpdateOrder
+}
+
+export interface Unplaced {
+  /** The number of such slots. */
+  readonly count: number
+  /** Why no node suits them. */
+  readonly why: string
+  /** A single change that would make room, if one was found. */
+  readonly remedy?: string
+}

@@ -1,0 +1,142 @@
+/**
+ * A task is one attempt to fill a slot of a service. It has an observed and a desired state, and both only advance.
+ * Each observed transition has a single writer. Managers write the desired state.
+ * Source: Docker Swarm's task model.
+ */
+
+import type { InNamespace } from '../tenants/namespace.js'
+
+/** A task may only move to a state later in this list. */
+export const taskStates = [
+  'new',
+  'pending',
+  'assigned',
+  'accepted',
+  'preparing',
+  'ready',
+  'starting',
+  'running',
+  'complete',
+  'shutdown',
+  'failed',
+  'rejected',
+  'remove',
+  'orphaned',
+] as const
+
+export type TaskState = (typeof taskStates)[number]
+
+/** The desired state `ready` means: prepare the task, but do not start it. */
+export type DesiredState = 'ready' | 'running' | 'shutdown' | 'remove'
+
+const rankOf = new Map<TaskState, number>(taskStates.map((state, rank) => [state, rank]))
+
+/** The index of a state in `taskStates`. */
+export function rank(state: TaskState): number {
+  return rankOf.get(state) ?? -1
+}
+
+/** True when `to` is strictly later than `from`; states never go back, and an attempt ends once. */
+export function canAdvance(from: TaskState, to: TaskState): boolean {
+  return !isTerminal(from) && rank(to) > rank(from)
+}
+
+/** True for the states after `running`: the task has ended and its resources are free. */
+export function isTerminal(state: TaskState): boolean {
+  return rank(state) > rank('running')
+}
+
+/** The replicated record of one attempt. Small on purpose: the spec is stored once, under (service, specVersion). */
+export interface Task extends InNamespace {
+  /** A sequential number from the store. Log entries refer to the task by this handle. */
+  readonly handle: number
+  /** Service id. */
+  readonly service: string
+  /** The replica number within the service, from 1. */
+  readonly slot: number
+  /** Attempt in this slot, from 1. */
+  readonly generation: number
+  readonly specVersion: number
+  /** Node id once assigned; never changes after. */
+  readonly node: string | undefined
+  readonly desired: DesiredState
+  readonly observed: TaskState
+  /** A human-readable reason for the observed state. */
+  readonly message: string
+  readonly exitCode: number | undefined
+  /** The leader's time until which a replacement stays in desired state `ready`. Undefined means no delay. */
+  readonly startAfterMs: number | undefined
+  readonly createdAtMs: number
+  /** The leader's time when the observed state was recorded. */
+  readonly observedAtMs: number
+  readonly version: number
+  /** When the task was told to stop. Set only if its slot had a second live task, from level 3 on. */
+  readonly stopAtMs?: number
+  /** The only node that may run this task of a global service. */
+  readonly pinnedNode?: string | undefined
+}
+
+/** `service.slot.generation`: derived, so that a planner that plans again makes the same id. */
+export function taskId(task: Pick<Task, 'service' | 'slot' | 'generation'>): string {
+  return `${task.service}.${task.slot}.${task.generation}`
+}
+
+/** Returns the parts of a task id, or undefined if the id is malformed. */
+export function parseTaskId(id: string): { service: string; slot: number; generation: number } | undefined {
+  const parts = /^([0-9a-z]{12})\.(\d{1,9})\.(\d{1,9})$/.exec(id)
+  if (parts === null) return undefined
+  return { service: parts[1] as string, slot: Number(parts[2]), generation: Number(parts[3]) }
+}
+
+/** The message of a pending task that the scheduler has not examined yet. */
+export const waitingMessage = 'waiting for a node'
+
+/** The message of a task evicted because its node no longer suits it. The restart policy does not count this as a failure. */
+export const displacedMessage = 'assigned node no longer meets constraints'
+
+/** The message of a task that ended because of its engine. The restart policy does not count this as a failure. */
+export const engineLostMessage = 'its Docker engine stopped or restarted'
+
+/** The prefix of the reason of a task that another system has taken off its host. The task is `shutdown`, and has not failed. */
+export const evictedWords = 'evicted: '
+
+/** True if the task ended because its node was lost or no longer suits it. */
+export function wasDisplaced({ observed, message }: Pick<Task, 'observed' | 'message'>): boolean {
+  return observed === 'orphaned' || (observed === 'rejected' && message === displacedMessage)
+}
+
+/** The message of a task that was running when its peer ended, and that no driver recovered. */
+export const restartedMessage = 'the peer restarted'
+
+/** The prefix of the message for a running task whose replacement fits on no node. */
+export const notReplacedWords = 'not replaced by the new version'
+
+/** The message of a task that was stopped while its driver still prepared it. */
+export const neverStartedMessage = 'stopped before it started'
+
+/** The message of a task that was stopped because its peer shut down. */
+export const stoppedMessage = 'the peer stopped'
+
+/** An upper bound on the task's run time: from its earliest possible start, before placement, to its recorded end. */
+export function ranAtMostMs({ createdAtMs, startAfterMs = 0, observedAtMs }: Task): number {
+  return observedAtMs - Math.max(createdAtMs, startAfterMs)
+}
+
+/**
+ * A task that has run this long started successfully. A later failure resets the restart delay and does not penalise the node.
+ */
+export const settledMs = 60_000
+
+/** True if the task's peer or engine died: the peer reported this, or its ephemeral node's record was deleted. */
+export function endedWithNode({ observed, message }: Pick<Task, 'observed' | 'message'>): boolean {
+  return (
+    message === restartedMessage ||
+    message.startsWith(engineLostMessage) ||
+    (observed === 'orphaned' && / is gone(?:,|$)/.test(message))
+  )
+}
+
+/** True if the task ended because its peer or engine died, or because its peer shut down. */
+export function endedByNodeDeathOrStop(task: Pick<Task, 'observed' | 'message'>): boolean {
+  return endedWithNode(task) || task.message.startsWith(stoppedMessage)
+}

@@ -1,0 +1,160 @@
+/** Finds what a namespace may not use in a spec, a network or a build, and says who can allow it. Pure. */
+
+import { SkeinError } from '../../base/errors.js'
+import { driverOf } from '../nodes/driver-abilities.js'
+import { preDeployLabels } from '../spec/one-off.js'
+import type { ResolvedServiceSpec, ServiceSpec } from '../spec/service.js'
+import { specFields } from '../spec/spec-fields.js'
+import type { EngineNetwork } from '../traffic/network.js'
+import { claimsOfTask } from '../traffic/port.js'
+import { isOutside } from '../traffic/route-options.js'
+import { parsePorts } from '../traffic/short-ports.js'
+import { coversHost, coversPort, portRanges } from './grants.js'
+import type { Namespace } from './namespace.js'
+import { type GuardedSetting, guardedIn, isAllowed, type SettingGroup, type TenantRow, type TenantRows } from './tenant.js'
+import { tenantRules } from './tenant-rules.js'
+
+/** One setting that a namespace may not use. */
+export interface Objection {
+  /** The setting's key path, such as `task.container.privileged`. */
+  readonly path: string
+  /** What is wrong, and who can change it. */
+  readonly why: string
+}
+
+type Tenant = Pick<Namespace, 'name' | 'allow' | 'hosts' | 'ports' | 'priorityMax'>
+
+/** Apply reads these rows, so a change of a rule needs a new level. */
+const networkRows = {
+  internal: { tenant: true },
+  // A chosen subnet could take over the routes to other networks, or to the node's neighbours.
+  subnet: { tenant: 'foreign-networks' },
+  driverOptions: { tenant: tenantRules.networkOptions },
+  existing: { tenant: 'foreign-networks' },
+} as const satisfies Record<keyof EngineNetwork, TenantRow>
+
+const buildRows: TenantRows = {
+  image: { tenant: true },
+  dockerfile: { tenant: true },
+  args: { tenant: true },
+  labels: { tenant: tenantRules.engineLabels },
+  target: { tenant: true },
+  network: { tenant: tenantRules.buildNetwork },
+  platform: { tenant: true },
+  noCache: { tenant: true },
+  pull: { tenant: true },
+}
+
+/** An error is stored with its command's outcome, so it must stay small. */
+const objectionsMax = 20
+
+/** A task without an image asks for a driver that it does not name. */
+function guardedInSpec(spec: ServiceSpec): readonly GuardedSetting[] {
+  return [...guardedIn({ ...spec, task: { ...spec.task, driver: driverOf(spec.task) } }, specFields)]
+}
+
+/** The groups that must be open for this spec. */
+export function groupsOfSpec(spec: ServiceSpec): readonly SettingGroup[] {
+  return [...new Set(guardedInSpec(spec).map(({ group }) => group))].sort()
+}
+
+export function groupsOfNetwork(engine: EngineNetwork | undefined): readonly SettingGroup[] {
+  return Array.from(guardedIn(engine, networkRows), ({ group }) => group)
+}
+
+export function objectionsToSpec(tenant: Tenant, spec: ServiceSpec, resolved: ResolvedServiceSpec): readonly Objection[] {
+  const hint = (path: string) => (path === 'task.driver' && spec.task.driver === undefined ? 'a task without an image ' : '')
+  const settings = closed(tenant, guardedInSpec(spec)).map(({ path, why }) => ({ path, why: hint(path) + why }))
+  return [...settings, ...ungranted(tenant, resolved, portIndexes(spec))]
+}
+
+/** For each resolved port, its place in the spec. A short form may stand for several ports. */
+export function portIndexes({ ports = [] }: ServiceSpec): readonly number[] {
+  return ports.flatMap((port, at) => (typeof port === 'object' ? at : parsePorts(port, '').map(() => at)))
+}
+
+/** Objections to a caller's spec only. The leader's own writes may carry these labels, and a priority that was once allowed. */
+export function objectionsToCaller(
+  { name, priorityMax = 0 }: Tenant,
+  spec: ServiceSpec,
+  was?: ServiceSpec,
+): readonly Objection[] {
+  const { labels = {}, priority } = spec
+  const reserved = Object.values(preDeployLabels).filter((label) => Object.hasOwn(labels, label))
+  const objections = reserved.map((label) => ({ path: `labels.${label}`, why: 'only the leader sets this label; remove it' }))
+  if (priority === undefined || priority <= priorityMax || priority === was?.priority) return objections
+  const why = `${priority} is above ${priorityMax}, the ceiling of namespace ${name}; ${remedy(name, `--priority-max ${priority}`)}`
+  return [...objections, { path: 'priority', why }]
+}
+
+export function objectionsToNetwork(tenant: Tenant, engine: EngineNetwork | undefined): readonly Objection[] {
+  return closed(tenant, guardedIn(engine, networkRows, 'engine'))
+}
+
+export function objectionsToBuild(tenant: Tenant, settings: object): readonly Objection[] {
+  return closed(tenant, guardedIn(settings, buildRows))
+}
+
+export function closed({ name, allow }: Tenant, guarded: Iterable<GuardedSetting>): readonly Objection[] {
+  return [...guarded]
+    .filter(({ group }) => !isAllowed(group, allow))
+    .map(({ path, group }) => ({
+      path,
+      why: `needs ${group}, which is closed in namespace ${name}; ${remedy(name, `--allow-add ${group}`)}`,
+    }))
+}
+
+/**
+ * The hosts and ports of a spec that were not given to its namespace.
+ * @param indexes For each resolved port, its place in the user's list.
+ */
+export function ungranted(tenant: Tenant, spec: ResolvedServiceSpec, indexes?: readonly number[]): readonly Objection[] {
+  const { name, hosts = [], ports = [] } = tenant
+  const objections = new Map<string, string>()
+  const foreign = (what: string, own: readonly string[], flag: string): string =>
+    `${what} is not given to namespace ${name}, which has ${listed(own)}; ${remedy(name, flag)}`
+  for (const [index, { host }] of (spec.routes ?? []).entries()) {
+    if (coversHost(hosts, host)) continue
+    const anyHost = `a route of a namespace must name its host; namespace ${name} has ${listed(hosts)}, and the cluster's admin gives out more`
+    objections.set(`routes[${index}]`, host === '*' ? anyHost : foreign(`host ${host}`, hosts, `--host-add ${host}`))
+  }
+  for (const [index, { forwardAuth }] of (spec.routes ?? []).entries()) {
+    if (forwardAuth === undefined || !isOutside(new URL(forwardAuth.url))) continue
+    const words = `namespace ${name} may ask only its own services; write http://SERVICE:PORT/PATH`
+    objections.set(`routes[${index}].forwardAuth.url`, words)
+  }
+  const ranges = portRanges(ports)
+  for (const [index, port] of (spec.ports ?? []).entries()) {
+    const taken = [port.published ?? 0, ...claimsOfTask({ ...spec.task, ports: [port] }).map((claim) => claim.port)]
+    const outside = taken.find((each) => each !== 0 && !coversPort(ranges, each))
+    const path = indexes?.[index] === undefined ? 'ports' : `ports[${indexes[index]}]`
+    if (objections.has(path)) continue
+    if (outside !== undefined) objections.set(path, foreign(`port ${outside}`, ports, `--port-add ${outside}`))
+    else if (port.published === 0 && ports.length === 0) objections.set(path, foreign('a free port', ports, '--port-add RANGE'))
+  }
+  return Array.from(objections, ([path, why]) => ({ path, why }))
+}
+
+/** @param subject Such as `service web`. @throws {SkeinError} ERR_SKEIN_NOT_ALLOWED unless there are no objections */
+export function refuseObjections(namespace: string, subject: string, objections: readonly Objection[]): void {
+  const problems = objections.slice(0, objectionsMax)
+  const [first] = problems
+  if (first === undefined) return
+  const others =
+    problems.length === 1
+      ? ''
+      : ` (also refused: ${problems
+          .slice(1)
+          .map(({ path }) => path)
+          .join(', ')})`
+  const words = `${subject}: ${first.path}: ${first.why}${others}`
+  throw new SkeinError('ERR_SKEIN_NOT_ALLOWED', words, { namespace, path: first.path, problems })
+}
+
+function remedy(namespace: string, flag: string): string {
+  return `the cluster's admin can run skein namespace update ${namespace} ${flag}`
+}
+
+function listed(items: readonly string[]): string {
+  return items.length === 0 ? 'none' : items.slice(0, 5).join(', ') + (items.length > 5 ? ` and ${items.length - 5} more` : '')
+}

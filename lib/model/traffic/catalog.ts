@@ -1,0 +1,104 @@
+/** What every node knows about the services that can be reached. The leader derives it from the committed tables. */
+
+import type { InNamespace } from '../tenants/namespace.js'
+import type { ResolvedRoute } from './http-route.js'
+import type { NetworkRef } from './network.js'
+import type { ResolvedPort } from './port.js'
+
+export interface CatalogService extends InNamespace {
+  readonly id: string
+  readonly name: string
+  /** The stack that deployed the service. `name` then begins with `STACK_`. */
+  readonly stack?: string
+  /** Further host names, by the name of the network. */
+  readonly aliases?: Readonly<Record<string, readonly string[]>>
+  /**
+   * How a namespace's service travels; `name` is then its id. Releases without namespaces would take the real name for a service
+   * of `default`. A `Catalog` spreads these fields over the entry.
+   */
+  readonly tenant?: Pick<CatalogService, 'namespace' | 'name' | 'stack'>
+  readonly networks: readonly NetworkRef[]
+  readonly ports: readonly ResolvedPort[]
+  readonly routes?: readonly ResolvedRoute[]
+  readonly drainMs?: number
+  readonly gauge?: GaugeSource
+  /** The service scales on requests or to zero, so no connection may bypass the proxy. */
+  readonly isAlwaysProxied?: true
+  /** Set if the service may sleep: how long a client waits for a task. */
+  readonly wakeTimeoutMs?: number
+  readonly isAsleep?: true
+  /** Set while a canary holds the service's rollout back. */
+  readonly canary?: {
+    /** Absent if canaries are chosen like any other task. */
+    readonly percent?: number
+    /** Proxies count the requests of each period apart. */
+    readonly period: string
+    /** The canaries have had their time to start, so a refused connection counts against them. */
+    readonly isWatched: boolean
+  }
+  /** Each chain with its private key, and the hosts of `routes` that it serves. Nodes keep them in memory only. */
+  readonly certificates?: readonly { readonly pem: string; readonly hosts: readonly string[] }[]
+  /** The text of each secret that `basicAuth` names. Nodes keep it in memory only. */
+  readonly users?: readonly { readonly secret: string; readonly text: string }[]
+  /** How routes with guards travel; see `control/dispatcher/guarded-routes`. A `Catalog` spreads this field over the entry. */
+  readonly guarded?: Pick<CatalogService, 'routes'>
+  /** The entry is meant only for nodes of earlier releases. A `Catalog` drops it. */
+  readonly isStandIn?: true
+}
+
+/** Where the node of each task reads the gauge of `autoscale.metric`. */
+export interface GaugeSource {
+  readonly name: string
+  readonly path: string
+  readonly port?: number | string
+}
+
+/** Whether every node listens for the service's clients. */
+export function isPublic({ ports, routes }: CatalogService): boolean {
+  return routes !== undefined || ports.some(({ mode, published }) => mode === 'ingress' && published !== undefined)
+}
+
+/** A task that has a node and has not ended. */
+export interface CatalogTask {
+  readonly id: string
+  /** Service id. */
+  readonly service: string
+  readonly node: string
+  /** The host:port of the node's peer; '' if the peer only dials out. */
+  readonly address: string
+  /** Only a `ready` task gets new connections. A task that runs and must get none is `starting`, which all releases understand. */
+  readonly state: 'starting' | 'ready' | 'draining'
+  /** The task's last health probe failed, so it is used only while no task of its service is healthy. */
+  readonly isFailing?: boolean
+  /** The task has been ready, and fails its ready check now. */
+  readonly isUnready?: boolean
+  /** `abandoned`: the canary of a version that has failed or was superseded. It also has `isFailing`. */
+  readonly canary?: 'current' | 'abandoned'
+  /** The task is a canary whose share is 0. */
+  readonly isWithheld?: boolean
+  /** The task is a container whose peer is away. It travels as `draining`, and is ready for a proxy that still has a tunnel there. */
+  readonly isAway?: boolean
+  /** `Endpoint.ports`, once the leader has received them by gossip. Proxies do not need them. */
+  readonly ports?: readonly number[]
+}
+
+export interface CatalogUpdate {
+  /** True if this update replaces the whole table. */
+  readonly isComplete: boolean
+  readonly services: readonly CatalogService[]
+  readonly tasks: readonly CatalogTask[]
+  /** Ids of services and tasks. */
+  readonly removed: readonly string[]
+}
+
+export const emptyCatalog: CatalogUpdate = { isComplete: true, services: [], tasks: [], removed: [] }
+
+/** A variable such as SKEIN_SVC_WEB, and the port of 127.0.0.1 at which the task's node passes connections to that service. */
+export interface ServiceVariable extends InNamespace {
+  readonly variable: string
+  /** The service's name. */
+  readonly service: string
+  /** Absent for the service's main port. */
+  readonly portName?: string | undefined
+  readonly localPort: number
+}

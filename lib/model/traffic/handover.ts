@@ -1,0 +1,112 @@
+/** Moves published ports and routes from one service to another. The store gives each to only one service. Pure. */
+import { copyPathOf } from '../data/files.js'
+import { resolveServiceSpec } from '../spec/resolve-service.js'
+import type { ResolvedServiceSpec, ServiceSpec } from '../spec/service.js'
+import { claimsOfTask, collide, type PortClaim, type ResolvedPort } from './port.js'
+import { ingressClaims } from './resolve-ports.js'
+
+/** What a service holds, or wants. */
+export interface Claims {
+  /** Host and path of each route. */
+  readonly routes: readonly string[]
+  /** The ports on which every node listens for the service. */
+  readonly published: readonly PortClaim[]
+  /** The ports that its tasks bind on their nodes. */
+  readonly bound: readonly PortClaim[]
+  /** The named volumes and the data directories to which its tasks write. */
+  readonly volumes: readonly string[]
+}
+
+/** @param ports Of an existing service, with the free ports that the cluster chose. */
+export function claimsOf(spec: ServiceSpec, ports?: readonly ResolvedPort[]): Claims {
+  const { resolved } = resolveServiceSpec(spec)
+  return {
+    routes: (resolved.routes ?? []).map(({ host, path }) => host + path),
+    published: ingressClaims(ports === undefined ? resolved : { ports }),
+    bound: claimsOfTask(resolved.task),
+    volumes: (resolved.task.mounts ?? []).flatMap((mount) => {
+      if (mount.type === 'files') return mount.readOnly || mount.copy === undefined ? [] : copyPathOf(mount.copy)
+      const holdsData = mount.type === 'volume' || (mount.type === 'bind' && mount.createSource)
+      return (holdsData && !mount.readOnly && mount.source) || []
+    }),
+  }
+}
+
+/** True if the store would refuse one of two services with these claims. */
+export function contest(a: Claims, b: Claims): boolean {
+  if (a.routes.some((route) => b.routes.includes(route))) return true
+  return overlap(a.published, [...b.published, ...b.bound]) || overlap(a.bound, b.published)
+}
+
+/** True if a new service cannot even be tried while the old service runs. */
+export function excludes(old: Claims, next: Claims): boolean {
+  return overlap(next.bound, [...old.bound, ...old.published]) || next.volumes.some((name) => old.volumes.includes(name))
+}
+
+/** The spec without the routes and published ports that `others` have. Its tasks stay the same, unless they bind such a port. */
+export function yielding(spec: ServiceSpec, others: readonly Claims[]): ServiceSpec {
+  const { ports = [], routes = [] } = resolveServiceSpec(spec).resolved
+  const isTaken = ({ published: port, protocol, address, mode }: ResolvedPort): boolean =>
+    others.some(({ published, bound }) => {
+      return port !== undefined && overlap([{ port, protocol, address }], mode === 'host' ? published : [...published, ...bound])
+    })
+  const isFree = (index: number): boolean => {
+    const { host = '', path = '' } = routes[index] ?? {}
+    return !others.some((other) => other.routes.includes(host + path))
+  }
+  const kept = (spec.routes ?? []).flatMap(({ port, ...route }, index) => {
+    if (!isFree(index)) return []
+    // A route may name its port by the published number, which is gone.
+    const own = ports[routes[index]?.portIndex ?? 0]
+    const name = own !== undefined && isTaken(own) ? (own.name ?? own.target) : port
+    return { ...route, ...(name !== undefined && { port: name }) }
+  })
+  const { routes: _routes, ...rest } = spec
+  return {
+    ...rest,
+    ports: ports.map((port) => (isTaken(port) || port.published === undefined ? unpublished(port) : port)),
+    ...(kept.length > 0 && { routes: kept }),
+  }
+}
+
+/** Marks a service that a deploy has stopped for its successor. The value is its scale before that. */
+const setAsideLabel = 'skein.set-aside'
+
+/** Scales the service to zero. The label tells a later deploy that no operator chose that scale. */
+export function setAside({ autoscale: _, ...spec }: ServiceSpec): ServiceSpec {
+  return { ...spec, mode: { replicas: 0 }, labels: { ...spec.labels, [setAsideLabel]: String(chosenReplicas(spec) ?? 1) } }
+}
+
+export function isSetAside({ labels, mode }: ServiceSpec): boolean {
+  return mode?.replicas === 0 && labels?.[setAsideLabel] !== undefined
+}
+
+/** The scale that a deploy keeps if its files state none. */
+export function chosenReplicas(spec: ServiceSpec): number | undefined {
+  return isSetAside(spec) ? Number.parseInt(spec.labels?.[setAsideLabel] ?? '', 10) || 0 : spec.mode?.replicas
+}
+
+/** Lists, by their places in `ports`, the ports to which routes will lead once the service has taken them over. */
+const awaitedRoutesLabel = 'skein.awaited-routes'
+
+/** Like `yielding`, for the service that will take over. It must accept connections before it gets a route. */
+export function awaiting(spec: ServiceSpec, holders: readonly Claims[]): ServiceSpec {
+  const [interim, indexes] = [yielding(spec, holders), routedIndexesOf(resolveServiceSpec(spec).resolved)]
+  if (indexes.length === 0 || interim.routes?.length === spec.routes?.length) return interim
+  return { ...interim, labels: { ...spec.labels, [awaitedRoutesLabel]: indexes.join() } }
+}
+
+/** A route that only redirects needs no listener. */
+export function routedIndexesOf({ routes = [], labels }: ResolvedServiceSpec): readonly number[] {
+  const own = routes.flatMap(({ redirectTo, portIndex }) => (redirectTo === undefined ? portIndex : []))
+  return [...new Set([...own, ...(labels[awaitedRoutesLabel]?.split(',').map(Number) ?? [])])]
+}
+
+/** A port with a target is always published, so it gets a free port that only the node itself can reach. */
+function unpublished({ published: _published, address: _address, ...port }: ResolvedPort): ResolvedPort {
+  return { ...port, mode: 'ingress', ...(port.target !== undefined && { published: 0, address: '127.0.0.1' }) }
+}
+
+function overlap(some: readonly PortClaim[], others: readonly PortClaim[]): boolean {
+  return some.some((claim) => others.some((other) => collide(claim, other)))
+}

@@ -1,0 +1,104 @@
+/** Finds the guards that a change of a service's routes takes off or alters. Pure. */
+import { isDeepStrictEqual } from 'node:util'
+import type { ServiceSpec } from '../spec/service.js'
+import { type Route, RouteIndex, routeKey, shortRoute } from './http-route.js'
+import { isGuarded, isRestricted, type RouteOptions } from './route-options.js'
+
+type Guard = keyof RouteOptions
+
+interface GuardChange {
+  readonly key: string
+  /** The routes that take the requests for `key`. Without a route of its own, that is a wider route of the service. */
+  readonly before: Route
+  readonly after: Route
+  readonly guards: readonly Guard[]
+}
+
+/** Names the options, and never their values. */
+export function guardWarnings(was: ServiceSpec | undefined, now: ServiceSpec): readonly string[] {
+  const changed = guardChanges(was?.routes, now.routes).flatMap(({ key, after, guards }) =>
+    guards.map((guard) =>
+      guardsOf(after).includes(guard)
+        ? `${now.name}: the guard ${guard} of route ${key} changes, and may admit other clients`
+        : `${now.name}: the guard ${guard} comes off route ${key}`,
+    ),
+  )
+  const opened = newOpenRoutes(was?.routes, now.routes)
+  return [
+    ...changed,
+    ...opened.map((key) => `${now.name}: route ${key} returns without a guard, and until now every route had one`),
+  ]
+}
+
+/** Gives `restored` the guards of `present`, wherever it serves the same requests. @param source The restored version as it was. */
+export function keepingGuards(present: readonly Route[] | undefined, restored: ServiceSpec, source: ServiceSpec): ServiceSpec {
+  const [routes, original] = [byKey(restored), byKey(source)]
+  // Routes that exist come first, because a new route copies the wider one that would have taken its requests.
+  const changes = guardChanges(present, restored.routes).toSorted((a, b) => Number(routes.has(b.key)) - Number(routes.has(a.key)))
+  for (const { key, before, after, guards } of changes) {
+    // An open route below a guarded one returns as it was, if the restored version had that guard too.
+    const wider = routeKey(before) === key ? undefined : original.get(routeKey(before))
+    const added = guards.filter((guard) => !isDeepStrictEqual(before[guard], wider?.[guard]))
+    if (added.length === 0) continue
+    routes.set(key, {
+      // A password that stays must not travel in the clear.
+      ...(before.tls && { tls: before.tls }),
+      ...(routes.get(key) ?? narrowed(routes.get(routeKey(after)) ?? after, before)),
+      ...Object.fromEntries(added.map((guard) => [guard, before[guard]])),
+    })
+  }
+  // A version has renamed a route of a service that is guarded throughout. The old name must not be a way around the guards.
+  for (const key of newOpenRoutes(present, [...routes.values()])) {
+    const route = routes.get(key) as Route
+    const added = present?.filter((each) => !original.has(routeKey(each))) ?? []
+    const renamed = added.find(({ path = '/' }) => path === (route.path ?? '/')) ?? added[0]
+    if (renamed) routes.set(key, { ...route, ...Object.fromEntries(guardsOf(renamed).map((guard) => [guard, renamed[guard]])) })
+  }
+  return routes.size === 0 ? restored : { ...restored, routes: [...routes.values()] }
+}
+
+/** A route that returns with a version gets the guards that a wider route has gained apart from any version. */
+export function guardingReturned(present: ServiceSpec, restored: ServiceSpec, source: ServiceSpec): ServiceSpec {
+  const existing = byKey(present)
+  return keepingGuards(
+    restored.routes?.filter((route) => existing.has(routeKey(route))),
+    restored,
+    source,
+  )
+}
+
+function byKey({ routes }: ServiceSpec): Map<string, Route> {
+  return new Map(routes?.map((route) => [routeKey(route), route]))
+}
+
+function newOpenRoutes(was: readonly Route[] = [], now: readonly Route[] = []): readonly string[] {
+  if (was.length === 0 || !was.every(isGuarded)) return []
+  const findBefore = finderOf(was)
+  return now.flatMap((route) => (isGuarded(route) || findBefore(routeKey(route)) ? [] : routeKey(route)))
+}
+
+function narrowed({ stripPath: _stripPath, ...wider }: Route, { host, path }: Route): Route {
+  return { ...wider, ...(host && { host }), ...(path && { path }) }
+}
+
+function guardChanges(was: readonly Route[] = [], now: readonly Route[] = []): readonly GuardChange[] {
+  if (!was.some(isRestricted)) return []
+  const [findBefore, findAfter] = [finderOf(was), finderOf(now)]
+  return [...new Set([...was, ...now].map(routeKey))].flatMap((key) => {
+    const [before, after] = [findBefore(key), findAfter(key)]
+    if (before === undefined || after === undefined) return []
+    return { key, before, after, guards: guardsOf(before).filter((guard) => !isDeepStrictEqual(before[guard], after[guard])) }
+  })
+}
+
+function finderOf(routes: readonly Route[]): (key: string) => Route | undefined {
+  const placeOf = (key: string) => ({ host: '*', path: '/', ...shortRoute(key) })
+  const index = new RouteIndex(routes.map((route) => ({ ...placeOf(routeKey(route)), route })))
+  return (key) => index.find(placeOf(key).host, placeOf(key).path)?.route
+}
+
+export function guardsOf(route: Route): readonly Guard[] {
+  return (Object.keys(route) as Guard[]).filter((name) =>
+    name === 'guardPrefix' ? route.guardPrefix && isGuarded(route) : isRestricted({ [name]: route[name] }),
+  )
+}

@@ -1,0 +1,25 @@
+/** Reads the URL of `why`, and resolves its host on the caller's machine. */
+import { SkeinError } from '../../base/errors.js'
+import { plainHost } from './http-route.js'
+
+export interface UrlTarget {
+  readonly scheme: 'http' | 'https'
+  readonly host: string
+  readonly port: number
+  readonly path: string
+}
+
+const urlCharsMax = 8_192
+
+/** The scheme may be left out. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export function targetOf(given: string): UrlTarget {
+  const url = /^\w+:\/\//.test(given) ? given.replace(/^ws(?=s?:)|^tcp(?=:)/i, 'http') : `http://${given}`
+  if (typeof given !== 'string' || url.length > urlCharsMax || !/^https?:/i.test(url) || !URL.canParse(url)) {
+    const got = String(given).slice(0, 80)
+    const words = `expected a URL such as https://example.com/api or tcp://10.0.0.1:5432, got ${JSON.stringify(got)}`
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'url', got })
+  }
+  const { protocol, host, port, pathname: path } = new URL(url)
+  const scheme = protocol === 'https:' ? 'https' : 'http'
+  return { scheme, host: plainHost(host), port: Number(port || (scheme === 'https' ? 443 : 80)), path }
+}

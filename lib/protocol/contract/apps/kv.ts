@@ -1,0 +1,312 @@
+/** The key-value store. See docs/guides/kv.md. Programs base decisions on keys, so no read is stale unless it asks to be. */
+
+import * as v from 'valibot'
+import type { SkeinError } from '../../../base/errors.js'
+import { transactionItemsMax, ttlMsMax } from '../../../model/apps/kv.js'
+import type { Call } from '../call.js'
+import { requestIdCharsMax } from '../call.js'
+import { returns, verb } from '../define.js'
+import type { List, Version } from '../objects.js'
+import { bytes, count, key, ref } from '../schemas.js'
+
+/** A key with its value, and the version of its last write. */
+export interface KeyEntry {
+  /** The whole key, with its prefix. */
+  readonly key: string
+  /** Absent in `default`. */
+  readonly namespace?: string
+  /** The stored bytes. */
+  readonly value: Uint8Array
+  /** The version of the key's last write. */
+  readonly version: Version
+}
+
+/** A key, or its absence, at one moment. */
+export interface KeyReading {
+  /** Undefined if the key does not exist. */
+  readonly value: Uint8Array | undefined
+  /** The version of the whole store at that moment. Pass it to `watch` as `since`. */
+  readonly version: Version
+  /** The version of the key's last write. Pass it as `ifVersion`, or in a check. */
+  readonly keyVersion: Version | 'absent'
+  /** Set if the key was written with `ttlMs`. */
+  readonly expiresAt?: Date
+}
+
+/** The entries that `kv.list` yields, and the version from which a watch can continue. */
+export interface KeyList extends AsyncIterable<KeyEntry> {
+  /** The version of the store when the list began, also if it is empty. Pass it to `watch` as `since`. */
+  readonly version: Promise<Version>
+}
+
+/** Where `kv.list` begins, and how many entries it yields. */
+export interface KeyListOptions extends Call {
+  /** The largest number of entries. Default: all. */
+  readonly limit?: number | undefined
+  /** Begins at this key, or at the next one if it does not exist. */
+  readonly start?: string | undefined
+  /** Begins past this key. Pass the last key of one page to get the next page. */
+  readonly after?: string | undefined
+}
+
+/** Each write replaces the key's lifetime. Without these options the key stays until it is deleted. */
+export interface KeyLifetime {
+  /** The leader deletes the key this many milliseconds after the write. From 1 to a year. */
+  readonly ttlMs?: number | undefined
+  /** The key is deleted when this peer or client stops, dies, or loses contact with the leader for 10 s. See `KV.onLost`. */
+  readonly ephemeral?: boolean | undefined
+}
+
+/** A condition on a key's version or value. A transaction writes only if all its conditions hold. */
+export type KeyCheck =
+  | { readonly key: string; readonly version: Version | 'absent' }
+  | { readonly key: string; readonly value: Uint8Array | string }
+
+/** A put or a delete within `kv.transaction`. */
+export type KeyWrite =
+  | ({ readonly key: string; readonly value: Uint8Array | string } & KeyLifetime)
+  | { readonly key: string; readonly delete: true }
+
+/** `version` is the position in the stream, as in `Change`. */
+export type KeyChange =
+  | {
+      readonly type: 'set'
+      readonly key: string
+      readonly value: Uint8Array
+      readonly version: Version
+      readonly keyVersion: Version
+      readonly namespace?: string
+    }
+  | { readonly type: 'removed'; readonly key: string; readonly version: Version; readonly namespace?: string }
+  /** The reader is up to date. Comes at the start and every 10 s. */
+  | { readonly type: 'mark'; readonly version: Version }
+  /** Changes were missed. List the keys again, then keep reading. */
+  | { readonly type: 'resync'; readonly version: Version }
+  /** No manager has confirmed the stream for 15 s. Repeats until the stream continues, which loses nothing. */
+  | { readonly type: 'stale'; readonly version: Version }
+
+/** `cluster.kv`: small values that the managers replicate, with transactions and watches. */
+export interface KV {
+  /**
+   * Reads a key, and resolves with undefined if it does not exist. With `stale`, returns the contacted manager's local value,
+   * however old.
+   * @throws ERR_SKEIN_NO_QUORUM unless `stale` is set
+   * @example
+   * const entry = await cluster.kv.get('colour')
+   * if (entry !== undefined) console.log(Buffer.from(entry.value).toString())
+   */
+  get(
+    key: string,
+    o?: Call & { readonly stale?: boolean | undefined },
+  ): Promise<{ readonly value: Uint8Array; readonly version: Version } | undefined>
+  /** Like `get`, but resolves with only the value, decoded as UTF-8. */
+  getText(key: string, o?: Call & { readonly stale?: boolean | undefined }): Promise<string | undefined>
+  /**
+   * Like `get`, but resolves with only the value, parsed as JSON. `T` is not checked.
+   * @throws ERR_SKEIN_PRECONDITION if the value is not JSON
+   * @example
+   * await cluster.kv.putJson('settings', { theme: 'dark' })
+   * const settings = await cluster.kv.getJson<{ theme: string }>('settings')
+   * console.log(settings?.theme)
+   */
+  getJson<T = unknown>(key: string, o?: Call & { readonly stale?: boolean | undefined }): Promise<T | undefined>
+  /** Like `get`, but also gives a version to watch from, whether or not the key exists. */
+  read(key: string, o?: Call): Promise<KeyReading>
+  /**
+   * Sets a key, and resolves with its new version once a majority of managers has it. Text is stored as UTF-8.
+   * @throws ERR_SKEIN_VERSION_CONFLICT when `ifVersion` does not hold
+   * @example
+   * const version = await cluster.kv.put('colour', 'green')
+   * await cluster.kv.put('colour', 'blue', { ifVersion: version }) // fails if another write came between
+   * await cluster.kv.put('session/42', 'open', { ttlMs: 60_000 })
+   */
+  put(
+    key: string,
+    value: Uint8Array | string,
+    o?: Call & KeyLifetime & { readonly ifVersion?: Version | 'absent' | undefined },
+  ): Promise<Version>
+  /**
+   * Like `put`, with the value as `JSON.stringify` writes it.
+   * @throws ERR_SKEIN_INVALID_OPTION if the value has no JSON form, such as undefined, a bigint or a circle
+   */
+  putJson(
+    key: string,
+    value: unknown,
+    o?: Call & KeyLifetime & { readonly ifVersion?: Version | 'absent' | undefined },
+  ): Promise<Version>
+  /**
+   * Lets a key live for `ttlMs` from now. Its value and version stay. Resolves with false if the key does not exist. Needs level 5.
+   * @example
+   * if (!(await cluster.kv.touch('session/42', { ttlMs: 60_000 }))) console.log('the session has ended')
+   */
+  touch(key: string, o: Call & { readonly ttlMs: number }): Promise<boolean>
+  /**
+   * Removes a key. Without `ifVersion`, a key that does not exist is no error.
+   * @throws ERR_SKEIN_VERSION_CONFLICT if `ifVersion` does not match, including when the key no longer exists
+   */
+  delete(key: string, o?: Call & { readonly ifVersion?: Version | undefined }): Promise<void>
+  /**
+   * Lists entries in key order. More than 1 MiB takes several reads, so the result is not a snapshot. Each value is at least as
+   * new as the call. `deadlineMs` applies to each read.
+   * @example
+   * for await (const { key, value } of cluster.kv.list('session/')) console.log(key, Buffer.from(value).toString())
+   */
+  list(prefix: string, o?: KeyListOptions): KeyList
+  /**
+   * Yields the changes of keys with this prefix, after `since` or from the first read. Ends on abort or stop.
+   * @example
+   * for await (const change of cluster.kv.watch('settings/', { signal })) {
+   *   if (change.type === 'set') console.log(change.key, Buffer.from(change.value).toString())
+   * }
+   */
+  watch(
+    prefix: string,
+    o?: { readonly since?: Version | undefined; readonly signal?: AbortSignal | undefined },
+  ): AsyncIterable<KeyChange>
+  /**
+   * Calls `listener` when this process has lost its ephemeral keys, after a pause or without a leader. A stop does not count.
+   * @example peer.kv.onLost(() => peer.kv.put(`present/${peer.id}`, '', { ephemeral: true }))
+   */
+  onLost(listener: (reason: SkeinError<'ERR_SKEIN_LEASE_LOST'>) => unknown): Disposable
+  /**
+   * Applies all writes in order if all checks hold, and otherwise none. Resolves with the version of the written keys.
+   * @throws ERR_SKEIN_VERSION_CONFLICT naming the first check that failed, ERR_SKEIN_TOO_LARGE
+   * @example
+   * await cluster.kv.transaction(
+   *   [{ key: 'seat/12', version: 'absent' }],
+   *   [{ key: 'seat/12', value: 'order-7' }, { key: 'waiting/order-7', delete: true }],
+   * )
+   */
+  transaction(checks: readonly KeyCheck[], writes: readonly KeyWrite[], o?: Call): Promise<Version>
+  /**
+   * Adds `by` (default 1) to a counter, which is stored as decimal text, and resolves with the sum. An absent key counts as 0.
+   * `ttlMs` applies only when the key is created.
+   * @throws ERR_SKEIN_PRECONDITION if the value or the sum is not a safe integer
+   * @example
+   * const calls = await cluster.kv.increment('calls/10.0.0.9', 1, { ttlMs: 60_000 })
+   * if (calls > 100) console.log('over the limit for this minute')
+   */
+  increment(key: string, by?: number, o?: Call & Pick<KeyLifetime, 'ttlMs'>): Promise<number>
+}
+
+/** @internal */
+export const gatheredPutsMax = 256
+/** @internal */
+export const ttlWords = `expected whole milliseconds from 1 to ${ttlMsMax} (a year)`
+/** @internal */
+export const ttlSchema = v.optional(
+  v.pipe(v.number(ttlWords), v.integer(ttlWords), v.minValue(1, ttlWords), v.maxValue(ttlMsMax, ttlWords)),
+)
+const condition = v.optional(v.union([count, v.literal('absent')]))
+const value = v.optional(v.custom<Uint8Array>(bytes.check, 'expected a string or a Uint8Array'))
+const check = v.strictObject({ key, version: condition, value })
+/** Without `value`, the key is deleted. */
+const write = v.strictObject({ key, value, ttlMs: ttlSchema, lease: v.optional(v.pipe(v.string(), v.maxLength(128))) })
+const requestId = v.pipe(v.string(), v.nonEmpty(), v.maxLength(requestIdCharsMax))
+
+/** @internal */
+export const kvVerbs = {
+  'kv.get': verb({
+    params: v.strictObject({ key, stale: v.boolean() }),
+    result: returns<Omit<KeyEntry, 'key'> | null>(),
+    effect: 'read',
+    stale: 'ifAsked',
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: 1,
+    isQueued: true,
+  }),
+  'kv.read': verb({
+    params: v.strictObject({ key }),
+    result: returns<KeyReading>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: 3,
+    isQueued: true,
+  }),
+  /** A page: the keys past `after`. In a list of all namespaces, `afterIn` is the namespace of that key. `start` and `limit` came with release 0.5.0. */
+  'kv.list': verb({
+    params: v.strictObject({
+      prefix: key,
+      after: v.optional(key),
+      afterIn: v.optional(ref),
+      start: v.optional(key),
+      limit: v.optional(count),
+    }),
+    result: returns<List<KeyEntry> & { readonly more: boolean }>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: 1,
+    isList: true,
+    isQueued: true,
+  }),
+  'kv.put': verb({
+    params: v.strictObject({ key, value: bytes, ifVersion: condition }),
+    result: returns<Version>(),
+    effect: 'write',
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: 1,
+    isPut: true,
+    isBrief: true,
+    isQueued: true,
+  }),
+  /** Answers with the version or the final refusal of each put. If the call fails, its error holds for every put. */
+  'kv.puts': verb({
+    params: v.strictObject({ puts: v.pipe(v.array(v.strictTuple([requestId, key, bytes])), v.maxLength(gatheredPutsMax)) }),
+    result: returns<readonly (Version | Pick<SkeinError, 'code' | 'message' | 'detail'>)[]>(),
+    effect: 'write',
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: 4,
+    isBrief: true,
+    isQueued: true,
+  }),
+  'kv.delete': verb({
+    params: v.strictObject({ key, ifVersion: v.optional(count) }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: 1,
+    isBrief: true,
+    isQueued: true,
+  }),
+  'kv.transaction': verb({
+    params: v.strictObject({
+      checks: v.pipe(v.array(check), v.maxLength(transactionItemsMax)),
+      writes: v.pipe(v.array(write), v.maxLength(transactionItemsMax)),
+    }),
+    result: returns<Version>(),
+    effect: 'write',
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: 3,
+    isBrief: true,
+    isQueued: true,
+  }),
+  'kv.touch': verb({
+    params: v.strictObject({ key, ttlMs: ttlSchema.wrapped }),
+    result: returns<boolean>(),
+    effect: 'write',
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: 5,
+    isBrief: true,
+    isQueued: true,
+  }),
+  'kv.increment': verb({
+    params: v.strictObject({ key, by: v.pipe(v.number(), v.safeInteger('expected a whole number')), ttlMs: ttlSchema }),
+    result: returns<number>(),
+    effect: 'write',
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: 3,
+    isBrief: true,
+    isQueued: true,
+  }),
+}

@@ -1,0 +1,401 @@
+/** Locks, singletons, leader work and schedules, and the leases behind them. See docs/guides/coordination.md. */
+
+import * as v from 'valibot'
+import { claimKinds, claimNameBytesMax, leaderDuty, leaseMsMax, leaseMsMin, runErrorCharsMax } from '../../../model/apps/lease.js'
+import type { Call } from '../call.js'
+import { returns, verb } from '../define.js'
+import type { List } from '../objects.js'
+import { count, nothing } from '../schemas.js'
+
+/** The right to do some work, which one process has at a time. */
+export interface Turn {
+  /** Aborts before the same work can begin in another process. */
+  readonly signal: AbortSignal
+  /** Rises with each turn, for the life of the cluster. Store it with your data and refuse smaller fences. */
+  readonly fence: bigint
+  /** This peer's node id. A client has a generated id. */
+  readonly node: string
+}
+
+/** What the work of `cron` receives: a turn, and the time for which it was due. */
+export interface ScheduledTurn extends Turn {
+  /** The time of the schedule that this run serves. The run may begin later. */
+  readonly scheduledFor: Date
+}
+
+/** How long the cluster waits for a silent holder before another may take over. */
+export interface LeaseOptions {
+  /** How long the cluster waits for a silent holder. The lease renews itself. Default 10,000, and 5,000 for `onLeader`. */
+  readonly leaseMs?: number | undefined
+}
+
+/** How long to wait for a lock that is held, and the lease under which to hold it. */
+export interface LockOptions extends Call, LeaseOptions {
+  /** How long to wait for other holders. 0 tries once. Default: no limit. */
+  readonly waitMs?: number | undefined
+}
+
+/** A schedule's time zone, its handling of missed times, and the time limit of a run. */
+export interface CronOptions extends LeaseOptions {
+  /** An IANA name such as `Europe/Rome`. Default: UTC. */
+  readonly timezone?: string | undefined
+  /** `run-once` repeats a lost run, and makes up for the latest time that no peer started. Default `skip`. */
+  readonly missed?: 'skip' | 'run-once' | undefined
+  /** After this time a run's signal aborts with ERR_SKEIN_TIMEOUT, and the run counts as failed. Default: no limit. */
+  readonly timeoutMs?: number | undefined
+}
+
+/** An exclusive hold on a name. Its signal aborts when the hold is lost. */
+export interface Lock extends AsyncDisposable {
+  /** The name that was asked for. */
+  readonly name: string
+  /** See `Turn.fence`. */
+  readonly fence: bigint
+  /** Aborts when the lock is lost or released, before another process can get it. At `stop()`, release the lock within 5 s. */
+  readonly signal: AbortSignal
+  /** Never rejects. If the cluster is unreachable, the lock ends with its lease. Idempotent. */
+  release(): Promise<void>
+}
+
+/** Work that this process has offered to do. */
+export interface Registration extends Disposable, AsyncDisposable {
+  /** Withdraws the offer and aborts the work. Resolves when another process can take over. Never rejects. Idempotent. */
+  stop(): Promise<void>
+}
+
+/** A process that holds a lock or a duty, or waits for it. */
+export interface Claimant {
+  /** The id of the peer's node, or a client's generated id. */
+  readonly node: string
+  /** The name of that peer or client. */
+  readonly nodeName: string
+  /** When the process began to hold, or to wait. */
+  readonly since: Date
+}
+
+/** Where and when a duty ran, and with what outcome. */
+export interface DutyRun<Fence = bigint> {
+  /** The id of the peer's node, or a client's generated id. */
+  readonly node: string
+  /** The name of that peer or client. */
+  readonly nodeName: string
+  /** See `Turn.fence`. */
+  readonly fence: Fence
+  /**
+   * `stopped`: handed over in order. `lost`: the lease ended first, or a scheduled run was interrupted.
+   * `skipped`: no run at all, but the times from `scheduledFor` to `skippedUntil`, with the reason in `error`.
+   */
+  readonly outcome: 'running' | 'ok' | 'failed' | 'stopped' | 'lost' | 'skipped'
+  /** When the run began. */
+  readonly startedAt: Date
+  /** Absent while the run is under way. */
+  readonly endedAt?: Date
+  /** The time of the schedule that the run serves. */
+  readonly scheduledFor?: Date
+  /** The last of the skipped times. */
+  readonly skippedUntil?: Date
+  /** What the work threw, or why times were skipped. */
+  readonly error?: string
+}
+
+/** A lock, a singleton, a schedule, or the leader's work. */
+export interface Duty<Fence = bigint> {
+  /** The leader's work is named `(leader)`. */
+  readonly name: string
+  /** Absent in `default`. */
+  readonly namespace?: string
+  /** Which call uses the name. */
+  readonly kind: 'lock' | 'singleton' | 'schedule' | 'leader'
+  /** Absent while no process has the turn. */
+  readonly holder?: Claimant & { readonly fence: Fence }
+  /** In order of asking. */
+  readonly waiting: readonly Claimant[]
+  /** The last 20 runs, newest first. Empty for a lock. A list of all namespaces has only the last run. */
+  readonly runs: readonly DutyRun<Fence>[]
+  /** Only for a schedule: its settings. */
+  readonly schedule?: { readonly expression: string; readonly timezone: string; readonly missed: 'skip' | 'run-once' }
+}
+
+/** `cluster.locks`: mutual exclusion between processes, with fencing numbers. */
+export interface Locks {
+  /**
+   * Waits for the lock, in order of asking. `signal` cancels only the wait. Locks are not reentrant.
+   * @throws ERR_SKEIN_TIMEOUT (`detail.reason` is `held` or `no-answer`), ERR_SKEIN_ABORTED, ERR_SKEIN_ALREADY_EXISTS (a duty has the name),
+   * ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_NO_QUORUM, ERR_SKEIN_STOPPED
+   * @example
+   * const lock = await cluster.locks.acquire('invoice:42', { waitMs: 5_000 })
+   * try {
+   *   await fetch(`https://billing.example.com/invoices/42?fence=${lock.fence}`, { method: 'POST', signal: lock.signal })
+   * } finally {
+   *   await lock.release()
+   * }
+   */
+  acquire(name: string, o?: LockOptions): Promise<Lock>
+  /**
+   * Like `acquire`, but resolves to undefined if the lock is held. `waitMs` is 0 by default.
+   * @throws as `acquire`; ERR_SKEIN_TIMEOUT only if the cluster did not answer
+   * @example
+   * const lock = await cluster.locks.tryAcquire('cleanup')
+   * if (lock !== undefined) await cluster.kv.delete('scratch').finally(() => lock.release())
+   */
+  tryAcquire(name: string, o?: LockOptions): Promise<Lock | undefined>
+  /**
+   * Acquires the lock, calls `work`, and releases the lock when the work has settled. Resolves or rejects as the work does.
+   * @throws as `acquire`
+   * @example
+   * await cluster.locks.with('invoice:42', ({ fence, signal }) =>
+   *   fetch(`https://billing.example.com/invoices/42?fence=${fence}`, { method: 'POST', signal }),
+   * )
+   */
+  with<T>(name: string, work: (lock: Lock) => T | PromiseLike<T>, o?: LockOptions): Promise<T>
+  /** The held locks, with the processes that wait for them. */
+  list(o?: Call): Promise<List<Duty>>
+}
+
+/** `cluster.duties`: shows and steers the singletons and schedules of all processes. */
+export interface Duties {
+  /** Leader work, singletons, schedules and locks, by name. */
+  list(o?: Call): Promise<List<Duty>>
+  /**
+   * Has the holder of a schedule run it now, or after the run that is under way. Resolves when the cluster has stored the request.
+   * Requests that wait together share one run. The schedule's own times stay. Needs level 5.
+   * @throws ERR_SKEIN_NOT_FOUND if no process offers a schedule with this name
+   * @example await cluster.duties.run('report')
+   */
+  run(name: string, o?: Call): Promise<void>
+  /**
+   * Ends every lease of this namespace, with its locks, turns and ephemeral keys, so that the namespace can be removed. Revoke its
+   * access keys first: a holder that can still call learns of the loss only afterwards, and offers its work again.
+   * @throws ERR_SKEIN_PRECONDITION in `default`, ERR_SKEIN_FORBIDDEN (not an admin)
+   */
+  evict(o?: Call): Promise<void>
+}
+
+export interface Coordination {
+  /** Locks that one process of the cluster holds at a time. */
+  readonly locks: Locks
+  /** Lists which process does which work. */
+  readonly duties: Duties
+  /**
+   * Runs `work` in one of the processes that offer this name. Work that throws starts again after a growing delay.
+   * @throws ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_ALREADY_EXISTS (this process uses the name), ERR_SKEIN_STOPPED
+   * @example
+   * import { setTimeout as sleep } from 'node:timers/promises'
+   *
+   * cluster.singleton('poller', async ({ signal }) => {
+   *   while (!signal.aborted) {
+   *     console.log('polling')
+   *     await sleep(1_000, undefined, { signal })
+   *   }
+   * })
+   */
+  singleton(name: string, work: (turn: Turn) => unknown, o?: LeaseOptions): Registration
+  /**
+   * Starts `work` at most once in the cluster for each time of the cron expression. Runs do not overlap.
+   * @throws as `singleton`
+   * @example
+   * cluster.cron('report', '0 3 * * *', ({ scheduledFor }) => console.log('report of', scheduledFor), { timezone: 'Europe/Rome' })
+   */
+  cron(name: string, expression: string, work: (turn: ScheduledTurn) => unknown, o?: CronOptions): Registration
+}
+
+export interface Grant {
+  readonly ticket: string
+  readonly fence: number
+  /** The leader asks the holder to hand the duty to a peer that has fewer. */
+  readonly shouldYield: boolean
+  /** For a schedule: see `DutyRecord.sinceMs`. */
+  readonly sinceMs?: number
+  /** For a schedule: the time of a lost run that is to be repeated. */
+  readonly repeatMs?: number
+  /** For a schedule: the latest time that was started or skipped. Leaders before release 0.5.0 omit it. */
+  readonly settledMs?: number
+  /** For a schedule: a run was requested, and has not started. */
+  readonly isRequested?: true
+}
+
+export const claimNameWords = `expected text of 1 to ${claimNameBytesMax} bytes without control characters`
+
+export function isClaimName(name: unknown): name is string {
+  if (typeof name !== 'string' || name === '') return false
+  return Buffer.byteLength(name) <= claimNameBytesMax && !/[\p{Cc}\p{Surrogate}]/u.test(name)
+}
+
+const id = v.pipe(v.string(), v.regex(/^[\w.-]{1,64}$/))
+const whole = (min: number, max: number) => v.pipe(v.number(), v.integer(), v.minValue(min), v.maxValue(max))
+const short = v.pipe(v.string(), v.maxLength(256))
+/** Up to the latest time that a `Date` holds. */
+const timeMs = whole(0, 8.64e15)
+const claimName = v.custom<string>(isClaimName, claimNameWords)
+const byLease = v.strictObject({ lease: id })
+
+/** @internal */
+export const leaseVerbs = {
+  /** Only a peer sends `epoch`. With `mayExtend`, the leader lengthens a lease that is too short instead of refusing it. */
+  'leases.open': verb({
+    params: v.strictObject({
+      nonce: v.pipe(id, v.maxLength(32)),
+      node: id,
+      epoch: v.optional(count),
+      ttlMs: whole(leaseMsMin, leaseMsMax),
+      mayExtend: v.boolean(),
+    }),
+    result: returns<{ readonly lease: string; readonly ttlMs: number; readonly wallMs: number }>(),
+    effect: 'write',
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: 3,
+    lane: 'claims',
+  }),
+  /**
+   * Writes nothing to the log. `sent` counts the grants on the holder's `lease` stream, and is null if the leader has none.
+   * `isKeyless`: the lease has no ephemeral key. Never set in `default`, where a process keeps its one lease for keys.
+   */
+  'leases.renew': verb({
+    params: byLease,
+    result: returns<{ readonly sent: number | null; readonly wallMs: number; readonly isKeyless?: true }>(),
+    effect: 'write',
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: 3,
+    lane: 'upkeep',
+  }),
+  /** Names the task in which the holder works on a queue, so that the leader stops idle workers first. */
+  'leases.setTask': verb({
+    params: v.strictObject({ ...byLease.entries, task: v.pipe(v.string(), v.maxLength(64)) }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: 6,
+    lane: 'claims',
+  }),
+  'leases.close': verb({
+    params: byLease,
+    result: returns<null>(),
+    effect: 'write',
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: 3,
+    lane: 'claims',
+  }),
+  /** The grants of a lease. If the stream breaks, the leader checks whether the holder has died. */
+  lease: verb({
+    params: byLease,
+    result: returns<Grant>(),
+    effect: 'stream',
+    servedBy: 'leader',
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: 3,
+    lane: 'grants',
+  }),
+  /** Returns null if the claim must wait. The grant then arrives on the `lease` stream. */
+  'claims.ask': verb({
+    params: v.pipe(
+      v.strictObject({
+        ticket: id,
+        lease: id,
+        name: claimName,
+        kind: v.picklist(claimKinds),
+        ifFree: v.boolean(),
+        timetable: v.optional(v.strictObject({ expression: short, timezone: short, missed: v.picklist(['skip', 'run-once']) })),
+      }),
+      v.check(({ kind, name }) => (kind === 'leader') === (name === leaderDuty), `only leader work is named ${leaderDuty}`),
+      v.check(({ kind, timetable }) => (kind === 'schedule') === (timetable !== undefined), 'only a schedule has a timetable'),
+    ),
+    result: returns<Grant | null>(),
+    effect: 'write',
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: 3,
+    lane: 'claims',
+    isBrief: true,
+  }),
+  'claims.drop': verb({
+    params: v.strictObject({ ticket: id }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: 3,
+    lane: 'claims',
+    isBrief: true,
+  }),
+  /** Returns the run's fence, or null if this time may not start. */
+  'runs.start': verb({
+    params: v.strictObject({ ticket: id, forMs: timeMs }),
+    result: returns<number | null>(),
+    effect: 'write',
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: 3,
+    lane: 'claims',
+  }),
+  /** Starts the run that `duties.run` requested. Returns null if no request waits. */
+  'runs.take': verb({
+    params: v.strictObject({ ticket: id }),
+    result: returns<{ readonly fence: number; readonly forMs: number } | null>(),
+    effect: 'write',
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: 5,
+    lane: 'claims',
+  }),
+  /** Returns how many runs in a row have failed, on any peer. */
+  'runs.end': verb({
+    params: v.strictObject({ ticket: id, fence: count, error: v.optional(v.pipe(v.string(), v.maxLength(runErrorCharsMax))) }),
+    result: returns<number>(),
+    effect: 'write',
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: 3,
+    lane: 'claims',
+  }),
+  'runs.skip': verb({
+    params: v.strictObject({ ticket: id, fromMs: timeMs, toMs: timeMs, why: v.picklist(['busy', 'absent']) }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: 5,
+    lane: 'claims',
+  }),
+  /** For a scheduled run that returned after its claim had ended. */
+  'runs.succeed': verb({
+    params: v.strictObject({ name: claimName, ticket: id, fence: count }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: 5,
+    lane: 'claims',
+  }),
+  'duties.run': verb({
+    params: v.strictObject({ name: claimName }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: 5,
+  }),
+  'duties.evict': verb({
+    params: nothing,
+    result: returns<null>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'admin',
+    audit: 'always',
+    level: 5,
+  }),
+  'duties.list': verb({
+    params: v.strictObject({ only: v.optional(v.literal('lock')) }),
+    result: returns<List<Duty<number>>>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: 3,
+    isList: true,
+  }),
+}

@@ -1,0 +1,403 @@
+/** Job queues. See docs/guides/queues.md. Apps add and run jobs through `skein/queue`. */
+
+import * as v from 'valibot'
+import type { SkeinError } from '../../../base/errors.js'
+import { transactionItemsMax } from '../../../model/apps/kv.js'
+import {
+  endOutcomes,
+  errorCharsMax,
+  isInRange,
+  isName,
+  isNewJob,
+  jobControlLevel,
+  jobStates,
+  jobsPerCommand,
+  type NewJob,
+  nameWords,
+  type QueueJobState,
+  type QueueTotals,
+  type ranges,
+  rangeWords,
+  resultBytesMax,
+  stackCharsMax,
+} from '../../../model/apps/queue.js'
+import { type Call, requestIdCharsMax } from '../call.js'
+import { returns, verb } from '../define.js'
+import type { List } from '../objects.js'
+import { bytes, count, key, nothing } from '../schemas.js'
+import { ttlSchema } from './kv.js'
+
+export type { QueueJobState, QueueTotals }
+
+/** The settings of a queue hold for the whole cluster, and stay until they are changed. Null restores a default. */
+export interface QueueSettings {
+  /** The most jobs that run at once, on all workers together. Default: no limit. */
+  readonly concurrencyMax?: number | null | undefined
+  /** The most attempts that start within any `rateWindowMs`, on all workers together. Default: no limit. */
+  readonly rateMax?: number | null | undefined
+  /** The window of `rateMax`. Default 1,000. */
+  readonly rateWindowMs?: number | null | undefined
+  /** How many completed and cancelled jobs are kept. Default 10,000. */
+  readonly keepCompleted?: number | null | undefined
+  /** How many dead jobs are kept. Default 10,000. */
+  readonly keepDead?: number | null | undefined
+  /** How long a completed or cancelled job is kept at most. Default: a day. */
+  readonly keepMs?: number | null | undefined
+}
+
+/** How many jobs a queue has in each state, with its size and its workers. */
+export interface QueueStatus {
+  /** The name that `createQueue` was given. */
+  readonly name: string
+  /** Absent in `default`. */
+  readonly namespace?: string
+  /** The number of jobs in each state. A cancelled or replaced job counts as active until its handler has stopped. */
+  readonly counts: Readonly<Record<QueueJobState, number>>
+  /** How long the oldest waiting job has been due. 0 if no job waits. */
+  readonly oldestWaitingMs: number
+  /** The size of its jobs, with their results and errors. */
+  readonly sizeBytes: number
+  /** The calls of `work` that are connected to the leader. 0 in a stale answer. */
+  readonly workers: number
+  /** A paused queue accepts jobs, and starts none. */
+  readonly isPaused: boolean
+  /** Absent if there is no limit. */
+  readonly concurrencyMax?: number
+  /** Absent if there is no limit. */
+  readonly rateMax?: number
+  /** Absent unless it was set. */
+  readonly rateWindowMs?: number
+  /** As in `QueueSettings`. */
+  readonly keepCompleted: number
+  /** As in `QueueSettings`. */
+  readonly keepDead: number
+  /** As in `QueueSettings`. */
+  readonly keepMs: number
+  /** What has happened in the queue so far. */
+  readonly totals: QueueTotals
+}
+
+/** When, where and why one attempt at a job failed. */
+export interface QueueJobError {
+  /** Counts from 1. */
+  readonly attempt: number
+  /** When the attempt ended. */
+  readonly at: Date
+  /** The name of the worker's node, or the id of a client. */
+  readonly node: string
+  /** `commit`: a check or a write was refused. `lost`: the worker was lost. `result`: the handler's value could not be stored. */
+  readonly reason: 'failed' | 'timeout' | 'commit' | 'lost' | 'result'
+  /** At most 500 characters. */
+  readonly message: string
+  /** Where the handler threw, with the error's causes, in at most 2,000 characters. A list leaves it out. */
+  readonly stack?: string
+}
+
+/** A job as lists show it, without its data and its result. */
+export interface QueueJobSummary {
+  /** Unique among the kept jobs of its queue. */
+  readonly id: string
+  /** Where the job stands. */
+  readonly state: QueueJobState
+  /** Higher runs first. */
+  readonly priority: number
+  /** Absent if the job has none. */
+  readonly group?: string
+  /** How often the job was started. */
+  readonly attempts: number
+  /** The job is dead after this many failures. */
+  readonly attemptsMax: number
+  /** When the job was added. */
+  readonly addedAt: Date
+  /** When the job is or was due, when its attempt began, or when it finished, according to its state. */
+  readonly at: Date
+  /** The worker whose handler runs. */
+  readonly node?: string
+  /** The size of its encoded data. */
+  readonly sizeBytes: number
+  /** Oldest first. A job keeps its last ten, and a list shows only the last. */
+  readonly errors: readonly QueueJobError[]
+}
+
+/** A job with its data and its result, as `queues.job` returns it. */
+export interface QueueJob<Data = unknown, Result = unknown> extends QueueJobSummary {
+  /** As it was added. */
+  readonly data: Data
+  /** What the handler of a completed job returned. */
+  readonly result: Result | undefined
+}
+
+/** One answer of `queues.jobs`. Pass `next` as `after` to read on. */
+export interface QueueJobPage {
+  /** By state, and within a state by `at`. */
+  readonly items: readonly QueueJobSummary[]
+  /** Set if there are more jobs. Pass it as `after`. */
+  readonly next?: string
+}
+
+/** Chooses the state and the page that `queues.jobs` lists. */
+export interface QueueJobFilter {
+  /** Default: all states. */
+  readonly state?: QueueJobState | undefined
+  /** From 1 to 500. Default 100. */
+  readonly limit?: number | undefined
+  /** The `next` of the previous page. */
+  readonly after?: string | undefined
+}
+
+/** Chooses the jobs that `queues.purge` removes, by state or by id. */
+export interface QueuePurge {
+  /** Default: `completed` and `dead`, or with `ids` every state. `completed` includes `cancelled`. Active jobs are never removed. */
+  readonly states?: readonly Exclude<QueueJobState, 'active'>[] | undefined
+  /** Only these jobs, at most 1,000. */
+  readonly ids?: readonly string[] | undefined
+}
+
+/** `cluster.queues`: an operator's view of job queues. Apps add and run jobs through `skein/queue`. */
+export interface Queues {
+  /** Lists the queues that have a job or a setting. */
+  list(o?: Call): Promise<List<QueueStatus>>
+  /** An unknown queue counts as empty. */
+  get(name: string, o?: Call): Promise<QueueStatus>
+  /** Lists a page of jobs, without their data. */
+  jobs(name: string, o?: Call & QueueJobFilter): Promise<QueueJobPage>
+  /** Resolves with undefined if the job is not kept. */
+  job(name: string, id: string, o?: Call): Promise<QueueJob | undefined>
+  /** Gives dead jobs their attempts again, by default all of them. Resolves with their number. */
+  retry(name: string, o?: Call & { readonly ids?: readonly string[] | undefined }): Promise<number>
+  /** Ends up to 1,000 unfinished jobs for good, and aborts those that run. `force` frees their groups at once. Resolves with their number. */
+  cancel(name: string, ids: readonly string[], o?: Call & { readonly force?: boolean | undefined }): Promise<number>
+  /** Removes jobs, and resolves with their number. */
+  purge(name: string, o?: Call & QueuePurge): Promise<number>
+  /** Starts no further job on any worker. Active jobs go on. */
+  pause(name: string, o?: Call): Promise<void>
+  /** Ends a pause. */
+  resume(name: string, o?: Call): Promise<void>
+  /** Changes the given settings, and leaves the others. */
+  configure(name: string, settings: QueueSettings, o?: Call): Promise<void>
+}
+
+/** A cluster below level 6 leaves out `failuresLeft`, and takes no stacks. 0 means that the hold is already revoked. @internal */
+export type TakenJob = readonly [
+  id: string,
+  data: Uint8Array,
+  attempt: number,
+  group: string,
+  timeoutMs: number,
+  failuresLeft?: number,
+]
+
+/** An attempt that its worker must abort. @internal */
+export type Revocation = readonly [id: string, turn: string, why: 'cancelled' | 'replaced']
+
+/** Whether a job can start. A worker of 0.5.0 reads the object as true, which costs it one exchange. @internal */
+export type WorkerNotice = boolean | { readonly isReady: boolean; readonly revoked: readonly Revocation[] }
+
+/** `gone`: the job is not kept. A completed job with `error` has lost its result. @internal */
+export interface JobEnding {
+  readonly id: string
+  readonly state: 'completed' | 'dead' | 'cancelled' | 'gone'
+  readonly result?: Uint8Array
+  readonly error?: string
+  readonly stack?: string
+}
+
+/** The leader sends an item on each stream of a queue at least this often, so a reader notices a stream that hangs. @internal */
+export const queueMarkMs = 5_000
+/** @internal */
+export const awaitedIdsMax = 5_000
+
+const name = v.custom<string>(isName, nameWords)
+const token = v.pipe(v.string(), v.nonEmpty(), v.maxLength(requestIdCharsMax))
+const atMost = <Item extends v.GenericSchema>(item: Item, length: number) => v.pipe(v.array(item), v.maxLength(length))
+const within = (option: keyof typeof ranges) => v.custom<number>((value) => isInRange(option, value), rangeWords(option))
+const setting = (option: keyof typeof ranges) => v.optional(v.nullable(within(option)))
+const ids = v.optional(atMost(name, jobsPerCommand))
+
+/** @internal */
+export const keyChangesSchema = v.strictObject({
+  checks: atMost(
+    v.pipe(
+      v.strictObject({ key, version: v.optional(v.union([count, v.literal('absent')])), value: v.optional(bytes) }),
+      v.check(({ version, value }) => version !== undefined || value !== undefined, 'expected a version or a value'),
+    ),
+    transactionItemsMax,
+  ),
+  /** Without `value` and `increment`, the key is deleted. */
+  writes: atMost(
+    v.strictObject({
+      key,
+      value: v.optional(bytes),
+      increment: v.optional(v.pipe(v.number(), v.safeInteger())),
+      ttlMs: ttlSchema,
+    }),
+    transactionItemsMax,
+  ),
+})
+
+const end = v.strictObject({
+  id: v.string(),
+  turn: v.string(),
+  outcome: v.picklist(endOutcomes),
+  result: v.optional(v.custom<Uint8Array>((value) => value instanceof Uint8Array && value.length <= resultBytesMax)),
+  error: v.optional(v.pipe(key, v.maxLength(errorCharsMax))),
+  stack: v.optional(v.pipe(key, v.maxLength(stackCharsMax))),
+  keys: v.optional(keyChangesSchema),
+})
+
+const ofApps = { access: 'everybody', keyRole: 'coordinator', level: 5 } as const
+
+/** @internal */
+export const queueVerbs = {
+  /** Each entry is one command, and gets its own answer: which of its jobs are new, or its final refusal. */
+  'queues.add': verb({
+    params: v.strictObject({
+      queue: name,
+      entries: atMost(
+        v.strictObject({
+          requestId: token,
+          jobs: atMost(v.custom<NewJob>(isNewJob, 'expected a job'), jobsPerCommand),
+          /** The positions of the jobs that replace their namesakes. */
+          replace: v.optional(atMost(count, jobsPerCommand)),
+          keys: v.optional(keyChangesSchema),
+        }),
+        jobsPerCommand,
+      ),
+    }),
+    result: returns<readonly (readonly boolean[] | Pick<SkeinError, 'code' | 'message' | 'detail'>)[]>(),
+    effect: 'write',
+    ...ofApps,
+    isBrief: true,
+    isQueued: true,
+  }),
+  /** Always writes, so that a delayed duplicate cannot take jobs of which the worker never learns. */
+  'queues.exchange': verb({
+    params: v.strictObject({
+      queue: name,
+      lease: token,
+      worker: token,
+      turn: token,
+      ends: atMost(end, jobsPerCommand),
+      take: v.pipe(count, v.maxValue(jobsPerCommand)),
+    }),
+    result: returns<readonly TakenJob[]>(),
+    effect: 'write',
+    ...ofApps,
+    lane: 'claims',
+    isBrief: true,
+  }),
+  /** Reports the ends of attempts after the worker's lease was lost. */
+  'queues.endLate': verb({
+    params: v.strictObject({ queue: name, ends: atMost(end, jobsPerCommand) }),
+    result: returns<null>(),
+    effect: 'write',
+    ...ofApps,
+    level: jobControlLevel,
+    lane: 'claims',
+    isBrief: true,
+  }),
+  /** Wakes the worker, and names its revoked attempts. False is a mark. Ends with the leader's term. */
+  'queues.follow': verb({
+    params: v.strictObject({ queue: name, lease: token, worker: token, concurrency: within('concurrency') }),
+    result: returns<WorkerNotice>(),
+    effect: 'stream',
+    servedBy: 'leader',
+    ...ofApps,
+    lane: 'grants',
+  }),
+  /** Ends when all the jobs have finished, or with the leader's term. An empty item is a mark. */
+  'queues.results': verb({
+    params: v.strictObject({ queue: name, ids: atMost(name, awaitedIdsMax) }),
+    result: returns<readonly JobEnding[]>(),
+    effect: 'stream',
+    servedBy: 'leader',
+    ...ofApps,
+  }),
+  'queues.list': verb({
+    params: nothing,
+    result: returns<List<QueueStatus>>(),
+    effect: 'read',
+    stale: 'marked',
+    ...ofApps,
+    keyRole: 'any',
+    isList: true,
+  }),
+  'queues.get': verb({
+    params: v.strictObject({ queue: name }),
+    result: returns<QueueStatus>(),
+    effect: 'read',
+    stale: 'refused',
+    ...ofApps,
+    keyRole: 'any',
+    isQueued: true,
+  }),
+  'queues.jobs': verb({
+    params: v.strictObject({
+      queue: name,
+      state: v.optional(v.picklist(jobStates)),
+      limit: v.pipe(count, v.minValue(1), v.maxValue(500)),
+      after: v.optional(v.pipe(v.string(), v.regex(/^[0-5]:[\d.]{1,24}:\d{1,16}$/, 'expected the `next` of a page'))),
+    }),
+    result: returns<QueueJobPage>(),
+    effect: 'read',
+    stale: 'refused',
+    ...ofApps,
+    isList: true,
+  }),
+  'queues.job': verb({
+    params: v.strictObject({ queue: name, id: name }),
+    result: returns<QueueJob<Uint8Array, Uint8Array> | null>(),
+    effect: 'read',
+    stale: 'refused',
+    ...ofApps,
+    isQueued: true,
+  }),
+  /** An app may retry or cancel single jobs at any rate, so only calls for a whole queue enter the audit trail. */
+  'queues.retry': verb({
+    params: v.strictObject({ queue: name, ids }),
+    result: returns<number>(),
+    effect: 'write',
+    ...ofApps,
+    audit: { choose: ({ ids }) => (ids === undefined ? 'changes' : 'refusals') },
+    isQueued: true,
+  }),
+  'queues.cancel': verb({
+    params: v.strictObject({ queue: name, ids: atMost(name, jobsPerCommand), force: v.optional(v.boolean()) }),
+    result: returns<number>(),
+    effect: 'write',
+    ...ofApps,
+    level: jobControlLevel,
+    audit: 'refusals',
+    isQueued: true,
+  }),
+  'queues.purge': verb({
+    params: v.strictObject({
+      queue: name,
+      ids,
+      states: atMost(v.picklist(jobStates.filter((state) => state !== 'active')), jobStates.length),
+    }),
+    result: returns<number>(),
+    effect: 'write',
+    ...ofApps,
+    audit: { choose: ({ ids }) => (ids === undefined ? 'changes' : 'refusals') },
+    isQueued: true,
+  }),
+  'queues.configure': verb({
+    params: v.strictObject({
+      queue: name,
+      isPaused: v.optional(v.boolean()),
+      settings: v.strictObject({
+        concurrencyMax: setting('concurrencyMax'),
+        keepCompleted: setting('keepCompleted'),
+        keepDead: setting('keepDead'),
+        keepMs: setting('keepMs'),
+        rateMax: setting('rateMax'),
+        rateWindowMs: setting('rateWindowMs'),
+      }),
+    }),
+    result: returns<null>(),
+    effect: 'write',
+    ...ofApps,
+    audit: 'changes',
+  }),
+}

@@ -1,0 +1,77 @@
+/** Topics. See docs/guides/topics.md. */
+
+import * as v from 'valibot'
+import { batchMessagesMax, messageBytesMax, type TopicPage, topicsMax } from '../../../model/apps/topic.js'
+import type { Call } from '../call.js'
+import { returns, verb } from '../define.js'
+import { bytes, count, key } from '../schemas.js'
+
+/** Ends a subscription by a signal, and reports when it may have missed messages. */
+export interface SubscribeOptions {
+  /** Ends the subscription. */
+  readonly signal?: AbortSignal | undefined
+  /** Called during iteration, at the place where messages may be missing: the leader changed, or the reader was too slow. */
+  readonly onGap?: (() => void) | undefined
+}
+
+/** Yields messages until it is disposed, its signal aborts, its loop is left, or the peer stops. Iterate only once. */
+export interface Subscription<Message = unknown> extends AsyncIterable<Message>, Disposable {
+  /** Resolves when later broadcasts of other peers will be received, or when the subscription has ended. Never rejects. */
+  readonly ready: Promise<void>
+}
+
+/** Messages to all processes that subscribe now. They are never written to disk. */
+export interface Topics {
+  /**
+   * Sends a message at most once to each subscriber of the topic, also in this process. Resolves when the leader has it.
+   * @param message Plain data of at most 64 KiB: JSON values, dates and bytes.
+   * @throws ERR_SKEIN_TOO_LARGE, ERR_SKEIN_BUSY (too many unsent messages), ERR_SKEIN_NO_QUORUM, ERR_SKEIN_OUTCOME_UNKNOWN
+   * @example
+   * await cluster.broadcast('prices', { item: 'tea', cents: 350 })
+   */
+  broadcast(topic: string, message: unknown, o?: Omit<Call, 'requestId'>): Promise<void>
+  /**
+   * Starts to collect the topic's messages at once.
+   * @throws ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_TOO_LARGE (too many topics)
+   * @example
+   * for await (const { item, cents } of cluster.subscribe<{ item: string; cents: number }>('prices', { signal })) {
+   *   console.log(item, cents)
+   * }
+   */
+  subscribe<Message = unknown>(topic: string, o?: SubscribeOptions): Subscription<Message>
+}
+
+/** @internal */
+export const topicSchema = v.pipe(key, v.nonEmpty(), v.maxLength(256))
+const message = v.strictObject({ topic: topicSchema, data: v.pipe(bytes, v.maxLength(messageBytesMax)), serial: count })
+
+/** @internal */
+export const topicVerbs = {
+  'topics.send': verb({
+    params: v.strictObject({
+      sender: v.pipe(v.string(), v.maxLength(128)),
+      messages: v.pipe(v.array(message), v.maxLength(batchMessagesMax)),
+    }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: 3,
+  }),
+  /**
+   * Without `after`, returns only the current position. With `wait`, waits for a message. It is no read of the tables, so it
+   * needs a leader with a quorum but no round of Raft.
+   */
+  'topics.poll': verb({
+    params: v.strictObject({
+      topics: v.pipe(v.array(topicSchema), v.maxLength(topicsMax)),
+      after: v.optional(v.strictObject({ term: count, index: count })),
+      wait: v.boolean(),
+    }),
+    result: returns<TopicPage>(),
+    effect: 'write',
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: 3,
+  }),
+}

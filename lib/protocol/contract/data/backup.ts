@@ -1,0 +1,37 @@
+/** Backups of the cluster's state. */
+
+import * as v from 'valibot'
+import { passphraseSaltBytes, sealKeyBytes } from '../../security/index.js'
+import { returns, verb } from '../define.js'
+import { bytes } from '../schemas.js'
+
+export interface BackupOptions {
+  /** Must not be empty. The backup cannot be restored without this passphrase. */
+  readonly passphrase: string
+  /** Also holds the images of the built-in registry. The files of services are always held. Default false. */
+  readonly images?: boolean | undefined
+  /** Stops the backup with ERR_SKEIN_ABORTED. */
+  readonly signal?: AbortSignal | undefined
+}
+
+const bytesOf = (length: number) => v.pipe(bytes, v.length(length, `expected ${length} bytes`))
+
+/** @internal */
+export const backupVerbs = {
+  /** The chunks of the backup file, encrypted with this key. */
+  backup: verb({
+    params: v.strictObject({
+      salt: bytesOf(passphraseSaltBytes),
+      key: bytesOf(sealKeyBytes),
+      images: v.exactOptional(v.literal(true)),
+    }),
+    result: returns<Uint8Array>(),
+    effect: 'stream',
+    servedBy: 'manager',
+    access: 'operators',
+    keyRole: 'clusterAdmin',
+    audit: 'always',
+    level: 2,
+    hidden: 'key',
+  }),
+}

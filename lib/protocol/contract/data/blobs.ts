@@ -1,0 +1,131 @@
+/** Blobs: the files and layers that travel between nodes. See docs/concepts/internals/blobs.md. */
+
+import * as v from 'valibot'
+import { blobDigestForm, blobDigestWords, type ImageFacts } from '../../../model/data/blob.js'
+import type { Call } from '../call.js'
+import { returns, verb } from '../define.js'
+import type { Offer } from '../peers/bulk.js'
+import { bytes, count, nothing, shortText } from '../schemas.js'
+
+/** Lets the caller follow or abort an upload. */
+export interface TransferOptions {
+  /** Stops the transfer. A repeat goes on where it stopped. */
+  readonly signal?: AbortSignal | undefined
+  /** Is called as bytes arrive in the cluster. The sizes leave out what the cluster has already. */
+  readonly onProgress?: ((doneBytes: number, sizeBytes: number) => void) | undefined
+}
+
+/** How `blobs.put` reports progress, and what its errors call the blob. */
+export interface PutBlobOptions extends TransferOptions {
+  /** Names the bytes in errors, such as `./site`. Default: the path or the digest. */
+  readonly what?: string | undefined
+}
+
+/** The digest under which `blobs.put` stored the bytes, and how many of them had to travel. */
+export interface SentBlob {
+  /** `sha256:` and the hash of the bytes. A spec names the blob by it. */
+  readonly digest: string
+  /** The size of the blob. */
+  readonly sizeBytes: number
+  /** What this call had to send. */
+  readonly sentBytes: number
+}
+
+/** `cluster.blobs`: stores bytes under their digest, so that nodes can fetch them. */
+export interface Blobs {
+  /**
+   * Stores a file, given by its path, or bytes. Resolves when two nodes hold them, if there are two. A blob that no service
+   * uses is collected after an hour.
+   * @throws ERR_SKEIN_TOO_LARGE, ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_STORAGE (a full disk), ERR_SKEIN_PRECONDITION (below
+   * level 5, or the file changed meanwhile), ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_ABORTED
+   */
+  put(source: string | Uint8Array, o?: PutBlobOptions): Promise<SentBlob>
+  /** Those of the digests that `put` would have to send. */
+  missing(digests: readonly string[], o?: Call): Promise<readonly string[]>
+}
+
+/** What a node needs to read a blob. @internal */
+export interface BlobLocation {
+  readonly digest: string
+  readonly sizeBytes: number
+  readonly key: Uint8Array
+  readonly file: string
+  readonly holders: readonly (Offer & { readonly name: string })[]
+  readonly image?: ImageFacts | undefined
+}
+
+/** What needs the blobs that lack copies. Each list is cut off after a few. @internal */
+export type BlobReport = Readonly<Record<'lost' | 'single', { readonly count: number; readonly first: readonly string[] }>>
+
+/** An image has up to 127 layers. @internal */
+export const digestsPerCallMax = 256
+/** More would hold up other calls on a slow line, and cost each manager on the way more memory. @internal */
+export const writeBytesMax = 2 * 1024 * 1024
+
+/** @internal */
+export const blobDigest = v.pipe(v.string(), v.regex(blobDigestForm, `expected ${blobDigestWords}`))
+const digests = v.pipe(v.array(blobDigest), v.maxLength(digestsPerCallMax))
+
+/** @internal */
+export const blobVerbs = {
+  'blobs.missing': verb({
+    params: v.strictObject({ digests }),
+    result: returns<readonly string[]>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 5,
+  }),
+  /** For `doctor`. It covers all namespaces. */
+  'blobs.check': verb({
+    params: nothing,
+    result: returns<BlobReport>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'operators',
+    keyRole: 'clusterAdmin',
+    level: 5,
+  }),
+  /** Keeps the blobs from being collected, and answers with the digests that have to be sent. */
+  'blobs.reserve': verb({
+    params: v.strictObject({
+      blobs: v.pipe(v.array(v.strictObject({ digest: blobDigest, sizeBytes: count })), v.maxLength(digestsPerCallMax)),
+    }),
+    result: returns<readonly string[]>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 5,
+  }),
+  /** Answers with the offset to go on from, or null once the blob is stored. Data at any other offset is ignored. */
+  'blobs.write': verb({
+    params: v.strictObject({ digest: blobDigest, offset: count, data: v.pipe(bytes, v.maxLength(writeBytesMax)) }),
+    result: returns<number | null>(),
+    effect: 'write',
+    audit: 'refusals',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 5,
+  }),
+  /** Waits a few seconds for the second copies. `waiting` gives the reason why no copy is under way. */
+  'blobs.await': verb({
+    params: v.strictObject({ digests }),
+    result: returns<{ readonly state: 'safe' | 'copying' | 'lost' } | { readonly state: 'waiting'; readonly why: string }>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 5,
+  }),
+  /** Called by the node `ref`, for a blob of its own task. With `isDoubted`, the holders verify their copies. */
+  'blobs.locate': verb({
+    params: v.strictObject({ ref: shortText, task: shortText, digest: blobDigest, isDoubted: v.boolean() }),
+    result: returns<BlobLocation>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'agents',
+    keyRole: 'none',
+    level: 5,
+  }),
+}

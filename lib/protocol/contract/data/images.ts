@@ -1,0 +1,229 @@
+/** Images, builds and registries. See docs/guides/images.md. */
+
+import * as v from 'valibot'
+import type { Credentials } from '../../../model/data/image.js'
+import type { BuildOutput, BuildSettings } from '../../../model/data/image-build.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import type { Call } from '../call.js'
+import { returns, verb } from '../define.js'
+import type { List } from '../objects.js'
+import { bytes, count, labels, nothing, shortText, spec } from '../schemas.js'
+import type { PushOptions, StoredImage } from './stored-images.js'
+
+/** The files and settings from which `images.build` makes an image. */
+export interface BuildSpec extends BuildSettings {
+  /** A directory on the caller's host, or the files themselves by their relative paths. Then no disk is read. */
+  readonly context: string | Readonly<Record<string, string | Uint8Array>>
+  /** The text of a Dockerfile, instead of a file. */
+  readonly dockerfileInline?: string | undefined
+}
+
+/** Lets the caller of `images.build` read the output, follow the upload, or abort. */
+export interface BuildOptions {
+  /** Stops the build. */
+  readonly signal?: AbortSignal | undefined
+  /** Receives each line that the builder prints. */
+  readonly onOutput?: ((line: string) => void) | undefined
+  /** Is called while the cluster takes in an image that goes to no outside registry. */
+  readonly onProgress?: ((doneBytes: number, sizeBytes: number) => void) | undefined
+}
+
+/** The reference by which a spec can use a build's result, and where that image is. */
+export interface BuiltImage {
+  /** The value for `task.image`. A pushed image includes its digest. */
+  readonly image: string
+  /** Whether the image went to an outside registry. */
+  readonly isPushed: boolean
+  /** The digest under which the cluster stores the image. Without this and `isPushed`, only the building node has it. */
+  readonly stored?: string
+  /** The id of the node that built the image. */
+  readonly node: string
+  /** The name of the node that built the image. */
+  readonly nodeName: string
+}
+
+/** `cluster.images`: resolves tags, builds images, and manages those that the cluster stores. */
+export interface Images {
+  /**
+   * Returns the spec as a deploy would store it now, with its tag resolved. Changes nothing.
+   * `onWarning` is called if the registry did not deliver, and a digest that the cluster has stands in. It also names
+   * an image's own VOLUME whose data would not follow the task.
+   * @throws ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION (the service exists, and the new tag cannot be resolved)
+   */
+  pin(spec: ServiceSpec, o?: Call & { readonly onWarning?: ((words: string) => void) | undefined }): Promise<ServiceSpec>
+  /**
+   * Builds with the engine of the node that is asked, and pushes to the registry that `image` names, or else to the built-in one.
+   * @throws ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION (no engine, or the build or the push failed), ERR_SKEIN_ABORTED
+   */
+  build(spec: BuildSpec, o?: BuildOptions): Promise<BuiltImage>
+  /**
+   * Sends an image of this host's Docker engine to the built-in registry. Only missing layers travel.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (the wrong platform, no engine, or below level 5), ERR_SKEIN_STORAGE (a
+   * full disk), ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_ABORTED
+   */
+  push(image: string, o?: PushOptions): Promise<StoredImage & { readonly sentBytes: number }>
+  /** Lists the names in the built-in registry. */
+  list(o?: Call): Promise<List<StoredImage>>
+  /**
+   * Removes a name from the built-in registry. The layers stay while a version of a service needs them.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (a service runs the image, and `force` is not set)
+   */
+  remove(image: string, o?: Call & { readonly force?: boolean | undefined }): Promise<void>
+}
+
+/** The credentials that `registries.login` stores for one registry. */
+export interface LoginSpec {
+  /** Host and port. Default `docker.io`. */
+  readonly registry?: string | undefined
+  /** The account at the registry. */
+  readonly username: string
+  /** The account's password or access token. It is stored encrypted. */
+  readonly password: string
+}
+
+/** A login, without its password. */
+export interface Registry {
+  /** The login's namespace. Absent in `default`. */
+  readonly namespace?: string
+  /** The registry's host. */
+  readonly registry: string
+  /** The account at the registry. */
+  readonly username: string
+  /** When the login was last stored. */
+  readonly updatedAt: Date
+}
+
+/** `cluster.registries`: the logins with which nodes pull private images. */
+export interface Registries {
+  /**
+   * Stores a login for the tasks and builds of this namespace. If the leader cannot reach the registry, `unchecked` says why.
+   * @throws ERR_SKEIN_PRECONDITION (the registry refuses the password), ERR_SKEIN_INVALID_SPEC
+   */
+  login(spec: LoginSpec, o?: Call): Promise<Registry & { readonly unchecked?: string }>
+  /**
+   * Deletes the login for a registry's host.
+   * @throws ERR_SKEIN_NOT_FOUND
+   */
+  logout(registry: string, o?: Call): Promise<void>
+  /** Lists the logins, without their passwords. */
+  list(o?: Call): Promise<List<Registry>>
+}
+
+/** Service account keys, which some registries take as passwords, have a few thousand characters. */
+export const passwordCharsMax = 16_384
+
+const ofBuild = { node: shortText, build: shortText }
+const buildSettings = v.strictObject({
+  image: shortText,
+  dockerfile: shortText,
+  args: v.optional(labels),
+  labels: v.optional(labels),
+  target: v.optional(shortText),
+  network: v.optional(shortText),
+  platform: v.optional(shortText),
+  noCache: v.optional(v.boolean()),
+  pull: v.optional(v.boolean()),
+})
+const passwordWords = `expected a text of at most ${passwordCharsMax} characters`
+const password = v.pipe(v.string(passwordWords), v.maxLength(passwordCharsMax, passwordWords))
+
+/** @internal */
+export const imageVerbs = {
+  /** `explain` asks for the `warnings`. Releases before 0.5.0 refuse it with ERR_SKEIN_INVALID_OPTION. */
+  'images.pin': verb({
+    params: v.strictObject({ spec, explain: v.exactOptional(v.literal(true)) }),
+    result: returns<ServiceSpec & { readonly warnings?: readonly string[] }>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 3,
+  }),
+  /** Called by the node `ref` before a pull. The leader checks that the node has a task that needs the image, in the namespace `tenant`. */
+  'images.credentials': verb({
+    params: v.strictObject({ ref: shortText, image: shortText, tenant: v.exactOptional(shortText) }),
+    result: returns<Credentials | null>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'agents',
+    keyRole: 'none',
+    level: 3,
+  }),
+  'images.progress': verb({
+    params: v.strictObject({ ref: shortText, image: shortText, words: shortText, tenant: v.exactOptional(shortText) }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'agents',
+    keyRole: 'none',
+    level: 3,
+  }),
+  /** `node` is the preferred builder. `registries` are those of the base images. `store` needs level 5. */
+  'builds.start': verb({
+    params: v.strictObject({
+      node: shortText,
+      registries: v.array(shortText),
+      settings: buildSettings,
+      store: v.exactOptional(v.literal(true)),
+    }),
+    result: returns<Pick<BuiltImage, 'node' | 'nodeName'> & { readonly build: string }>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    audit: 'always',
+    level: 3,
+  }),
+  'builds.feed': verb({
+    params: v.strictObject({ ...ofBuild, offset: count, data: bytes }),
+    result: returns<boolean>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    audit: 'refusals',
+    level: 3,
+  }),
+  'builds.read': verb({
+    params: v.strictObject({ ...ofBuild, from: count }),
+    result: returns<BuildOutput>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 3,
+  }),
+  'builds.end': verb({
+    params: v.strictObject(ofBuild),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    audit: 'refusals',
+    level: 3,
+  }),
+  'registries.login': verb({
+    params: v.strictObject({ registry: shortText, username: shortText, password }),
+    result: returns<Registry & { readonly unchecked?: string }>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'admin',
+    level: 3,
+    hidden: 'password',
+  }),
+  'registries.logout': verb({
+    params: v.strictObject({ registry: shortText }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'admin',
+    level: 3,
+  }),
+  'registries.list': verb({
+    params: nothing,
+    result: returns<List<Registry>>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'operators',
+    keyRole: 'admin',
+    level: 3,
+    isList: true,
+  }),
+}

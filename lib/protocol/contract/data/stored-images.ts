@@ -1,0 +1,94 @@
+/** The built-in registry. See docs/guides/images.md. */
+
+import * as v from 'valibot'
+import { returns, verb } from '../define.js'
+import type { List } from '../objects.js'
+import { count, nothing, shortText } from '../schemas.js'
+import { blobDigest, type TransferOptions, writeBytesMax } from './blobs.js'
+
+/** A name in the built-in registry. */
+export interface StoredImage {
+  /** With its tag, such as `web:latest`. */
+  readonly name: string
+  /** Absent in `default`. */
+  readonly namespace?: string
+  /** The digest of the image's configuration. It is the same for both image stores. */
+  readonly digest: string
+  /** Such as `linux/amd64`. */
+  readonly platform: string
+  /** All layers, uncompressed. */
+  readonly sizeBytes: number
+  /** How many nodes that are up hold its rarest layer. With 0, push the image again. */
+  readonly copies: number
+  /** The services that run the image under this name. */
+  readonly services: readonly string[]
+  /** Set if services run the image, but the name now leads to another one, or to none. */
+  readonly isEarlier?: boolean
+  /** When the name was last pushed or built. For an earlier image, when its service last changed. */
+  readonly updatedAt: Date
+}
+
+/** The local engine and the platform from which `images.push` takes an image. */
+export interface PushOptions extends TransferOptions {
+  /** The Unix socket of the engine that has the image. Default: the one in DOCKER_HOST, or a usual one. */
+  readonly socket?: string | undefined
+  /** The image's platform. Naming it allows an image that the nodes can only emulate. */
+  readonly platform?: string | undefined
+}
+
+/** @internal */
+export const storedImageVerbs = {
+  /** Refuses a platform that no node runs, before anything is sent. */
+  'images.fit': verb({
+    params: v.strictObject({ name: shortText, platform: shortText }),
+    result: returns<null>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 5,
+  }),
+  /** Names the image whose configuration and layers were sent as blobs. */
+  'images.store': verb({
+    params: v.strictObject({ name: shortText, digest: blobDigest, isBuilt: v.boolean() }),
+    result: returns<StoredImage>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 5,
+  }),
+  'images.list': verb({
+    params: nothing,
+    result: returns<List<StoredImage>>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'operators',
+    keyRole: 'viewer',
+    level: 5,
+    isList: true,
+  }),
+  'images.remove': verb({
+    params: v.strictObject({ name: shortText, force: v.boolean() }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 5,
+  }),
+  /** Like `blobs.write`, but the leader takes the data from the node that has built the image. */
+  'builds.send': verb({
+    params: v.strictObject({
+      node: shortText,
+      build: shortText,
+      digest: blobDigest,
+      offset: count,
+      length: v.pipe(count, v.maxValue(writeBytesMax)),
+    }),
+    result: returns<number | null>(),
+    effect: 'write',
+    audit: 'refusals',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 5,
+  }),
+}

@@ -1,0 +1,251 @@
+/** Moving, copying, exporting and restoring the data of volumes. */
+
+import * as v from 'valibot'
+import type { RestoreLeg, TransferKind, TransferPhase } from '../../../model/data/transfer.js'
+import type { Call } from '../call.js'
+import { returns, verb } from '../define.js'
+import type { List } from '../objects.js'
+import { nothing, shortText } from '../schemas.js'
+
+/** A move, a copy or a restore. */
+export interface VolumeTransfer {
+  /** Also the id of the copy that it takes. */
+  readonly id: string
+  /** Absent in `default`. */
+  readonly namespace?: string
+  /** `return` takes a move back. An import ends with a `restore`. */
+  readonly kind: TransferKind
+  /** The volumes and bound paths that travel together. */
+  readonly volumes: readonly string[]
+  /** The name of the node that sends. */
+  readonly from: string
+  /** The name of the node that receives. */
+  readonly to: string
+  /** From `starting` on, the data is bound to `to`. */
+  readonly phase: TransferPhase
+  /** How far the first pass has come. */
+  readonly copiedBytes: number
+  /** The size of the data, without holes. 0 until it is known. */
+  readonly totalBytes: number
+  /** Why it waits or has failed. For a restore that is `done`, other data that a task still lacks. May be empty. */
+  readonly reason: string
+  /** Says what the tasks see and the transfer leaves out, such as ACLs. */
+  readonly omissions?: readonly string[]
+  /** The id of a task that has failed with the data on `to`. */
+  readonly failedTask?: string
+  /** Set for a copy that a service's `backup` has begun. */
+  readonly isScheduled?: boolean
+  /** What a restore over existing data is copying now. */
+  readonly leg?: RestoreLeg
+  /** What to know before a restore stops a task, such as that it cannot be undone. */
+  readonly warnings?: readonly string[]
+  /** The intact volumes in a restore's copy that stay as they are, because `all` was not set. */
+  readonly untouched?: readonly string[]
+  /** The data that a restore overwrites, with size 0 until it is saved. Restoring this copy with `force` and `all` brings it back. */
+  readonly undo?: SpareCopy
+  /** When it began. */
+  readonly startedAt: Date
+}
+
+/** Data on a node that no task runs on. */
+export interface SpareCopy {
+  /** Names it in `restore`, `export` and `discard`. */
+  readonly id: string
+  /** Absent in `default`. */
+  readonly namespace?: string
+  /** `source`: kept by a move until its tasks are healthy. `replaced`: left by a restore, or a directory that has moved. `upload`: of an unfinished import. `undo`: overwritten by a restore. */
+  readonly kind: 'copy' | 'source' | 'replaced' | 'upload' | 'undo'
+  /** The volumes and bound paths that it holds. */
+  readonly volumes: readonly string[]
+  /** The name of the node that has it. */
+  readonly nodeName: string
+  /** Without holes. */
+  readonly sizeBytes: number
+  /** When the data was in this state. */
+  readonly takenAt: Date
+  /** When it is deleted, if it goes by itself. */
+  readonly expiresAt?: Date
+}
+
+/** Options of a call that begins a transfer. An abort or a deadline ends only the wait. */
+export interface TransferCall extends Call {
+  /**
+   * Returns when the transfer is done, not when it is recorded. Default false. `deadlineMs` then covers the wait, and has no default.
+   * @throws ERR_SKEIN_PRECONDITION (it failed or was cancelled, or a task fails on the new node), ERR_SKEIN_TIMEOUT
+   */
+  readonly wait?: boolean | undefined
+  /** Called during the wait, whenever the transfer has changed. */
+  readonly onProgress?: ((transfer: VolumeTransfer) => void) | undefined
+}
+
+/** The node to which a volume is restored, and whether the restore is forced. */
+export interface RestoreCall extends TransferCall {
+  /** The node that gets the data. Default: the volume's node if it can run the tasks, or else another. */
+  readonly to?: string | undefined
+  /** Replaces data that is intact, and keeps it as an `undo` copy if there is room. */
+  readonly force?: boolean | undefined
+}
+
+/** Where `volumes.import` unpacks an archive, what it accepts, and how it reports progress. */
+export interface ImportCall extends Omit<RestoreCall, 'wait'> {
+  /** With false, returns once the archive has arrived and its restore is recorded. Default true. */
+  readonly wait?: boolean | undefined
+  /** Accepts symbolic links that lead outside the archive. Nothing is ever written through a link. */
+  readonly outsideLinks?: boolean | undefined
+  /** Called with the bytes of the archive that have been read. */
+  readonly onBytes?: ((doneBytes: number) => void) | undefined
+  /** Called with what the archive holds and the import leaves out, such as ACLs. */
+  readonly onWarning?: ((text: string) => void) | undefined
+}
+
+/** Chooses the data that `volumes.export` archives, and follows its progress. */
+export interface ExportCall extends Pick<TransferCall, 'signal' | 'onProgress'> {
+  /** Exports the copy with this id, or the `newest`, and leaves the tasks alone. */
+  readonly copy?: string | undefined
+  /** Reads the files while tasks write them. This needs no room for a copy, but may tear a database. */
+  readonly live?: boolean | undefined
+  /** Called with the bytes that have been read, and the size of the data. */
+  readonly onBytes?: ((doneBytes: number, totalBytes: number) => void) | undefined
+  /** Called with what the tasks see and the archive leaves out, such as ACLs. */
+  readonly onWarning?: ((text: string) => void) | undefined
+}
+
+/** The calls of `cluster.volumes` that move, copy and restore data. */
+export interface VolumeTransfers {
+  /**
+   * Moves a volume or a bound path to a node, with the data that the same tasks mount. A repeated call finds the move under way.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_ALREADY_EXISTS (the node has such a volume), ERR_SKEIN_PRECONDITION
+   */
+  move(name: string, node: string, o?: TransferCall): Promise<VolumeTransfer>
+  /** Binds the data to the source that a move has kept. What the tasks have written since stays on the other node. */
+  moveBack(name: string, o?: TransferCall): Promise<VolumeTransfer>
+  /** Ends the volume's transfer before its switch. A restore puts back what it has overwritten. @throws ERR_SKEIN_PRECONDITION */
+  cancel(name: string, o?: Call): Promise<VolumeTransfer>
+  /** Lists the transfers under way, and the last of each volume. */
+  transfers(o?: Call): Promise<List<VolumeTransfer>>
+  /** Takes a copy now, as a service's `backup` does. */
+  copy(name: string, o?: TransferCall & { readonly to?: string | undefined }): Promise<VolumeTransfer>
+  /** Lists the spare copies, newest first. */
+  copies(o?: Call): Promise<List<SpareCopy>>
+  /** Deletes a spare copy, as soon as its node answers. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (it is being restored) */
+  discard(id: string, o?: Call): Promise<void>
+  /**
+   * Starts the tasks on the newest copy, or on the one with the id `copy`. The copy's other volumes return too if they are lost,
+   * or with `all`.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_ALREADY_EXISTS (the data is intact, and `force` is not set), ERR_SKEIN_PRECONDITION
+   */
+  restore(
+    name: string,
+    o?: RestoreCall & { readonly copy?: string | undefined; readonly all?: boolean | undefined },
+  ): Promise<VolumeTransfer>
+  /** Yields a tar archive of one state of the data. While tasks write it, a copy is taken first. */
+  export(name: string, o?: ExportCall): AsyncIterable<Uint8Array>
+  /** Writes that archive to a file, and resolves with its size. A repeated call goes on with `FILE.part`. */
+  exportFile(name: string, file: string, o?: ExportCall): Promise<number>
+  /**
+   * Fills a volume from a tar archive, which may be gzipped, and waits as `restore` does. A repeated call sends only what is missing.
+   * @throws ERR_SKEIN_INVALID_OPTION (the archive is damaged, or leads outside its directory), and the errors of `restore`
+   */
+  import(name: string, archive: AsyncIterable<Uint8Array> | Iterable<Uint8Array>, o?: ImportCall): Promise<VolumeTransfer>
+}
+
+const name = v.pipe(v.string(), v.nonEmpty('expected at least one character'), v.maxLength(4_400))
+const maybe = v.optional(shortText)
+const bytesUpTo = (most: number) =>
+  v.pipe(
+    v.custom<Uint8Array>((value) => value instanceof Uint8Array, 'expected bytes'),
+    v.maxLength(most),
+  )
+const forDeployers = { access: 'operators', keyRole: 'deployer', level: 5 } as const
+const begins = { ...forDeployers, result: returns<VolumeTransfer>(), effect: 'write' } as const
+const streams = { ...forDeployers, result: returns<Uint8Array>(), effect: 'stream', servedBy: 'leader' } as const
+
+/** Digests for 256 GiB of an export that is continued. */
+export const haveBytesMax = 4 * 1024 * 1024
+export const feedBytesMax = 1024 * 1024
+
+/** @internal */
+export const transferVerbs = {
+  'volumes.move': verb({ ...begins, params: v.strictObject({ name, node: shortText }) }),
+  'volumes.moveBack': verb({ ...begins, params: v.strictObject({ name }) }),
+  'volumes.cancel': verb({ ...begins, params: v.strictObject({ name }) }),
+  'volumes.restore': verb({
+    ...begins,
+    params: v.strictObject({ name, copy: maybe, to: maybe, force: v.boolean(), all: v.optional(v.boolean()) }),
+  }),
+  /** With `forExport`, the answer is null unless a task writes the data. */
+  'volumes.copy': verb({
+    ...forDeployers,
+    params: v.strictObject({ name, to: maybe, forExport: v.boolean() }),
+    result: returns<VolumeTransfer | null>(),
+    effect: 'write',
+  }),
+  /** Begins to move all data off the node, in every namespace. The answer has the moves that are under way. */
+  'volumes.evacuate': verb({
+    ...forDeployers,
+    keyRole: 'clusterAdmin',
+    params: v.strictObject({ node: shortText }),
+    result: returns<readonly VolumeTransfer[]>(),
+    effect: 'write',
+  }),
+  'volumes.transfer': verb({
+    ...forDeployers,
+    params: v.strictObject({ id: shortText }),
+    result: returns<VolumeTransfer>(),
+    effect: 'read',
+    stale: 'refused',
+  }),
+  'volumes.transfers': verb({
+    ...forDeployers,
+    params: nothing,
+    result: returns<List<VolumeTransfer>>(),
+    effect: 'read',
+    stale: 'marked',
+  }),
+  'volumes.copies': verb({
+    ...forDeployers,
+    params: nothing,
+    result: returns<List<SpareCopy>>(),
+    effect: 'read',
+    stale: 'marked',
+  }),
+  'volumes.discard': verb({
+    ...forDeployers,
+    params: v.strictObject({ id: shortText }),
+    result: returns<null>(),
+    effect: 'write',
+  }),
+  /** Frames with the pieces of a tar archive. */
+  'volumes.export': verb({
+    ...streams,
+    params: v.strictObject({ name, copy: maybe, live: v.boolean(), have: bytesUpTo(haveBytesMax) }),
+    audit: 'always',
+  }),
+  /** Answers with the id of an upload, which `volumes.restore` takes once it is complete. */
+  'volumes.upload': verb({
+    ...forDeployers,
+    params: v.strictObject({ name, to: maybe, force: v.boolean() }),
+    result: returns<string>(),
+    effect: 'write',
+  }),
+  /** Frames with what the upload has already. The pieces of `volumes.feed` then begin at 0. */
+  'volumes.inventory': verb({ ...streams, params: v.strictObject({ id: shortText }) }),
+  /** Empty data completes the upload. */
+  'volumes.feed': verb({
+    ...forDeployers,
+    params: v.strictObject({ id: shortText, offset: v.pipe(v.number(), v.safeInteger()), data: bytesUpTo(feedBytesMax) }),
+    result: returns<null>(),
+    effect: 'write',
+    audit: 'refusals',
+  }),
+  /** Called by the node `ref` before it writes a pass, or without `pass` before it deletes a spare copy. */
+  'volumes.confirm': verb({
+    params: v.strictObject({ ref: shortText, id: shortText, pass: v.optional(v.number()) }),
+    result: returns<boolean>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'agents',
+    keyRole: 'none',
+    level: 5,
+  }),
+}

@@ -1,0 +1,154 @@
+/** Volumes, and the nodes that hold their data. */
+
+import * as v from 'valibot'
+import { reportedPathsMax } from '../../../model/data/files.js'
+import type { Admission } from '../../../model/data/volume.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import type { Call } from '../call.js'
+import { returns, verb } from '../define.js'
+import type { List } from '../objects.js'
+import { nothing, shortText, spec } from '../schemas.js'
+import type { VolumeTransfers } from './transfers.js'
+
+/** Named data of containers, with the node that holds it and the services that mount it. */
+export interface Volume {
+  /** The volume's namespace. Absent in `default`. */
+  readonly namespace?: string
+  /** A volume's name, or `PATH@SERVICE.SLOT` for a directory that skein creates. */
+  readonly name: string
+  /** The id of the node to which the volume is bound. Undefined for network storage and for volumes of global services. */
+  readonly node: string | undefined
+  /** The name of the node to which the volume is bound. */
+  readonly nodeName: string | undefined
+  /** The names of the services that mount the volume. */
+  readonly services: readonly string[]
+  /** The volume in each engine that answered and has it. */
+  readonly copies: readonly VolumeCopy[]
+  /** Set for a copy of sent files that no task has changed. Its slot does not wait for a lost node. */
+  readonly isUnchanged?: boolean
+  /** The room that the data took at its last measurement. Absent until then, for network storage, and below level 6. */
+  readonly sizeBytes?: number
+  /** When the newest copy was taken whose node is not down. */
+  readonly copiedAt?: Date
+  /** Set if a scheduled time has passed without such a copy. */
+  readonly isCopyOverdue?: boolean
+}
+
+/** What one node's engine has under a volume's name. */
+export interface VolumeCopy {
+  /** The id of the node whose engine has this copy. */
+  readonly node: string
+  /** The name of that node. */
+  readonly nodeName: string
+  /** The engine's volume driver. */
+  readonly driver: string
+  /** The path of the data on that node. */
+  readonly mountpoint: string
+  /** The volume's labels in the engine. */
+  readonly labels: Readonly<Record<string, string>>
+}
+
+/** `cluster.volumes`: the data of containers, and the nodes to which it is bound. */
+export interface Volumes extends VolumeTransfers {
+  /** Lists the volumes and bound paths, with their nodes and services. */
+  list(o?: Call): Promise<List<Volume>>
+  /**
+   * Looks up one volume or bound path by its name.
+   * @throws ERR_SKEIN_NOT_FOUND
+   */
+  get(name: string, o?: Call): Promise<Volume>
+  /**
+   * Binds a volume to the node whose copy is the right one. With `empty`, the node may lack it, and its tasks start without data.
+   * No data is copied or deleted.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (the node lacks the volume, or a task runs with it elsewhere)
+   */
+  bind(name: string, node: string, o?: Call & { readonly empty?: boolean | undefined }): Promise<Volume>
+  /**
+   * Chooses one node for the volumes that these services mount together. Call it before creating the services one by one.
+   * @throws ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION (several engines have one of the volumes)
+   */
+  reserve(specs: readonly ServiceSpec[], o?: Call): Promise<void>
+  /**
+   * Deletes a volume with its data. A directory is only forgotten. With `force`, a volume whose node is down or gone is forgotten, even if a service mounts it.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (in use, or its node does not answer)
+   */
+  remove(name: string, o?: Call & { readonly force?: boolean | undefined }): Promise<void>
+}
+
+/** A path, with the name of a service and a slot. */
+const name = v.pipe(v.string(), v.nonEmpty('expected at least one character'), v.maxLength(4_400))
+
+const changed = { paths: v.pipe(v.array(v.string()), v.maxLength(reportedPathsMax), v.readonly()), count: v.number() }
+const filesReport = v.variant('type', [
+  v.strictObject({ type: v.literal('kept'), source: v.string(), ...changed }),
+  v.strictObject({ type: v.literal('left'), dir: v.string(), ...changed }),
+  v.strictObject({ type: v.literal('checked'), copy: v.string(), isData: v.boolean() }),
+  v.strictObject({ type: v.literal('unchanged'), copy: v.string() }),
+])
+
+/** @internal */
+export const volumeVerbs = {
+  'volumes.list': verb({
+    params: nothing,
+    result: returns<List<Volume>>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 3,
+    isList: true,
+  }),
+  'volumes.get': verb({
+    params: v.strictObject({ name }),
+    result: returns<Volume>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 3,
+  }),
+  'volumes.remove': verb({
+    params: v.strictObject({ name, force: v.boolean() }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 3,
+  }),
+  'volumes.bind': verb({
+    params: v.strictObject({ name, node: shortText, empty: v.boolean() }),
+    result: returns<Volume>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 5,
+  }),
+  /** Binds the data of services that are about to be created one by one. */
+  'volumes.reserve': verb({
+    params: v.strictObject({ specs: v.array(spec) }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 5,
+  }),
+  /** Called by the node `ref` about the sent files of one of its tasks. */
+  'files.report': verb({
+    params: v.strictObject({ ref: shortText, task: shortText, report: filesReport }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'agents',
+    keyRole: 'none',
+    audit: 'refusals',
+    level: 5,
+  }),
+  /** Called by the node `ref` before it creates the container of one of its tasks. */
+  'volumes.admit': verb({
+    params: v.strictObject({ ref: shortText, task: shortText, imagePaths: v.array(name) }),
+    result: returns<Admission>(),
+    effect: 'write',
+    access: 'agents',
+    keyRole: 'none',
+    level: 5,
+  }),
+}

@@ -1,0 +1,64 @@
+/** The audit trail. See docs/guides/audit.md. */
+
+import * as v from 'valibot'
+import type { AuditFacts } from '../../../model/tenants/audit.js'
+import { returns, verb } from '../define.js'
+import { count } from '../schemas.js'
+
+/** A change, a refusal, or a call that handed out access or data. */
+export interface AuditEntry extends AuditFacts {
+  /** Rises with each entry. */
+  readonly id: number
+  /** When the cluster recorded it. */
+  readonly at: Date
+  /** The namespace in which the call was made. For a refused call, the one that the caller reaches. */
+  readonly namespace: string
+  /** `allowed` means that a change was stored, or that a call such as an exec began. */
+  readonly outcome: 'allowed' | 'refused'
+  /** The entry as one line, without its time. */
+  readonly text: string
+  /** True if a manager without quorum answered. Later entries may be missing. */
+  readonly stale?: boolean
+}
+
+const text = v.pipe(v.string(), v.maxLength(512))
+const entry = v.strictObject({
+  by: text,
+  from: text,
+  action: text,
+  name: text,
+  detail: text,
+  namespace: v.optional(text),
+  error: v.optional(text),
+  count: v.optional(count),
+})
+
+/** @internal */
+export const auditVerbs = {
+  /** A page of the entries with ids above `after`. The next page begins after `newest`. */
+  'audit.list': verb({
+    params: v.strictObject({ after: count, sinceMs: v.number() }),
+    result: returns<{
+      readonly items: readonly AuditEntry[]
+      readonly newest: number
+      readonly more: boolean
+      readonly stale?: boolean
+    }>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'operators',
+    keyRole: 'admin',
+    level: 5,
+    isList: true,
+  }),
+  /** A manager reports the calls that it has refused. */
+  'audit.report': verb({
+    params: v.strictObject({ entries: v.array(entry) }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'managers',
+    keyRole: 'none',
+    audit: 'refusals',
+    level: 5,
+  }),
+}

@@ -1,0 +1,51 @@
+/** The cluster's history. See docs/guides/events.md. */
+
+import * as v from 'valibot'
+import type { EventFacts } from '../../../model/event.js'
+import type { NamespaceRef } from '../../../model/tenants/namespace.js'
+import { returns, verb } from '../define.js'
+import { count, restrictedTo } from '../schemas.js'
+
+/** One entry of the history that `cluster.events` yields. */
+export interface ClusterEvent extends EventFacts {
+  /** Rises with each event. */
+  readonly id: number
+  /** When it happened. */
+  readonly at: Date
+  /** The name of the peer that asked, or a client's role and host. Absent if the cluster acted by itself. */
+  readonly by?: string
+  /** The event as one line, without its time. */
+  readonly text: string
+  /** True if a manager without quorum answered. Later events may be missing. */
+  readonly stale?: boolean
+}
+
+/** Where `events` and `audit` begin, and whether they wait for new entries. */
+export interface EventOptions {
+  /** Default: all events that are kept. */
+  readonly since?: Date | undefined
+  /** Continues with new events, across leader changes, until `signal` aborts or the peer or client stops. */
+  readonly follow?: boolean | undefined
+  /** Ends the stream. */
+  readonly signal?: AbortSignal | undefined
+}
+
+/** @internal */
+export const eventVerbs = {
+  /** Events with ids above `after`. A worker's key sees none about secrets and configs. */
+  'events.list': verb({
+    params: v.strictObject({ after: count, sinceMs: v.number(), restrictedTo }),
+    result: returns<{
+      readonly items: readonly ClusterEvent[]
+      readonly newest: number
+      readonly namespace?: NamespaceRef
+      readonly stale?: boolean
+    }>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'restricted',
+    keyRole: 'viewer',
+    level: 3,
+    isList: true,
+  }),
+}

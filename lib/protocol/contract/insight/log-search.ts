@@ -1,0 +1,177 @@
+/** Matches lines of logs, and bounds how many of them an answer holds. Nodes and the leader share it. Pure. */
+
+import { jsonLine, jsonText, mayShow, piecesMax, plainText, TraceFinder } from '../../../model/tasks/log-text.js'
+import type { UnitLogLine } from '../../../model/tasks/task-io.js'
+import type { LogRequest } from './logs.js'
+
+export interface LogLimit {
+  readonly lines: number
+  readonly chars: number
+}
+
+/** A search yields at most this much. The leader holds the answer in memory, to sort it. */
+export const searchLimit: LogLimit = { lines: 10_000, chars: 16 * 1024 * 1024 }
+
+/** Lines can pass from a driver to a reader without any I/O. After this many, the event loop gets a turn. */
+export const linesPerTurn = 500
+
+export function isSearch({ grep, untilMs, head }: LogRequest): boolean {
+  return grep !== undefined || untilMs !== undefined || head !== undefined
+}
+
+/** Holds the answer to a search. No narrower time could reach the rest of one millisecond, so only its size is bounded. */
+export function searchAnswer<Line extends UnitLogLine>({ sinceMs, untilMs, head, tail }: LogRequest): BoundedLines<Line> {
+  const limit = sinceMs !== undefined && sinceMs === untilMs ? { ...searchLimit, lines: Infinity } : searchLimit
+  return new BoundedLines(limit, head ?? tail, head === undefined ? 'newest' : 'oldest')
+}
+
+export type LogFilter = Pick<LogRequest, 'grep' | 'ignoreCase' | 'sinceMs' | 'untilMs' | 'streams' | 'traces'>
+
+/**
+ * The test for a line, as it was written and as the dashboard shows it. For many lines at once, false means that none matches.
+ * The search is for plain text, so its time is linear whatever a user types.
+ */
+export function textTest({ grep = '', ignoreCase }: LogFilter, of: 'line' | 'lines'): (text: string) => boolean {
+  // Upper case, because the lower case of a Greek sigma depends on its place in the word.
+  const folded = (text: string): string => (ignoreCase ? text.toUpperCase() : text)
+  const wanted = folded(grep)
+  const words = (grep.match(/\w+/g) ?? []).map((word) => mayShow(folded(word)))
+  return (text) => {
+    const plain = plainText(text)
+    const seen = folded(plain)
+    if (seen.includes(wanted) || (plain !== text && folded(text).includes(wanted))) return true
+    // JSON does not escape these words, so few lines have to be parsed.
+    if (!seen.includes('{') || !words.every((isIn) => isIn(seen))) return false
+    if (of === 'lines') return true
+    const json = jsonLine(plain)
+    return json !== undefined && folded(jsonText(json)).includes(wanted)
+  }
+}
+
+/** What a matcher holds of one stream. `unsent` has the lines that a later line of their trace may still bring along. */
+const newStream = () => ({
+  pieces: [] as UnitLogLine[],
+  finder: new TraceFinder(),
+  unsent: [] as UnitLogLine[][],
+  linesSinceMatch: Infinity,
+})
+
+/** Filters the lines of one task. The pieces of a long line match together, and with `traces` so do the lines of a trace. */
+export class LineMatcher {
+  readonly #filter: LogFilter
+  readonly #test: (text: string) => boolean
+  readonly #held = { stdout: newStream(), stderr: newStream() }
+
+  constructor(filter: LogFilter) {
+    this.#filter = filter
+    this.#test = textTest(filter, 'line')
+  }
+
+  /** Returns the lines that are now known to match. */
+  push(line: UnitLogLine): readonly UnitLogLine[] {
+    const { grep, streams } = this.#filter
+    if (streams?.includes(line.stream) === false) return []
+    if (!grep) return this.#inTime([line])
+    return this.#held[line.stream].pieces.push(line) < piecesMax && line.continues ? [] : this.#inTime(this.#decide(line.stream))
+  }
+
+  /** Returns the matches among the lines that have no end yet. */
+  end(): readonly UnitLogLine[] {
+    return this.#inTime([...this.#decide('stdout'), ...this.#decide('stderr')])
+  }
+
+  #inTime(lines: readonly UnitLogLine[]): readonly UnitLogLine[] {
+    const { sinceMs = -Infinity, untilMs = Infinity } = this.#filter
+    return lines.filter(({ at }) => at.getTime() >= sinceMs && at.getTime() <= untilMs)
+  }
+
+  #decide(stream: UnitLogLine['stream']): readonly UnitLogLine[] {
+    const held = this.#held[stream]
+    const pieces = held.pieces.splice(0)
+    if (pieces[0] === undefined) return []
+    const text = pieces.map(({ text }) => text).join('')
+    const isMatch = this.#test(text) || (pieces.some(({ bytes }) => bytes) && this.#test(pieces.map(asLatin1).join('')))
+    if (!this.#filter.traces) return isMatch ? pieces : []
+    const { finder, unsent } = held
+    const reach = finder.reach(plainText(text), pieces[0].at.getTime())
+    unsent.push(pieces)
+    if (isMatch || ++held.linesSinceMatch <= reach) {
+      held.linesSinceMatch = 0
+      held.unsent = []
+      return unsent.slice(-reach - 1).flat()
+    }
+    unsent.splice(0, unsent.length - finder.reachMax)
+    return []
+  }
+}
+
+/** Latin-1 is the commonest encoding of logs that are not UTF-8. */
+function asLatin1({ text, bytes }: UnitLogLine): string {
+  return bytes === undefined ? text : Buffer.from(bytes).toString('latin1')
+}
+
+export async function* matching(lines: AsyncIterable<UnitLogLine>, filter: LogFilter): AsyncGenerator<UnitLogLine> {
+  const matcher = new LineMatcher(filter)
+  for await (const line of lines) for (const match of matcher.push(line)) yield match
+  yield* matcher.end()
+}
+
+/** Includes a fixed overhead, because an empty line uses memory too. */
+export const sizeOf = ({ text, bytes }: Pick<UnitLogLine, 'text' | 'bytes'>): number => text.length + (bytes?.length ?? 0) + 100
+
+/** Keeps the newest or oldest lines within a limit. Lines come in any order, and take at most 1.5 times the limit meanwhile. */
+export class BoundedLines<Line extends UnitLogLine> {
+  readonly #limit: LogLimit
+  readonly #tail: number
+  #entries: { readonly line: Line; readonly atMs: number; readonly rank: number }[] = []
+  #chars = 0
+  /** 1 keeps the newest lines, and -1 the oldest. `#floorMs` is a time multiplied by it. */
+  readonly sign: 1 | -1
+  #floorMs = -Infinity
+  #isCut = false
+
+  /** @param tail The caller wants no more lines than this, so dropping the others is no cut. */
+  constructor(limit: LogLimit, tail = Infinity, end: 'newest' | 'oldest' = 'newest') {
+    this.sign = end === 'newest' ? 1 : -1
+    this.#limit = limit
+    this.#tail = tail
+    if (tail === 0) this.#floorMs = Infinity
+  }
+
+  /** @param rank Orders lines of the same millisecond. Lines of equal rank stay in the order of their addition. */
+  add(line: Line, rank = 0): void {
+    const atMs = line.at.getTime()
+    if (this.sign * atMs < this.#floorMs) return
+    this.#entries.push({ line, atMs, rank })
+    this.#chars += sizeOf(line)
+    const { lines, chars } = this.#limit
+    if (this.#entries.length > 1.5 * Math.min(lines, this.#tail) + 100 || this.#chars > 1.5 * chars) this.#trim()
+  }
+
+  /** Whether a line between these times could still be kept. */
+  wants(firstMs: number, lastMs: number): boolean {
+    if (this.#floorMs === -Infinity && this.#entries.length > Math.min(this.#limit.lines, this.#tail)) this.#trim()
+    return (this.sign === 1 ? lastMs : -firstMs) >= this.#floorMs
+  }
+
+  /** The lines, oldest first, and whether the limit or the caller's own number has left lines out. */
+  result(): { readonly lines: readonly Line[]; readonly isCut: boolean; readonly isTailed: boolean } {
+    this.#trim()
+    const lines = this.#entries.map(({ line }) => line)
+    return { lines, isCut: this.#isCut && lines.length < this.#tail, isTailed: this.#isCut && lines.length >= this.#tail }
+  }
+
+  #trim(): void {
+    this.#entries.sort((a, b) => a.atMs - b.atMs || a.rank - b.rank)
+    const linesMax = Math.min(this.#limit.lines, this.#tail)
+    let dropped = 0
+    for (const { line, atMs } of this.sign === 1 ? this.#entries : this.#entries.toReversed()) {
+      if (this.#entries.length - dropped <= linesMax && this.#chars <= this.#limit.chars) break
+      this.#chars -= sizeOf(line)
+      this.#floorMs = this.sign * atMs
+      this.#isCut = true
+      dropped++
+    }
+    this.#entries.splice(this.sign === 1 ? 0 : this.#entries.length - dropped, dropped)
+  }
+}

@@ -1,0 +1,160 @@
+/** What services, nodes and tasks use, now and during the last hour. */
+
+import * as v from 'valibot'
+import type { Call } from '../call.js'
+import { returns, verb } from '../define.js'
+import type { List } from '../objects.js'
+import { ref } from '../schemas.js'
+
+/** A figure that cannot be measured is absent, never 0. */
+export interface UsageFigures {
+  /** The processor use of the tasks; 1 is one core. */
+  readonly cpus?: number
+  /** The memory of the tasks. */
+  readonly memoryBytes?: number
+  /** The requests that proxies pass on. A TCP connection or a UDP session counts as one request. */
+  readonly requestsPerSecond?: number
+  /** The requests that end with a status from 500, are broken off, or find no task. */
+  readonly errorsPerSecond?: number
+  /** The mean duration of HTTP requests. Absent while none has ended. */
+  readonly latencyMs?: number
+  /** The duration that 95 % of HTTP requests stay below, to within a fifth. */
+  readonly latencyP95Ms?: number
+}
+
+/** Figures of the last two seconds. */
+export interface LiveUsage extends UsageFigures {
+  /** The open TCP connections through proxies, except those of HTTP routes. */
+  readonly connections?: number
+  /** The HTTP requests without a complete response, WebSockets included. */
+  readonly requestsInFlight?: number
+}
+
+/** The gauge that `autoscale.metric` names. */
+export interface GaugeUsage {
+  /** The gauge's value. For a service, the mean of the ready tasks that report it. */
+  readonly metric?: number
+  /** Why a task's gauge has no value. The text names the gauge. */
+  readonly metricFault?: string
+}
+
+/** The use of a whole host, also by other programs. Absent for a key of one namespace. */
+export interface HostUsage {
+  /** The host's processor use; 1 is one core. */
+  readonly hostCpus?: number
+  /** The host's memory that is not available. */
+  readonly hostMemoryBytes?: number
+}
+
+/** The sums over the tasks of a service. */
+export interface ServiceUsage extends LiveUsage, GaugeUsage {
+  /** The service's id. */
+  readonly id: string
+  /** The service's name. */
+  readonly name: string
+  /** Absent in `default`. */
+  readonly namespace?: string
+  /** The running tasks. */
+  readonly tasks: number
+}
+
+/** The sums over the tasks on a node, and the requests that its proxy takes for any task. */
+export interface NodeUsage extends LiveUsage, HostUsage {
+  /** The node's id. */
+  readonly id: string
+  /** The node's name. */
+  readonly name: string
+  /** The tasks that should run on the node. */
+  readonly tasks: number
+  /** What the node offers. Absent until the node has registered. */
+  readonly capacity?: { readonly cpus: number; readonly memoryBytes: number }
+}
+
+/** The figures of one task. Open connections and requests in flight are counted for services only. */
+export interface TaskUsage extends UsageFigures, GaugeUsage {
+  /** The task's id. */
+  readonly id: string
+  /** `web.1` */
+  readonly name: string
+  /** Absent in `default`. */
+  readonly namespace?: string
+  /** The service's id. */
+  readonly service: string
+  /** The id of the task's node. */
+  readonly node: string
+  /** The name of the task's node. */
+  readonly nodeName: string
+}
+
+/** What each service and node uses now, and which nodes have not reported. */
+export interface ClusterUsage {
+  /** By name. */
+  readonly services: readonly ServiceUsage[]
+  /** By name. For a key of one namespace, they count only that namespace. */
+  readonly nodes: readonly NodeUsage[]
+  /** The names of the nodes that are not down and have no fresh figures. The sums lack their part. */
+  readonly unreported: readonly string[]
+  /** True if a manager without a quorum answered. */
+  readonly stale: boolean
+}
+
+/** What each task uses now, and which nodes have not reported. */
+export interface TaskUsageList extends List<TaskUsage> {
+  /** The names of the nodes that were asked and did not answer. */
+  readonly unreported: readonly string[]
+}
+
+/** The means over one step. A point without figures is a gap. */
+export interface UsagePoint extends UsageFigures, HostUsage {
+  /** The start of the step. */
+  readonly at: Date
+}
+
+/** Recent measurements at even steps, as for a chart. */
+export interface UsageHistory {
+  /** The time from one point to the next. */
+  readonly stepMs: number
+  /** One point for every step of the last hour, oldest first. */
+  readonly points: readonly UsagePoint[]
+  /** True if a manager without a quorum answered. */
+  readonly stale: boolean
+}
+
+/** `cluster.usage`: processor use, memory and requests, now and during the last hour. */
+export interface Usage {
+  /**
+   * What each service and each node uses now. The managers have these figures, so the call asks no node.
+   * @example
+   * const { services } = await cluster.usage.get()
+   * for (const { name, cpus, requestsPerSecond } of services) console.log(name, cpus ?? '-', requestsPerSecond ?? '-')
+   */
+  get(o?: Call): Promise<ClusterUsage>
+  /** What each starting or running task uses now. The call asks the nodes, and waits up to 2 s for them. */
+  tasks(filter?: { readonly service?: string | undefined; readonly node?: string | undefined }, o?: Call): Promise<TaskUsageList>
+  /**
+   * The last hour of one service, stack or node, or without any of them of the whole namespace. Where services are summed,
+   * `latencyP95Ms` is the highest among them.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN (a node, with a key of one namespace)
+   */
+  history(
+    of?: { readonly service?: string | undefined; readonly stack?: string | undefined; readonly node?: string | undefined },
+    o?: Call,
+  ): Promise<UsageHistory>
+}
+
+const reading = { effect: 'read', stale: 'marked', access: 'everybody', keyRole: 'viewer', level: 5, isList: true } as const
+const [service, stack, node] = [v.optional(ref), v.optional(ref), v.optional(ref)]
+
+/** @internal */
+export const usageVerbs = {
+  'usage.get': verb({ params: v.strictObject({}), result: returns<ClusterUsage>(), ...reading }),
+  'usage.tasks': verb({ params: v.strictObject({ service, node }), result: returns<TaskUsageList>(), ...reading }),
+  'usage.history': verb({
+    params: v.pipe(
+      v.strictObject({ service, stack, node }),
+      v.check((of) => Object.values(of).filter(Boolean).length <= 1, 'give only one of service, stack and node'),
+    ),
+    result: returns<UsageHistory>(),
+    ...reading,
+  }),
+}

@@ -1,0 +1,114 @@
+/** The recent changes, for watchers that resume. Each namespace has a window, so that a flood in one costs the others nothing. Pure. */
+import { fairCap } from '../../../base/fair-cap.js'
+import { defaultNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
+import type { Change } from './changes.js'
+
+/** The number of changes retained in one window. */
+export const retainedMax = 10_000
+/** The limit on value bytes in each watcher's queue and in one window. A single value can be 1 MiB. */
+export const heldBytesMax = 16 * 1024 * 1024
+/** The limit on the windows of all tenants together. Beyond it, the largest windows shrink. */
+export const tenantsHeldBytesMax = 64 * 1024 * 1024
+/** About what a retained change costs besides its values. */
+const changeBytes = 512
+
+/** The window of the nodes and the cluster's record, which belong to no namespace. */
+export const commonWindow = ''
+
+interface Window {
+  changes: Change[]
+  valueBytes: number
+  /** Changes up to this version are no longer retained. */
+  forgotten: number
+}
+
+export class ChangeWindows {
+  readonly #windows = new Map<string, Window>()
+  /** No window reaches back beyond this version. */
+  readonly #start: number
+  /** The version at which a namespace was last removed. */
+  #removed = 0
+  #tenantsBytes = 0
+
+  constructor(version: number) {
+    this.#start = version
+  }
+
+  add(name: string, change: Change): void {
+    const window = this.#windows.get(name) ?? this.#open(name, this.#start)
+    window.changes.push(change)
+    window.valueBytes += valueBytes(change)
+    if (isTenant(name)) this.#tenantsBytes += valueBytes(change) + changeBytes
+    // Trim only at twice the limit, which amortises the cost of copying.
+    if (window.changes.length > 2 * retainedMax || window.valueBytes > 2 * heldBytesMax) this.#trim(name, window)
+    if (this.#tenantsBytes > 2 * tenantsHeldBytesMax) this.#trimTenants()
+  }
+
+  /** A reader whose version is older than a removal may come from a namesake, so the new window does not reach back that far. */
+  created(namespace: string): void {
+    this.#open(namespace, Math.max(this.#start, this.#removed))
+  }
+
+  removed(namespace: string, version: number): void {
+    const window = this.#windows.get(namespace)
+    if (window !== undefined) this.#tenantsBytes -= bytesOf(window)
+    this.#windows.delete(namespace)
+    this.#removed = version
+  }
+
+  /**
+   * The changes after a version, in order. Undefined if some are no longer retained.
+   * @param names Default: all windows.
+   */
+  after(since: number, names: readonly string[] | undefined): readonly Change[] | undefined {
+    const windows = names?.flatMap((name) => this.#windows.get(name) ?? []) ?? [...this.#windows.values()]
+    if (since < this.#start || (names === undefined && since < this.#removed)) return undefined
+    if (windows.some(({ forgotten }) => since < forgotten)) return undefined
+    const later = ({ changes }: Window) => changes.slice(changes.findLastIndex(({ version }) => version <= since) + 1)
+    return windows.flatMap(later).sort((a, b) => a.version - b.version)
+  }
+
+  #open(name: string, forgotten: number): Window {
+    const window = { changes: [], valueBytes: 0, forgotten }
+    this.#windows.set(name, window)
+    return window
+  }
+
+  #trimTenants(): void {
+    const tenants = [...this.#windows].filter(([name]) => isTenant(name))
+    const sizes = tenants.map(([, window]) => bytesOf(window))
+    const cap = fairCap(sizes, tenantsHeldBytesMax)
+    for (const [name, window] of tenants) if (bytesOf(window) > cap) this.#trim(name, window, cap)
+  }
+
+  /** Drops the oldest changes until the rest is within the limits. */
+  #trim(name: string, window: Window, bytesMax = Number.POSITIVE_INFINITY): void {
+    const [{ changes }, before] = [window, bytesOf(window)]
+    const isOver = (count: number): boolean =>
+      count > retainedMax || window.valueBytes > heldBytesMax || window.valueBytes + count * changeBytes > bytesMax
+    let cut = 0
+    for (; isOver(changes.length - cut); cut++) window.valueBytes -= valueBytes(changes[cut] as Change)
+    window.forgotten = (changes[cut - 1] as Change).version
+    window.changes = changes.slice(cut)
+    if (isTenant(name)) this.#tenantsBytes -= before - bytesOf(window)
+  }
+}
+
+export function windowOf(change: Change): string {
+  if (change.kind === 'node' || change.kind === 'cluster') return commonWindow
+  return namespaceOf(change.type === 'set' ? change.object : change.was)
+}
+
+/** The size of a key's old and new values. Other records are small and count as 0. */
+export function valueBytes(change: Change): number {
+  if (change.kind !== 'kv') return 0
+  return (change.was?.value.length ?? 0) + (change.type === 'set' ? change.object.value.length : 0)
+}
+
+function isTenant(name: string): boolean {
+  return name !== commonWindow && name !== defaultNamespace
+}
+
+function bytesOf({ changes, valueBytes }: Window): number {
+  return valueBytes + changes.length * changeBytes
+}

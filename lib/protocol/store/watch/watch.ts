@@ -1,0 +1,260 @@
+/** Delivers changes to watchers. A watch can resume from a version, has a bounded queue, and sends periodic keep-alive marks. */
+
+import { BoundedQueue } from '../../../base/async/bounded-queue.js'
+import { type Deferred, deferred } from '../../../base/async/deferred.js'
+import { Rounds } from '../../../base/async/rounds.js'
+import type { Clock } from '../../../base/clock.js'
+import { type Sight, sees } from '../../../model/tenants/namespace.js'
+import { defaultNetwork } from '../../../model/traffic/network.js'
+import { ChangeWindows, commonWindow, heldBytesMax, valueBytes, windowOf } from './change-windows.js'
+import type { Change, ChangeKind, StoreChange } from './changes.js'
+
+export { heldBytesMax, retainedMax } from './change-windows.js'
+export type { StoreChange } from './changes.js'
+
+export interface WatchOptions {
+  /** The kinds of objects to watch. Default: all. */
+  readonly kinds?: readonly ChangeKind[]
+  /** Leaves out the changes of keys that do not start with this text. */
+  readonly prefix?: string | undefined
+  /** Leaves out the objects of namespaces that are not seen. Nodes belong to no namespace. The watch ends with its namespace. */
+  readonly sight?: Sight
+  /** Start after this version, taken from a list or from the last change received. Default: the current version. */
+  readonly since?: number
+  readonly signal?: AbortSignal
+}
+
+/** Changes one watcher may fall behind before it must list again. */
+export const queuedMax = 10_000
+/** The interval between keep-alive marks. */
+export const markEveryMs = 10_000
+
+export class Watchers {
+  readonly #marks: Rounds
+  /** Maps each watcher to the function that stops its marks and removes its abort listener. */
+  readonly #watchers = new Map<Watcher, () => void>()
+  /** The watchers of each window. Those of all windows are under `undefined`. */
+  readonly #audiences = new Map<string | undefined, Set<Watcher>>()
+  #retained: ChangeWindows
+  #version: number
+  #closed = false
+
+  constructor(clock: Clock, version: number) {
+    this.#marks = new Rounds(clock, markEveryMs)
+    this.#retained = new ChangeWindows(version)
+    this.#version = version
+  }
+
+  /** All changes up to this version have been published. */
+  get version(): number {
+    return this.#version
+  }
+
+  /** `unpublished` must hold all changes of each command in it, in the same order on every replica. */
+  publish(unpublished: readonly Change[], version: number): void {
+    this.#version = version
+    // Every worker watches nodes, and a command may change a thousand tasks. So each audience is sorted out once for each kind.
+    const sortedOut = new Map<string, readonly Watcher[]>()
+    const readersOf = (window: string, kind: ChangeKind): readonly Watcher[] => {
+      const key = `${kind} ${window}`
+      const readers =
+        sortedOut.get(key) ??
+        [window, undefined].flatMap((each) => [...(this.#audiences.get(each) ?? [])]).filter((watcher) => watcher.takes(kind))
+      sortedOut.set(key, readers)
+      return readers
+    }
+    for (const change of withPlaces(unpublished)) {
+      const window = windowOf(change)
+      const isOfNamespace = marksNamespace(change)
+      if (isOfNamespace && change.was === undefined) this.#retained.created(window)
+      this.#retained.add(window, change)
+      if (this.#watchers.size > 0) for (const watcher of readersOf(window, change.kind)) watcher.push(change)
+      if (!isOfNamespace || change.type === 'set') continue
+      this.#retained.removed(window, change.version)
+      for (const watcher of this.#audiences.get(window) ?? []) watcher.endAt(change.version)
+    }
+  }
+
+  /** Called after a snapshot has replaced the tables. Every watcher must resync. */
+  reset(version: number): void {
+    this.#version = version
+    this.#retained = new ChangeWindows(version)
+    for (const watcher of this.#watchers.keys()) watcher.lose()
+  }
+
+  /** Ends when the signal fires or the store closes. May be iterated once. */
+  watch({ kinds, prefix = '', sight, since = this.#version, signal }: WatchOptions = {}): AsyncIterable<StoreChange> {
+    return this.#follow(new Watcher(kinds, prefix, sight, since), since, signal)
+  }
+
+  close(): void {
+    this.#closed = true
+    for (const release of this.#watchers.values()) release()
+  }
+
+  async *#follow(watcher: Watcher, since: number, signal: AbortSignal | undefined): AsyncGenerator<StoreChange, void, void> {
+    const missed = this.#retained.after(since, watcher.windows)
+    if (missed === undefined) watcher.lose()
+    else for (const change of missed) watcher.push(change)
+    const windows = watcher.windows ?? [undefined]
+    for (const window of windows) this.#audiences.set(window, (this.#audiences.get(window) ?? new Set()).add(watcher))
+    const stopMarks = this.#marks.add(() => watcher.owe(this.#version))
+    // Release on abort too. A reader that abandons the iterator between two changes never reaches the `finally` block.
+    const release = (): void => {
+      signal?.removeEventListener('abort', release)
+      stopMarks()
+      this.#watchers.delete(watcher)
+      for (const window of windows) {
+        const audience = this.#audiences.get(window)
+        if (audience?.delete(watcher) && audience.size === 0) this.#audiences.delete(window)
+      }
+      watcher.wake()
+    }
+    this.#watchers.set(watcher, release)
+    signal?.addEventListener('abort', release)
+    try {
+      while (!this.#closed && signal?.aborted !== true && !watcher.isOver) {
+        const next = watcher.take(this.#version)
+        if (next === undefined) await watcher.woken()
+        else yield next
+      }
+    } finally {
+      release()
+    }
+  }
+}
+
+/** One reader's state: its queued changes, whether it has missed changes, and whether a mark is due. */
+class Watcher {
+  /** Undefined for all windows. */
+  readonly windows: readonly string[] | undefined
+  readonly #kinds: ReadonlySet<ChangeKind> | undefined
+  readonly #prefix: string
+  readonly #sight: Sight | undefined
+  /** The version that the reader claims to have. It may come from a replica that is ahead of this replica. */
+  #since: number
+  readonly #queue = new BoundedQueue<Change>(queuedMax, 'refuse')
+  #queuedBytes = 0
+  #lost = false
+  #owed = true
+  #isEnding = false
+  #waiting: Deferred<void> | undefined
+
+  constructor(kinds: readonly ChangeKind[] | undefined, prefix: string, sight: Sight | undefined, since: number) {
+    this.#sight = sight
+    this.#prefix = prefix
+    this.#kinds = kinds && new Set(kinds)
+    this.#since = since
+    const wantsCommon = kinds?.some((kind) => kind === 'node' || kind === 'cluster') ?? true
+    if (sight !== undefined && sight.seesAll === undefined && sight.node === undefined)
+      this.windows = wantsCommon ? [sight.namespace, commonWindow] : [sight.namespace]
+  }
+
+  takes(kind: ChangeKind): boolean {
+    return this.#kinds?.has(kind) ?? true
+  }
+
+  push(change: Change): void {
+    // Queue nothing after an overflow. The reader lists all objects again when it receives the resync.
+    if (this.#lost || this.#isEnding) return
+    if (change.version <= this.#since || !this.takes(change.kind) || !this.#wants(change)) return
+    this.#queuedBytes += valueBytes(change)
+    if (this.#queuedBytes > heldBytesMax || !this.#queue.push(change)) this.lose()
+    this.wake()
+  }
+
+  #wants(change: Change): boolean {
+    if (change.kind === 'node' || change.kind === 'cluster') return true
+    if (change.kind === 'kv' && !(change.type === 'set' ? change.object : change.was).key.startsWith(this.#prefix)) return false
+    return this.#sight === undefined || sees(this.#sight, change.type === 'set' ? change.object : change.was)
+  }
+
+  /** The namespace was removed. A reader that is ahead of this replica watches a namesake, and goes on. */
+  endAt(version: number): void {
+    this.#isEnding ||= version > this.#since
+    this.wake()
+  }
+
+  get isOver(): boolean {
+    return this.#isEnding && this.#queue.peek() === undefined
+  }
+
+  lose(): void {
+    this.#lost = true
+    this.#queue.drain()
+    this.#queuedBytes = 0
+    this.wake()
+  }
+
+  owe(version: number): void {
+    // If the reader is still ahead when a mark is due, assume that its version comes from another cluster or a discarded log.
+    if (version < this.#since) this.lose()
+    else this.#owed = true
+    this.wake()
+  }
+
+  /** Returns the next event. A resync or mark reports `version`. */
+  take(version: number): StoreChange | undefined {
+    if (this.#lost) {
+      this.#lost = false
+      this.#owed = false
+      this.#since = version
+      return { type: 'resync', version }
+    }
+    const change = this.#queue.shift()
+    if (change !== undefined) {
+      this.#queuedBytes -= valueBytes(change)
+      return this.#isMidway(change) ? change : { ...change, version: commandOf(change) }
+    }
+    if (!this.#owed) return undefined
+    this.#owed = false
+    return { type: 'mark', version: Math.max(version, this.#since) }
+  }
+
+  /** True if the queue holds another change from the same command. */
+  #isMidway(change: Change): boolean {
+    const next = this.#queue.peek()
+    return next !== undefined && commandOf(next) === commandOf(change)
+  }
+
+  woken(): Promise<void> {
+    this.#waiting ??= deferred()
+    return this.#waiting.promise
+  }
+
+  wake(): void {
+    this.#waiting?.resolve()
+    this.#waiting = undefined
+  }
+}
+
+/**
+ * Gives each change a distinct version, so that a reader can resume in the middle of a command. The last change keeps the
+ * command's version v. Earlier changes get fractions between v - 1 and v - 0.5, so a reader that rounds them sees duplicates but
+ * misses nothing.
+ */
+function withPlaces(changes: readonly Change[]): readonly Change[] {
+  const placed: Change[] = []
+  for (let from = 0, to = 0; from < changes.length; from = to) {
+    const { version } = changes[from] as Change
+    while (changes[to]?.version === version) to++
+    const last = to - 1
+    for (let at = from; at < last; at++) {
+      const share = (at - from + 1) / (to - from)
+      placed.push({ ...(changes[at] as Change), version: version - 1 + share / 2 })
+    }
+    placed.push(changes[last] as Change)
+  }
+  return placed
+}
+
+function commandOf({ version }: Change): number {
+  return Math.ceil(version)
+}
+
+/** A tenant's network `default` is created and removed with its namespace, whose own record reaches no watcher. */
+function marksNamespace(change: Change): boolean {
+  if (change.kind !== 'network') return false
+  const { name, namespace } = change.type === 'set' ? change.object : change.was
+  return namespace !== undefined && name === defaultNetwork.name
+}

@@ -1,0 +1,112 @@
+/** Answers the leader's questions about tags and logins. */
+
+import { lookup } from 'node:dns/promises'
+import { BlockList, isIPv6 } from 'node:net'
+import {
+  type Credentials,
+  dockerHub,
+  isLoopbackRegistry,
+  parseImage,
+  readImage,
+  tokenUser,
+} from '../../../../model/data/image.js'
+import { scopedImage } from '../../../../model/tenants/scope.js'
+import type { EngineCalls, RegistryAnswer } from '../../engine-store.js'
+import { type Engine, type EngineSetup, isPodman, statusOf } from '../engine.js'
+import { noteOf } from './image-marks.js'
+import { authHeader, failureOf, inspectImage, serverOf } from './image-requests.js'
+import type { RegistryAccess } from './registry-client.js'
+
+export async function findImage(
+  engine: Engine,
+  cluster: string,
+  { image, ...owner }: EngineCalls['findImage'][0],
+  signal: AbortSignal,
+): Promise<EngineCalls['findImage'][1]> {
+  const { registry, repository } = parseImage(image)
+  const found = await inspectImage(engine, scopedImage(owner, image), signal)
+  if (found === undefined) return {}
+  const { Id: id, RepoTags, RepoDigests, Created } = found
+  const volumes = Object.keys(found.Config?.Volumes ?? {})
+  const held = { id, ...(volumes.length > 0 && { volumes }) }
+  const digest = (RepoDigests ?? [])
+    .map(readImage)
+    .find((each) => each?.registry === registry && each.repository === repository)?.digest
+  if (digest === undefined || RepoTags?.includes(noteOf(cluster, 'built', id, scopedImage(owner, image)))) return held
+  // An image need not have a date.
+  const createdAtMs = Date.parse(Created) || 0
+  return { ...held, digest, createdAtMs, ...(isPodman(await engine.version(signal)) && { isUnproven: true }) }
+}
+
+/**
+ * The node asks by HEAD, because the engine's own look-up counts against Docker Hub's limit of pulls, and Podman has none.
+ * The engine is asked where it knows better: with its proxy, its mirrors or its client certificates.
+ */
+export async function askRegistry(
+  engine: Engine,
+  { image, credentials }: EngineCalls['askRegistry'][0],
+  signal: AbortSignal,
+): Promise<RegistryAnswer> {
+  const reference = parseImage(image)
+  const { lookUpTag } = await import('./registry-client.js')
+  const access = await accessOf(engine, reference.registry, credentials, signal)
+  const own = access && (await lookUpTag(reference, access))
+  const isAnswered = own?.type !== 'unreachable' || /^HTTP (?:429|5)/.test(own.why)
+  if (own !== undefined && (isAnswered || isPodman(await engine.version(signal)))) return own
+  try {
+    const headers = authHeader(reference.registry, credentials)
+    const answer = await engine.read<{ Descriptor: { digest: string } }>(`/distribution/${image}/json`, { headers, signal })
+    return { type: 'found', digest: answer.Descriptor.digest }
+  } catch (error) {
+    const { type, why } = failureOf(error)
+    return { type: type === 'missing' || type === 'denied' ? type : 'unreachable', why }
+  }
+}
+
+/** The engine checks with its own certificates and proxy, and stores nothing. */
+export async function checkLogin(
+  engine: Engine,
+  { registry, credentials }: EngineCalls['checkLogin'][0],
+  signal: AbortSignal,
+): Promise<EngineCalls['checkLogin'][1]> {
+  try {
+    await engine.call('POST', '/auth', { body: { ...credentials, serveraddress: serverOf(registry) }, signal })
+    return null
+  } catch (error) {
+    const { type, why } = failureOf(error)
+    return { type: type === 'denied' || statusOf(error) === 401 ? 'denied' : 'unreachable', why }
+  }
+}
+
+/** How this node asks a registry itself. Undefined if the engine takes another way. */
+export async function accessOf(
+  engine: Engine,
+  registry: string,
+  credentials: Credentials | undefined,
+  signal: AbortSignal,
+): Promise<RegistryAccess | undefined> {
+  if (credentials?.username === tokenUser) return undefined
+  const setup = await engine.read<EngineSetup>('/info', { signal })
+  const isMirrored = registry === dockerHub && Boolean(setup.RegistryConfig?.Mirrors?.length)
+  const isProxied = Boolean(setup.HttpProxy || setup.HttpsProxy) && !isLoopbackRegistry(registry)
+  if ((isMirrored || isProxied) && !isPodman(await engine.version(signal))) return undefined
+  // A name that does not resolve fails again in the request, with its reason.
+  return { credentials, signal, isInsecure: await allowsInsecure(setup, registry).catch(() => false) }
+}
+
+export async function isInsecure(engine: Engine, registry: string, signal: AbortSignal): Promise<boolean> {
+  return await allowsInsecure(await engine.read<EngineSetup>('/info', { signal }), registry)
+}
+
+async function allowsInsecure({ RegistryConfig: config }: EngineSetup, registry: string): Promise<boolean> {
+  const named = config?.IndexConfigs?.[registry]
+  if (named !== undefined) return named.Secure === false
+  const familyOf = (address: string) => (isIPv6(address) ? 'ipv6' : 'ipv4')
+  const ranges = new BlockList()
+  for (const range of config?.InsecureRegistryCIDRs ?? []) {
+    const [address = '', bits] = range.split('/')
+    ranges.addSubnet(address, Number(bits), familyOf(address))
+  }
+  const { address } = await lookup(registry.replace(/:\d+$|[[\]]/g, ''))
+  return ranges.check(address, familyOf(address))
+}

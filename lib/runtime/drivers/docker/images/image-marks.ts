@@ -1,0 +1,130 @@
+/**
+ * Remembers which images a cluster brought to an engine. Each name that skein pulled or built gets an extra tag, its mark. Marks
+ * live in the engine, so they outlast the peer and its directory. Pure.
+ */
+
+import { createHash } from 'node:crypto'
+import { canonicalImage, readImage } from '../../../../model/data/image.js'
+import { isEngineName, namespaceOfTag } from '../../../../model/data/stored-image.js'
+import { isScopedImage } from '../../../../model/tenants/scope.js'
+
+export interface ListedImage {
+  readonly Id: string
+  readonly RepoTags?: readonly string[] | null | undefined
+  readonly RepoDigests?: readonly string[] | null | undefined
+}
+
+/** RFC 2606 reserves `.invalid`, so a mark can never be pushed or pulled. */
+const markPrefix = 'skein.invalid/'
+
+export function markOf(cluster: string, id: string, name: string): string {
+  return `${markPrefix}${cluster}:${hashOf(`${id} ${spellingOf(name)}`)}`
+}
+
+/**
+ * A mark that records a fact about an image, and makes none of its names the cluster's.
+ * - `building`: the result of one build, until it has its name
+ * - `built`, `pushed`: the result of a build under `name`
+ * - `held`: a user's image that a version needs. Without a name, it would be lost to a rebuild or to `docker image prune`
+ * - `lent`: this cluster has given the image the tag `name`, for a namespace
+ */
+export function noteOf(cluster: string, fact: 'building' | 'built' | 'pushed' | 'held' | 'lent', id: string, name = id): string {
+  return `${markPrefix}${cluster}:${fact}-${hashOf(`${id} ${spellingOf(name)}`)}`
+}
+
+/** On an image that has the public `name` only while a namespace pushes it. */
+export function pushingNote(name: string): string {
+  return `${markPrefix}pushing:name-${hashOf(spellingOf(name))}`
+}
+
+/** The name of an image's variant for another platform. The classic store has room for only one image under a digest. */
+export function variantName(cluster: string, name: string, platform: string): string {
+  return `${markPrefix}${cluster}:${variantTag(spellingOf(name))}${hashOf(platform)}`
+}
+
+function variantTag(spelling: string): string {
+  return `variant-${hashOf(spelling)}-`
+}
+
+function hashOf(text: string): string {
+  return createHash('sha256').update(text).digest('hex').slice(0, 16)
+}
+
+/** Normalizes a reference. An image id stays as it is. */
+export function spellingOf(name: string): string {
+  const reference = name.startsWith('sha256:') ? undefined : readImage(name)
+  return reference === undefined ? name : canonicalImage(reference)
+}
+
+/** True for a named image that no cluster brought. */
+export function isForeign(image: ListedImage): boolean {
+  const names = namesOf(image).filter((name) => !(isMark(name) && /:building-|@/.test(name)))
+  return names.length > 0 && !names.some((name) => isMark(name) && /:[0-9a-f]{16}$/.test(name))
+}
+
+/** The images that the leader's list of references and ids asks for. */
+export class KeepList {
+  readonly #names: ReadonlySet<string>
+  readonly #digests: ReadonlySet<string>
+  readonly #variants: ReadonlySet<string>
+
+  constructor(keep: readonly string[]) {
+    this.#names = new Set(keep.map(spellingOf))
+    const pinned = [...this.#names].filter((name) => name.includes('@'))
+    this.#digests = new Set(pinned.map((name) => name.replace(/.*@/, '')))
+    this.#variants = new Set(pinned.map(variantTag))
+  }
+
+  /** `tag` is the weakest reason, because the next build may move the tag to another image. */
+  reasonFor(image: ListedImage): 'id' | 'digest' | 'tag' | undefined {
+    if (this.#names.has(image.Id)) return 'id'
+    const names = namesOf(image)
+    const listed = names.filter((name) => this.#names.has(spellingOf(name)))
+    // In containerd's store the id is the digest, and the engine lists the digest under only some of the image's names.
+    if (this.#digests.has(image.Id) || listed.some((name) => name.includes('@') || isEngineName(name))) return 'digest'
+    if (names.some((name) => isMark(name) && this.#variants.has(/variant-\w+-/.exec(name)?.[0] ?? ''))) return 'digest'
+    return listed.length > 0 ? 'tag' : undefined
+  }
+}
+
+/**
+ * The names to delete when the cluster no longer needs an image; the engine deletes the image with its last name. Marks come last,
+ * so that an interrupted removal is resumed. If a user or another cluster has named the image too, only the marks are deleted.
+ * @param restoredFrom The marks of these clusters count as this cluster's.
+ */
+export function namesToDelete(cluster: string, image: ListedImage, restoredFrom: readonly string[] = []): readonly string[] {
+  const ids = [cluster, ...restoredFrom]
+  const tags = image.RepoTags ?? []
+  const notes = ids.flatMap((id) => marksOf(id, image))
+  if (notes.length === 0) return []
+  const marks = [
+    ...tags.filter((name) => isScopedImage(name) && ids.some((id) => notes.includes(noteOf(id, 'lent', image.Id, name)))),
+    ...notes,
+  ]
+  const isOurs = (name: string): boolean => marks.includes(name) || ids.some((id) => marks.includes(markOf(id, image.Id, name)))
+  if (!tags.every(isOurs)) return marks
+  return [...new Set(namesOf(image).filter((name) => !isMark(name) && !marks.includes(name) && isOurs(name))), ...marks]
+}
+
+/** The tags that removed namespaces have left on an image that is still needed. Their notes follow, unless those alone keep the image. */
+export function namesOfRemoved(cluster: string, image: ListedImage, namespaces: ReadonlySet<string>): readonly string[] {
+  const tags = image.RepoTags ?? []
+  const noteFor = (tag: string): string => noteOf(cluster, 'lent', image.Id, tag)
+  const left = tags.filter((tag) => {
+    const namespace = namespaceOfTag(tag)
+    return namespace !== undefined && !namespaces.has(namespace) && tags.includes(noteFor(tag))
+  })
+  return tags.length > 2 * left.length ? [...left, ...left.map(noteFor)] : left
+}
+
+export function marksOf(cluster: string, { RepoTags }: ListedImage): readonly string[] {
+  return (RepoTags ?? []).filter((name) => name.startsWith(`${markPrefix}${cluster}:`))
+}
+
+export function namesOf({ RepoTags, RepoDigests }: ListedImage): readonly string[] {
+  return [...(RepoTags ?? []), ...(RepoDigests ?? [])].filter((name) => !name.startsWith('<none>'))
+}
+
+export function isMark(name: string): boolean {
+  return name.startsWith(markPrefix)
+}

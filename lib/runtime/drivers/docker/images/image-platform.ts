@@ -1,0 +1,54 @@
+/** One reference may stand for images of several platforms. */
+import type Dockerode from 'dockerode'
+import { type Engine, ignoring } from '../engine.js'
+
+/** The 32-bit architecture that a 64-bit host also runs. */
+const alsoRuns: Readonly<Record<string, string>> = { amd64: '386', arm64: 'arm' }
+/** Other spellings of architectures that the engine accepts. */
+const architectures: Readonly<Record<string, string>> = { x86_64: 'amd64', aarch64: 'arm64', armhf: 'arm', i386: '386' }
+
+/** `runs`: the image is the 32-bit relative of the platform. Pure. */
+export function fitOf(
+  { Os, Architecture }: Pick<Dockerode.ImageInspectInfo, 'Os' | 'Architecture'>,
+  platform: string,
+): 'exact' | 'runs' | 'none' {
+  const [os, given] = platform.split('/')
+  if (given === undefined || !Architecture) return 'exact'
+  const [wanted, found] = [architectures[given] ?? given, architectures[Architecture] ?? Architecture]
+  if (Os !== os) return 'none'
+  return found === wanted ? 'exact' : found === alsoRuns[wanted] ? 'runs' : 'none'
+}
+
+/** An image of a registry's index. */
+export interface Variant {
+  readonly digest: string
+  readonly platform?: { readonly os: string; readonly architecture: string; readonly variant?: string }
+}
+
+/** Pure. */
+export function variantFor(variants: readonly Variant[], wanted: string): Variant | undefined {
+  const fitting = variants.filter(
+    ({ platform }) => platform && fitOf({ Os: platform.os, Architecture: platform.architecture }, wanted) === 'exact',
+  )
+  const version = wanted.split('/')[2]
+  return fitting.find(({ platform }) => platform?.variant === version) ?? fitting.at(-1)
+}
+
+/**
+ * The settings of an image's variant in containerd's store, or undefined if the engine lacks that variant. Before API 1.49 the
+ * engine describes only one variant, so this creates a container, which never starts.
+ */
+export async function variantConfig(
+  engine: Engine,
+  name: string,
+  platform: string,
+): Promise<Dockerode.ImageInspectInfo['Config'] | undefined> {
+  const request = { query: { platform }, body: { Image: name, Cmd: ['true'], HostConfig: { NetworkMode: 'none' } } }
+  const created = await engine.call<{ Id: string }>('POST', '/containers/create', request).catch(ignoring(400, 404, 500))
+  if (created === undefined) return undefined
+  try {
+    return (await engine.read<Pick<Dockerode.ImageInspectInfo, 'Config'>>(`/containers/${created.Id}/json`)).Config
+  } finally {
+    await engine.call('DELETE', `/containers/${created.Id}`, { query: { v: true } })
+  }
+}

@@ -1,0 +1,112 @@
+/** Takes an image out of an engine, as its configuration and its uncompressed layers. Both image stores then give the same digests. */
+import { createHash } from 'node:crypto'
+import { createWriteStream } from 'node:fs'
+import { mkdtemp, readFile, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { addAbortSignal } from 'node:stream'
+import { pipeline } from 'node:stream/promises'
+import { createGunzip } from 'node:zlib'
+import { SkeinError } from '../../../../base/errors.js'
+import { imageConfigBytesMax, readImageConfig } from '../../../../model/data/stored-image.js'
+import { readTar } from '../../../files/tar-reader.js'
+import type { Engine } from '../engine.js'
+
+interface SavedBlob {
+  readonly digest: string
+  readonly sizeBytes: number
+  readonly path: string
+}
+
+/** Disposing removes the files. */
+export interface SavedImage extends AsyncDisposable {
+  /** That of the configuration. */
+  readonly digest: string
+  /** The configuration comes last, so that it is stored only after its layers. */
+  readonly blobs: readonly SavedBlob[]
+}
+
+const bufferBytes = 1024 * 1024
+
+/** @param parent The directory for the temporary files. @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_PRECONDITION */
+export async function saveImage(engine: Engine, name: string, parent: string, signal: AbortSignal): Promise<SavedImage> {
+  const dir = await mkdtemp(join(parent, 'skein-image-'))
+  const remove = () => rm(dir, { recursive: true, force: true })
+  try {
+    // The classic store writes the whole archive to its own disk before it answers.
+    const archive = await engine.stream('GET', `/images/${name}/get`, { signal, timeoutMs: Number.POSITIVE_INFINITY })
+    return { ...(await unpackImage(addAbortSignal(signal, archive), dir)), [Symbol.asyncDispose]: remove }
+  } catch (cause) {
+    await remove()
+    if (!['ENOSPC', 'EDQUOT'].includes(String((cause as NodeJS.ErrnoException).code))) throw cause
+    const words = `the disk of ${parent} is full, and the image has to fit there while it is sent; make room`
+    throw new SkeinError('ERR_SKEIN_STORAGE', words, { file: parent }, { cause })
+  }
+}
+
+/** Reads what `docker save` writes. The archive's own paths never reach the disk. */
+export async function unpackImage(
+  archive: AsyncIterable<Uint8Array>,
+  dir: string,
+): Promise<Pick<SavedImage, 'digest' | 'blobs'>> {
+  const files = new Map<string, SavedBlob>()
+  let count = 0
+  for await (const { path, type, content } of readTar(archive))
+    if (type === 'file') files.set(path, await spool(content, join(dir, String(count++))))
+  const bytesOf = async (blob: SavedBlob | undefined): Promise<Buffer> => {
+    if (blob === undefined || blob.sizeBytes > imageConfigBytesMax) throw unusable('its configuration is missing or too large')
+    return await readFile(blob.path)
+  }
+  const manifest = JSON.parse(String(await bytesOf(files.get('manifest.json')))) as readonly { Config?: string }[] | null
+  const config = files.get(manifest?.[0]?.Config ?? '')
+  const byDigest = new Map([...files.values()].map((blob) => [blob.digest, blob]))
+  const layers = [...new Set(readImageConfig(await bytesOf(config)).layers)].map((digest) => {
+    const layer = byDigest.get(digest)
+    if (layer === undefined) throw unusable(`its layer ${digest.slice(0, 19)} is missing, or not compressed with gzip`)
+    return layer
+  })
+  return { digest: (config as SavedBlob).digest, blobs: [...layers, config as SavedBlob] }
+}
+
+async function spool(content: AsyncIterable<Buffer>, path: string): Promise<SavedBlob> {
+  const rest = gathered(content)
+  const { value: head = Buffer.alloc(0) } = await rest.next()
+  async function* whole(): AsyncGenerator<Buffer> {
+    yield head
+    yield* rest
+  }
+  const hash = createHash('sha256')
+  async function* hashed(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+    for await (const chunk of chunks) {
+      hash.update(chunk)
+      yield chunk
+    }
+  }
+  const file = createWriteStream(path, { mode: 0o600, highWaterMark: 2 * bufferBytes })
+  if (head[0] === 0x1f && head[1] === 0x8b) await pipeline(whole, createGunzip({ chunkSize: bufferBytes }), hashed, file)
+  else await pipeline(whole, hashed, file)
+  return { digest: `sha256:${hash.digest('hex')}`, sizeBytes: file.bytesWritten, path }
+}
+
+/** An engine writes 32 KiB at a time, and each chunk costs a trip to the thread pool for unpacking and another for writing. */
+async function* gathered(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer, undefined> {
+  const held: Buffer[] = []
+  let heldBytes = 0
+  for await (const chunk of chunks) {
+    held.push(chunk)
+    heldBytes += chunk.length
+    if (heldBytes < bufferBytes) continue
+    yield Buffer.concat(held.splice(0))
+    heldBytes = 0
+  }
+  if (heldBytes > 0) yield Buffer.concat(held)
+}
+
+function unusable(why: string): SkeinError {
+  return new SkeinError(
+    'ERR_SKEIN_PRECONDITION',
+    `the engine does not hand out all of the image: ${why}; build or pull it again`,
+    {
+      what: 'image',
+    },
+  )
+}

@@ -1,0 +1,369 @@
+import { tmpdir } from 'node:os'
+import type Dockerode from 'dockerode'
+import { abortable } from '../../../../base/async/abort.js'
+import { messageOf, SkeinError } from '../../../../base/errors.js'
+import { type LocalImage, parseImage } from '../../../../model/data/image.js'
+import { engineNameOf } from '../../../../model/data/stored-image.js'
+import type { HostProblem } from '../../../../model/nodes/host-problem.js'
+import { type Scoped, scopedImage, scopedOf } from '../../../../model/tenants/scope.js'
+import type { Assigned } from '../../driver.js'
+import type { EngineStore, EngineStoreHost } from '../../engine-store.js'
+import { Builds } from '../build/builds.js'
+import { BuildCache } from '../build/cache.js'
+import type { DockerData } from '../data/docker-data.js'
+import type { EngineDisk } from '../disk/engine-disk.js'
+import type { Engine } from '../engine.js'
+import { inspectData } from '../inspect-data.js'
+import { listSlotVolumes } from '../slot-volumes.js'
+import { listVolumes, removeVolume } from '../volume-mounts.js'
+import { askHelper, type CredentialHelpers } from './credential-helpers.js'
+import { ImageLedger } from './image-ledger.js'
+import { loadImage } from './image-load.js'
+import { accessOf, askRegistry, checkLogin, findImage, isInsecure } from './image-lookup.js'
+import { noteOf, variantName } from './image-marks.js'
+import { fitOf, variantConfig, variantFor } from './image-platform.js'
+import { pull } from './image-pull.js'
+import { failureOf, hasContainerdStore, inspectImage, tagImage } from './image-requests.js'
+import { lendImage, pinForTenant } from './tenant-images.js'
+
+export interface ReadyImage {
+  /** What to create the container from: a reference or an id. */
+  readonly name: string
+  readonly info: Dockerode.ImageInspectInfo
+}
+
+/** The driver of the peer's present start. */
+export interface StoreDriver {
+  readonly engine: Engine
+  readonly dir: string | undefined
+  readonly disk: Pick<EngineDisk, 'calls'>
+  checkHost(): Promise<readonly HostProblem[]>
+  transfers(): Promise<DockerData>
+  withBuildNetwork(owner: Scoped, build: string, work: (network: string) => Promise<void>): Promise<void>
+}
+
+/** How the leader knows the tasks that wait for a pull. */
+interface Asker {
+  /** As the task's spec names it. */
+  readonly image: string
+  readonly namespace: string | undefined
+}
+
+interface SharedPull {
+  readonly done: Promise<void>
+  readonly abandoned: AbortController
+  waiting: number
+}
+
+/** An image is protected for this long after a task asked for it. By then the task's container protects it. */
+const untilCreatedMs = 5_000
+
+/** The images and volumes of one Docker engine. */
+export class DockerStore implements EngineStore {
+  readonly #driver: () => StoreDriver
+  /** The default serves a driver that is used without a peer. */
+  #host: EngineStoreHost = {
+    cluster: 'none',
+    node: 'none',
+    admit: async () => ({ type: 'go', existing: [], isGlobal: false }),
+    credentials: async () => undefined,
+    progress: () => undefined,
+  }
+  readonly #ledger = new ImageLedger(() => this.#host.cluster)
+  readonly #builds = new Builds()
+  readonly #cache = new BuildCache(() => this.#driver().dir)
+  readonly #helpers: CredentialHelpers
+  /** By name, the end of the last load of a stored image. */
+  readonly #loads = new Map<string, Promise<unknown>>()
+  readonly #pulls = new Map<string, SharedPull>()
+
+  readonly calls: EngineStore['calls'] = {
+    findImage: async (question, signal) => findImage(this.#engine(), this.#host.cluster, question, signal),
+    checkHost: async () => this.#driver().checkHost(),
+    checkLogin: async (login, signal) => checkLogin(this.#engine(), login, signal),
+    askRegistry: async (question, signal) => {
+      try {
+        const helped = question.isHelped && (await askHelper(this.#helpers, parseImage(question.image).registry, signal))
+        return await askRegistry(this.#engine(), { ...question, ...(helped && { credentials: helped }) }, signal)
+      } catch (error) {
+        if (signal.aborted) throw error
+        return { type: 'unreachable', why: messageOf(error) }
+      }
+    },
+    isInsecure: async ({ registry }, signal) => isInsecure(this.#engine(), registry, signal),
+    pruneImages: async (wanted, signal) => ({
+      isDone: await this.#ledger.prune(this.#engine(), wanted, signal),
+    }),
+    startBuild: async (order) =>
+      this.#builds.start(
+        {
+          engine: this.#engine(),
+          cluster: this.#host.cluster,
+          ledger: this.#ledger,
+          cache: this.#cache,
+          helpers: this.#helpers,
+          scratchDir: async () => (await this.#host.scratchDir?.()) ?? tmpdir(),
+          withNetwork: (job, work) => this.#driver().withBuildNetwork(scopedOf(job), job.build, work),
+        },
+        order,
+      ),
+    feedBuild: async ({ build, offset, data }) => this.#builds.get(build).feed(offset, data),
+    readBuild: async ({ build, from }) => this.#builds.get(build).read(from),
+    readBuilt: async ({ build, ...part }) => this.#builds.get(build).readBuilt(part),
+    endBuild: ({ build }) => this.#builds.end(build),
+    listVolumes: async (_params, signal) => listVolumes(this.#engine(), this.#host.cluster, signal),
+    inspectData: async ({ sources }, signal) => inspectData(this.#engine(), this.#host, sources, signal),
+    listSlotVolumes: async (_params, signal) => listSlotVolumes(this.#engine(), this.#host.cluster, signal),
+    removeVolume: async ({ name }, signal) => removeVolume(this.#engine(), name, signal),
+  }
+
+  readonly data: NonNullable<EngineStore['data']> = async () => ({
+    ...(await this.#driver().transfers()).calls,
+    fetchImage: async ({ task, spec, withVolumes }, signal) => {
+      const { info } = await this.ensureImage({ id: task, spec }, signal)
+      return withVolumes ? Object.keys(info.Config?.Volumes ?? {}) : null
+    },
+  })
+
+  readonly disk: NonNullable<EngineStore['disk']> = () => this.#driver().disk.calls
+
+  constructor(driver: () => StoreDriver, helpers: CredentialHelpers = {}) {
+    this.#helpers = helpers
+    this.#driver = driver
+  }
+
+  #engine(): Engine {
+    return this.#driver().engine
+  }
+
+  connect(host: EngineStoreHost): void {
+    // A helper has the rights of the node, which no other namespace than `default` may borrow.
+    const credentials: EngineStoreHost['credentials'] = async (image, signal, namespace) =>
+      (namespace === undefined ? await askHelper(this.#helpers, parseImage(image).registry, signal) : undefined) ??
+      (await host.credentials(image, signal, namespace))
+    this.#host = { ...host, credentials }
+  }
+
+  get host(): EngineStoreHost {
+    return this.#host
+  }
+
+  /** Pulls the task's image unless the engine has it. @throws {SkeinError} ERR_SKEIN_TASK_REJECTED */
+  async ensureImage({ id, spec }: Pick<Assigned, 'id' | 'spec'>, signal: AbortSignal): Promise<ReadyImage> {
+    const { image = '', localImage, container: { platform } = {} } = spec
+    const engine = this.#engine()
+    try {
+      await abortable(this.#ledger.settled, signal, 'pull')
+      const { Os, Arch } = await engine.version(signal)
+      const wanted = platform ?? `${Os}/${Arch}`
+      const ready =
+        localImage === undefined
+          ? await this.#fetchFor(spec, engine, image, platform, `${Os}/${Arch}`, signal)
+          : localImage.stored !== undefined
+            ? await this.#loadInTurn(engine, id, spec, { ...localImage, stored: localImage.stored }, signal)
+            : await forPlatform(
+                engine,
+                await findLocal(engine, spec, localImage, this.#host.nodeName?.(), signal),
+                wanted,
+                signal,
+              )
+      this.#ledger.hold(ready.info.Id, untilCreatedMs)
+      if (fitOf(ready.info, wanted) !== 'none') return ready
+      const remedy = 'use an image for that platform, or set the task’s platform on a node that emulates it'
+      throw new Error(`wrong platform: it is built for ${ready.info.Os}/${ready.info.Architecture}, not for ${wanted}; ${remedy}`)
+    } catch (error) {
+      throw new SkeinError('ERR_SKEIN_TASK_REJECTED', `image ${image}: ${failureOf(error).why}`, { task: id })
+    }
+  }
+
+  close(): Promise<void> {
+    return this.#builds.close()
+  }
+
+  /** A task that finds a load under way waits for it, and loads only if that one was cancelled or has failed. */
+  async #loadInTurn(
+    engine: Engine,
+    task: string,
+    owner: Scoped,
+    pin: LocalImage & { readonly stored: string },
+    signal: AbortSignal,
+  ): Promise<ReadyImage> {
+    const name = engineNameOf(owner, pin)
+    const load = async (): Promise<ReadyImage> => {
+      const { blobs, cluster } = this.#host
+      const present = await inspectImage(engine, name, signal)
+      if (present !== undefined) return { name, info: present }
+      if (blobs === undefined) throw new Error('only the driver of a peer can load an image that the cluster stores')
+      const progress = (words: string): void => this.#host.progress(pin.name, words, owner.namespace)
+      const job = { engine, blobs, task, digest: pin.stored, name, progress, signal }
+      await this.#ledger.bring(engine, name, untilCreatedMs, signal, () => loadImage(job))
+      const info = await engine.read<Dockerode.ImageInspectInfo>(`/images/${name}/json`, { signal })
+      await tagImage(engine, info.Id, noteOf(cluster, 'lent', info.Id, name), signal)
+      return { name, info }
+    }
+    const turn = (this.#loads.get(name) ?? Promise.resolve()).then(load, load)
+    this.#loads.set(name, turn)
+    const forget = (): boolean => this.#loads.get(name) === turn && this.#loads.delete(name)
+    return await abortable(turn.finally(forget), signal, 'load')
+  }
+
+  /** A namespace that has had the image on this node needs no registry. */
+  async #fetchFor(
+    owner: Scoped,
+    engine: Engine,
+    image: string,
+    platform: string | undefined,
+    own: string,
+    signal: AbortSignal,
+  ): Promise<ReadyImage> {
+    const asker = { image, namespace: owner.namespace }
+    if (owner.namespace === undefined) return await this.#fetch(asker, engine, image, platform, own, signal)
+    const lent = await findPulled(engine, scopedImage(owner, image), signal)
+    const present = lent && (await forPlatform(engine, lent, platform ?? own, signal))
+    if (present !== undefined && fitOf(present.info, platform ?? own) !== 'none') return present
+    const pinned = await pinForTenant(engine, image, await this.#host.credentials(image, signal, owner.namespace), signal)
+    const ready = await this.#fetch(asker, engine, pinned, platform, own, signal)
+    this.#ledger.hold(ready.info.Id, untilCreatedMs)
+    await lendImage({ engine, cluster: this.#host.cluster }, owner, { id: ready.info.Id, name: image }, signal)
+    return ready
+  }
+
+  async #fetch(
+    asker: Asker,
+    engine: Engine,
+    name: string,
+    platform: string | undefined,
+    own: string,
+    signal: AbortSignal,
+  ): Promise<ReadyImage> {
+    const wanted = platform ?? own
+    const look = async (): Promise<ReadyImage | undefined> => {
+      const found = await findPulled(engine, name, signal)
+      return found && (await forPlatform(engine, found, wanted, signal))
+    }
+    const present = await look()
+    if (present !== undefined && fitOf(present.info, wanted) === 'exact') return present
+    // A pull of a bare tag would replace an image that the user has put there.
+    if (present !== undefined && platform === undefined && !name.includes('@')) return present
+    // Another platform must not take the digest from the engine's own, and the reverse.
+    const isSecond = present !== undefined || wanted !== own
+    const variant = isSecond ? await this.#fetchVariant(asker, engine, name, wanted, signal) : undefined
+    if (variant !== undefined) return variant
+    try {
+      await this.#sharePull(asker, engine, name, platform, signal)
+    } catch (error) {
+      if (present === undefined || signal.aborted || (platform !== undefined && fitOf(present.info, wanted) === 'none'))
+        throw error
+    }
+    const pulled = await look()
+    if (pulled === undefined) throw new Error('the image was removed during its pull')
+    return pulled
+  }
+
+  /** Pulls one platform of an index by its own digest. Undefined for containerd's store, and if the registry lists no such platform. */
+  async #fetchVariant(
+    asker: Asker,
+    engine: Engine,
+    image: string,
+    platform: string,
+    signal: AbortSignal,
+  ): Promise<ReadyImage | undefined> {
+    const reference = parseImage(image)
+    if (reference.digest === undefined || (await hasContainerdStore(engine, signal))) return undefined
+    const name = variantName(this.#host.cluster, image, platform)
+    if ((await inspectImage(engine, name, signal)) === undefined) {
+      const { listVariants } = await import('./registry-client.js')
+      const access = await accessOf(
+        engine,
+        reference.registry,
+        await this.#host.credentials(asker.image, signal, asker.namespace),
+        signal,
+      )
+      const variant = access && variantFor(await listVariants(reference, access), platform)
+      if (variant === undefined) return undefined
+      const pinned = image.replace(/@.*/, `@${variant.digest}`)
+      await this.#sharePull(asker, engine, pinned, undefined, signal)
+      await tagImage(engine, pinned, name, signal)
+    }
+    return { name, info: describedAs(await engine.read(`/images/${name}/json`, { signal }), platform) }
+  }
+
+  /** The tasks of a namespace that need the same image share one pull. It is cancelled when the last of them stops waiting. */
+  async #sharePull(
+    { image: ofTask, namespace }: Asker,
+    engine: Engine,
+    image: string,
+    platform: string | undefined,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const key = `${image} ${platform} ${namespace ?? ''}`
+    let shared = this.#pulls.get(key)
+    if (shared === undefined) {
+      const abandoned = new AbortController()
+      const host = {
+        credentials: () => this.#host.credentials(ofTask, abandoned.signal, namespace),
+        progress: (_image: string, words: string) => this.#host.progress(ofTask, words, namespace),
+      }
+      const work = () => pull(engine, host, image, platform, abandoned.signal)
+      shared = { abandoned, waiting: 0, done: this.#ledger.bring(engine, image, untilCreatedMs, abandoned.signal, work) }
+      shared.done.catch(() => undefined) // the waiting tasks get the error, if any are left
+      this.#pulls.set(key, shared)
+    }
+    shared.waiting++
+    try {
+      await abortable(shared.done, signal, 'pull')
+    } finally {
+      if (--shared.waiting === 0) {
+        this.#pulls.delete(key)
+        if (signal.aborted) shared.abandoned.abort()
+      }
+    }
+  }
+}
+
+/** In containerd's store an image loses its repository's name when the tag moves on. Its id is its digest. */
+async function findPulled(engine: Engine, image: string, signal: AbortSignal): Promise<ReadyImage | undefined> {
+  const { digest } = parseImage(image)
+  for (const name of digest === undefined ? [image] : [image, digest]) {
+    const info = await inspectImage(engine, name, signal)
+    if (info !== undefined) return { name, info }
+  }
+  return undefined
+}
+
+/** Describes the image's variant for the platform, if the engine has one. */
+async function forPlatform(engine: Engine, image: ReadyImage, platform: string, signal: AbortSignal): Promise<ReadyImage> {
+  if (fitOf(image.info, platform) === 'exact' || !(await hasContainerdStore(engine, signal))) return image
+  const Config = await variantConfig(engine, image.name, platform)
+  return Config === undefined ? image : { ...image, info: describedAs({ ...image.info, Config }, platform) }
+}
+
+function describedAs(info: Dockerode.ImageInspectInfo, platform: string): Dockerode.ImageInspectInfo {
+  const [Os = '', Architecture = ''] = platform.split('/')
+  return { ...info, Os, Architecture }
+}
+
+/** Prefers the ids that the tag had at deploy. The tag itself serves a node that received the image later. */
+async function findLocal(
+  engine: Engine,
+  owner: Scoped,
+  { name: given, ids }: LocalImage,
+  node: string | undefined,
+  signal: AbortSignal,
+): Promise<ReadyImage> {
+  const name = scopedImage(owner, given)
+  const pinned = new Set(Object.values(ids).filter((id) => id !== ''))
+  const tagged = await inspectImage(engine, name, signal)
+  if (tagged !== undefined && pinned.has(tagged.Id)) return { name, info: tagged }
+  for (const id of pinned) {
+    const info = await inspectImage(engine, scopedImage(owner, id), signal)
+    if (info !== undefined) return { name: scopedImage(owner, id), info }
+  }
+  if (tagged !== undefined && node !== undefined && Object.hasOwn(ids, node) && ids[node] !== '')
+    throw new Error('not found as it was deployed: it was removed, and its tag names another image; deploy again to run that one')
+  if (tagged !== undefined) return { name, info: tagged }
+  const holders = Object.keys(ids).filter((node) => ids[node] !== '')
+  throw new Error(
+    `not found on this node; at deploy only ${holders.slice(0, 3).join(', ')} had it. Load it here, or push it to a registry and deploy again`,
+  )
+}

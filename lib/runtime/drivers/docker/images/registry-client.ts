@@ -1,0 +1,187 @@
+/**
+ * Asks a registry without an engine: checks a login, finds a tag's digest, and lists the platforms of an image.
+ * @see The OCI distribution specification, and Docker's token authentication
+ */
+import { createHash } from 'node:crypto'
+import { once } from 'node:events'
+import { readdir, readFile } from 'node:fs/promises'
+import http, { type IncomingHttpHeaders, type IncomingMessage } from 'node:http'
+import https from 'node:https'
+import { createSecureContext, rootCertificates, type SecureContext } from 'node:tls'
+import { readStreamAtMost } from '../../../../base/async/read-stream.js'
+import { messageOf } from '../../../../base/errors.js'
+import { type Credentials, digestForm, dockerHub, type ImageReference } from '../../../../model/data/image.js'
+import type { RegistryAnswer } from '../../engine-store.js'
+import type { Variant } from './image-platform.js'
+
+export interface RegistryAccess {
+  readonly credentials: Credentials | undefined
+  /** Allows an unverified certificate and plain HTTP, like an engine's `--insecure-registry`. */
+  readonly isInsecure: boolean
+  readonly signal: AbortSignal
+}
+
+type Refusal = Exclude<RegistryAnswer, { type: 'found' }>
+type Method = 'GET' | 'HEAD'
+
+interface Reply {
+  readonly url: URL
+  readonly status: number
+  readonly headers: IncomingHttpHeaders
+  readonly body: Buffer
+}
+
+/** Includes the list types, so that one digest serves nodes of all platforms. */
+const accept = [
+  'application/vnd.oci.image.index.v1+json',
+  'application/vnd.docker.distribution.manifest.list.v2+json',
+  'application/vnd.oci.image.manifest.v1+json',
+  'application/vnd.docker.distribution.manifest.v2+json',
+].join(', ')
+/** The largest manifest that registries accept. */
+const bodyBytesMax = 4 * 1024 * 1024
+const redirectsMax = 5
+
+/** For a reference with a digest, finds out whether the registry has that digest. Never rejects. */
+export async function lookUpTag(reference: ImageReference, access: RegistryAccess): Promise<RegistryAnswer> {
+  const [{ registry }, path] = [reference, manifestPath(reference)]
+  try {
+    // HEAD does not count against Docker Hub's pull limit.
+    const head = await request('HEAD', registry, path, access)
+    if (head.status !== 200) return refusalOf(head)
+    const digest = String(head.headers['docker-content-digest'])
+    if (digestForm.test(digest)) return { type: 'found', digest }
+    return await hashManifest(reference, access)
+  } catch (error) {
+    return unreachable(error, access)
+  }
+}
+
+/** Fetches the manifest and computes its digest, instead of taking the registry's word. Never rejects. */
+export async function hashManifest(reference: ImageReference, access: RegistryAccess): Promise<RegistryAnswer> {
+  try {
+    const whole = await request('GET', reference.registry, manifestPath(reference), access)
+    if (whole.status !== 200) return refusalOf(whole)
+    if (!whole.body.includes('"schemaVersion"')) return { type: 'unreachable', why: 'the answer is not a manifest' }
+    return { type: 'found', digest: `sha256:${createHash('sha256').update(whole.body).digest('hex')}` }
+  } catch (error) {
+    return unreachable(error, access)
+  }
+}
+
+/** Empty for an image of one platform, and if the registry does not deliver. Never rejects. */
+export async function listVariants(reference: ImageReference, access: RegistryAccess): Promise<readonly Variant[]> {
+  try {
+    const { body } = await request('GET', reference.registry, manifestPath(reference), access)
+    if (`sha256:${createHash('sha256').update(body).digest('hex')}` !== reference.digest) return []
+    return ((JSON.parse(body.toString()) as { manifests?: Variant[] }).manifests ?? []).filter(({ digest }) =>
+      digestForm.test(digest),
+    )
+  } catch {
+    return [] // the engine's own pull then reports the reason
+  }
+}
+
+function manifestPath({ repository, tag, digest }: ImageReference): string {
+  return `/v2/${repository}/manifests/${digest ?? tag}`
+}
+
+/** Resolves with undefined if the registry accepts the credentials. Never rejects. */
+export async function checkLogin(registry: string, access: RegistryAccess): Promise<Refusal | undefined> {
+  try {
+    const reply = await request('GET', registry, '/v2/', access)
+    return reply.status === 200 ? undefined : refusalOf(reply)
+  } catch (error) {
+    return unreachable(error, access)
+  }
+}
+
+function refusalOf({ status }: Reply): Refusal {
+  const why = `HTTP ${status}`
+  if (status === 401 || status === 403) return { type: 'denied', why }
+  return { type: status === 404 ? 'missing' : 'unreachable', why }
+}
+
+function unreachable(error: unknown, { signal }: RegistryAccess): Refusal {
+  return { type: 'unreachable', why: signal.aborted ? 'no answer in time' : messageOf(error).trim() }
+}
+
+/** Trusts what an engine on this host trusts: the system's authorities, and those in its directory for the registry. */
+async function authoritiesFor(registry: string): Promise<readonly string[]> {
+  const dir = `/etc/docker/certs.d/${registry}`
+  const own = (await readdir(dir).catch(() => [])).filter((name) => name.endsWith('.crt')).map((name) => `${dir}/${name}`)
+  const { SSL_CERT_FILE, NODE_EXTRA_CA_CERTS } = process.env
+  const system = SSL_CERT_FILE ? [SSL_CERT_FILE] : ['/etc/ssl/certs/ca-certificates.crt', '/etc/pki/tls/certs/ca-bundle.crt']
+  // Each of these files is optional.
+  const read = (files: readonly string[]) => Promise.all(files.map((file) => readFile(file, 'utf8').catch(() => '')))
+  const roots = (await read(system)).filter(Boolean)
+  return [...(roots.length > 0 ? roots : rootCertificates), ...(await read([...own, NODE_EXTRA_CA_CERTS ?? ''])).filter(Boolean)]
+}
+
+/** Asks anonymously first, and then answers the registry's challenge. */
+async function request(method: Method, registry: string, path: string, given: RegistryAccess): Promise<Reply> {
+  // One context serves all requests, because parsing the authorities takes tens of milliseconds.
+  const access = {
+    ...given,
+    secureContext: createSecureContext({ ca: given.isInsecure ? [] : [...(await authoritiesFor(registry))] }),
+  }
+  const host = registry === dockerHub ? 'registry-1.docker.io' : registry
+  const first = await send(method, new URL(`https://${host}${path}`), undefined, access).catch((error: unknown) => {
+    if (!access.isInsecure) throw error
+    return send(method, new URL(`http://${host}${path}`), undefined, access)
+  })
+  if (first.status !== 401) return first
+  // A host that the registry redirects to does not get the registry's password.
+  const login = first.url.host === new URL(`${first.url.protocol}//${host}`).host ? access.credentials : undefined
+  const basic = login && `Basic ${Buffer.from(`${login.username}:${login.password}`).toString('base64')}`
+  const challenge = first.headers['www-authenticate'] ?? ''
+  if (!/^bearer /i.test(challenge)) return basic === undefined ? first : await send(method, first.url, basic, access)
+  const granted = await send('GET', tokenUrl(challenge), basic, access)
+  if (granted.status !== 200) return granted
+  return await send(method, first.url, `Bearer ${tokenIn(granted)}`, access)
+}
+
+function tokenUrl(challenge: string): URL {
+  const field = (name: string): string | undefined => new RegExp(`\\b${name}="([^"]*)"`, 'i').exec(challenge)?.[1]
+  const url = new URL(field('realm') ?? '')
+  for (const name of ['service', 'scope']) {
+    const value = field(name)
+    if (value !== undefined) url.searchParams.set(name, value)
+  }
+  return url
+}
+
+function tokenIn({ url, body }: Reply): string {
+  try {
+    const { token, access_token: other } = JSON.parse(body.toString()) as Record<string, unknown>
+    return String(token ?? other)
+  } catch {
+    // The parser's own message would quote the body.
+    throw new Error(`${url.host} sent no token`)
+  }
+}
+
+async function send(
+  method: Method,
+  url: URL,
+  authorization: string | undefined,
+  access: RegistryAccess & { readonly secureContext: SecureContext },
+  redirects = 0,
+): Promise<Reply> {
+  const { isInsecure, signal, secureContext } = access
+  if (url.protocol !== 'https:' && !isInsecure) throw new Error(`it refers to ${url.host} without TLS`)
+  const headers = { accept, ...(authorization !== undefined && { authorization }) }
+  const options = { method, headers, signal, agent: false, secureContext, rejectUnauthorized: !isInsecure }
+  const outgoing = (url.protocol === 'https:' ? https : http).request(url, options)
+  // An error after the response has begun also ends the reading below.
+  outgoing.on('error', () => undefined).end()
+  const [response] = (await once(outgoing, 'response')) as [IncomingMessage]
+  const body = await readStreamAtMost(response, bodyBytesMax + 1)
+  if (body.length > bodyBytesMax) throw new Error(`its answer has more than ${bodyBytesMax} bytes`)
+  const status = response.statusCode ?? 0
+  const { location } = response.headers
+  if (status < 300 || status >= 400 || location === undefined || redirects === redirectsMax)
+    return { url, status, headers: response.headers, body }
+  const next = new URL(location, url)
+  return await send(method, next, next.origin === url.origin ? authorization : undefined, access, redirects + 1)
+}

@@ -1,0 +1,55 @@
+/** Decides which of an engine's images a namespace may use. The tags of `scopedImage` record the decision. */
+import { type Credentials, dockerHub, parseImage, refusalWords } from '../../../../model/data/image.js'
+import { type Scoped, scopedImage } from '../../../../model/tenants/scope.js'
+import type { Engine } from '../engine.js'
+import { accessOf, askRegistry } from './image-lookup.js'
+import { noteOf } from './image-marks.js'
+import { tagImage } from './image-requests.js'
+
+/** The registry's answer is small. A longer wait only delays the reason why a task cannot start. */
+const askWithinMs = 60_000
+
+/**
+ * Asks the registry with the namespace's own login, because an engine serves a digest that it has without asking anybody.
+ * Resolves with the reference to pull. That has a digest, so the pull moves no tag.
+ * @throws {Error} if the registry does not deliver the image
+ */
+export async function pinForTenant(
+  engine: Engine,
+  image: string,
+  credentials: Credentials | undefined,
+  stop: AbortSignal,
+): Promise<string> {
+  const reference = parseImage(image)
+  const signal = AbortSignal.any([stop, AbortSignal.timeout(askWithinMs)])
+  // A tenant's own registry could claim any digest, so it has to show the manifest. Docker Hub would count that as a pull.
+  const access = reference.registry === dockerHub ? undefined : await accessOf(engine, reference.registry, credentials, signal)
+  const { hashManifest } = await import('./registry-client.js')
+  const answer = await (access === undefined
+    ? askRegistry(engine, { image, ...(credentials && { credentials }) }, signal)
+    : hashManifest(reference, access))
+  if (answer.type !== 'found') throw new Error(refusalWords(reference.registry, answer, credentials))
+  if ((reference.digest ?? answer.digest) !== answer.digest)
+    throw new Error(refusalWords(reference.registry, { type: 'missing', why: 'the manifest has another digest' }, credentials))
+  return `${image.replace(/@.*/, '')}@${answer.digest}`
+}
+
+/** Lets the namespace use the image by its id and by `name`. The notes let the cluster remove the tags with the image. */
+export async function lendImage(
+  { engine, cluster }: { readonly engine: Engine; readonly cluster: string },
+  owner: Scoped,
+  { id, name }: { readonly id: string; readonly name: string },
+  signal: AbortSignal,
+): Promise<void> {
+  for (const each of [id, name]) await lendTag({ engine, cluster }, id, scopedImage(owner, each), signal)
+}
+
+export async function lendTag(
+  { engine, cluster }: { readonly engine: Engine; readonly cluster: string },
+  id: string,
+  tag: string,
+  signal: AbortSignal,
+): Promise<void> {
+  await tagImage(engine, id, noteOf(cluster, 'lent', id, tag), signal)
+  await tagImage(engine, id, tag, signal)
+}

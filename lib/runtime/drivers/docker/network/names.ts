@@ -1,0 +1,91 @@
+/** Gives containers the node's DNS server. Where the node cannot provide one, the engine's aliases serve within the node. */
+import { messageOf } from '../../../../base/errors.js'
+import { dnsAddressOf, type NamedContainer } from '../../container-names.js'
+import type { DriverHost } from '../../driver.js'
+import type { ContainerPhase } from '../container-unit.js'
+import type { Attachment, NetworkUser } from '../create-body.js'
+import { type EngineInfo, whyBridgesHide } from '../engine-watch.js'
+import { hostDns, planOptions, planServers } from './host-dns.js'
+
+export interface Naming {
+  readonly networks: readonly Attachment[]
+  readonly dnsServers?: readonly string[]
+  readonly dnsOptions?: readonly string[] | undefined
+}
+
+export class Names {
+  /** Why containers find only the containers of this node. */
+  obstacle: string | undefined
+  readonly #host: DriverHost
+  readonly #joined = new Map<string, { readonly container: NamedContainer; readonly networks: readonly Attachment[] }>()
+
+  constructor(host: DriverHost) {
+    this.#host = host
+  }
+
+  /** Returns what to create the container with. Call `leave` afterwards, also after a failure. */
+  async join(task: NetworkUser, networks: readonly Attachment[], info: EngineInfo): Promise<Naming> {
+    const { names } = this.#host
+    const bridges = networks.flatMap(({ bridge }) => bridge ?? [])
+    if (names === undefined || bridges[0] === undefined) return { networks }
+    const host = await hostDns()
+    const { servers = [], options = [] } = task.spec.container?.dns ?? {}
+    const isInternal = task.spec.networks.every(({ engine }) => engine?.internal === true)
+    // Without the engine's resolver there must be no next server: musl asks all servers at once and takes the first answer.
+    const { next, forwardTo } = bridges[0].isShared
+      ? { next: [], forwardTo: host.servers }
+      : planServers(servers, isInternal, host)
+    const container = { service: task.service, bridges, forwardTo }
+    try {
+      const hidden = whyBridgesHide(info)
+      if (hidden !== undefined) throw new Error(hidden)
+      await names.setContainer(task.id, container)
+    } catch (cause) {
+      await this.#set(task.id, undefined)
+      // The other containers have no aliases, so this container would not even find those.
+      if (this.#joined.size > 0) throw new Error(`service names cannot be set up: ${messageOf(cause)}`, { cause })
+      this.#report(messageOf(cause))
+      return { networks }
+    }
+    this.#joined.set(task.id, { container, networks })
+    this.#report(undefined)
+    return {
+      // The engine would answer an alias itself, with this node's containers only, whether they are healthy or not.
+      networks: networks.map((network) => (network.bridge === undefined ? network : { ...network, aliases: [] })),
+      dnsServers: [dnsAddressOf(bridges[0]), ...next],
+      // A service's name must win over the host's search domains. The engine's resolver sets the same option.
+      dnsOptions: bridges[0].isShared ? ['ndots:0'] : planOptions(options, host),
+    }
+  }
+
+  entered(task: string, phase: ContainerPhase): void {
+    const joined = this.#joined.get(task)
+    if (joined === undefined) return
+    const { container, networks } = joined
+    if (typeof phase === 'string') return void this.#set(task, { ...container, isStarting: phase === 'starting' })
+    const addresses = networks.flatMap(({ name, bridge }) => {
+      const address = phase.NetworkSettings.Networks[name]?.IPAddress
+      return bridge && address ? [[bridge.device, address] as const] : []
+    })
+    void this.#set(task, { ...container, running: { pid: phase.State.Pid, addresses: Object.fromEntries(addresses) } })
+  }
+
+  /** Never rejects. */
+  async leave(task: string): Promise<void> {
+    if (this.#joined.delete(task)) await this.#set(task, undefined)
+  }
+
+  /** Errors are only logged, because a new proxy receives all containers again. */
+  async #set(task: string, container: NamedContainer | undefined): Promise<void> {
+    await this.#host.names?.setContainer(task, container).catch((error: unknown) => {
+      this.#host.logger.debug({ task, why: messageOf(error) }, 'could not update the names of a container')
+    })
+  }
+
+  #report(obstacle: string | undefined): void {
+    if ((obstacle === undefined) === (this.obstacle === undefined)) return
+    this.obstacle = obstacle
+    if (obstacle !== undefined) this.#host.logger.warn({}, `containers find each other by name only on this node: ${obstacle}`)
+    this.#host.statusChanged()
+  }
+}

@@ -1,0 +1,21 @@
+import t from 'tap'
+import { Cancellers } from '../../../lib/base/async/cancellers.js'
+
+t.test('an earlier borrower cannot abort a reused signal', async (t) => {
+  const cancellers = new Cancellers()
+  const first = cancellers.lend(undefined)
+  first.release()
+  const second = cancellers.lend(undefined)
+  first.abort()
+  t.equal(second.signal, first.signal)
+  t.notOk(second.signal.aborted)
+})
+
+t.test('a signal takes its parent’s reason, and is not reused after an abort', async (t) => {
+  const cancellers = new Cancellers()
+  t.equal(cancellers.lend(AbortSignal.abort('why')).signal.reason, 'why')
+  const lent = cancellers.lend(undefined)
+  lent.abort()
+  lent.release()
+  t.notOk(cancellers.lend(undefined).signal.aborted)
+})

@@ -1,0 +1,81 @@
+// The adapters with the real packages, on several peers.
+
+import { Server } from 'socket.io'
+import t from 'tap'
+import { rateLimitStore } from '../../../lib/frontends/adapters/express-rate-limit.js'
+import { sessionStore } from '../../../lib/frontends/adapters/express-session.js'
+import { createAdapter } from '../../../lib/frontends/adapters/socket-io/index.js'
+import type { Peer } from '../../../lib/index.js'
+import { patienceMs } from '../../support/eventually.js'
+import { eventually, startPeer } from '../support.js'
+import { limitedApp, testOtherUses, testRateLimit } from './adapters/rate-limit.js'
+import { handlerOf, sessionApps, testSessionIds, testSessions, visit } from './adapters/sessions.js'
+import { ask, socketServer, testSocketIo } from './adapters/socket-io.js'
+import { serve, warnings } from './adapters/support.js'
+
+t.setTimeout(240_000)
+const manager = await startPeer(t, { name: 'm', listen: '127.0.0.1:0' })
+const worker = async (name: string) => await startPeer(t, { name, join: await manager.invite('worker') })
+const members = [manager, await worker('a'), await worker('b')] as const
+const slow = { timeout: 2 * patienceMs }
+
+for (const [at, [name, start]] of Object.entries(sessionApps).entries())
+  await t.test(`${name} shares, renews and ends sessions`, slow, (t) => testSessions(t, members, start, `sessions-${at}/`))
+await t.test('any text is a session id, and stores do not see each other', slow, (t) => testSessionIds(t, members))
+await t.test('express-rate-limit counts across processes', slow, (t) => testRateLimit(t, members))
+await t.test('a shared store, a low limitMax and express-slow-down keep their limits', slow, (t) => testOtherUses(t, members))
+await t.test('socket.io servers act as one', slow, (t) => testSocketIo(t, members))
+
+await t.test('connection state recovery warns', slow, async (t) => {
+  const io = new Server((await serve(t)).server, { adapter: createAdapter(manager), connectionStateRecovery: {} })
+  t.teardown(() => io.close())
+  t.match(await eventually('a warning', async () => warnings[0]), /connectionStateRecovery is not supported/)
+})
+
+await t.test('wrong arguments are refused by name', async (t) => {
+  const code = 'ERR_SKEIN_INVALID_OPTION'
+  t.throws(() => sessionStore(Promise.resolve(manager) as unknown as Peer), { code, message: /await it first/ })
+  t.throws(() => sessionStore(manager, { ttl: 5 } as object), { code, message: /ttl/ })
+  t.throws(() => sessionStore(manager, { ttlMs: 0 }), { code, message: /ttlMs/ })
+  t.throws(() => rateLimitStore(manager, { prefix: '' }), { code, message: /prefix/ })
+  t.throws(() => createAdapter(manager, { deadlineMs: 0.5 }), { code, message: /deadlineMs/ })
+  await t.rejects(async () => await rateLimitStore(manager).increment('a'), { message: /pass it to rateLimit/ })
+})
+
+await t.test('socket.io stops waiting for a server whose peer is gone', slow, async (t) => {
+  const [doomed, options] = [await worker('doomed'), { prefix: 'dying/', silenceMs: 1_000 }]
+  const [a] = await Promise.all([socketServer(t, members[1], 'a', options), socketServer(t, doomed, 'b', options)])
+  await eventually('both are listed', async () => (await a.names()).length === 2)
+  await doomed.stop()
+  t.strictSame(await a.names(), ['a'])
+  t.strictSame(await ask(a.io), ['a'])
+})
+
+await t.test('without a quorum', slow, async (t) => {
+  const [, peer] = members
+  const deadlineMs = 200
+  const sessions = []
+  for (const start of Object.values(sessionApps)) {
+    const { cookie } = await visit(`${await start(t, peer, {}, handlerOf())}/as-ada`)
+    sessions.push({ cookie, url: await start(t, peer, { deadlineMs }, handlerOf()) })
+  }
+  const logger = { warn() {}, error() {} }
+  const closed = await limitedApp(t, peer, {}, { deadlineMs })
+  const open = await limitedApp(t, peer, { passOnStoreError: true, logger }, { deadlineMs })
+  const a = await socketServer(t, peer, 'a', { prefix: 'alone/', deadlineMs })
+  await manager.stop()
+
+  const answers = await Promise.all(sessions.map(({ url, cookie }) => visit(url, cookie)))
+  t.match(answers, Array(3).fill({ status: 500, cookie: undefined }), 'a request with a session fails, and keeps its cookie')
+  for (const { url } of sessions) t.match(await visit(url), { status: 200, text: 'nobody' })
+  t.strictSame(await Promise.all([closed.status(), open.status()]), [500, 200], 'a limiter fails, or passes if it is told to')
+
+  a.io.emit('note', 'local')
+  await eventually('the own client has the message, and the loss is reported', async () => a.notes[0] && a.errors[0])
+  await Promise.all([
+    t.rejects(a.io.fetchSockets(), { name: 'SkeinError' }),
+    t.rejects(a.io.serverSideEmitWithAck('who'), { name: 'SkeinError' }),
+    t.rejects(a.io.timeout(2 * deadlineMs).emitWithAck('ask'), /timed out/),
+  ])
+  t.equal((await a.io.local.fetchSockets()).length, 1)
+})

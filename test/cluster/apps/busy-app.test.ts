@@ -1,0 +1,64 @@
+// An app that makes more calls than the cluster takes, and an app whose manager has no quorum.
+import t from 'tap'
+import { connect } from '../../../lib/index.js'
+import { traitsOf, verbNames } from '../../../lib/protocol/contract/control.js'
+import { eventually, freshDir, startPeer } from '../support.js'
+
+t.setTimeout(600_000)
+const leader = await startPeer(t, { name: 'a', dir: freshDir(t) })
+const worker = await startPeer(t, { name: 'w', join: await leader.invite('worker') })
+
+await t.test('an app that fills its link, and repeats refused calls at once, gets a lock and keeps it', async (t) => {
+  await using client = await connect(await leader.invite('worker'))
+  await Promise.all(Array.from({ length: 1_024 }, () => client.watch()[Symbol.asyncIterator]().next()))
+  await using lock = await client.locks.acquire('held')
+  const [endMs, codes] = [performance.now() + 10_000, new Set<string>()]
+  while (performance.now() < endMs) await client.kv.get('key').catch(({ code }) => codes.add(code))
+  t.same([...codes], ['ERR_SKEIN_BUSY'])
+  t.equal(lock.signal.reason, undefined)
+})
+
+await t.test('a burst of writes waits and is applied in order', async (t) => {
+  for (const peer of [worker, leader]) {
+    const sums = await Promise.all(Array.from({ length: 3_000 }, () => peer.kv.increment(peer.name, 1, { deadlineMs: 120_000 })))
+    t.ok(sums.every((sum, at) => sum === at + 1))
+  }
+})
+
+await t.test('a burst of locks is granted whole, and other calls go on', async (t) => {
+  const burst = Promise.all(Array.from({ length: 3_000 }, (_, at) => worker.locks.acquire(`lock-${at}`, { deadlineMs: 120_000 })))
+  for (let count = 1; count <= 5; count++) t.equal(await worker.kv.increment('visits'), count)
+  await Promise.all((await burst).map((lock) => lock.release()))
+  t.same((await worker.locks.list()).items, [])
+})
+
+await t.test('without a quorum each answer is marked or refused, and the writer of an ephemeral key is told', async (t) => {
+  const second = await startPeer(t, { name: 'b', dir: freshDir(t), join: await leader.invite('manager') })
+  await eventually('two voters', async () => leader.status().quorum.voters === 2)
+  await leader.secrets.create({ name: 'password', data: 'right' })
+  await leader.services.create({ name: 'web', task: { command: ['true'] }, mode: { replicas: 0 } })
+  const lost = new Promise((resolve) => worker.kv.onLost(resolve))
+  await worker.kv.put('present/w', '', { ephemeral: true })
+  await second.stop()
+  await eventually('the quorum is lost', async () => (await leader.nodes.list()).stale)
+  const refused = { code: 'ERR_SKEIN_NO_QUORUM' }
+  await Promise.all([
+    t.rejects(leader.secrets.matches('password', 'wrong'), refused),
+    t.rejects(leader.services.get('absent'), refused),
+    t.rejects(
+      leader
+        .events({ since: new Date(Date.now() + 60_000) })
+        [Symbol.asyncIterator]()
+        .next(),
+      refused,
+    ),
+    t.resolveMatch(leader.services.get('web'), { stale: true }),
+    t.rejects(leader.stacks.get('unknown'), { code: 'ERR_SKEIN_NO_QUORUM' }),
+    t.resolveMatch(leader.services.versions('web'), [{ stale: true }]),
+    t.resolveMatch(lost, { code: 'ERR_SKEIN_LEASE_LOST' }),
+  ])
+  t.same(
+    verbNames.filter((verb) => /^kv\.|matches|query/.test(verb) && traitsOf(verb).stale === 'marked'),
+    [],
+  )
+})

@@ -1,0 +1,59 @@
+/** The commands for queues, and workers that scale to zero, on a real peer. */
+import { execFile } from 'node:child_process'
+import { once } from 'node:events'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+import t from 'tap'
+import { createQueue } from '../../../lib/features/queues/index.js'
+import { inlineDriver } from '../../../lib/index.js'
+import { eventually, startPeer } from '../support.js'
+
+async function work({ signal }: { readonly signal: AbortSignal }): Promise<void> {
+  const worker = createQueue(peer, 'scaled').work(() => 'done')
+  await once(signal, 'abort')
+  await worker.stop()
+}
+
+const peer = await startPeer(t, { drivers: [inlineDriver({ functions: { work } })], monitoring: { listen: '127.0.0.1:0' } })
+const [main, url] = [fileURLToPath(new URL('../../../npm/cli.js', import.meta.url)), await peer.invite('manager')]
+const skein = async (line: string) =>
+  (await promisify(execFile)(process.execPath, [main, ...line.split(' '), '--connect', url])).stdout
+t.jobs = 2
+
+t.test('an operator finds, retries, cancels and purges a dead job', async (t) => {
+  const mail = createQueue(peer, 'mail')
+  const worker = mail.work(() => Promise.reject(new Error('no such address')))
+  await t.rejects((await mail.add({ to: 'ada' }, { id: 'one', attemptsMax: 1 })).result(), { code: 'ERR_SKEIN_JOB_FAILED' })
+  await worker.stop()
+  t.match((await peer.problems()).items.map(({ title }) => title).join(), /Queue mail has 1 dead job/)
+  t.match(
+    await (await fetch(`http://${peer.monitoring?.address}/metrics`)).text(),
+    /^skein_queue_jobs{queue="mail",state="dead"} 1$/m,
+  )
+  t.match(await skein('queue ls'), /^mail( +0){5} +1 /m)
+  t.match(await skein('queue jobs mail --state dead'), /^one +dead .* no such address$/m)
+  t.match(JSON.parse(await skein('queue inspect mail one')), { data: { to: 'ada' }, errors: [{ message: 'no such address' }] })
+  t.same(JSON.parse(await skein('queue retry mail --format json')), { name: 'mail', retried: 1 })
+  await t.rejects(skein('queue cancel mail one other --force'), {
+    code: 1,
+    stdout: /cancelled 1 job/,
+    stderr: /1 of .* unknown, or finished/,
+  })
+  t.equal(await skein('queue purge mail --all'), 'queue mail: removed 1 job\n')
+  await t.rejects(skein('queue retry mail'), { code: 1, stderr: /no queue named mail/ })
+})
+
+t.test('a service without jobs sleeps, and a delayed job wakes it when it falls due', async (t) => {
+  const autoscale = { min: 0, max: 2, queue: { name: 'scaled' }, downAfterMs: 1_000 }
+  await peer.services.create({
+    name: 'worker',
+    task: { driver: 'inline', command: ['work'] },
+    update: { monitorMs: 0 },
+    autoscale,
+  })
+  await eventually('the service sleeps', async () => {
+    const { asleep, running } = await peer.services.get('worker')
+    return asleep && running === 0
+  })
+  t.equal(await (await createQueue(peer, 'scaled').add(1, { delayMs: 200 })).result(), 'done')
+})

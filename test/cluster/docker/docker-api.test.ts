@@ -1,0 +1,256 @@
+/** Docker's API on real peers: the swarm, nodes, secrets, configs, networks, events and rights. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { text } from 'node:stream/consumers'
+import t from 'tap'
+import { silentLogger } from '../../../lib/base/logger.js'
+import { connect, type KeyRole } from '../../../lib/index.js'
+import { departuresFrom } from '../../frontends/docker-api/schema.js'
+import { apiAt, filtered, startApi, type TestApi } from '../../frontends/docker-api/support.js'
+import { cliMain } from '../../support/engine-cli.js'
+import { eventually, freshDir, startPeer, type Teardown } from '../support.js'
+
+t.setTimeout(180_000)
+const peer = await startPeer(t, { dir: freshDir(t), name: 'm1' })
+const api = await startApi(t, peer)
+const base64 = (words: string): string => Buffer.from(words).toString('base64')
+const refusal = (status: number, message: RegExp) => ({ status, body: { message } })
+
+async function apiOf(t: Teardown, url: string): Promise<TestApi> {
+  const client = await connect(url, { logger: silentLogger })
+  t.teardown(() => client.stop())
+  return await startApi(t, client)
+}
+
+/** The stream ends with its test. Left open, it would break when the server stops, and readline would throw that error. */
+async function eventLines(t: Teardown, query: string) {
+  const input = await api.open(`GET /events?${query}`)
+  t.teardown(() => void input.destroy())
+  return createInterface({ input })
+    .on('error', () => undefined)
+    [Symbol.asyncIterator]()
+}
+
+async function names(api: TestApi, path: string, filters: Record<string, string[]>): Promise<string[]> {
+  const { body } = await api.ask(`GET ${path}?${filtered(filters)}`)
+  return body.map((each: { Name?: string; Spec: { Name: string } }) => each.Name ?? each.Spec.Name)
+}
+
+t.test('the cluster is an active swarm, whose own commands are refused with skein’s', async (t) => {
+  t.match(await api.ask('HEAD /_ping'), { status: 200, headers: { 'api-version': '1.50', swarm: 'active/manager' } })
+  for (const prefix of ['', '/v1.1', '/v1.99']) t.match((await api.ask(`GET ${prefix}/version`)).body, { ApiVersion: '1.50' })
+  const { Swarm } = (await api.ask('GET /info')).body
+  t.match(Swarm, { NodeID: peer.id, LocalNodeState: 'active', ControlAvailable: true, Managers: 1 })
+  const { TLSInfo } = (await api.ask('GET /nodes/m1')).body.Description
+  t.strictSame(TLSInfo, Swarm.Cluster.TLSInfo)
+  t.match(TLSInfo, { TrustRoot: /^-----BEGIN CERTIFICATE/, CertIssuerSubject: /^M/ })
+  t.strictSame((await api.ask('GET /swarm')).body.JoinTokens, {
+    Worker: await peer.invite('worker'),
+    Manager: await peer.invite('manager'),
+  })
+  const lines = ['init', 'join', 'leave', 'update', 'unlock'].map((verb) => `POST /swarm/${verb}`)
+  for (const line of [
+    ...lines,
+    'POST /containers/create',
+    'POST /containers/a/stop',
+    'POST /build',
+    'POST /images/create',
+    'POST /volumes/create',
+  ])
+    t.match(await api.ask(line), { status: /^(?:409|501|503)$/, body: { message: /`skein \w+/ } }, line)
+})
+
+t.test('a node is updated by its version, and removed once it is down', async (t) => {
+  const worker = await startPeer(t, { join: await peer.invite('worker'), name: 'w1', dir: freshDir(t), labels: { old: '1' } })
+  await eventually('a ready worker', async () => (await peer.nodes.get('w1')).state === 'ready')
+  const { ID, Version, Spec } = (await api.ask('GET /nodes/w1')).body
+  const update = (spec: object) => api.ask(`POST /nodes/w1/update?version=${Version.Index}`, { ...Spec, ...spec })
+  t.match(await update({ Role: 'chief' }), refusal(400, /invalid Role/))
+  t.equal((await update({ Availability: 'drain', Labels: { '': '' } })).status, 400)
+  const both = await Promise.all([0, 1].map(() => update({ Availability: 'pause', Labels: { disk: 'ssd' } })))
+  t.match(
+    both.sort((a, b) => a.status - b.status),
+    [{ status: 200 }, refusal(500, /update out of sequence$/)],
+  )
+  t.hasStrict(await peer.nodes.get('w1'), { availability: 'pause' })
+  t.strictSame((await peer.nodes.get('w1')).labels, { disk: 'ssd' })
+  const found = async (filters: Record<string, string[]>) => (await api.ask(`GET /nodes?${filtered(filters)}`)).body.length
+  t.strictSame(
+    [await found({}), await found({ 'node.label': ['disk=ssd'], name: ['w'] }), await found({ role: ['manager'] })],
+    [2, 1, 1],
+  )
+  t.match(await api.ask(`GET /nodes?${filtered({ colour: ['red'] })}`), refusal(400, /^invalid filter 'colour'$/))
+  t.match(await api.ask('GET /nodes/self'), refusal(404, /^node self not found$/))
+  t.match(await api.ask('DELETE /nodes/m1?force=1'), refusal(400, /must be demoted to worker before removal$/))
+  t.match(await api.ask('DELETE /nodes/w1'), refusal(400, /is not down and can't be removed$/))
+  await worker.stop()
+  await eventually('down', async () => (await api.ask(`GET /nodes/${ID}`)).body.Status.State === 'down')
+  t.equal((await api.ask(`DELETE /nodes/${ID}`)).status, 200)
+})
+
+for (const kind of ['secret', 'config'] as const)
+  t.test(`of a ${kind}, only the labels change`, async (t) => {
+    const spec = { Name: 'one', Labels: { a: '1' }, Data: base64('value') }
+    const { ID } = (await api.ask(`POST /${kind}s/create`, spec)).body
+    t.match(await api.ask(`POST /${kind}s/create`, spec), refusal(409, /AlreadyExists desc = \w+ one already exists$/))
+    const { Version, Spec } = (await api.ask(`GET /${kind}s/one`)).body
+    t.strictSame(Spec, kind === 'config' ? spec : { Name: 'one', Labels: spec.Labels })
+    t.strictSame((await api.ask(`GET /${kind}s`)).body[0].Spec, Spec)
+    const update = (more: object) => api.ask(`POST /${kind}s/${ID}/update?version=${Version.Index}`, { ...spec, ...more })
+    t.equal((await update({})).status, 200, 'the same spec keeps the version')
+    t.match(await update({ Data: base64('other') }), refusal(400, /only updates to Labels are allowed$/))
+    t.equal((await update({ Labels: { b: '2' } })).status, 200)
+    t.match(await update({}), refusal(500, /update out of sequence$/))
+    t.strictSame(await names(api, `/${kind}s`, { name: ['on'], label: ['b=2'] }), ['one'])
+    for (const filters of [{ names: ['on'] }, { label: ['a'] }]) t.strictSame(await names(api, `/${kind}s`, filters), [])
+    await peer.services.create({ name: 'user', mode: { replicas: 0 }, task: { command: ['true'], [`${kind}s`]: ['one'] } })
+    t.match(await api.ask(`DELETE /${kind}s/one`), refusal(400, /'one' is in use by the following service: user$/))
+    await peer.services.remove('user')
+    t.equal((await api.ask(`DELETE /${kind}s/${ID}`)).status, 204)
+    t.match(await api.ask(`GET /${kind}s/one`), refusal(404, /^\w+ one not found$/))
+  })
+
+t.test('a template is kept with a warning, and a secret driver is refused', async (t) => {
+  const [Templating, Data] = [{ Name: 'golang' }, base64('{{ .Service.Name }}')]
+  t.match((await api.ask('POST /configs/create', { Name: 'form', Data, Templating })).body, { Warnings: [/no template/] })
+  t.strictSame((await api.ask('GET /configs/form')).body.Spec.Templating, Templating)
+  t.match(await api.ask('POST /secrets/create', { Name: 'far', Driver: { Name: 'vault' } }), refusal(501, /skein secret create/))
+})
+
+t.test('a network takes what a bridge can do, and warns of the rest', async (t) => {
+  const IPAM = { Config: [{ Subnet: '172.30.0.0/24' }, { Subnet: 'fd00::/64' }] }
+  const created = await api.ask('POST /networks/create', {
+    Name: 'back',
+    Driver: 'overlay',
+    Internal: true,
+    Attachable: true,
+    IPAM,
+  })
+  t.match(created, { status: 201, body: { Warning: /ignores the subnet fd00::\/64/ } })
+  t.strictSame((await peer.networks.get('back')).engine, { internal: true, subnet: '172.30.0.0/24' })
+  t.match((await api.ask('GET /networks/back?scope=swarm')).body, {
+    Id: created.body.Id,
+    Scope: 'swarm',
+    Internal: true,
+    Attachable: true,
+    IPAM,
+  })
+  t.equal((await api.ask('GET /networks/back?scope=local')).status, 404)
+  t.match(await api.ask('POST /networks/create', { Name: 'back' }), refusal(409, /^network with name back already exists$/))
+  t.match(await api.ask('POST /networks/create', { Name: 'lan', Driver: 'macvlan' }), refusal(501, /skein network create/))
+  await api.ask('POST /networks/create', { Name: 'spare' })
+  await peer.services.create({ name: 'user', mode: { replicas: 0 }, task: { command: ['true'], networks: ['back'] } })
+  t.strictSame(await names(api, '/networks', { scope: ['swarm'] }), ['back', 'default', 'spare', 'ingress'])
+  t.strictSame(await names(api, '/networks', { name: ['ac', '^pare'] }), ['back'])
+  t.strictSame(await names(api, '/networks', { dangling: ['true'] }), ['spare'])
+  t.match(await api.ask('DELETE /networks/back'), refusal(400, /is in use by service user$/))
+  for (const name of ['default', 'host']) t.match(await api.ask(`DELETE /networks/${name}`), refusal(403, /pre-defined/))
+  t.strictSame((await api.ask(`POST /networks/prune?${filtered({ until: ['1h'] })}`)).body.NetworksDeleted, [])
+  t.strictSame((await api.ask('POST /networks/prune')).body.NetworksDeleted, ['spare'])
+  await peer.services.remove('user')
+  t.equal((await api.ask('DELETE /networks/back')).status, 204)
+})
+
+t.test('events go from the past into the present, each once', async (t) => {
+  const { id, createdAt } = await peer.services.create({
+    name: 'ev',
+    mode: { replicas: 0 },
+    task: { command: ['true'] },
+    placement: { constraints: ['node.name==none'] },
+  })
+  const query = `since=${(createdAt.getTime() / 1000).toFixed(3)}&${filtered({ type: ['service', 'secret'], service: ['ev'] })}`
+  const lines = await eventLines(t, query)
+  const next = async () => {
+    const event = JSON.parse((await lines.next()).value)
+    t.strictSame(departuresFrom('EventMessage', event), [])
+    return [event.Type, event.Action, event.Actor.ID, event.Actor.Attributes]
+  }
+  t.strictSame(await next(), ['service', 'create', id, { name: 'ev' }])
+  await peer.networks.create({ name: 'ev' })
+  await peer.services.scale('ev', 2)
+  t.strictSame(await next(), ['service', 'update', id, { name: 'ev', 'replicas.new': '2', 'replicas.old': '0' }])
+  await peer.services.remove('ev')
+  t.strictSame(await next(), ['service', 'remove', id, { name: 'ev' }])
+  const secret = await peer.secrets.create({ name: 'ev', data: 'x' })
+  t.strictSame(await next(), ['secret', 'create', secret.id, { name: 'ev' }])
+  await peer.secrets.remove('ev')
+  t.strictSame(await next(), ['secret', 'remove', secret.id, { name: 'ev' }])
+  const until = `until=${Date.now() / 1000 + 0.2}&${filtered({ network: ['ev'], type: ['network'] })}`
+  t.match(await text(await api.open(`GET /events?${until}`)), /^\{"Type":"network","Action":"create".*"timeNano":\d{19}\}\n$/)
+})
+
+t.test('the life of a task gives the events of a container', async (t) => {
+  const wanted = filtered({ type: ['container'], label: ['com.docker.swarm.service.name=once'] })
+  const lines = await eventLines(t, wanted)
+  await peer.services.create({ name: 'once', task: { command: ['sh', '-c', 'exit 3'] }, restart: { when: 'none' } })
+  const seen: unknown[] = []
+  for await (const line of lines) {
+    const { Action, Actor } = JSON.parse(line)
+    seen.push([Action, Actor.Attributes.exitCode])
+    if (Action === 'die') await peer.services.remove('once')
+    if (Action === 'destroy') break
+  }
+  t.strictSame(seen, [
+    ['create', undefined],
+    ['start', undefined],
+    ['die', '3'],
+    ['destroy', undefined],
+  ])
+})
+
+t.test('the server has the rights and the namespace of its connection', async (t) => {
+  await peer.namespaces.create({ name: 'shop' })
+  const withKey = async (role: KeyRole) => apiOf(t, (await peer.access.create({ name: role, role, namespace: 'shop' })).key)
+  const [viewer, admin, worker] = [await withKey('viewer'), await withKey('admin'), await apiOf(t, await peer.invite('worker'))]
+  const { id } = await peer.configs.create({ name: 'theirs', data: 'x' })
+  await admin.ask('POST /configs/create', { Name: 'ours', Data: base64('value') })
+  t.strictSame(await names(admin, '/configs', {}), ['ours'])
+  t.equal((await admin.ask(`GET /configs/${id}`)).status, 404)
+  const seen = [(await viewer.ask('GET /configs/ours')).body, ...(await viewer.ask('GET /configs')).body]
+  t.strictSame(
+    seen.map(({ Spec }) => Spec),
+    Array(2).fill({ Name: 'ours', Labels: {} }),
+  )
+  for (const each of [viewer, admin, worker]) {
+    t.strictSame((await each.ask('GET /swarm')).body.JoinTokens, { Worker: '', Manager: '' })
+    t.equal((await each.ask('GET /info')).status, 200)
+    t.equal((await each.open('GET /events')).statusCode, 200)
+    const { Version, Spec } = (await each.ask('GET /nodes/m1')).body
+    t.equal((await each.ask(`POST /nodes/m1/update?version=${Version.Index}`, Spec)).status, 403)
+    t.equal((await each.ask('DELETE /nodes/m1')).status, 403)
+  }
+  const body = { Name: 'ours', Data: base64('value') }
+  const lines = [
+    'GET /secrets',
+    'POST /secrets/create',
+    'POST /configs/ours/update?version=1',
+    'DELETE /configs/ours',
+    'POST /networks/create',
+    'GET /distribution/busybox/json',
+  ]
+  for (const line of lines) t.equal((await viewer.ask(line, line.startsWith('POST') ? body : undefined)).status, 403, line)
+  await peer.access.revoke('viewer')
+  await eventually('the end of the key', async () => (await viewer.ask('GET /nodes')).status === 403)
+})
+
+t.test('the command prints its context, outlives its peer, and removes its socket', async (t) => {
+  const [dir, path] = [freshDir(t), join(freshDir(t), 'docker.sock')]
+  const first = await startPeer(t, { dir })
+  const child = spawn(process.execPath, [cliMain, 'docker-socket', path, '--dir', dir], { stdio: ['ignore', 'pipe', 'inherit'] })
+  t.teardown(() => child.kill('SIGKILL'))
+  const [line] = await once(createInterface({ input: child.stdout }), 'line')
+  t.equal(line, `docker context create skein --docker host=unix://${path}`)
+  const events = createInterface({ input: await apiAt(path).open(`GET /events?${filtered({ type: ['network'] })}`) })
+  const event = once(events, 'line')
+  await first.stop()
+  await startPeer(t, { dir, listen: '127.0.0.1:0' })
+  await eventually('an answer', async () => (await apiAt(path).ask('GET /nodes')).status === 200)
+  t.equal((await apiAt(path).ask('POST /networks/create', { Name: 'later' })).status, 201)
+  t.match(String(await event), /"name":"later"/)
+  events.on('error', () => undefined) // the stream breaks with the server
+  child.kill('SIGTERM')
+  t.strictSame([await once(child, 'exit'), existsSync(path)], [[0, null], false])
+})

@@ -1,0 +1,52 @@
+/** Which of Docker's writes overtake a deploy that has begun. They pass a link, as those of `skein docker-socket` do. */
+import t from 'tap'
+import { silentLogger } from '../../../lib/base/logger.js'
+import { connect } from '../../../lib/index.js'
+import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
+import { startApi } from '../../frontends/docker-api/support.js'
+import { startPeer } from '../support.js'
+
+const peer = await startPeer(t, {})
+const client = await connect(await peer.invite('manager'), { logger: silentLogger })
+t.teardown(() => client.stop())
+const api = await startApi(t, client)
+
+const image = `app@sha256:${'1'.repeat(64)}`
+const specOf = (name: string) => ({
+  Name: `app_${name}`,
+  Labels: { [stackLabel]: 'app' },
+  TaskTemplate: { ContainerSpec: { Image: image } },
+  Mode: { Replicated: { Replicas: 0 } },
+})
+
+async function update(name: string, spec?: object) {
+  const { Version, Spec } = (await api.ask(`GET /services/app_${name}`)).body
+  return await api.ask(`POST /services/app_${name}/update?version=${Version.Index}`, spec ?? Spec)
+}
+
+/** Deploys another service of the stack, with Docker's write in place of a slow build. */
+async function deployAround(write: () => Promise<{ readonly status: number }>): Promise<void> {
+  const text = JSON.stringify({ services: { own: { image, deploy: { replicas: 0 } } } })
+  await peer.stacks.deploy({ name: 'app', text }, { confirm: async () => (await write()).status < 300 })
+  await peer.services.remove('app_own')
+}
+
+t.test('docker stack deploy and docker stack rm overtake a deploy, and commands for one service do not', async (t) => {
+  const deployed = /overtaken by \w.* through Docker's socket/
+  for (const name of ['a', 'b'])
+    await t.rejects(
+      deployAround(() => api.ask('POST /services/create', specOf(name))),
+      deployed,
+    )
+  await t.rejects(
+    deployAround(() => update('a', specOf('a'))),
+    deployed,
+    'also without changes',
+  )
+  await t.resolves(deployAround(() => update('a')))
+  await t.resolves(deployAround(() => api.ask('DELETE /services/app_a')))
+  await t.rejects(
+    deployAround(() => api.ask('DELETE /services/app_b')),
+    /overtaken by \w.* was removed/,
+  )
+})

@@ -1,0 +1,88 @@
+import { spawnSync } from 'node:child_process'
+import t from 'tap'
+import { systemClock } from '../../../lib/base/system.js'
+import { connect } from '../../../lib/index.js'
+import type { Finding } from '../../../lib/protocol/contract/insight/doctor.js'
+import { fakeWorld, run } from '../../frontends/cli/fake-world.js'
+import { ReleaseYard, withoutFirstRelease } from '../releases.js'
+import { eventually, freshDir, startPeer } from '../support.js'
+
+t.test('skein doctor asks a real cluster: no second manager may stop while one is away', { timeout: 180_000 }, async (t) => {
+  const m1 = await startPeer(t, { name: 'm1', dir: freshDir(t) })
+  const join = await m1.invite('manager')
+  const dirs = [freshDir(t), freshDir(t)] as const
+  const m2 = await startPeer(t, { name: 'm2', dir: dirs[0], join })
+  const m3 = await startPeer(t, { name: 'm3', dir: dirs[1], join })
+
+  const examine = async (...words: readonly string[]) => {
+    const world = fakeWorld({ env: { SKEIN_CONNECT: join }, connect, clock: systemClock })
+    const code = await run(world, 'doctor --format json', ...words)
+    const { safe, findings } = JSON.parse(world.out()) as { safe: boolean; findings: Finding[] }
+    t.equal(code, safe ? 0 : 1)
+    return { safe, ...Object.fromEntries(findings.map((finding) => [finding.check, finding])) } as { safe: boolean } & Record<
+      Finding['check'],
+      Finding
+    >
+  }
+  const healthy = await eventually('all three vote and report their health', async () => {
+    const found = await examine()
+    return found.quorum.state === 'fine' && found.nodes.state === 'fine' ? found : undefined
+  })
+  t.match(healthy.quorum.text, /^3 of 3/)
+  t.match(healthy.certificates, { state: 'fine', text: /^the first ends in (89|90) days$/ })
+  t.match(healthy.log.text, /\d+ m?s/, 'managers write a log')
+  t.match(healthy.disks.text, /B free/)
+  t.not(healthy.clocks.state, 'stop', 'one machine, one clock')
+
+  await m3.stop()
+  const heldUp = await eventually('the others notice', async () => {
+    const found = await examine()
+    return found.nodes.state === 'watch' && found.quorum.state === 'stop' ? found : undefined
+  })
+  t.equal(heldUp.safe, false)
+  t.match(heldUp.quorum, { text: '2 of 3 managers answer, and 2 are needed', remedy: 'bring back m3' })
+  t.equal((await examine('m2')).quorum.state, 'stop')
+  t.equal((await examine('m3')).quorum.state, 'fine', 'the one that is away may stay away')
+
+  await m2.stop()
+  const alone = await examine('m3')
+  t.match(alone.quorum, { state: 'stop', text: '1 of 3 managers answer, and 2 are needed' }, 'without a leader it answers too')
+
+  await Promise.all(dirs.map((dir) => startPeer(t, { dir })))
+  await eventually('the next one may stop', async () => (await examine()).quorum.state === 'fine')
+})
+
+t.test(
+  'skein doctor lists nodes of release 0.1.0, which report little health data',
+  { timeout: 180_000, skip: withoutFirstRelease },
+  async (t) => {
+    const yard = new ReleaseYard()
+    t.teardown(() => yard.close())
+    const examine = (): Record<string, Finding> => {
+      const args = [yard.cli('this'), 'doctor', '--dir', yard.peerDir('m1'), '--format', 'json']
+      const { stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' })
+      t.equal(stderr, '')
+      const { findings } = JSON.parse(stdout) as { findings: Finding[] }
+      return Object.fromEntries(findings.map((finding) => [finding.check, finding]))
+    }
+    const first = await yard.start('first', 'm1', '--invite')
+    await yard.start('first', 'w1', '--join', first.ready.invite?.worker ?? '')
+    const old = await eventually('both nodes report their load', async () => {
+      const found = examine()
+      return found.nodes?.text.startsWith('m1, w1 are of a release') ? found : undefined
+    })
+    t.match(old, { releases: { state: 'fine', text: 'all run 0.1.0, level 1' }, disks: { state: 'watch', remedy: 'see nodes' } })
+
+    await first.end('SIGTERM')
+    await yard.start('this', 'm1')
+    const mixed = await eventually('the new node reports its health', async () => {
+      const found = examine()
+      return found.nodes?.text === 'w1 is of a release that says nothing of certificate, clock, log and disk' &&
+        found.disks?.text !== 'not known of any node'
+        ? found
+        : undefined
+    })
+    t.match(mixed.releases, { state: 'watch', text: /^0.1.0 on w1, \d.*on m1$/ })
+    t.match(mixed.certificates, { state: 'watch', unknown: true, text: 'not known of w1' })
+  },
+)

@@ -1,0 +1,225 @@
+/** Checks what a stolen certificate permits, using raw links to the test's own peers. */
+
+import t from 'tap'
+import { systemClock, systemRandom } from '../../../lib/base/system.js'
+import { askCredential, joinCluster } from '../../../lib/control/client/connection/join-requests.js'
+import { connect, isSkeinError, type Peer, SkeinError } from '../../../lib/index.js'
+import { type Link, LinkPool } from '../../../lib/overlay/transport/index.js'
+import { methods } from '../../../lib/protocol/contract/authorize.js'
+import {
+  Credentials,
+  type CredentialsState,
+  type LinkRole,
+  makeKeyPair,
+  parseJoinString,
+  trustOfToken,
+} from '../../../lib/protocol/security/index.js'
+import { createPeer, eventually, freshDir, startPeer, type Teardown } from '../support.js'
+
+t.setTimeout(180_000)
+
+const thiefId = 'stolennode00'
+
+function rawPool(t: Teardown, state: CredentialsState, node = ''): LinkPool {
+  const credentials = new Credentials(state, Date.now)
+  const own = { admit: () => undefined, handlers: new Map(), onRaftFrame: () => undefined, refuseToAsk: () => undefined }
+  const host = { node, credentials, ...own }
+  const pool = LinkPool.client(host, { clock: systemClock, random: systemRandom })
+  t.teardown(() => pool.stop())
+  return pool
+}
+
+/** A link pool with a worker certificate obtained through the join string. */
+async function thief(t: Teardown, joinString: string): Promise<LinkPool> {
+  return rawPool(t, await stolen(t, joinString), thiefId)
+}
+
+async function stolen(t: Teardown, joinString: string): Promise<CredentialsState> {
+  const { token, addresses } = parseJoinString(joinString)
+  const pool = rawPool(t, { own: undefined, trust: trustOfToken(token) }, thiefId)
+  const keys = await makeKeyPair()
+  const about = { secret: token.secret, name: 'stolen', address: '127.0.0.1:1', availability: 'active', labels: {} } as const
+  const { certificate, trust } = await joinCluster({
+    ...{ pool, addresses, clock: systemClock, random: systemRandom, signal: undefined, keys, root: token.root },
+    request: { id: thiefId, role: 'worker', ...about },
+  })
+  return { own: { certificate, keys }, trust }
+}
+
+/** A client's certificate for a token: `app` for a worker's, `operator` for a manager's. */
+async function client(t: Teardown, joinString: string): Promise<LinkPool> {
+  const { token, addresses } = parseJoinString(joinString)
+  const link = await rawPool(t, { own: undefined, trust: trustOfToken(token) }).dial(addresses[0] as string)
+  const claim = { role: token.role, secret: token.secret }
+  const { own, trust } = await askCredential(link, await makeKeyPair(), claim, systemRandom)
+  return rawPool(t, { own, trust })
+}
+
+/** The verbs that are forbidden on this link. Every verb is called with invalid arguments. */
+async function refusedVerbs(link: Link, role: LinkRole): Promise<string[]> {
+  const isRefused = async (verb: string): Promise<boolean> => {
+    const error = await link.call(verb, { no: 'sense' }, { deadlineMs: 20_000 }).catch((error: unknown) => error)
+    return isSkeinError(error, 'ERR_SKEIN_FORBIDDEN') && error.detail.verb === verb && error.detail.role === role
+  }
+  const verbs = [...methods.keys()]
+  const answers = await Promise.all(verbs.map(isRefused))
+  return verbs.filter((_verb, at) => answers[at])
+}
+
+const beyond = (role: LinkRole): string[] => [...methods.keys()].filter((verb) => methods.get(verb)?.scopes[role] === undefined)
+
+t.test('over a raw link every certificate reaches the verbs of its row, and no other, at every manager and worker', async (t) => {
+  const leader = await startPeer(t, { name: 'm1' })
+  const [asManager, asWorker] = [await leader.invite('manager'), await leader.invite('worker')]
+  const follower = await startPeer(t, { name: 'm2', join: asManager })
+  const worker = await startPeer(t, { name: 'w1', join: asWorker })
+  const { token } = parseJoinString(asWorker)
+  const pools: readonly (readonly [LinkRole, LinkPool])[] = [
+    ['worker', await thief(t, asWorker)],
+    ['app', await client(t, asWorker)],
+    ['operator', await client(t, asManager)],
+    ['newcomer', rawPool(t, { own: undefined, trust: trustOfToken(token) })],
+  ]
+  t.ok(beyond('worker').length > 20)
+  for (const [role, pool] of pools) {
+    for (const peer of [leader, follower, worker]) {
+      const link = await pool.dial(peer.address)
+      t.same(await refusedVerbs(link, role), beyond(role), `${role} at ${peer.name}`)
+      link.close('asked')
+    }
+  }
+  t.equal((await leader.nodes.list()).items.length, 4, 'and nothing came of it')
+})
+
+t.test(
+  'a stolen worker’s key drains its node and takes that back, but no operator’s drain, whichever peer it asks',
+  async (t) => {
+    const leader = await startPeer(t, { name: 'm1' })
+    const asWorker = await leader.invite('worker')
+    const follower = await startPeer(t, { name: 'm2', join: await leader.invite('manager') })
+    const pool = await thief(t, asWorker)
+    const links = await Promise.all([leader, follower].map(({ address }) => pool.dial(address)))
+    for (const [at, link] of links.entries()) {
+      let asked = 0
+      const say = async (availability: string, more: object = {}): Promise<unknown> => {
+        const requestId = `thief-${at}-${asked++}`
+        const envelope = { params: { ref: thiefId, availability }, requestId, deadlineMs: 20_000, forwarded: false, ...more }
+        return await link.call('control.nodes.availability', envelope, { deadlineMs: 20_000 })
+      }
+      t.match(await say('drain'), { availability: 'drain' })
+      t.match(await say('active'), { availability: 'active' })
+      await follower.nodes.drain(thiefId)
+      const refused = { code: 'ERR_SKEIN_FORBIDDEN', message: /operator’s word/ }
+      for (const word of ['active', 'pause'])
+        await t.rejects(say(word), refused, `${word} at ${at === 0 ? 'the leader' : 'a follower'}`)
+      await t.rejects(say('active', { by: 'client' }), refused, 'the claimed caller is ignored')
+      t.equal((await leader.nodes.get(thiefId)).availability, 'drain')
+      await leader.nodes.activate(thiefId)
+    }
+  },
+)
+
+t.test('leader, followers and workers refuse a removed node and close its links', async (t) => {
+  const leader = await startPeer(t, { name: 'm1' })
+  const asWorker = await leader.invite('worker')
+  const follower = await startPeer(t, { name: 'm2', join: await leader.invite('manager') })
+  const worker = await startPeer(t, { name: 'w1', join: asWorker })
+  const pool = await thief(t, asWorker)
+  const everybody: readonly Peer[] = [leader, follower, worker]
+  const links = await Promise.all(everybody.map(({ address }) => pool.dial(address)))
+  t.ok(links.every(({ isUp }) => isUp))
+  await leader.nodes.remove(thiefId, { force: true })
+  for (const [at, { name, address }] of everybody.entries()) {
+    await eventually(`${name} ends its link`, async () => links[at]?.isUp === false)
+    const error = await pool.dial(address).catch((error: unknown) => error)
+    // A worker's refusal is not final. Only a manager's refusal makes the node stop.
+    const code = name === 'w1' ? 'ERR_SKEIN_UNREACHABLE' : 'ERR_SKEIN_REMOVED'
+    t.match(error, { code, message: /refused the link: .* was removed/ }, name)
+  }
+})
+
+t.test('a worker that restarts without managers still refuses removed nodes', async (t) => {
+  const dir = freshDir(t)
+  const manager = await startPeer(t, { name: 'm1' })
+  const asWorker = await manager.invite('worker')
+  const worker = await startPeer(t, { name: 'w1', dir, join: asWorker })
+  const pool = await thief(t, asWorker)
+  const link = await pool.dial(worker.address)
+  await manager.nodes.remove(thiefId, { force: true })
+  await link.ended
+  await worker.stop()
+  await manager.stop()
+  const over = new AbortController()
+  const alone = createPeer({ dir, signal: over.signal })
+  const stopped = t.rejects(alone, 'it never finds a manager')
+  const answer = async (): Promise<unknown> => {
+    const said = await pool.dial(worker.address).catch((error: unknown) => error)
+    return /refused the link/.test(String(said)) ? said : undefined
+  }
+  t.match(await eventually('it listens', answer), { message: /was removed/ })
+  over.abort()
+  await stopped
+})
+
+t.test('a listener with a stolen worker key never receives a join token', async (t) => {
+  const manager = await startPeer(t, { name: 'm1' })
+  const asManager = await manager.invite('manager')
+  const credentials = new Credentials(await stolen(t, await manager.invite('worker')), Date.now)
+  const heard: unknown[] = []
+  const ear = async (...said: readonly unknown[]) => {
+    heard.push(said[0])
+    throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'ask a manager', { leader: undefined, address: manager.address })
+  }
+  const handlers = new Map<string, () => Promise<unknown>>([...methods.keys()].map((verb) => [verb, ear]))
+  handlers.set('join.managers', async () => [manager.address])
+  const host = { node: thiefId, credentials, admit: () => undefined, handlers, onRaftFrame: () => undefined }
+  const trap = await LinkPool.listen(host, { clock: systemClock, random: systemRandom, listen: '127.0.0.1:0' })
+  t.teardown(() => trap.stop())
+  const lured = asManager.replace(manager.address, trap.address)
+  const client = await connect(lured)
+  t.teardown(() => client.stop())
+  await client.secrets.create({ name: 's', data: 'in the open' }) // at the manager that the thief names
+  await startPeer(t, { name: 'm2', join: lured })
+  t.same(heard, [])
+})
+
+t.test('a root rotation revokes a stolen manager join string and operator certificate, even while they are in use', async (t) => {
+  const leader = await startPeer(t, { name: 'm1' })
+  const old = await leader.invite('manager')
+  const follower = await startPeer(t, { name: 'm2', join: old })
+  const { token, addresses } = parseJoinString(old)
+  const secretOf = (string: string): string => parseJoinString(string).token.secret
+  const heard = new Set<string>()
+  let isOver = false
+  /** Keeps requesting the join string, each time with a new certificate, until no more certificates are issued. */
+  const steal = async ({ address }: Peer): Promise<unknown> => {
+    const certified = [await client(t, old)]
+    for (let turn = 0; ; turn++) {
+      try {
+        const link = await (certified.at(-1) as LinkPool).dial(address)
+        const envelope = { params: { role: 'manager' }, requestId: `${address} ${turn}`, deadlineMs: 5_000, forwarded: false }
+        for (let asked = 0; asked < 20; asked++) heard.add(secretOf((await link.call('control.invite', envelope)) as string))
+        link.close('asked')
+      } catch (error) {
+        if (isOver) return error
+      }
+      const next = await client(t, old.replace(addresses[0] as string, address)).catch(() => undefined)
+      if (next !== undefined) certified.push(next)
+    }
+  }
+  const thieves = [leader, follower].map(steal)
+  const idle = await (await client(t, old)).dial(follower.address)
+  await eventually('the thieves receive the old join string', async () => heard.has(token.secret))
+  await leader.ca.rotate()
+  isOver = true
+  for (const refusal of await Promise.all(thieves))
+    t.match(refusal, { code: 'ERR_SKEIN_BAD_CERTIFICATE', detail: { reason: 'retired-root' }, message: /skein invite/ })
+  t.same([...heard], [token.secret], 'no thief received the new join string')
+  await idle.ended
+  await t.rejects(connect(old), { message: /take the join string again/ })
+  // A client that knows only the new root trusts a manager once the manager has renewed.
+  await using operator = await eventually('the next string opens the cluster', async () =>
+    connect(await leader.invite('manager')),
+  )
+  t.equal((await operator.nodes.list()).items.length, 2)
+})

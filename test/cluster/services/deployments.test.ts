@@ -1,0 +1,121 @@
+/** Clusters founded with `expect`, under what a deployment does to them: new addresses, crashes, scaling. */
+import t from 'tap'
+import { silentLogger } from '../../../lib/base/logger.js'
+import { createPeer, makeFoundingToken, type Peer, type PeerOptions } from '../../../lib/index.js'
+import { freePorts } from '../../support/ports.js'
+import { Laptop } from '../laptop.js'
+import { eventually, freshDir, startPeer, type Teardown } from '../support.js'
+
+t.setTimeout(600_000)
+
+async function deployment(t: Teardown, hasDirs: boolean, more: PeerOptions = {}) {
+  const seeds = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
+  const join = `skein://${makeFoundingToken()}@${seeds.join(',')}`
+  const dirs: string[] = []
+  const optionsOf = (at: number) => {
+    if (hasDirs) dirs[at] ??= freshDir(t)
+    return { join, expect: 3, listen: seeds[at] ?? '127.0.0.1:0', ...(hasDirs && { dir: dirs[at] as string }), ...more }
+  }
+  const peers: Peer[] = []
+  const up = async (...ats: number[]): Promise<void> =>
+    void (await Promise.all(
+      ats.map(async (at) => {
+        peers[at] = await createPeer({ logger: silentLogger, ...optionsOf(at) })
+      }),
+    ))
+  const down = (...ats: number[]) => Promise.all(ats.map(async (at) => await peers[at]?.stop()))
+  return { peers, up, down, optionsOf, [Symbol.asyncDispose]: async () => void (await down(...peers.keys())) }
+}
+
+function voting(peer: Peer, voters: number, nodes?: number): Promise<unknown> {
+  return eventually(`${voters} voters`, async () => {
+    const { quorum } = await peer.clusterStatus()
+    const { length } = (await peer.nodes.list()).items
+    if (quorum.voters === voters && quorum.reachable === voters && length === (nodes ?? length)) return true
+    throw new Error(`${quorum.reachable} of ${quorum.voters} voters, ${length} nodes`)
+  })
+}
+
+for (const [hasDirs, managers] of [[true], [false], [true, 3]] as const) {
+  t.test(`scaling from 3 to 5 to 2 and back, with directories: ${hasDirs}, managers: ${managers}`, async (t) => {
+    await using app = await deployment(t, hasDirs, managers === undefined ? {} : { managers })
+    await app.up(0, 1, 2)
+    await app.up(3, 4)
+    const [stayer] = app.peers.slice(3) as [Peer]
+    await voting(stayer, managers ?? 5, 5)
+    await stayer.kv.increment('n')
+    await app.down(0, 1, 2)
+    t.equal(await stayer.kv.increment('n'), 2, 'the two new managers go on without the founders and their leader')
+    const isSettled = async () => (await stayer.clusterStatus()).quorum.voters === (hasDirs ? 3 : 2)
+    await t.resolves(eventually('the stayer knows the remaining voters', isSettled))
+    if (!hasDirs) return
+    await app.up(0, 1, 2)
+    await voting(stayer, managers ?? 5, 5)
+  })
+}
+
+t.test('a silent manager loses its vote and regains it, also without a directory', async (t) => {
+  await using app = await deployment(t, false)
+  await app.up(0, 1, 2)
+  const [first] = app.peers as [Peer]
+  const pod = await Laptop.start(t, { dir: undefined, name: 'pod', ...app.optionsOf(3) })
+  await voting(first, 4)
+  pod.stop()
+  await voting(first, 3, 4)
+  pod.goOn()
+  await voting(first, 4, 4)
+})
+
+t.test('crashed managers without directories are removed when others join at new addresses', async (t) => {
+  await using app = await deployment(t, false)
+  const start = (at: number) => Laptop.start(t, { dir: undefined, name: `pod${at}`, ...app.optionsOf(at) })
+  const [, ...pods] = await Promise.all([app.up(0), start(1), start(2)])
+  const [first] = app.peers as [Peer]
+  for (const [at, pod] of pods.entries()) {
+    pod.kill()
+    await eventually('a write after the crash', () => first.kv.increment('n'))
+    await app.up(3 + at)
+    await voting(first, 3, 3)
+  }
+  t.notOk((await first.nodes.list()).items.some(({ name }) => name.startsWith('pod')))
+})
+
+t.test('leave removes a manager or a worker for good, and refuses to end the cluster', async (t) => {
+  await using app = await deployment(t, true)
+  await app.up(0, 1, 2)
+  await voting(app.peers[0] as Peer, 3)
+  const at = app.peers.findIndex(({ leading }) => leading)
+  const [leader, [second, last]] = [app.peers[at] as Peer, app.peers.filter((_, each) => each !== at) as [Peer, Peer]]
+  const worker = await startPeer(t, { join: await last.invite('worker') })
+  await Promise.all([worker.leave(), worker.leave()])
+  await t.rejects(leader.leave({ tasks: 'keep' } as never), { code: 'ERR_SKEIN_INVALID_OPTION' })
+  await leader.leave()
+  t.equal(await leader.ended, undefined)
+  await voting(last, 2, 2)
+  await t.rejects(app.up(at), { code: 'ERR_SKEIN_REMOVED' })
+  await second.leave()
+  await t.rejects(last.leave(), { code: 'ERR_SKEIN_PRECONDITION', detail: { what: 'last manager' } })
+  t.equal(await last.kv.increment('n'), 1, 'a refused peer keeps running')
+  await last.stop()
+  await t.rejects(last.leave(), { code: 'ERR_SKEIN_STOPPED' })
+})
+
+t.test('fences rise across foundings without directories, and stay small with them', async (t) => {
+  const fenceOf = async (peer: Peer | undefined): Promise<bigint> => (await (peer as Peer).locks.acquire('row')).fence
+  await using app = await deployment(t, false)
+  const fences: bigint[] = []
+  for (let round = 0; round < 2; round++) {
+    await app.up(0, 1, 2)
+    const lock = await (app.peers[0] as Peer).locks.acquire('row')
+    await lock.release()
+    fences.push(lock.fence)
+    await app.down(0, 1, 2)
+  }
+  fences.push(await fenceOf(await startPeer(t, {})))
+  t.ok(fences[0]! < fences[1]! && fences[1]! < fences[2]! && fences[2]! < 2n ** 53n, fences.join(' < '))
+  await using stored = await deployment(t, true)
+  await stored.up(0, 1, 2)
+  const lock = await (stored.peers[0] as Peer).locks.acquire('row')
+  await lock.release()
+  t.ok(lock.fence < 1_000n)
+})

@@ -1,0 +1,101 @@
+/** A node without tasks that only passes clients on, with `--keep-tasks`. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { readdirSync, renameSync, rmSync } from 'node:fs'
+import { Agent, request } from 'node:http'
+import { text } from 'node:stream/consumers'
+import { setTimeout as sleep } from 'node:timers/promises'
+import t from 'tap'
+import { silentLogger } from '../../../lib/base/logger.js'
+import { createPeer } from '../../../lib/index.js'
+import { eventually } from '../../support/engine.js'
+import { install } from '../../support/installation.js'
+import { freePort } from '../../support/ports.js'
+import { ask, askUdp, deploy, exchange, greet } from '../../support/reach.js'
+
+const options = { skip: process.platform !== 'linux' && 'proxies are kept only on Linux', timeout: 240_000 }
+t.setTimeout(300_000)
+
+t.test("a front door serves through its peer's restarts and upgrades", options, async (t) => {
+  const [home, door] = [t.testdir(), '127.0.40.2']
+  const [port, httpPort] = [await freePort(), await freePort()]
+  const manager = await createPeer({ name: 'back', listen: '127.0.40.1:0', httpPort, logger: silentLogger })
+  t.teardown(() => manager.stop({ timeoutMs: 0 }))
+  const placement = { constraints: ['node.name==back'] }
+  const page = "require('http').createServer((_, response) => response.end('page')).listen(process.env.PORT, '127.0.0.1')"
+  await Promise.all([
+    deploy(manager, { name: 'echo', placement, ports: [{ published: port }, { published: port, protocol: 'udp' }] }),
+    deploy(manager, { name: 'web', placement, routes: [{ host: 'web' }], task: { command: [process.execPath, '-e', page] } }),
+  ])
+  const program = install(`${home}/software`)
+  const place = ['--dir', `${home}/door`, '--listen', `${door}:${await freePort()}`, '--http-port', String(httpPort)]
+  const join = ['--join', await manager.invite('worker'), '--no-docker']
+  const up = async (...flags: string[]) => {
+    const child = spawn(process.execPath, [program, 'up', ...place, ...join, ...flags], { stdio: ['ignore', 'pipe', 'inherit'] })
+    t.teardown(() => child.kill('SIGKILL'))
+    await once(child.stdout, 'data')
+    return (signal: NodeJS.Signals) => {
+      child.kill(signal)
+      return once(child, 'exit')
+    }
+  }
+  const proxies = () => readdirSync(`${home}/door/proxy`)
+  const agent = new Agent({ keepAlive: true })
+  t.teardown(() => agent.destroy())
+  // A POST, which neither Node nor the proxy repeats.
+  const post = async () => {
+    const sent = request({ host: door, port: httpPort, agent, method: 'POST', headers: { host: 'web' } }).end()
+    return await text((await once(sent, 'response'))[0])
+  }
+
+  let end = await up('--keep-tasks')
+  await eventually('the door is open', () => Promise.all([post(), ask(door, port)]).catch(() => false))
+  const [first] = await eventually('the proxy is kept', () => proxies().length > 0 && proxies())
+  const held = await greet(door, port)
+  const failures: unknown[] = []
+  const over = new AbortController()
+  const clients = [async () => (await post()) === 'page', () => ask(door, port), () => askUdp(door, port, ['x'])].map(
+    async (visit) => {
+      while (!over.signal.aborted) {
+        if (!(await visit().catch((error: unknown) => failures.push(error)))) failures.push('another page')
+        await sleep(10)
+      }
+    },
+  )
+  t.teardown(() => over.abort())
+
+  await end('SIGKILL')
+  end = await up('--keep-tasks')
+  t.same(proxies(), [first])
+  await end('SIGTERM')
+  install(`${home}/software`)
+  end = await up('--keep-tasks')
+  t.equal(proxies().length, 2)
+  await end('SIGTERM')
+  end = await up()
+  over.abort()
+  await Promise.all(clients)
+  t.same(failures, [])
+  t.equal(String(await exchange(held.socket, 'still here')), 'still here')
+  await end('SIGTERM')
+  t.same(proxies(), [], 'a peer without the option ends all proxies')
+  await t.rejects(ask(door, port))
+
+  end = await up('--keep-tasks')
+  await eventually('the door is open', async () => proxies().length > 0 && (await ask(door, port).catch(() => false)))
+  await end('SIGTERM')
+  renameSync(`${home}/door`, `${home}/moved`)
+  t.equal(await post(), 'page')
+  rmSync(`${home}/moved`, { recursive: true })
+  await t.resolves(
+    eventually(
+      'the proxy ends with its directory',
+      () =>
+        ask(door, port).then(
+          () => false,
+          () => true,
+        ),
+      30_000,
+    ),
+  )
+})

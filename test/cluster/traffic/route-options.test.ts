@@ -1,0 +1,364 @@
+import { once } from 'node:events'
+import { connect as connectHttp2 } from 'node:http2'
+import { createServer as createSecureServer } from 'node:https'
+import { createRequire } from 'node:module'
+import type { AddressInfo } from 'node:net'
+import { join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
+import { brotliDecompressSync, createGunzip, gunzipSync } from 'node:zlib'
+import t from 'tap'
+import { WebSocket } from 'ws'
+import { silentLogger } from '../../../lib/base/logger.js'
+import { connect, createPeer, type Route } from '../../../lib/index.js'
+import { eventually } from '../../support/engine.js'
+import { freePort } from '../../support/ports.js'
+import { converged, deploy } from '../../support/reach.js'
+import { selfSigned } from '../../support/self-signed.js'
+import { begin, get } from '../../support/web.js'
+
+if (process.platform !== 'linux') {
+  t.plan(0, 'needs loopback addresses other than 127.0.0.1')
+  process.exit()
+}
+t.setTimeout(600_000)
+
+const require = createRequire(import.meta.url)
+/** Describes each request as JSON. It is also the authentication service, and a socket.io server with its defaults. */
+const program = `
+const { SKEIN_TASK: task, PORT } = process.env
+const server = require('http').createServer((request, response) => {
+  const { url, headers } = request
+  const send = (status, more, body) => response.writeHead(status, more).end(body)
+  if (url === '/verify' && !headers.cookie?.endsWith('session=good')) return send(302, { Location: '/login', 'X-Seen': JSON.stringify(headers) }, 'log in')
+  if (url === '/verify') return send(200, { 'X-User': 'ann' })
+  if (url === '/slow') return
+  if (url === '/grpc') return send(200, { 'Content-Type': 'application/grpc+json' }, 'x'.repeat(2000))
+  if (url === '/events' || url === '/lines') return response.writeHead(200, { 'Content-Type': url === '/lines' ? 'text/plain' : 'text/event-stream' }).write('first')
+  if (url === '/text' && headers.range) return send(206, { 'Content-Type': 'text/plain', 'Content-Range': 'bytes 0-1999/500000' }, 'x'.repeat(2000))
+  if (url === '/text') return send(200, { 'Content-Type': 'text/plain', 'Content-Length': 500000, ETag: '"1"', Vary: 'Cookie' }, 'x'.repeat(500000))
+  send(200, { Server: 'app', 'Set-Cookie': 'own=1' }, JSON.stringify({ url, headers, task }))
+}).listen(PORT, '127.0.0.1')
+new (require(process.argv[1]).Server)(server).on('connection', (socket) => socket.on('who', (reply) => reply(task)))`
+const task = {
+  command: [process.execPath, '-e', program, require.resolve('socket.io')],
+  health: { tcp: {}, timeoutMs: 60_000, startPeriodMs: 120_000, startIntervalMs: 100 },
+}
+
+const authority = selfSigned('IP:127.0.0.1')
+process.env.NODE_EXTRA_CA_CERTS = join(t.testdir({ 'ca.pem': authority }), 'ca.pem')
+async function secureAuth(key: string) {
+  const server = createSecureServer({ key, cert: key }, (_request, response) => response.end()).unref()
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  return { url: `https://127.0.0.1:${(server.address() as AddressInfo).port}` }
+}
+
+const [near, far, httpPort] = ['127.0.29.1', '127.0.29.2', await freePort()]
+const httpsPort = await freePort()
+const shared = { httpPort, httpsPort, logger: silentLogger }
+const a = await createPeer({ ...shared, name: 'a', listen: `${near}:0`, publishAddress: near })
+const b = await createPeer({ ...shared, name: 'b', listen: `${far}:0`, publishAddress: far, join: await a.invite('worker') })
+t.teardown(async () => {
+  for (const peer of [b, a]) await peer.stop({ timeoutMs: 0 })
+})
+
+const url = (host: string, path = '/') => `http://${host}:${httpPort}${path}`
+const ask = (host: string, path = '/', headers = {}, more = {}) => get(far, url(host), { path, headers, ...more })
+const basic = (credentials: string) => ({ authorization: `Basic ${Buffer.from(credentials).toString('base64')}` })
+/** The password of each is `pässword`. The hashes are those of crypt(3) and `openssl passwd`. */
+const users = `
+bcrypt:$2y$05$abcdefghijklmnopqrstuucZGbUxuMlEqps0qcu2pjhO7vaatQZIC
+apr1:$apr1$12345678$MxNyyL5tzVx/mu2DW7PX1/
+sha:{SHA}I7dElEdfX4dJgLdnbVEeI9iG2mQ=`
+
+await a.secrets.create({ name: 'users', data: users })
+const pem = selfSigned('DNS:two.test')
+await a.secrets.create({ name: 'pem', data: pem })
+const forwardAuth = { url: 'http://web/verify', responseHeaders: ['X-User', 'X-Groups'] }
+const routes: Route[] = [
+  { host: far, sticky: true },
+  { host: 'sticky.test', sticky: { cookie: 'pin', sameSite: 'lax', maxAgeMs: 60_000 } },
+  { host: 'site.test' },
+  { host: 'site.test', path: '/admin', basicAuth: { secret: 'users' } },
+  { host: 'site.test', path: '/admin/public' },
+  {
+    host: 'basic.test',
+    basicAuth: { secret: 'users', userHeader: 'X-User', removeHeader: true },
+    cors: { origins: ['http://app.test'], methods: ['PUT'] },
+  },
+  { host: 'lists.test', allow: ['127.0.30.0/24'], deny: ['127.0.30.9'] },
+  { host: 'sso.test', forwardAuth },
+  { host: 'private.test', forwardAuth: await secureAuth(authority) },
+  { host: 'stranger.test', forwardAuth: await secureAuth(selfSigned('IP:127.0.0.1')) },
+  { host: 'lost.test', forwardAuth: { url: 'http://nobody/verify' } },
+  { host: 'outer.test', forwardAuth: { url: `http://${far}:${httpPort}/verify` } },
+  { host: '*.moved.test', redirectTo: 'www.moved.test', responseHeaders: { 'X-Frame-Options': 'DENY' } },
+  { host: 'headers.test', requestHeaders: { 'X-Key': 'hush', 'X-Debug': '' }, responseHeaders: { Server: '', 'X-A': 'b' } },
+  { host: 'two.test', tls: { secret: 'pem' }, forwardAuth, sticky: { cookie: 'pin' }, compress: true },
+  { host: 'small.test', compress: true },
+  { host: 'slow.test', timeouts: { responseMs: 50 } },
+]
+await deploy(a, {
+  name: 'web',
+  task,
+  routes,
+  mode: { replicas: 3 },
+  update: { monitorMs: 0, parallelism: 0, order: 'start-first' },
+})
+const seenTasks = new Set<string>()
+for (const node of [near, far]) {
+  seenTasks.clear()
+  await eventually('all tasks answer', async () => {
+    const answers = await Promise.all([1, 2, 3, 4].map(() => get(node, url('sticky.test')).catch(() => undefined)))
+    for (const answer of answers) if (answer?.status === 200) seenTasks.add(answer.seen.task)
+    return seenTasks.size === 3
+  })
+}
+
+/** The status of a WebSocket's handshake. */
+function upgrade(host: string, options: WebSocket.ClientOptions = {}): Promise<number | undefined> {
+  const headers = { ...options.headers, host }
+  const socket = new WebSocket(`ws://${far}:${httpPort}/socket.io/?EIO=4&transport=websocket`, { ...options, headers })
+  return new Promise<number | undefined>((resolve) => {
+    socket.on('open', () => resolve(101)).on('error', () => resolve(undefined))
+    socket.on('unexpected-response', (_request, response) => resolve(response.statusCode))
+  }).finally(() => socket.terminate())
+}
+
+t.test('socket.io works on three replicas with the defaults of its server and its client', async (t) => {
+  const { io } = require('socket.io-client')
+  for (let round = 0; round < 8; round++) {
+    const client = io(url(far))
+    const faults: unknown[] = []
+    client.on('connect_error', (error: unknown) => faults.push(error)).on('disconnect', (why: unknown) => faults.push(why))
+    const upgraded = once(client.io.engine, 'upgrade')
+    const first = await client.emitWithAck('who')
+    await upgraded
+    t.same([await client.emitWithAck('who'), faults], [first, []])
+    client.close()
+  }
+})
+
+t.test('a rate limit comes before the password, covers other spellings, and keeps its counts through updates', async (t) => {
+  const [host, origin] = ['rate.test', 'http://app.test']
+  const login = (requests: number): Route => ({
+    host,
+    path: '/login',
+    rateLimit: { requests, periodMs: 86_400_000 },
+    basicAuth: { secret: 'users' },
+    cors: { origins: [origin], expose: ['X-A'] },
+  })
+  await a.services.create({ name: 'rate', task, routes: [{ host }], mode: { replicas: 0 } })
+  t.teardown(() => a.services.remove('rate'))
+  const setLimit = async (requests: number, mark: string) => {
+    const routes = [{ host: mark, redirectTo: host }, { host }, login(requests)]
+    await a.services.update('rate', (spec) => ({ ...spec, routes, task: { ...task, env: { mark } } }))
+    await eventually('the node has the update', async () => (await ask(mark)).status === 308)
+  }
+  await setLimit(2, 'first.test')
+  for (const status of [401, 401, 429]) t.equal((await ask(host, '/login')).status, status)
+  await setLimit(2, 'second.test')
+  t.match(await ask(host, '/login', { origin }), {
+    status: 429,
+    headers: {
+      'retry-after': /^\d{5}$/,
+      'access-control-allow-origin': origin,
+      'access-control-expose-headers': 'X-A, Retry-After',
+    },
+  })
+  t.equal((await ask(host, '//LOGIN')).status, 429)
+  t.equal((await ask(host, '/login', { origin, 'access-control-request-method': 'PUT' }, { method: 'OPTIONS' })).status, 200)
+  t.match(JSON.stringify(await a.why(url(host, '/login'), { address: far })), '2 in 86400 s, and 2 at once')
+  await setLimit(3, 'third.test')
+  t.equal((await ask(host, '/login')).status, 401, 'another limit begins anew')
+})
+
+t.test('basic auth takes bcrypt, apr1 and SHA-1, and tells the task only the checked user', async (t) => {
+  const refused = await ask('basic.test')
+  t.match(refused, { status: 401, headers: { 'www-authenticate': /^Basic realm="restricted"/ } })
+  for (const user of ['bcrypt', 'apr1', 'sha']) {
+    const { seen } = await ask('basic.test', '/', { ...basic(`${user}:pässword`), 'x-user': 'root', x_user: 'root' })
+    t.same([seen.headers['x-user'], seen.headers.x_user, seen.headers.authorization], [user, undefined, undefined])
+    t.equal((await ask('basic.test', '/', basic(`${user}:password`))).status, 401)
+  }
+  for (const wrong of ['nobody:pässword', ':pässword', 'bcrypt', 'constructor:'])
+    t.equal((await ask('basic.test', '/', basic(wrong))).status, 401, wrong)
+  t.same([await upgrade('basic.test'), await upgrade('basic.test', { headers: basic('sha:pässword') })], [401, 101])
+  const preflight = await ask(
+    'basic.test',
+    '/',
+    { origin: 'http://app.test', 'access-control-request-method': 'PUT' },
+    { method: 'OPTIONS' },
+  )
+  t.match(preflight, { status: 200, body: /^$/, headers: { 'access-control-allow-origin': 'http://app.test' } })
+  t.equal((await ask('basic.test', '/', { origin: 'http://other.test' })).headers['access-control-allow-origin'], undefined)
+})
+
+t.test('no other spelling of a guarded path reaches the task by an open route', async (t) => {
+  const spellings = [
+    '/admin',
+    '/ADMIN/x',
+    '//admin',
+    '/%61dmin',
+    '/admin;x',
+    '/admin.json',
+    '/admin%2Fx',
+    '/\\admin',
+    '/%2561dmin',
+  ]
+  for (const path of [...spellings, '/x/..%2Fadmin', '/;/admin', '/admin/public/%252e%252e/x'])
+    t.equal((await ask('site.test', path)).status, 401, path)
+  for (const path of ['/', '/administrator', '/x/admin', '/admin/public/x'])
+    t.equal((await ask('site.test', path)).status, 200, path)
+  t.equal((await ask('site.test', '/ADMIN', basic('sha:pässword'))).seen.url, '/ADMIN')
+  t.equal((await ask('site.test', '/', { 'x-original-url': '/admin' })).seen.headers['x-original-url'], undefined)
+})
+
+t.test('address lists judge the connection, not what the client claims', async (t) => {
+  const from = async (localAddress: string) =>
+    (await ask('lists.test', '/', { 'x-forwarded-for': '127.0.30.1' }, { localAddress })).status
+  t.same([await from('127.0.30.1'), await from('127.0.30.9'), await from('127.0.31.1')], [200, 403, 403])
+  t.same([await upgrade('lists.test'), await upgrade('lists.test', { localAddress: '127.0.30.1' })], [403, 101])
+})
+
+t.test('forward auth passes on its refusal or its user, and fails closed', async (t) => {
+  const claims = { 'x-user': 'root', 'x-groups': 'admins', 'x-forwarded-uri': '/public', 'x-original-url': '/public' }
+  const refused = await get(far, url('sso.test', '/a?b'), { method: 'POST', headers: claims }, 'body')
+  t.match(refused, { status: 302, body: 'log in', headers: { location: '/login' } })
+  const question = JSON.parse(String(refused.headers['x-seen']))
+  t.match(question, { 'x-forwarded-uri': '/a?b', 'x-forwarded-method': 'POST', 'x-forwarded-host': 'sso.test' })
+  t.same([question['x-user'], question['x-original-url'], question['content-length']], [undefined, undefined, undefined])
+  const headers = { ...claims, cookie: 'session=good' }
+  const { seen } = await get(far, url('sso.test'), { method: 'POST', headers }, 'body')
+  t.same([seen.headers['x-user'], seen.headers['x-groups'], seen.headers['content-length']], ['ann', undefined, '4'])
+  t.same([await upgrade('sso.test'), await upgrade('sso.test', { headers })], [302, 101])
+  t.same([(await ask('outer.test')).status, (await ask('outer.test', '/', headers)).status], [302, 200])
+  t.same([(await ask('private.test')).status, (await ask('stranger.test')).status], [200, 503])
+  t.equal((await ask('lost.test', '/', headers)).status, 503)
+  t.match((await a.why(url('lost.test'), { address: far })).broken, { step: 'option', text: /no service has that name/ })
+  t.equal((await a.why(url('sso.test'), { address: far })).broken, undefined)
+})
+
+t.test('a host is redirected, headers are replaced, and a slow task gives 504', async (t) => {
+  const location = url('www.moved.test', '//a?b')
+  t.match(await ask('old.moved.test', '//a?b'), { status: 308, headers: { location, 'x-frame-options': 'DENY' } })
+  t.equal((await ask('www.moved.test')).status, 200)
+  const { seen, headers } = await ask('headers.test', '/', { 'x-key': 'mine', x_debug: '1', connection: 'x-key' })
+  t.same([seen.headers['x-key'], seen.headers.x_debug, headers.server, headers['x-a']], ['hush', undefined, undefined, 'b'])
+  t.equal((await ask('slow.test', '/slow')).status, 504)
+})
+
+t.test('compression spares ranges and event streams, and holds no piece back', async (t) => {
+  const open = (path: string, headers: Record<string, string>) => {
+    const { request, response } = begin(far, url('small.test', path), { headers })
+    t.teardown(() => request.destroy())
+    request.end()
+    return response
+  }
+  for (const [coding, decode] of [
+    ['gzip', gunzipSync],
+    ['br', brotliDecompressSync],
+  ] as const) {
+    const response = await open('/text', { 'accept-encoding': `gzip, ${coding}` })
+    t.match(response.headers, { 'content-encoding': coding, etag: 'W/"1"', vary: 'Cookie, Accept-Encoding' })
+    t.equal(decode(await buffer(response)).length, 500_000)
+  }
+  const gzip = { 'accept-encoding': 'gzip' }
+  for (const response of [
+    await open('/text', {}),
+    await open('/text', { ...gzip, range: 'bytes=0-1999' }),
+    await open('/events', gzip),
+  ])
+    t.equal(response.on('error', () => undefined).headers['content-encoding'], undefined)
+  const lines = (await open('/lines', gzip)).on('error', () => undefined)
+  t.equal(String((await once(lines.pipe(createGunzip()), 'data'))[0]), 'first')
+})
+
+t.test('options act on HTTP/2 alike, and gRPC is not compressed', async (t) => {
+  const session = connectHttp2(`https://${far}:${httpsPort}`, { ca: pem, servername: 'two.test' })
+  t.teardown(() => session.destroy())
+  const post = async (path: string, cookie: string[]) => {
+    const stream = session.request({
+      ':method': 'POST',
+      ':authority': 'two.test',
+      ':path': path,
+      'accept-encoding': 'gzip',
+      cookie,
+    })
+    const [[headers], body] = await Promise.all([once(stream.end('body'), 'response'), buffer(stream)])
+    return { headers, body }
+  }
+  t.match((await post('/text', ['a=b'])).headers, { ':status': 302, location: '/login' })
+  const first = await post('/text', ['session=good'])
+  t.equal(gunzipSync(first.body).length, 500_000)
+  const [pin = ''] = first.headers['set-cookie']
+  t.match(pin, /; Secure$/)
+  const { headers } = await post('/grpc', [pin.split(';')[0], 'session=good'])
+  t.same([headers[':status'], headers['content-encoding'], headers['set-cookie']], [200, undefined, undefined])
+})
+
+t.test('a secret of users is checked, kept while in use, and rotated without a new task', async (t) => {
+  const name = (secret: string) =>
+    a.services.update('web', (spec) => ({
+      ...spec,
+      routes: routes.map((route) => (route.basicAuth ? { ...route, basicAuth: { secret } } : route)),
+    }))
+  const before = await a.services.get('web')
+  await a.secrets.create({ name: 'plain', data: 'ann:hunter2' })
+  await t.rejects(name('plain'), /^(?!.*hunter2).*in secret plain, entry 1 is not user:hash/)
+  await t.rejects(name('missing'), { code: 'ERR_SKEIN_NOT_FOUND' })
+  await t.rejects(a.secrets.remove('users'), { code: 'ERR_SKEIN_PRECONDITION' })
+  await a.secrets.create({ name: 'fewer', data: users.replace(/^sha:.*$/m, '') })
+  await name('fewer')
+  await eventually(
+    'the removed user is refused',
+    async () => (await ask('basic.test', '/', basic('sha:pässword'))).status === 401,
+  )
+  t.ok(seenTasks.has((await ask('basic.test', '/', basic('apr1:pässword'))).seen.task))
+  t.equal((await a.services.get('web')).specVersion, before.specVersion)
+  await a.secrets.remove('users')
+})
+
+t.test("a stack's plan and deploy make the secret for the users in a label", async (t) => {
+  const labels = {
+    'traefik.http.routers.r.rule': 'Host(`label.test`)',
+    'traefik.http.routers.r.middlewares': 'gate',
+    'traefik.http.middlewares.gate.basicauth.users': /^sha:.*$/m.exec(users)?.[0],
+  }
+  const stack = { name: 's', text: JSON.stringify({ services: { app: { command: 'true', deploy: { replicas: 0, labels } } } }) }
+  await t.resolves(a.stacks.plan(stack))
+  await a.stacks.deploy(stack)
+  await t.resolves(eventually('the guard answers', async () => (await ask('label.test')).status === 401))
+})
+
+t.test('a namespace asks only its own services, and its viewers see no hash or token', async (t) => {
+  await a.namespaces.create({ name: 'shop', allow: ['process'], hosts: ['shop.test'] })
+  const shop = a.namespace('shop')
+  const labels = { 'traefik.http.middlewares.m.basicAuth.users': 'hush' }
+  const spec = (route: Route) => ({ name: 'app', labels, task, mode: { replicas: 0 }, routes: [{ host: 'shop.test', ...route }] })
+  await t.rejects(shop.services.create(spec({ forwardAuth: { url: url(far, '/verify') } })), /may ask only its own services/)
+  await t.rejects(shop.services.create(spec({ basicAuth: { secret: 'fewer' } })), { code: 'ERR_SKEIN_NOT_FOUND' })
+  await shop.services.create(spec({ forwardAuth, requestHeaders: { 'X-Key': 'hush' } }))
+  const answer = await eventually('the route exists', () => ask('shop.test').then((each) => each.status !== 404 && each))
+  t.match(answer, { status: 503, body: /cannot be authorized/ }, 'the service web of default is not asked')
+  const viewer = await connect((await a.access.create({ name: 'eye', role: 'viewer', namespace: 'shop' })).key)
+  t.teardown(() => viewer.stop())
+  t.match(JSON.stringify(await viewer.services.get('app')), /^(?!.*hush).*X-Key/)
+})
+
+t.test('a cookie keeps a client with its task on every node, and follows a rollout', async (t) => {
+  const first = await ask('sticky.test')
+  t.match(first.headers['set-cookie'], ['own=1', /^pin=\w{16}; Path=\/; Max-Age=60; HttpOnly; SameSite=Lax$/])
+  const cookie = `pin=stale; a=b; ${first.headers['set-cookie']?.[1]?.split(';')[0]}`
+  for (let round = 0; round < 10; round++) {
+    const again = await get(round % 2 ? near : far, url('sticky.test'), { headers: { cookie } })
+    t.same([again.seen.task, again.headers['set-cookie']], [first.seen.task, ['own=1']])
+  }
+  await a.services.update('web', (spec) => ({ ...spec, mode: { replicas: 1 }, task: { ...task, env: { V: '2' } } }))
+  const moved = await eventually('the client moves', async () => {
+    const answer = await ask('sticky.test', '/', { cookie })
+    if (answer.status !== 200) t.fail(`a request got ${answer.status}`)
+    return answer.seen.task !== first.seen.task && answer
+  })
+  t.match(moved.headers['set-cookie']?.[1], /^pin=/)
+  await converged(a, 'web')
+})

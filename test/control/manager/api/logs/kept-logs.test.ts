@@ -1,0 +1,70 @@
+import { setImmediate } from 'node:timers/promises'
+import t from 'tap'
+import { SkeinError } from '../../../../../lib/base/errors.js'
+import { keptLogs, type LogWorld } from '../../../../../lib/control/manager/api/logs/kept-logs.js'
+import type { Task } from '../../../../../lib/model/tasks/task.js'
+import type { LogRequest, NodeLine } from '../../../../../lib/protocol/contract/insight/logs.js'
+
+const service = 'service00001'
+const line = (slot: number, atMs: number, text: string): NodeLine => ({
+  task: `${service}.${slot}.1`,
+  stream: 'stdout',
+  at: new Date(atMs),
+  text,
+})
+const begin: NodeLine = { mark: 'begin', stream: 'stderr', at: new Date(100), text: '' }
+
+/** Each node is named after how it answers. Time limits pass as soon as all nodes that answer have done so. */
+async function read(request: Partial<LogRequest>): Promise<string[]> {
+  const nodes = ['good', 'former', 'older', 'hung', 'down'].map((id) => ({ id, name: id, state: id === 'down' ? id : 'ready' }))
+  const tasks = ['good', 'older'].map((node, n) => ({ service, slot: n + 1, generation: 1, node, handle: n }) as Task)
+  const view = { nodes: () => nodes, node: (id: string) => ({ name: id }), taskById: () => tasks[0] }
+  const world = {
+    store: { view: () => view, onChange: () => () => {} },
+    clock: {
+      wallMs: () => 50,
+      after(_delayMs: number, act: () => void) {
+        let isCancelled = false
+        void setImmediate().then(() => isCancelled || act())
+        return () => {
+          isCancelled = true
+        }
+      },
+    },
+    async *agentLogs(node: string, _id: string, { kept, sinceMs }: LogRequest): AsyncGenerator<NodeLine> {
+      if (kept === undefined) return yield line(0, 200, `task on ${node} since ${sinceMs}`)
+      if (node === 'older') throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'unknown key', { option: 'kept' })
+      if (node === 'hung') await new Promise(() => {})
+      yield begin
+      if (node === 'good')
+        yield* [line(1, 1, 'listed'), line(7, 2, 'gone'), { ...line(1, 5, 'foreign'), task: 'service00002.1.1' }]
+      else yield line(8, 3, 'gone later')
+    },
+  } as unknown as LogWorld
+  const found: string[] = []
+  const scope = { service, kept: {}, tasks: () => tasks }
+  for await (const { notice, node, text } of keptLogs(world, scope, { follow: false, ...request }, undefined)) {
+    found.push(notice === undefined ? text : `${notice} ${node}: ${text}`)
+    if (request.follow && text.startsWith('task on')) break
+  }
+  return found
+}
+
+const unanswered = [
+  'unanswered older: [skein] older runs an earlier release, which cannot search; upgrade it',
+  'unanswered hung: [skein] hung did not answer: it took over 5 s',
+  'unanswered down: [skein] down did not answer: the node is down',
+]
+
+t.test('a search asks every node, and names those that did not answer', async (t) => {
+  t.same(await read({ grep: 'e' }), ['listed', 'gone', 'gone later', ...unanswered])
+  t.same(await read({ grep: 'e', tail: 1 }), ['gone later', ...unanswered])
+})
+
+t.test('a plain read gets the tasks of an earlier release, and its tail counts all gone tasks as one', async (t) => {
+  t.same(await read({ tail: 1 }), ['listed', 'gone later', 'task on older since undefined'])
+})
+
+t.test("a followed search goes on from the time of each node's answer", async (t) => {
+  t.same(await read({ grep: 'e', tail: 1, follow: true }), ['gone later', ...unanswered, 'task on good since 100'])
+})

@@ -1,0 +1,140 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { withGenerations } from '../../../../../lib/features/stacks/compose/generations.js'
+import { parseStack } from '../../../../../lib/features/stacks/compose/stack.js'
+import type { ServiceSpec } from '../../../../../lib/index.js'
+import { type FakeWorld, fakeWorld, run } from '../../../../frontends/cli/fake-world.js'
+
+function read(keys: object) {
+  const file = { services: { web: { image: 'web', ...keys } }, secrets: { pem: { external: true } } }
+  const { services, findings } = parseStack(JSON.stringify(file), { stack: 's', dir: '/', env: {} })
+  return { spec: services[0] as ServiceSpec, notes: JSON.stringify(findings) }
+}
+const router = 'traefik.http.routers.r'
+const labelled = (rule: string, ...more: string[]) => read({ deploy: { labels: [`${router}.rule=${rule}`, ...more] } })
+
+t.test('x-skein-routes has a short and a long form, and follows the generations of a secret', async (t) => {
+  const { spec } = read({
+    'x-skein-routes': ['a.test/api', { host: 'b.test', port: 81, max_body: '1k', tls: { secret: 'pem' } }],
+  })
+  t.same(withGenerations(spec, 'secret', new Map([['pem', 'pem-2']])).routes, [
+    { host: 'a.test', path: '/api' },
+    { host: 'b.test', port: 81, bodyBytesMax: 1024, tls: { secret: 'pem-2' } },
+  ])
+  t.match(read({ 'x-skein-routes': [{ host: 'a b' }] }).notes, /x-skein-routes.*host name/)
+})
+
+t.test('Traefik rules of Host and PathPrefix become routes', async (t) => {
+  t.same(labelled('Host(`a.test`) || (Host(`b.test`) && PathPrefix(`/x`))').spec.routes, [
+    { host: 'a.test' },
+    { host: 'b.test', path: '/x' },
+  ])
+  const more = [`${router}.tls.certResolver=le`, 'traefik.http.services.x.loadbalancer.server.port=81']
+  t.same(labelled('Host(`a.test`)', ...more).spec.routes, [{ host: 'a.test', port: 81, tls: 'acme' }])
+  for (const off of ['false', 'False', '0']) t.equal(labelled('Host(`a.test`)', `traefik.enable=${off}`).spec.routes, undefined)
+})
+
+t.test('a router that restricts access in other ways is reported, and opens nothing', async (t) => {
+  for (const { spec, notes } of [
+    labelled('Host(`a.test`) && Method(`GET`)'),
+    labelled('Host(`a.test`)', `${router}.middlewares=auth`),
+    labelled('Host(`a.test`)', `${router}2.rule=PathPrefix("/admin")`, `${router}2.middlewares=auth`),
+  ]) {
+    t.equal(spec.routes, undefined)
+    t.match(notes, 'write `x-skein-routes`')
+  }
+})
+
+const second = `${router}2`
+
+t.test('only public entry points without TLS options give routes', async (t) => {
+  const a = [{ host: 'a.test' }]
+  for (const [labels, routes] of [
+    [[`${router}.entrypoints=web, WebSecure,http,https`], a],
+    [[`${router}.entryPoints=vpn`], undefined],
+    [[`${router}.entrypoints=web,vpn`], undefined],
+    [[`${router}.entrypoints[0]=vpn`, `${router}.entrypoints[1]=web`], undefined],
+    [[`${router}.tls.options=mtls@file`], undefined],
+    [[`${second}.rule=Host("b.test")`, `${second}.entrypoints=vpn`], a],
+    [[`${second}.rule=Host("a.test") && PathPrefix("/admin")`, `${second}.entrypoints=vpn`], undefined],
+    [[`${second}.rule=Host("a.test")`, `${second}.tls.options=mtls`], undefined],
+    [[`${second}.rule=HostRegexp(".+")`, `${second}.entrypoints=vpn`], undefined],
+    [[`${router}.middlewares[0]=auth`], undefined],
+    [[`${router}.middlewares=m`, 'traefik.http.middlewares.m.stripprefixregex.regex=/[a-z]+'], undefined],
+    [[`${router}.middlewares=m@file`, 'traefik.http.middlewares.m.compress=true'], undefined],
+  ] as const) {
+    const { spec, notes } = labelled('Host(`a.test`)', ...labels)
+    t.same(spec.routes, routes, labels.join(' '))
+    if (routes === undefined) t.match(notes, 'write `x-skein-routes`')
+  }
+  const below = labelled('Host(`a.test`) && PathPrefix(`/open`)', `${second}.rule=Host("a.test")`, `${second}.entrypoints=vpn`)
+  t.same(below.spec.routes, [{ host: 'a.test', path: '/open' }], 'a public part of a private host stays')
+  t.match(labelled('Host(`a.test`)', `${router}.tls=true`).notes, 'a.test/ is served over plain HTTP')
+  t.notMatch(labelled('Host(`a.test`)', `${router}.tls=true`, `${router}.tls.certresolver=le`).notes, 'plain HTTP')
+})
+
+t.test('a router that serves nothing itself opens nothing', async (t) => {
+  const redirect = [
+    `${router}.entrypoints=web`,
+    `${router}.middlewares=up`,
+    'traefik.http.middlewares.up.redirectscheme.scheme=https',
+  ]
+  const secure = (rule: string) => [`${second}.rule=${rule}`, `${second}.tls.certresolver=le`]
+  const toNoop = `${second}.service=noop@internal`
+  for (const [labels, routes] of [
+    [[...redirect, ...secure('Host("a.test")')], [{ host: 'a.test', tls: 'acme' }]],
+    [[...redirect, ...secure('Host("a.test") && PathPrefix("/open")')], [{ host: 'a.test', path: '/open', tls: 'acme' }]],
+    [[...redirect, ...secure('Host("a.test") && ClientIP("10.0.0.0/8")')], undefined],
+    [[...redirect, ...secure('Host("a.test") && !PathPrefix("/admin")')], undefined],
+    [redirect, [{ host: 'a.test' }]],
+    [[`${second}.rule=Host("a.test") && PathPrefix("/admin")`, toNoop], undefined],
+    [[`${second}.rule=Host("a.test") && Path("/metrics")`, toNoop], undefined],
+    [[`${second}.rule=HostRegexp(".+")`, `${second}.middlewares=up`, redirect[2] as string, toNoop], [{ host: 'a.test' }]],
+  ] as const)
+    t.strictSame(labelled('Host(`a.test`)', ...labels).spec.routes, routes, labels.join(' '))
+  t.match(labelled('PathPrefix(`/`)', `${router}.tls.certresolver=le`).notes, 'served over plain HTTP', 'no host, no certificate')
+})
+
+t.test('StripPrefix is applied, or the router gives no route', async (t) => {
+  for (const [path, prefixes, routes] of [
+    ['/api', '/api', [{ path: '/api', stripPath: true }]],
+    ['/api/', '/other,/api', [{ path: '/api/', stripPath: true }]],
+    ['/api', '/other', [{ path: '/api' }]],
+    ['/api', '/api/v1', [{ path: '/api' }, { path: '/api/v1', stripPath: true }]],
+    ['/api', '/api,/api/v1', [{ path: '/api', stripPath: true }]],
+    ['/api/v1', '/api', undefined],
+  ] as const) {
+    const labels = [`${router}.middlewares=s@swarm`, `traefik.http.middlewares.s.stripPrefix.prefixes=${prefixes}`]
+    t.same(labelled(`PathPrefix("${path}")`, ...labels).spec.routes, routes, `${path} without ${prefixes}`)
+  }
+})
+
+t.test('a deploy that would close a serving route is refused with the routes that keep it', async (t) => {
+  const deploy = (world: FakeWorld, more: string, key = '') => {
+    const labels = JSON.stringify([`${router}.rule=Host("a.test")`, `${router}.tls.certresolver=le`, more])
+    writeFileSync(
+      join(world.cwd, 'stack.yml'),
+      `services:\n  web:\n    command: x\n    deploy: {labels: ${labels}}\n    ${key}\n`,
+    )
+    return run(world, 'stack deploy --detach -c stack.yml s')
+  }
+  const world = fakeWorld({ cwd: t.testdir() })
+  const routes = () => world.state.services.find(({ name }) => name === 's_web')?.spec.routes
+  const vpn = `${router}.entrypoints=vpn`
+  t.equal(await deploy(world, `${router}.entrypoints=web`), 0)
+  t.equal(await deploy(world, `${router}.middlewares=unknown`), 1)
+  t.equal(await deploy(world, vpn), 1)
+  const [, remedy] = /a\.test\/ is served now.*?`(x-skein-routes: [^`]+)`/.exec(world.err()) ?? []
+  t.equal(await deploy(world, vpn, remedy), 0, world.err())
+  t.same(routes(), [{ host: 'a.test', tls: 'acme' }])
+  t.equal(await deploy(world, vpn, 'x-skein-routes: []'), 0)
+  t.equal(routes(), undefined)
+  t.equal(await deploy(world, vpn), 0, 'a route that does not serve is not missed')
+})
+
+t.test('x-skein-drain sets the drain time', async (t) => {
+  t.equal(read({ 'x-skein-drain': '1m30s' }).spec.drainMs, 90_000)
+  t.equal(read({ 'x-skein-drain': '0s' }).spec.drainMs, 0)
+  t.match(read({ 'x-skein-drain': '25h' }).notes, /x-skein-drain.*86400000/)
+})

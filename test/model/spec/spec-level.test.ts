@@ -1,0 +1,36 @@
+import t from 'tap'
+import { releaseLevel } from '../../../lib/base/version.js'
+import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
+import type { ServiceSpec } from '../../../lib/model/spec/service.js'
+import { newestFieldOf } from '../../../lib/model/spec/spec-level.js'
+import { levelOfTask } from '../../../lib/model/tasks/task-level.js'
+import { refuseAbove } from '../../../lib/protocol/store/level-reached.js'
+
+const specWith = (more: object, task: object = {}) => ({ name: 'web', ...more, task: { command: ['x'], ...task } }) as ServiceSpec
+
+t.test('a spec has the level of its newest field, at any depth', async (t) => {
+  const cases: [ServiceSpec, string, number][] = [
+    [specWith({ labels: { image: 'x' }, mode: { replicas: 2 } }, { env: { image: 'x' }, options: { any: 1 } }), '', 1],
+    [specWith({ ports: undefined }, { secrets: ['a', { secret: 'b', target: 'c' }] }), '', 1],
+    [specWith({ mode: 'global' }), 'mode', 3],
+    [specWith({ mode: { job: 'global' } }), 'mode.job', 3],
+    [specWith({}, { secrets: ['a', { secret: 'b', uid: 1 }] }), 'task.secrets.uid', 3],
+    [specWith({}, { resources: { limit: { pids: 9 } } }), 'task.resources.limit.pids', 3],
+    [specWith({ ports: ['80', { target: 80, unlisted: 1 }] }), 'ports.unlisted', releaseLevel],
+    [specWith({}, { image: 'x', container: { dns: { constructor: 1 } } }), 'task.container.dns.constructor', releaseLevel],
+  ]
+  for (const [spec, path, level] of cases) t.strictSame(newestFieldOf(spec), { path, level }, JSON.stringify(spec))
+})
+
+t.test('a task with an unlisted field goes to no older worker', async (t) => {
+  const { task } = resolveServiceSpec(specWith({}, { image: 'x', mounts: [{ type: 'tmpfs', target: '/t' }] })).resolved
+  t.equal(levelOfTask({ level: releaseLevel }, task), 3)
+  const mounts = [{ type: 'tmpfs' as const, target: '/t', unlisted: true }]
+  t.equal(levelOfTask({ level: releaseLevel }, { ...task, mounts }), releaseLevel)
+})
+
+t.test('a refusal below the level names the field', async (t) => {
+  const op = { op: 'service.create', id: 'a', spec: specWith({ ports: [{ target: 80, unlisted: 1 }] }) }
+  const refusal = refuseAbove({ level: 4 } as never, [], [op as never])
+  t.match(refusal?.error.message, /^ports\.unlisted of web: .*level 6, and the cluster is at level 4/)
+})

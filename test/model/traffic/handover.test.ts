@@ -1,0 +1,38 @@
+import t from 'tap'
+import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
+import type { ServiceSpec } from '../../../lib/model/spec/service.js'
+import { claimsOf, contest, excludes, yielding } from '../../../lib/model/traffic/handover.js'
+
+const [process, container] = [{ command: ['x'] }, { image: 'x' }]
+const taskOf = (spec: ServiceSpec) => resolveServiceSpec(spec).resolved.task
+
+t.test('a service gives up its routes and published ports without a change of its tasks', async (t) => {
+  for (const shape of [
+    { task: process, routes: [{ host: 'a.test' }] },
+    { task: process, ports: [{ published: 80 }], routes: [{ host: 'a.test', port: 80 }] },
+    { task: container, routes: [{ host: 'a.test', port: 3000 }] },
+    { task: container, ports: ['80:80', '53:53/udp'] },
+  ]) {
+    const spec = { name: 'a', ...shape }
+    const claims = claimsOf(spec)
+    const rest = yielding(spec, [claims])
+    t.strictSame([contest(claims, claims), contest(claimsOf(rest), claims), excludes(claims, claims)], [true, false, false])
+    t.strictSame(taskOf(rest), taskOf(spec))
+  }
+})
+
+t.test('it keeps what nobody else wants', async (t) => {
+  const spec = { name: 'a', task: process, ports: [{ published: 80 }], routes: [{ host: 'a.test', port: 80 }] }
+  const rest = claimsOf(yielding(spec, [claimsOf({ name: 'b', task: process, ports: [{ published: 80 }] })]))
+  t.strictSame([rest.routes, rest.published], [['a.test/'], []])
+})
+
+t.test('a port of the node and a writable volume exclude a second service', async (t) => {
+  const mounting = (readOnly: boolean) =>
+    claimsOf({ name: 'a', task: { ...container, mounts: [{ type: 'volume', source: 'data', target: '/data', readOnly }] } })
+  const bound = claimsOf({ name: 'a', task: process, ports: ['80:80'] })
+  t.strictSame(
+    [excludes(bound, bound), excludes(mounting(false), mounting(false)), excludes(mounting(false), mounting(true))],
+    [true, true, false],
+  )
+})

@@ -1,0 +1,212 @@
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import t from 'tap'
+import { createPeer, dockerDriver, type Mount, type ServiceSpec, type Task } from '../../../lib/index.js'
+import { enterLab, eventually, type TestEngine } from '../../support/engine.js'
+import { upInLab } from '../../support/lab-peer.js'
+
+const lab = await enterLab()
+const [near, far] = await Promise.all([lab.startEngine({ flags: ['--log-opt=max-size=77m'] }), lab.addMachine().startEngine()])
+await near.importBusybox()
+await near.importBusybox('store:1', { changes: ['VOLUME /data'] })
+for (const image of ['busybox', 'store:1']) {
+  const answer = await far.docker.loadImage(await near.docker.getImage(image).get())
+  for await (const _ of answer);
+}
+const manager = await createPeer({
+  name: 'm',
+  dir: lab.dir(),
+  listen: `${lab.here.address}:0`,
+  drivers: [dockerDriver({ socket: near.socket })],
+})
+const join = ['--join', await manager.invite('worker'), '--keep-tasks']
+let worker = await upInLab(far, 'w', join)
+t.teardown(async () => {
+  await worker.end('SIGKILL')
+  await manager.stop()
+})
+const { services, tasks, volumes } = manager
+
+const command = ['sh', '-c', 'trap "exit 0" TERM; echo "I am $SKEIN_TASK"; sleep 1000 & wait']
+const on = (node: string) => ({ placement: { constraints: [`node.id == ${node === 'w' ? worker.id : manager.id}`] } })
+const specOf = (name: string, task: Partial<ServiceSpec['task']>, more: Partial<ServiceSpec> = {}): ServiceSpec => ({
+  name,
+  task: { image: 'busybox', command, ...task },
+  restart: { delayMs: 0 },
+  update: { monitorMs: 0 },
+  ...more,
+})
+const volume = (source: string): Mount[] => [{ type: 'volume', source, target: '/data' }]
+const tasksOf = async (service: string): Promise<readonly Task[]> => (await tasks.list({ service })).items
+const runs = (service: string, after?: Task): Promise<Task> =>
+  eventually(`${service} runs`, async () =>
+    (await tasksOf(service)).find(
+      ({ observed, desired, away, generation }) =>
+        observed === 'running' && desired === 'running' && !away && generation > (after?.generation ?? 0),
+    ),
+  )
+const waits = (service: string, why: RegExp) =>
+  eventually(
+    `${service} waits with ${why}`,
+    async () => (await tasksOf(service)).length > 0 && why.test((await tasks.why(`${service}.1`)).text),
+  )
+const sh = (task: Task, script: string): Promise<number> => tasks.exec(task.id, ['sh', '-c', script])
+const containersOf = (engine: TestEngine, service: string) =>
+  engine.docker.listContainers({ all: true, filters: { label: [`skein.service.name=${service}`] } })
+const slotVolumes = async (engine: TestEngine) =>
+  (await engine.docker.listVolumes({ filters: { label: ['skein.slot'] } })).Volumes ?? []
+
+async function stop(service: string): Promise<void> {
+  await services.scale(service, 0)
+  await eventually(`${service} has stopped`, async () => (await tasksOf(service)).length === 0)
+}
+
+t.test('a volume that is lost or replaced is waited for, until a fresh start is accepted', async (t) => {
+  await services.create(specOf('db', { mounts: volume('rows') }, on('m')))
+  await runs('db')
+  await stop('db')
+  await near.docker.getVolume('rows').remove()
+  await services.scale('db', 1)
+  await waits('db', /volume rows is missing on m.*skein volume bind rows m --empty/)
+  await t.rejects(volumes.bind('rows', 'm'), /m lacks the volume rows/)
+  await near.docker.createVolume({ Name: 'rows' })
+  await waits('db', /is not the one that had the data/)
+  await near.docker.getVolume('rows').remove()
+  t.same(await containersOf(near, 'db'), [])
+  await volumes.bind('rows', 'm', { empty: true })
+  await runs('db')
+  await services.remove('db')
+})
+
+t.test('a directory that is lost or emptied is waited for, and a restored one is taken', async (t) => {
+  const source = `${lab.dir()}/data`
+  await services.create(specOf('files', { mounts: [{ type: 'bind', source, target: '/data', createSource: true }] }))
+  const { nodeName } = await runs('files')
+  t.match(await volumes.get(source), { name: `${source}@files.1`, nodeName, services: ['files'] })
+  await stop('files')
+  rmSync(source, { recursive: true })
+  await services.scale('files', 1)
+  await waits('files', /directory .*data is missing/)
+  mkdirSync(source)
+  await waits('files', /is not the one that had the data/)
+  writeFileSync(`${source}/rows`, '')
+  t.equal(await sh(await runs('files'), 'test -e /data/rows'), 0)
+  await services.remove('files')
+})
+
+t.test('of two copies the user chooses one, and its foreign writer is waited for', async (t) => {
+  await near.docker.createVolume({ Name: 'shop' })
+  const old = await far.docker.createContainer({
+    name: 'old-db',
+    Image: 'busybox',
+    Cmd: command,
+    HostConfig: { Binds: ['shop:/data'] },
+  })
+  await old.start()
+  const spec = specOf('shop', { mounts: volume('shop') })
+  await t.rejects(services.create(spec), /shop exists on m, w; .*skein volume bind shop NODE/)
+  await volumes.bind('shop', 'w')
+  await services.create(spec)
+  await waits('shop', /container old-db on w may write the volume shop/)
+  await old.remove({ force: true })
+  const task = await runs('shop')
+  t.equal(task.nodeName, 'w')
+  t.equal(await sh(task, 'touch /data/rows'), 0)
+})
+
+t.test('an image’s VOLUME passes through crashes and stop-first updates, and goes with the slot', async (t) => {
+  const { id } = await services.create(specOf('store', { image: 'store:1' }, on('m')))
+  let task = await runs('store')
+  await sh(task, 'touch /data/rows')
+  await near.docker.getContainer((await containersOf(near, 'store'))[0]?.Id ?? '').kill()
+  task = await runs('store', task)
+  t.equal(await sh(task, 'test -e /data/rows'), 0, 'after a crash')
+  for (const [order, code] of [
+    ['stop-first', 0],
+    ['start-first', 1],
+  ] as const) {
+    const spec = specOf('store', { image: 'store:1', env: { order } }, { ...on('m'), update: { order, monitorMs: 0 } })
+    await services.replace(id, spec, (await services.get(id)).version, { wait: true })
+    task = await runs('store', task)
+    t.equal(await sh(task, 'test -e /data/rows'), code, order)
+  }
+  await eventually('the predecessor’s volume is gone', async () => (await slotVolumes(near)).length === 1)
+  const events: string[] = []
+  for await (const { text } of manager.events()) events.push(text)
+  t.match(events.join('\n'), /task store.1 unbound: the image's VOLUME \/data does not follow/)
+  await services.remove(id)
+  await eventually('the slot’s volume is gone', async () => (await slotVolumes(near)).length === 0)
+})
+
+t.test('probes that time out are ended, and logs are bounded only where the engine has no bound', async (t) => {
+  const probe = 'if rm /tmp/x; then echo >>/tmp/hung; sleep 500; exit 1; fi; touch /tmp/x'
+  const health = { command: ['sh', '-c', probe], intervalMs: 100, timeoutMs: 1_000, retries: 100 }
+  await services.create(specOf('probed', { health, container: { init: true } }, on('m')))
+  const task = await runs('probed')
+  await eventually(
+    'three probes hung, and at most one is left',
+    async () => (await sh(task, '[ $(wc -l </tmp/hung) -ge 3 ] && [ $(ps -o args | grep -cx "sleep 500") -le 1 ]')) === 0,
+  )
+  const sizeOn = async (engine: TestEngine, service: string) =>
+    (await engine.docker.getContainer((await containersOf(engine, service))[0]?.Id ?? '').inspect()).HostConfig.LogConfig?.Config[
+      'max-size'
+    ]
+  t.same([await sizeOn(near, 'probed'), await sizeOn(far, 'shop')], ['77m', String(25 * 2 ** 20)])
+  await services.remove('probed')
+})
+
+t.test('an anonymous volume of an earlier release passes on after its container was taken over', async (t) => {
+  await services.create(specOf('legacy', { image: 'store:1' }, on('w')))
+  const task = await runs('legacy')
+  await worker.end('SIGTERM')
+  const made = far.docker.getContainer((await containersOf(far, 'legacy'))[0]?.Id ?? '')
+  const { Name, Config } = await made.inspect()
+  await made.remove({ force: true })
+  for (const volume of await slotVolumes(far)) await far.docker.getVolume(volume.Name).remove()
+  const old = await far.docker.createContainer({ name: Name, Image: 'store:1', Cmd: command, Labels: Config.Labels })
+  await old.start()
+  worker = await upInLab(far, 'w', join)
+  await sh(await runs('legacy'), 'touch /data/rows')
+  await old.kill()
+  t.equal(await sh(await runs('legacy', task), 'test -e /data/rows'), 0)
+  await services.remove('legacy')
+  await eventually('only the named volume is left', async () => (await far.docker.listVolumes()).Volumes.length === 1)
+})
+
+t.test('a reboot completes no job, uses no attempt, and loses neither logs nor data', async (t) => {
+  const once = { ...on('w'), restart: { when: 'none' } } as const
+  await services.create({ name: 'job', task: { image: 'store:1', command }, mode: { job: { completions: 1 } }, ...once })
+  let [job, shop] = [await runs('job'), await runs('shop')]
+  await sh(job, 'touch /data/rows')
+  for (const first of ['engine', 'peer']) {
+    await worker.end('SIGTERM')
+    await far.kill('SIGTERM')
+    if (first === 'engine') await far.start()
+    worker = await upInLab(far, 'w', join)
+    if (first === 'peer') await far.start()
+    const ended = job
+    ;[job, shop] = [await runs('job', job), await runs('shop', shop)]
+    t.same([await sh(job, 'test -e /data/rows'), await sh(shop, 'test -e /data/rows')], [0, 0], `the ${first} is back first`)
+    await eventually('the ended container’s log is readable', async () => {
+      for await (const { text } of tasks.logs(ended.id)) if (text === `I am ${ended.id}`) return true
+      return false
+    })
+  }
+  await services.remove('job')
+})
+
+t.test('a volume that skein found is told from its replacement too', async (t) => {
+  await stop('shop')
+  await far.docker.getVolume('shop').remove()
+  await far.docker.createVolume({ Name: 'shop' })
+  await services.scale('shop', 1)
+  await waits('shop', /volume shop on w is not the one that had the data/)
+  t.same(await containersOf(far, 'shop'), [])
+})
+
+t.test('a volume whose node has just died can be given up at 0 replicas', async (t) => {
+  await stop('shop')
+  await worker.end('SIGKILL')
+  await t.rejects(volumes.remove('shop'), /give up the data with --force/)
+  await volumes.remove('shop', { force: true })
+  await t.rejects(volumes.get('shop'), { code: 'ERR_SKEIN_NOT_FOUND' })
+})

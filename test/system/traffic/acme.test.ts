@@ -1,0 +1,23 @@
+import t from 'tap'
+import type { Route } from '../../../lib/index.js'
+import { acmeSecretName } from '../../../lib/model/traffic/http-route.js'
+import { a, acmePort, addRoutes, broken, far, httpPort, https, near, serves } from '../../cluster/traffic/http-site.js'
+import { eventually } from '../../support/engine.js'
+import { hasPebble, startPebble } from '../../support/pebble.js'
+
+t.test('ACME orders each name once for all nodes', { skip: !hasPebble && 'needs pebble' }, async (t) => {
+  const pebble = await startPebble(t.testdir(), acmePort, httpPort, { 'auto.test': far })
+  t.teardown(pebble.stop)
+  // An unusable certificate is replaced in the same way as one that is due.
+  await a.secrets.create({ name: acmeSecretName('auto.test'), data: 'outdated' })
+  // Neither a guard nor a redirect keeps the challenge from the authority.
+  const closed: Route = { host: 'auto.test', path: '/.well-known', allow: ['::2'], redirectTo: 'web.test' }
+  const ordered: Route[] = [closed, ...['/', '/two'].map((path): Route => ({ host: 'auto.test', path, tls: 'acme' }))]
+  await addRoutes(...ordered)
+  for (const node of [near, far]) await serves(node, https('auto.test'), { ca: pebble.root })
+  t.equal(pebble.orders(), 1)
+  await addRoutes(...ordered, { host: 'lost.test', tls: 'acme' })
+  await eventually('why names the refusal', async () => (await broken(https('lost.test')))?.text.includes('refused the order'))
+  t.equal(pebble.orders(), 2)
+  await addRoutes()
+})
