@@ -9,7 +9,7 @@ import type { Amounts } from '../model/stacks/release.js'
 import { levelOfTask } from '../model/tasks/task-level.js'
 import { namespaceOf } from '../model/tenants/namespace.js'
 import { claimsOfTask, collide, type PortClaim } from '../model/traffic/port.js'
-import type { Share } from '../protocol/store/nouns/task/census.js'
+import type { Share } from '../protocol/store/nouns/task/task-counts.js'
 import type { View } from '../protocol/store/view.js'
 import { affinitiesOf, affinityKeyOf, type Rule, rulesForPlacing } from './affinity.js'
 

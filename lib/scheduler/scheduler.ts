@@ -6,7 +6,7 @@
 import { readSpread } from '../model/spec/constraints.js'
 import type { ResolvedServiceSpec, Service } from '../model/spec/service.js'
 import type { Op } from '../protocol/store/command.js'
-import { type Census, sharesOf } from '../protocol/store/nouns/task/census.js'
+import { type Census, sharesOf } from '../protocol/store/nouns/task/task-counts.js'
 import type { View } from '../protocol/store/view.js'
 import { packer } from './binpack.js'
 import { explain, type PlacementReport } from './explain.js'

@@ -1,7 +1,7 @@
 import t, { type Test } from 'tap'
 import { Engines } from '../../lib/control/manager/engines/engines.js'
 import { ControlServer } from '../../lib/control/manager/index.js'
-import { ProblemDesk } from '../../lib/features/problems/desk.js'
+import { ProblemDesk } from '../../lib/features/problems/collector.js'
 import type { Admission } from '../../lib/model/data/volume.js'
 import type { Problem } from '../../lib/protocol/contract/insight/problems.js'
 import { Store } from '../../lib/protocol/store/index.js'

@@ -6,7 +6,7 @@
 import { endedWithNode, settledMs, type Task, wasDisplaced } from '../../model/tasks/task.js'
 import { hasSlotData } from './autoscale/parking.js'
 import { inSteps, nothing, type PlanStep } from './plan.js'
-import type { Course } from './rollout/course.js'
+import type { Course } from './rollout/context.js'
 import type { Slot } from './slots.js'
 import { standing } from './stops/standing.js'
 import type { Place } from './update.js'

@@ -9,8 +9,8 @@ import type { ControlCaller } from '../../protocol/contract/control.js'
 import type { BlobLocation } from '../../protocol/contract/data/blobs.js'
 import type { Bulk } from '../../protocol/contract/peers/bulk.js'
 import type { TaskBlobs } from '../../runtime/drivers/task-blobs.js'
+import type { Shelf } from './blob-store.js'
 import { openPieces, sealedOffsetOf } from './pieces.js'
-import type { Shelf } from './shelf.js'
 
 export interface FetchWorld {
   readonly bulk: Pick<Bulk, 'read'>

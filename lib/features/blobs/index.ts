@@ -4,8 +4,9 @@
  * May import: base, model, security, drivers, contract. Must never know: the tables, links, what the bytes mean.
  * @module
  */
+
+export { Shelf } from './blob-store.js'
 export { fetchBlob, fetchPieces, taskBlobs } from './fetch.js'
 export { openPieces, pieceBytes, pieceCountOf, sealedOffsetOf, sealedSizeOf, sealPiece } from './pieces.js'
 export { type BlobSource, type Source, sendBlobs } from './send.js'
-export { Shelf } from './shelf.js'
 export { sourceOfBytes, sourceOfFile } from './sources.js'

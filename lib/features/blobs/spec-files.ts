@@ -11,7 +11,7 @@ import { invalid } from '../../model/validate.js'
 import type { SendOptions } from '../../protocol/contract/services.js'
 import { ignoreFile } from '../../runtime/files/folder.js'
 import { blobsClient } from './client.js'
-import { type Parcel, readParcel, reserveParcel, sendParcel, withRemedy } from './parcel.js'
+import { type Parcel, readParcel, reserveParcel, sendParcel, withRemedy } from './upload.js'
 
 export const ignoreRemedy = `list what the task does not need in ${ignoreFile}`
 

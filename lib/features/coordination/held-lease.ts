@@ -2,7 +2,7 @@
 
 import { setMaxListeners } from 'node:events'
 import { abortable } from '../../base/async/abort.js'
-import type { Turnstile } from '../../base/async/turnstile.js'
+import type { Turnstile } from '../../base/async/semaphore.js'
 import { backoffMs } from '../../base/backoff.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'

@@ -10,7 +10,7 @@ import { allNamespaces } from '../../model/tenants/namespace.js'
 import type { ProblemList, problemVerbs, Webhook } from '../../protocol/contract/insight/problems.js'
 import { homeOf } from '../../protocol/contract/principal.js'
 import { noWebhook } from '../../protocol/store/nouns/problem/ops.js'
-import type { Lookout } from './lookout.js'
+import type { Lookout } from './monitor.js'
 
 /** A leader that needs longer is probably gone, and this manager's own answer is better than none. */
 const leaderAnswerMs = 3_000

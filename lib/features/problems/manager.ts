@@ -1,7 +1,7 @@
 import { managerFeature } from '../../control/manager/feature.js'
-import type { DeskWorld } from './desk.js'
+import type { DeskWorld } from './collector.js'
 import { problemHandlers } from './handlers.js'
-import { Lookout } from './lookout.js'
+import { Lookout } from './monitor.js'
 import { coreProblems } from './of-core.js'
 
 /** The list of all features' problems, and its webhook. Every manager looks for problems. */

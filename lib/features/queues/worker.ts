@@ -10,8 +10,8 @@ import { reportLateSuccess } from '../coordination/late-success.js'
 import type { LeaseTerms } from '../coordination/lease-pool.js'
 import { type AttemptWorld, graceMs, newScope } from './attempt.js'
 import { Failures, type FailureWorld } from './failures.js'
-import { type End, Shift, type ShiftWorld } from './shift.js'
 import { starterOf } from './starter.js'
+import { type End, Shift, type ShiftWorld } from './worker-session.js'
 
 export interface WorkerTerms extends Pick<AttemptWorld, 'queue' | 'handler'>, Pick<FailureWorld, 'onFailed'> {
   readonly concurrency: number

@@ -6,10 +6,10 @@ import { addKnown, addRows, addTraffic, known, noTraffic, totalOf, type UsageOf,
 import type { NodeLoad } from '../../protocol/contract/nodes.js'
 import type { AskUsage, MeterRow, ObservedRows, UsageRequest } from '../../protocol/contract/peers/usage-rows.js'
 import type { View } from '../../protocol/store/view.js'
-import { type FreshRow, type Integral, UsageBoard } from './board.js'
 import { hostFigures, isProxied, rounded, trafficFigures } from './figures.js'
 import { type Figures, Series, SeriesTable, stepMs, stepsKept, sumFigures } from './hour.js'
 import { withTraffic } from './last-requests.js'
+import { type FreshRow, type Integral, UsageBoard } from './usage-table.js'
 
 export interface UsageSources {
   readonly rows: ObservedRows<UsageRow>

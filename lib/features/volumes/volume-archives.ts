@@ -15,7 +15,7 @@ import {
   type VolumeTransfers,
 } from '../../protocol/contract/data/transfers.js'
 import { type Change, changesIn, framesOf, Refusal } from '../../runtime/files/mirror/changes.js'
-import { Picture } from '../../runtime/files/mirror/picture.js'
+import { Picture } from '../../runtime/files/mirror/remote-index.js'
 import { exportPieceBytes, pieceDigestBytes, pieceDigestOf } from '../../runtime/files/mirror-to-tar.js'
 import { changesOfTar } from '../../runtime/files/tar-to-mirror.js'
 

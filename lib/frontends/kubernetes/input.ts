@@ -2,7 +2,7 @@
 
 import type { PayloadKind } from '../../model/data/payload.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
-import type { Gap } from '../../runtime/drivers/kubernetes/pod-fates.js'
+import type { Gap } from '../../runtime/drivers/kubernetes/field-mapping.js'
 import type { Texts } from '../../runtime/drivers/kubernetes/pod-types.js'
 
 export interface ExportInput {

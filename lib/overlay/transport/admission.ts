@@ -1,9 +1,9 @@
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { type Identity, type LinkRole, mustRenew } from '../../protocol/security/index.js'
-import { Doubles } from './doubles.js'
+import { Doubles } from './duplicate-ids.js'
 import type { Link } from './link.js'
-import { Places } from './places.js'
+import { Places } from './link-quotas.js'
 
 export interface AdmissionWorld {
   readonly clock: Clock

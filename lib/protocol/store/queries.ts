@@ -9,7 +9,7 @@ import type { Service } from '../../model/spec/service.js'
 import { type Task, taskId } from '../../model/tasks/task.js'
 import { secretsOfRoutes } from '../../model/traffic/http-route.js'
 import type { Network } from '../../model/traffic/network.js'
-import { steadyTaskOf } from './nouns/task/census.js'
+import { steadyTaskOf } from './nouns/task/task-counts.js'
 import type { View } from './view.js'
 import type { NamespaceView } from './within.js'
 

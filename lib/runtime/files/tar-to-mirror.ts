@@ -12,7 +12,7 @@ import {
   shownPath,
   zeroBlock,
 } from './mirror/changes.js'
-import type { Picture } from './mirror/picture.js'
+import type { Picture } from './mirror/remote-index.js'
 import { verified } from './tar-checksum.js'
 import { type ReadEntry, readTar } from './tar-reader.js'
 

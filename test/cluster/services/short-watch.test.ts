@@ -1,6 +1,6 @@
 import '../../support/short-watch.js'
 import t from 'tap'
-import { trialMs } from '../../../lib/control/client/follow/outlook.js'
+import { trialMs } from '../../../lib/control/client/follow/progress.js'
 import { defaultMonitorMs } from '../../../lib/model/tasks/rollout.js'
 import { startPeer } from '../support.js'
 

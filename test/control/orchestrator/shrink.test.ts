@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
-import { outlookOfService } from '../../../lib/control/client/follow/outlook.js'
+import { outlookOfService } from '../../../lib/control/client/follow/progress.js'
 import { presentService, presentTask } from '../../../lib/control/manager/api/present/present.js'
 import { isCurrent, newTry, slotEnd } from '../../../lib/control/orchestrator/index.js'
 import { provenMs } from '../../../lib/control/orchestrator/shrink.js'

@@ -47,7 +47,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     promise: 'serving',
   },
   'a sleeping service waits for its dependencies again': {
-    file: 'control/orchestrator/gate',
+    file: 'control/orchestrator/start-conditions',
     returns: [
       'gateOf',
       'service.spec.dependsOn && !hasPassed(view, { ...service, spec: {} }, spec) ? dependencyGate(view, {}, resolveDependency(service.spec.dependsOn[0]), seen) : open',

@@ -15,7 +15,7 @@ import { LogCollector } from '../../../lib/runtime/agent/kept-logs/collector.js'
 import { searchKept } from '../../../lib/runtime/agent/kept-logs/search.js'
 import { type SegmentStore, segmentsInMemory, segmentsOnDisk } from '../../../lib/runtime/agent/kept-logs/segments.js'
 import type { LineSource } from '../../../lib/runtime/agent/kept-logs/unkept-lines.js'
-import { recordsOf } from '../../../lib/runtime/drivers/log-book.js'
+import { recordsOf } from '../../../lib/runtime/drivers/task-log.js'
 
 const [web, api] = ['web000000000', 'api000000000']
 const mib = 1024 ** 2

@@ -1,7 +1,7 @@
 import * as fs from 'node:fs'
 import { type Change, changesIn, type Destination, framesOf } from '../../../lib/runtime/files/mirror/changes.js'
-import { Picture } from '../../../lib/runtime/files/mirror/picture.js'
 import { Receiver } from '../../../lib/runtime/files/mirror/receiver.js'
+import { Picture } from '../../../lib/runtime/files/mirror/remote-index.js'
 import { send } from '../../../lib/runtime/files/mirror/send.js'
 import { walk } from '../../../lib/runtime/files/mirror/walk.js'
 import { tarOf } from '../../../lib/runtime/files/mirror-to-tar.js'

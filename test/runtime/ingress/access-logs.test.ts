@@ -3,8 +3,8 @@ import t from 'tap'
 import { Catalog } from '../../../lib/runtime/discovery/index.js'
 import { AccessLogs } from '../../../lib/runtime/ingress/peer/access-logs.js'
 import { Counters } from '../../../lib/runtime/ingress/proxy/counters.js'
+import type { Visit } from '../../../lib/runtime/ingress/proxy/http/request-context.js'
 import { RequestTrace } from '../../../lib/runtime/ingress/proxy/http/request-trace.js'
-import type { Visit } from '../../../lib/runtime/ingress/proxy/http/visit.js'
 
 function visit(service: string, path: string): Visit {
   const client = { address: '192.0.2.1', scheme: 'http' }

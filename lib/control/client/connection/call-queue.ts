@@ -1,5 +1,5 @@
 import { whenAborted } from '../../../base/async/abort.js'
-import { Turnstile } from '../../../base/async/turnstile.js'
+import { Turnstile } from '../../../base/async/semaphore.js'
 import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'

@@ -16,8 +16,8 @@ import type { Task } from '../../../protocol/contract/tasks.js'
 import type { Change, Followed, FollowOptions, Goal, Progress } from '../../../protocol/contract/watch.js'
 import { readTasks, readTasksOfRemoved, type TaskReading } from '../read-tasks.js'
 import { awaitsPromotion } from './canary-wait.js'
-import { notConvergedText, type Outlook, outlookOfEnds, restsText, trialLeftMs, trialMs } from './outlook.js'
-import { isAtWork } from './outlook-modes.js'
+import { notConvergedText, type Outlook, outlookOfEnds, restsText, trialLeftMs, trialMs } from './progress.js'
+import { isAtWork } from './progress-modes.js'
 import { judgeService, type ServiceReading } from './service-reading.js'
 
 /** A goal fails after this long without progress, unless the caller set a timeout. */

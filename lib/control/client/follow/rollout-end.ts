@@ -7,7 +7,7 @@ import type { ControlCaller } from '../../../protocol/contract/control.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 import { isHeldBack, promotionError } from './canary-wait.js'
-import { exhaustedError, type Outlook } from './outlook.js'
+import { exhaustedError, type Outlook } from './progress.js'
 
 /** The number of log lines in an error. */
 const lastLinesMax = 20

@@ -8,9 +8,9 @@ import type { Task } from '../../../protocol/contract/tasks.js'
 import { isHeldBack } from './canary-wait.js'
 import type { ServiceGoal } from './goals.js'
 import { lastingRejectionOf } from './lasting-rejection.js'
-import { type Outlook, outlookOfService } from './outlook.js'
-import { outlookInPause, outlookWithoutHomeless } from './outlook-excuses.js'
-import { outlookInMode } from './outlook-modes.js'
+import { type Outlook, outlookOfService } from './progress.js'
+import { outlookInPause, outlookWithoutHomeless } from './progress-exceptions.js'
+import { outlookInMode } from './progress-modes.js'
 import { failedRunError, failureOf, outlookInRollout, supersededError } from './rollout-end.js'
 
 export interface ServiceReading {

@@ -22,10 +22,10 @@ import { refusalOfKey } from '../../../protocol/store/nouns/access-key/queries.j
 import { findNamespace } from '../../../protocol/store/nouns/namespace/queries.js'
 import { Auditor } from '../audit/auditor.js'
 import { LeaderAbsence } from '../replica/leader-absence.js'
-import { censorOf } from './censor.js'
 import { coreHandlers, type FeatureHandlers } from './handler-table.js'
 import type { CallContext, Handlers, StreamContext } from './handlers.js'
-import { requestIdIn, sightOf } from './sight.js'
+import { censorOf } from './redact.js'
+import { requestIdIn, sightOf } from './visibility.js'
 import { whileLed } from './while-led.js'
 import type { ControlWorld } from './world.js'
 

@@ -15,7 +15,7 @@ import {
 import { isOperator, type Principal } from '../../../protocol/contract/principal.js'
 import { readParams } from '../../../protocol/contract/read-params.js'
 import type { ControlServer } from './control-server.js'
-import { sightOf } from './sight.js'
+import { sightOf } from './visibility.js'
 
 export interface GateWorld {
   /** Undefined on a worker, and while a manager starts. */

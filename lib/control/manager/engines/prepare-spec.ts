@@ -1,7 +1,7 @@
 /** Before a spec is stored: checks its namespace's wall and lets the features check and prepare it. */
 
 import { refuseUnsent } from '../../../model/spec/checks/check-files.js'
-import { refuseClosedSpec } from '../api/wall.js'
+import { refuseClosedSpec } from '../api/namespace-policy.js'
 import type { ControlWorld } from '../api/world.js'
 import type { PreparedSpec, SpecWrite } from '../feature.js'
 import { refuseRemoteLacks } from './refuse-remote.js'

@@ -8,7 +8,7 @@ import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.j
 import type { Task } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { lastRunOf } from '../../../protocol/store/nouns/volume/queries.js'
-import type { Course } from '../rollout/course.js'
+import type { Course } from '../rollout/context.js'
 import { slotsOf } from '../slots.js'
 import type { Place } from '../update.js'
 

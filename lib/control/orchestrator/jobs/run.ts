@@ -6,7 +6,7 @@
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import type { RunRecord } from '../../../model/tasks/job-run.js'
 import type { Task } from '../../../model/tasks/task.js'
-import type { Census } from '../../../protocol/store/nouns/task/census.js'
+import type { Census } from '../../../protocol/store/nouns/task/task-counts.js'
 import type { View } from '../../../protocol/store/view.js'
 import { globalPlaces } from '../global.js'
 import { inSteps, type PlanStep } from '../plan.js'

@@ -8,10 +8,10 @@ import { inSteps, type PlanStep } from '../plan.js'
 import { ableTasks } from '../slots.js'
 import { isMeantToRun, isOver, isServing, mustLeave } from '../task-facts.js'
 import type { Place } from '../update.js'
-import { type Course, hasCanariesBeside, isStopped } from './course.js'
-import type { Moves } from './exchange.js'
+import { type Course, hasCanariesBeside, isStopped } from './context.js'
 import { retryAtMs } from './failure.js'
 import { attemptEndMs } from './next-version.js'
+import type { Moves } from './replacement.js'
 import type { Tally } from './tally.js'
 
 export interface Canaries {

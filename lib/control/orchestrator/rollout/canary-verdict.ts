@@ -7,7 +7,7 @@ import { trialFromMs } from '../../../model/tasks/rollout.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { isMeantToRun, isOver, isServing, nodeIsGone } from '../task-facts.js'
 import type { Canaries } from './canary-tasks.js'
-import { type Course, hasCanariesBeside } from './course.js'
+import { type Course, hasCanariesBeside } from './context.js'
 import { type Failure, nameOf } from './failure.js'
 import type { Tally } from './tally.js'
 

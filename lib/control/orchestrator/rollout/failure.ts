@@ -9,7 +9,7 @@ import { delayAfterDeathsMs } from '../node-death.js'
 import type { Slot } from '../slots.js'
 import { endedByItself, isMeantToRun } from '../task-facts.js'
 import type { Place } from '../update.js'
-import type { Course } from './course.js'
+import type { Course } from './context.js'
 import { timeToHealthMs } from './policy.js'
 
 export interface Failure {

@@ -6,7 +6,7 @@ import { endedByNodeDeathOrStop, rank, type Task } from '../../../model/tasks/ta
 import { isSameProgram } from '../program.js'
 import { ableTasks, type Slot } from '../slots.js'
 import { isMeantToRun, isServing } from '../task-facts.js'
-import { type Course, isHeld } from './course.js'
+import { type Course, isHeld } from './context.js'
 import { timeToHealthMs } from './policy.js'
 
 /**

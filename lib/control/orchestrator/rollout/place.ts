@@ -6,7 +6,7 @@ import { ableTasks, occupancyOf, type Slot } from '../slots.js'
 import { standing } from '../stops/standing.js'
 import { isServing, mustLeave } from '../task-facts.js'
 import type { Place } from '../update.js'
-import { type Course, hasCanariesBeside, isHeld } from './course.js'
+import { type Course, hasCanariesBeside, isHeld } from './context.js'
 import { versionFor, versionForMove } from './next-version.js'
 
 /** Reads a slot. In an exchange, the slot is filled by its running task, the incumbent, and also has a `successor`. */

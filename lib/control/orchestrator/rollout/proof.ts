@@ -3,7 +3,7 @@ import { levelOf } from '../../../model/level.js'
 import { hasEnded, isProven } from '../../../model/tasks/rollout.js'
 import type { Silence } from '../fencing.js'
 import { nothing, type PlanStep } from '../plan.js'
-import type { Course } from './course.js'
+import type { Course } from './context.js'
 import type { Tally } from './tally.js'
 
 /** `unconfirmed`: a task seems to have run for `monitorMs`, but its node may have died meanwhile. */

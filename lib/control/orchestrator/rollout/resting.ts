@@ -1,12 +1,12 @@
 /** Splits the slots of a service into those that a plan must read and those that it only counts. Pure. */
 import { levelOf } from '../../../model/level.js'
 import { hasEnded } from '../../../model/tasks/rollout.js'
-import { type Census, type Share, sharesOf, steadyTaskOf } from '../../../protocol/store/nouns/task/census.js'
+import { type Census, type Share, sharesOf, steadyTaskOf } from '../../../protocol/store/nouns/task/task-counts.js'
 import { nodeIsLost } from '../../../scheduler/index.js'
 import { slotAt } from '../slots.js'
 import { mustLeave } from '../task-facts.js'
 import type { Place } from '../update.js'
-import type { Course } from './course.js'
+import type { Course } from './context.js'
 
 /** The steady slots whose tasks may stay on their nodes. */
 export interface Resting {

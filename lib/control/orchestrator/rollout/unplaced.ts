@@ -3,7 +3,7 @@
 import { dataWords } from '../../../model/data/volume.js'
 import type { ResolvedServiceSpec } from '../../../model/spec/service.js'
 import type { Unplaced } from '../../../model/tasks/service-plan.js'
-import { sharesOf } from '../../../protocol/store/nouns/task/census.js'
+import { sharesOf } from '../../../protocol/store/nouns/task/task-counts.js'
 import type { View } from '../../../protocol/store/view.js'
 import { obstacleFor, type PlacementReason, type PlacementReport, roomFor, summaryOf } from '../../../scheduler/index.js'
 import { desiredOf } from '../global.js'

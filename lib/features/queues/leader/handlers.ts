@@ -1,7 +1,7 @@
 /** The verbs of job queues. */
 
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
-import { requestIdIn } from '../../../control/manager/api/sight.js'
+import { requestIdIn } from '../../../control/manager/api/visibility.js'
 import type { ControlWorld } from '../../../control/manager/api/world.js'
 import { submissionOf } from '../../../control/manager/api/writer.js'
 import { keyIn, nameKey } from '../../../model/apps/lease.js'

@@ -12,8 +12,8 @@ import { findLevel } from '../../../model/level.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack, StackPath } from '../../../model/stacks/loaded-stack.js'
 import type { PlannedFiles, StackEvent } from '../../../protocol/contract/stacks.js'
-import { type Parcel, readParcel, reserveParcel, sendParcel, withRemedy } from '../../blobs/parcel.js'
 import { ignoreRemedy, withCode } from '../../blobs/spec-files.js'
+import { type Parcel, readParcel, reserveParcel, sendParcel, withRemedy } from '../../blobs/upload.js'
 import {
   groupsOf,
   isCopied,

@@ -7,7 +7,7 @@ import type { Logger } from '../../../base/logger.js'
 import { setImmediate } from '../../../base/timers.js'
 import { piecesMax } from '../../../model/tasks/log-text.js'
 import { lineBytesMax } from '../../drivers/line-splitter.js'
-import { gapRecord, recordAt } from '../../drivers/log-book.js'
+import { gapRecord, recordAt } from '../../drivers/task-log.js'
 import type { Segment, SegmentStore } from './segments.js'
 
 export interface LogRetention {

@@ -16,7 +16,7 @@ import {
   textTest,
 } from '../../../protocol/contract/insight/log-search.js'
 import type { LogRequest, NodeLine } from '../../../protocol/contract/insight/logs.js'
-import { decodeLines, isNotice, missingText } from '../../drivers/log-book.js'
+import { decodeLines, isNotice, missingText } from '../../drivers/task-log.js'
 import type { LogArchive } from './archive.js'
 import type { LogCollector } from './collector.js'
 import { type Extent, extentsOf, type LineSource, linesAfter } from './unkept-lines.js'

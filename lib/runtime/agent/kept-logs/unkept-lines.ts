@@ -2,7 +2,7 @@
 import { crc32 } from 'node:zlib'
 import { LogPosition } from '../../../model/tasks/log-position.js'
 import type { LogOptions, UnitLogLine } from '../../../model/tasks/task-io.js'
-import { decodeLines, isNotice } from '../../drivers/log-book.js'
+import { decodeLines, isNotice } from '../../drivers/task-log.js'
 import type { LogArchive } from './archive.js'
 import type { Segment } from './segments.js'
 

@@ -7,8 +7,8 @@ import type { LogOptions, UnitLogLine } from '../../../model/tasks/task-io.js'
 import type { Assigned, RecordSink, RuntimeDriver, Unit, UnitEnd } from '../driver.js'
 import { hostShare } from '../host-share.js'
 import { LineSplitter } from '../line-splitter.js'
-import type { LogBook } from '../log-book.js'
-import { LogShelf } from '../log-shelf.js'
+import { LogShelf } from '../log-store.js'
+import type { LogBook } from '../task-log.js'
 
 /** What a task's function is given. */
 export interface InlineContext {

@@ -1,7 +1,7 @@
 /** Copies a pod's output to the node as it is written, because Kubernetes deletes the log with the pod. */
 import { messageOf } from '../../../base/errors.js'
 import { LineSplitter } from '../line-splitter.js'
-import type { LogBook } from '../log-book.js'
+import type { LogBook } from '../task-log.js'
 import { type Api, isPassing, retryMs, statusOf } from './api.js'
 import type { Container } from './exec.js'
 

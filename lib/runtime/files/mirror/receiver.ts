@@ -14,7 +14,7 @@ import {
   shownPath,
 } from './changes.js'
 import { Disk, lstatIn, removeTree } from './disk.js'
-import { digestOf } from './picture.js'
+import { digestOf } from './remote-index.js'
 import { bytesOf, type Grafts, walk } from './walk.js'
 
 const { O_RDWR, O_CREAT, O_NOFOLLOW } = fs.constants

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { Refusal } from './changes.js'
-import { digestOf } from './picture.js'
+import { digestOf } from './remote-index.js'
 import { walk } from './walk.js'
 
 /** A seal finds accidents. A person who can change a copy can also change its seal, so the key is no secret. */

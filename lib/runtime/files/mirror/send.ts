@@ -2,7 +2,7 @@
 import { type BigIntStats, existsSync, statfsSync } from 'node:fs'
 import type { Attributes } from './attributes.js'
 import { type Change, type Extent, isZero, Refusal } from './changes.js'
-import type { Picture } from './picture.js'
+import type { Picture } from './remote-index.js'
 import { type Found, type Grafts, syncFileSystem, walk } from './walk.js'
 
 export interface SendOptions {

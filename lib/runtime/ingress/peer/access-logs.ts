@@ -2,7 +2,7 @@
 import { mkdir, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { LogOptions, UnitLogLine } from '../../../model/tasks/task-io.js'
-import { LogBook } from '../../drivers/log-book.js'
+import { LogBook } from '../../drivers/task-log.js'
 import type { AccessRecords } from '../proxy/http/request-trace.js'
 
 const onDisk = { bytesMax: 4 * 1024 * 1024, filesMax: 4 }

@@ -5,7 +5,7 @@ import { defaultNamespace, type InNamespace } from '../../../../model/tenants/na
 import { SortedTable } from '../../collections/sorted-table.js'
 import { Tally, type TallyView } from '../../collections/tally.js'
 import type { Table } from '../../noun.js'
-import { addTo } from '../task/census.js'
+import { addTo } from '../task/task-counts.js'
 
 export type LeaseRow =
   | { readonly kind: 'lease'; readonly key: string; readonly record: Lease | undefined }

@@ -10,7 +10,7 @@ import { updateOrderOf } from '../../../../model/tasks/update-order.js'
 import type { NamespaceSettings } from '../../../../model/tenants/namespace-settings.js'
 import { resourcesIn } from '../../../../model/tenants/task-defaults.js'
 import type { View } from '../../view.js'
-import { sharesOf } from '../task/census.js'
+import { sharesOf } from '../task/task-counts.js'
 
 export const nothing = {
   services: 0,

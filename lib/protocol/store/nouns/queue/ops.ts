@@ -25,10 +25,10 @@ import {
 } from '../../../../model/apps/queue.js'
 import type { Draft } from '../../draft.js'
 import { operationInNamespace } from '../namespace/operation.js'
+import { admitQueue, makeRoom } from './capacity.js'
 import { moved, noLease, shared, untried } from './job.js'
 import { changeKeys, keyChanges } from './key-changes.js'
 import { cancel, dropJob, emptyQueue, endRevoked, entryState, freeJobsOf, settle, writeJob, writeQueue } from './moves.js'
-import { admitQueue, makeRoom } from './room.js'
 
 const newJob: Reader<NewJob> = (value, path) => {
   if (isNewJob(value)) return value

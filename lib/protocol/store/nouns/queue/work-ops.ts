@@ -17,12 +17,12 @@ import {
 import type { Draft } from '../../draft.js'
 import { leaseOf } from '../lease/ops.js'
 import { operationInNamespace } from '../namespace/operation.js'
+import { evict, hasRoom } from './capacity.js'
 import { moved, started, withoutLostTurn } from './job.js'
 import { keyChanges, tryToChangeKeys } from './key-changes.js'
 import { type Counts, complete, endRevoked, fail, putBack, settle, withError, writeJob, writeQueue } from './moves.js'
 import { nextFor, startable } from './queries.js'
 import { withStarts } from './rate.js'
-import { evict, hasRoom } from './room.js'
 
 const end = object({
   id: string,

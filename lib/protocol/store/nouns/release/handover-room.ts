@@ -6,7 +6,7 @@ import type { Amounts, HandoverRoom } from '../../../../model/stacks/release.js'
 import type { Draft } from '../../draft.js'
 import type { View } from '../../view.js'
 import { quotaOf } from '../namespace/quotas.js'
-import { sharesOf } from '../task/census.js'
+import { sharesOf } from '../task/task-counts.js'
 import type { OfStack } from './rows.js'
 
 /** Counts from the deploy's last write. A longer time wastes the room of a deploy that has died; a shorter one may end before a slow stop. */

@@ -5,8 +5,8 @@ import type { Service } from '../../../../model/spec/service.js'
 import type { RebalanceRecord } from '../../../../model/tasks/rebalance.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
-import { steadyTaskOf } from '../task/census.js'
 import { taskOps } from '../task/ops.js'
+import { steadyTaskOf } from '../task/task-counts.js'
 
 const shortage = object({
   tasks: natural,

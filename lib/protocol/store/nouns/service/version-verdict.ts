@@ -6,7 +6,7 @@ import { openCanaryOf } from '../../../../model/tasks/canary.js'
 import { defaultMonitorMs, hasEnded, isProven, type KeptVersion, lastGood, trialFromMs } from '../../../../model/tasks/rollout.js'
 import { endedByNodeDeathOrStop, wasDisplaced } from '../../../../model/tasks/task.js'
 import type { View } from '../../view.js'
-import { sharesOf } from '../task/census.js'
+import { sharesOf } from '../task/task-counts.js'
 import { portWaitOf } from './port-wait.js'
 
 type VersionVerdict = KeptVersion['verdict']

@@ -3,7 +3,7 @@
 import { parseTaskId, type Task } from '../../../../model/tasks/task.js'
 import { namespaceOf } from '../../../../model/tenants/namespace.js'
 import { SortedTable } from '../../collections/sorted-table.js'
-import { addTo, type Census, CensusTaker, type Share } from './census.js'
+import { addTo, type Census, CensusTaker, type Share } from './task-counts.js'
 
 interface Slot {
   /** Kept after the slot's tasks are deleted, so that a generation is never reused. */

@@ -1,5 +1,5 @@
 /** One request as a line of JSON. The query, the cookies and all headers but `User-Agent` stay out: they may hold credentials. */
-import type { Visit } from './visit.js'
+import type { Visit } from './request-context.js'
 
 /** Longer texts are cut, so that a client cannot push other lines out of the log with a few requests. */
 const textCharsMax = 512

@@ -17,11 +17,11 @@ import {
   requestTrailers,
   wantsUpgrade,
 } from './messages.js'
+import type { Visit } from './request-context.js'
 import type { Failure, Receiver, Sender, Sending } from './upstream/sender.js'
 import { sendWithH2c } from './upstream/with-h2c.js'
 import { sendWithNode } from './upstream/with-node.js'
 import { sendWithUndici } from './upstream/with-undici.js'
-import type { Visit } from './visit.js'
 
 export interface ExchangeWorld extends Pick<ProxyContext, 'dialer' | 'balancer' | 'counters' | 'catalog' | 'passages'> {
   readonly pool: IdlePool

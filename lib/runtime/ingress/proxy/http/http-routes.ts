@@ -19,8 +19,8 @@ import { IdlePool } from './idle-pool.js'
 import { mayLeave, type Origin, readTarget, requestHeaders, type Target } from './messages.js'
 import { RateLimits } from './options/rate-limit.js'
 import { stepsOf } from './options/steps.js'
+import { headerOf, type Step, setHeader, Visit } from './request-context.js'
 import type { RequestTrace } from './request-trace.js'
-import { headerOf, type Step, setHeader, Visit } from './visit.js'
 
 type Scheme = keyof HttpPorts
 

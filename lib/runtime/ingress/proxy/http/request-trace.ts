@@ -2,7 +2,7 @@
 import { qualifiedName } from '../../../../model/tenants/namespace.js'
 import type { ProxyContext } from '../context.js'
 import { accessRecord, quoted } from './access-line.js'
-import type { Visit } from './visit.js'
+import type { Visit } from './request-context.js'
 
 /** Records of the access logs, by service id. */
 export type AccessRecords = ReadonlyMap<string, string>

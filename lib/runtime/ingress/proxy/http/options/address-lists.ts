@@ -2,7 +2,7 @@
 import { isIP } from 'node:net'
 import { addressMatcher } from '../../../../../model/traffic/address-ranges.js'
 import type { RouteOptions } from '../../../../../model/traffic/route-options.js'
-import type { Step } from '../visit.js'
+import type { Step } from '../request-context.js'
 
 export function addressLists({ allow, deny }: RouteOptions): Step | undefined {
   if (allow === undefined && deny === undefined) return undefined

@@ -4,7 +4,7 @@ import { messageOf } from '../../../../../base/errors.js'
 import type { CatalogService } from '../../../../../model/traffic/catalog.js'
 import { readUsers, type Users } from '../../../../../model/traffic/htpasswd.js'
 import type { RouteOptions } from '../../../../../model/traffic/route-options.js'
-import { type Step, setHeader, type Visit } from '../visit.js'
+import { type Step, setHeader, type Visit } from '../request-context.js'
 import { replaceHeader } from './headers.js'
 import { passwordChecks } from './password-checks.js'
 

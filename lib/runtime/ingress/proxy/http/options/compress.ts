@@ -1,7 +1,7 @@
 /** Compresses responses. zlib works on the thread pool, and each piece is flushed so that a streamed response does not wait. */
 import { constants, createBrotliCompress, createGzip } from 'node:zlib'
 import type { Compression, RouteOptions } from '../../../../../model/traffic/route-options.js'
-import { type Answer, headerOf, type Step, setHeader } from '../visit.js'
+import { type Answer, headerOf, type Step, setHeader } from '../request-context.js'
 import { addVary, valuesOf } from './headers.js'
 
 /** Brotli's defaults suit files that are compressed once. These cost about as much time and memory as gzip. */

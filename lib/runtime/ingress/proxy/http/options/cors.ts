@@ -1,6 +1,6 @@
 /** Answers preflight requests, and marks the responses that pages of other origins may read (Fetch standard, §3.3). */
 import type { RouteOptions } from '../../../../../model/traffic/route-options.js'
-import { type Step, setHeader } from '../visit.js'
+import { type Step, setHeader } from '../request-context.js'
 import { addVary } from './headers.js'
 
 export function cors({ cors: given }: RouteOptions): Step | undefined {

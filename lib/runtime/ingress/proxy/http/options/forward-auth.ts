@@ -12,7 +12,7 @@ import { type ForwardAuth, isOutside, type RouteOptions } from '../../../../../m
 import { type Catalog, namesOn, portByNumber } from '../../../../discovery/index.js'
 import { destinationAt } from '../../../destination.js'
 import type { ProxyContext } from '../../context.js'
-import type { Step, Visit } from '../visit.js'
+import type { Step, Visit } from '../request-context.js'
 import { replaceHeader, valuesOf } from './headers.js'
 
 type World = Pick<ProxyContext, 'catalog' | 'dialer'>

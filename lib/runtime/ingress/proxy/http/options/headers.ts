@@ -1,6 +1,6 @@
 /** Sets and removes headers of the request and of the response. */
 import type { RouteOptions } from '../../../../../model/traffic/route-options.js'
-import { type Step, setHeader } from '../visit.js'
+import { type Step, setHeader } from '../request-context.js'
 
 export function requestHeaders({ requestHeaders: given, basicAuth, forwardAuth }: RouteOptions): Step | undefined {
   if (given === undefined) return undefined

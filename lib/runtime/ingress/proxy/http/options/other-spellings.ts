@@ -3,7 +3,7 @@
  * `/admin;x`, and many servers read them as `/admin`. So an open route runs the guards of its service's routes for such paths.
  */
 import { hostPatterns, type ResolvedRoute, sharesHost } from '../../../../../model/traffic/http-route.js'
-import type { Step } from '../visit.js'
+import type { Step } from '../request-context.js'
 import { replaceHeader } from './headers.js'
 
 interface Guarded {

@@ -5,7 +5,7 @@ import type { CatalogService } from '../../../../../model/traffic/catalog.js'
 import { type ResolvedRoute, routeKey } from '../../../../../model/traffic/http-route.js'
 import { resolveRateLimit } from '../../../../../model/traffic/route-options.js'
 import type { Counters } from '../../counters.js'
-import type { Step } from '../visit.js'
+import type { Step } from '../request-context.js'
 import { clientOf, RateBuckets } from './rate-buckets.js'
 
 /** Keeps the counts of all routes. Steps cannot, because each change of a service makes them anew. */

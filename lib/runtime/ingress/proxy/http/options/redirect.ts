@@ -1,6 +1,6 @@
 /** Sends the client to another host, with the same path and query. */
 import type { RouteOptions } from '../../../../../model/traffic/route-options.js'
-import type { Step } from '../visit.js'
+import type { Step } from '../request-context.js'
 
 export function redirect({ redirectTo: to }: RouteOptions): Step | undefined {
   if (to === undefined) return undefined

@@ -2,7 +2,7 @@
 import type { CatalogService } from '../../../../../model/traffic/catalog.js'
 import type { ResolvedRoute } from '../../../../../model/traffic/http-route.js'
 import type { ProxyContext } from '../../context.js'
-import type { Step } from '../visit.js'
+import type { Step } from '../request-context.js'
 import { addressLists } from './address-lists.js'
 import { basicAuth } from './basic-auth.js'
 import { compress } from './compress.js'

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 import type { CatalogService, CatalogTask } from '../../../../../model/traffic/catalog.js'
 import type { RouteOptions, StickyCookie } from '../../../../../model/traffic/route-options.js'
 import type { Catalog } from '../../../../discovery/index.js'
-import type { Step } from '../visit.js'
+import type { Step } from '../request-context.js'
 
 /** The catalog returns the same list until a task changes. */
 const byDigest = new WeakMap<readonly CatalogTask[], ReadonlyMap<string, string>>()

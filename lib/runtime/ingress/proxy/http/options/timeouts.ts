@@ -1,6 +1,6 @@
 /** Gives a request the route's time limits. */
 import type { RouteOptions } from '../../../../../model/traffic/route-options.js'
-import type { Step } from '../visit.js'
+import type { Step } from '../request-context.js'
 
 export function timeouts({ timeouts: given }: RouteOptions): Step | undefined {
   if (given === undefined) return undefined

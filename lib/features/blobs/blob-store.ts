@@ -7,8 +7,8 @@ import * as v from 'valibot'
 import { unreachable } from '../../base/assert.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { memory } from '../../base/text/size-text.js'
+import { type ShelfRequest, shelfAnswerSchema } from '../../protocol/contract/peers/blob-store.js'
 import type { Bulk } from '../../protocol/contract/peers/bulk.js'
-import { type ShelfRequest, shelfAnswerSchema } from '../../protocol/contract/peers/shelf.js'
 import { sealedOffsetOf } from './pieces.js'
 
 type Request<Type> = Extract<ShelfRequest, { readonly type: Type }>

@@ -5,7 +5,7 @@ import { hasEnded } from '../../../model/tasks/rollout.js'
 import { waitingMessage } from '../../../model/tasks/task.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
-import { type Outlook, outlookOfService } from './outlook.js'
+import { type Outlook, outlookOfService } from './progress.js'
 
 /**
  * A deploy ends with its rollout, which skips the slots that find no node. The slots that a scale-up adds are still waited for,

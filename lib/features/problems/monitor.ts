@@ -6,7 +6,7 @@ import { pause, settlesWithin } from '../../base/pause.js'
 import { systemRandom } from '../../base/system.js'
 import { checkHosts } from '../../control/manager/engines/check-hosts.js'
 import type { AlarmState, WebhookSpec } from '../../protocol/contract/insight/problems.js'
-import { type DeskWorld, ProblemDesk } from './desk.js'
+import { type DeskWorld, ProblemDesk } from './collector.js'
 import type { Reporter } from './webhook/reporter.js'
 
 const lookMs = { withWebhook: 1_000, without: 10_000 } as const

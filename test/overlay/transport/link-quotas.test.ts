@@ -1,6 +1,6 @@
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
-import { Places } from '../../../lib/overlay/transport/places.js'
+import { Places } from '../../../lib/overlay/transport/link-quotas.js'
 import type { Identity, LinkRole } from '../../../lib/protocol/security/index.js'
 
 const identity = (role: LinkRole, key: string, node = ''): Identity => ({ node, role, cluster: 'c', key })

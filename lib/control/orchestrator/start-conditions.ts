@@ -11,11 +11,11 @@ import { openCanaryOf } from '../../model/tasks/canary.js'
 import { hasEnded, isProven, isUnderWay } from '../../model/tasks/rollout.js'
 import type { Task } from '../../model/tasks/task.js'
 import type { View } from '../../protocol/store/view.js'
-import type { Gate } from './gate-state.js'
 import { desiredOf, isIdle } from './global.js'
 import { preDeployGate } from './jobs/pre-deploy.js'
 import { outcomeOf, type Run, runOf } from './jobs/run.js'
 import { isSameProgram } from './program.js'
+import type { Gate } from './start-condition-state.js'
 import { unreadyTasksOf } from './task-facts.js'
 
 /** The gates of the services that were already looked at, by id. */

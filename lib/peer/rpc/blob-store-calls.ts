@@ -2,14 +2,14 @@
 import { type Clock, timerMaxMs } from '../../base/clock.js'
 import type { Shelf } from '../../features/blobs/index.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
-import type { Bulk } from '../../protocol/contract/peers/bulk.js'
 import {
   type AskShelf,
   shelfAnswerSchema,
   shelfReadSchema,
   shelfRequestSchema,
   shelfTicket,
-} from '../../protocol/contract/peers/shelf.js'
+} from '../../protocol/contract/peers/blob-store.js'
+import type { Bulk } from '../../protocol/contract/peers/bulk.js'
 import { asBroken } from './bulk.js'
 import { linked } from './manager-calls.js'
 import { read } from './read-parameters.js'

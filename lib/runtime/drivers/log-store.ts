@@ -1,7 +1,7 @@
 import { mkdir, readdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { KeptLog } from './driver.js'
-import { LogBook, type LogBookOptions } from './log-book.js'
+import { LogBook, type LogBookOptions } from './task-log.js'
 
 export interface LogShelfOptions extends LogBookOptions {
   /** The size limit for the logs of all ended tasks together. Above it, the oldest logs are dropped. */

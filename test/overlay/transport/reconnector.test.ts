@@ -1,8 +1,8 @@
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import { Keeper } from '../../../lib/overlay/transport/keeper.js'
 import { resolveLinkOptions } from '../../../lib/overlay/transport/options.js'
+import { Keeper } from '../../../lib/overlay/transport/reconnector.js'
 
 const settled = () => new Promise((resolve) => setImmediate(resolve))
 

@@ -3,7 +3,7 @@
 import { isUnready } from '../../../model/spec/health.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
-import type { Outlook } from './outlook.js'
+import type { Outlook } from './progress.js'
 
 /** @param replicated The outlook of a replicated service, from which the other modes differ. */
 export function outlookInMode(

@@ -4,7 +4,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import type { LogOptions, UnitLogLine } from '../../../lib/model/tasks/task-io.js'
 import { LineSplitter, lineBytesMax } from '../../../lib/runtime/drivers/line-splitter.js'
-import { LogBook } from '../../../lib/runtime/drivers/log-book.js'
+import { LogBook } from '../../../lib/runtime/drivers/task-log.js'
 
 const bytes = (text: string): Uint8Array => Buffer.from(text)
 /** A whole line as `LineSplitter` returns it. */

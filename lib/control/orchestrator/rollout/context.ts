@@ -4,7 +4,7 @@ import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.j
 import type { OpenCanary } from '../../../model/tasks/canary.js'
 import type { PortWait } from '../../../protocol/store/nouns/service/port-wait.js'
 import type { View } from '../../../protocol/store/view.js'
-import type { Gate } from '../gate-state.js'
+import type { Gate } from '../start-condition-state.js'
 import type { Standings } from '../stops/standing.js'
 import type { Freshness } from '../update.js'
 import type { Policy } from './policy.js'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { outlookOfEnds, outlookOfService, trialLeftMs, trialMs } from '../../../lib/control/client/follow/outlook.js'
+import { outlookOfEnds, outlookOfService, trialLeftMs, trialMs } from '../../../lib/control/client/follow/progress.js'
 import { trialMs as updaterTrialMs } from '../../../lib/control/orchestrator/update.js'
 import type { Task } from '../../../lib/protocol/contract/tasks.js'
 import { serviceOf, taskOf } from './tables.js'

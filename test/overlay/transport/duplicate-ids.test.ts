@@ -1,5 +1,5 @@
 import t from 'tap'
-import { Doubles } from '../../../lib/overlay/transport/doubles.js'
+import { Doubles } from '../../../lib/overlay/transport/duplicate-ids.js'
 
 /** A link whose other end answers probes, or not. */
 function link(instance: string) {

@@ -6,7 +6,7 @@
 import type { Mount } from '../../model/data/mount.js'
 import type { ServiceSpec, TaskTemplate } from '../../model/spec/service.js'
 import type { Route } from '../../model/traffic/http-route.js'
-import { type Fates, type Gap, gapsIn, leftOut } from '../../runtime/drivers/kubernetes/pod-fates.js'
+import { type Fates, type Gap, gapsIn, leftOut } from '../../runtime/drivers/kubernetes/field-mapping.js'
 import type { LeftToCaller } from '../../runtime/drivers/kubernetes/pod-gaps.js'
 
 const probe = {
