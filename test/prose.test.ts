@@ -71,10 +71,10 @@ t.test('limits.md gives the bounds that hold', async (t) => {
 
 t.test('every source file that the design documents name exists', async (t) => {
   const text = documents
-    .filter((path) => /^(ARCHITECTURE|docs\/concepts\/(decisions|internals))/.test(path))
+    .filter((path) => /^(ARCHITECTURE|CONTRIBUTING|docs\/concepts\/(decisions|internals))/.test(path))
     .map(read)
     .join('\n')
-  const named = [...text.matchAll(/`([a-z-]+(?:\/[a-z-]+)+)`/g)].map(([, path]) => path as string)
+  const named = [...text.matchAll(/`(?!test\/)([a-z-]+(?:\/[a-z-]+)+)`/g)].map(([, path]) => path as string)
   t.ok(named.length > 10)
   for (const path of named) t.ok(existsSync(`${root}/lib/${path}`) || existsSync(`${root}/lib/${path}.ts`), path)
 })
@@ -86,11 +86,11 @@ t.test('README.md and ARCHITECTURE.md stay within their word limits', async (t) 
   }
 })
 
-t.test('the verb that ARCHITECTURE.md shows stands in three files, as it is printed', async (t) => {
+t.test('the verb that CONTRIBUTING.md shows stands in three files, as it is printed', async (t) => {
   const sources = readdirSync(`${root}/lib`, { recursive: true, encoding: 'utf8' }).filter((path) => /\.tsx?$/.test(path))
   const files = sources.filter((path) => read(`lib/${path}`).includes("'nodes.label'"))
-  t.same(files.toSorted(), ['control/client/nodes.ts', 'protocol/contract/nodes.ts', 'control/manager/api/nodes.ts'])
-  const samples = [...read('ARCHITECTURE.md').matchAll(/```ts\n([^`]+)```/g)].map(([, code]) => code as string)
+  t.same(files.toSorted(), ['control/client/nodes.ts', 'control/manager/api/nodes.ts', 'protocol/contract/nodes.ts'])
+  const samples = [...read('CONTRIBUTING.md').matchAll(/^```ts\n( [^`]+)```/gm)].map(([, code]) => code as string)
   t.same(
     samples.map((code) => files.find((path) => read(`lib/${path}`).includes(code))),
     ['protocol/contract/nodes.ts', 'control/manager/api/nodes.ts', 'control/client/nodes.ts'],
