@@ -1,5 +1,5 @@
-import { readdirSync, readFileSync } from 'node:fs'
-import { dirname, join, normalize, relative } from 'node:path'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { dirname, join, posix } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import ts from 'typescript'
@@ -7,92 +7,12 @@ import ts from 'typescript'
 // The compiled test stands at dist/test/, the sources beside dist/.
 const lib = fileURLToPath(new URL('../../lib', import.meta.url))
 
-/** Who may import whom: the table of ARCHITECTURE.md. `type` imports count too: a contract is a dependency. */
-const mayImport: Readonly<Record<string, readonly string[]>> = {
-  base: [],
-  model: ['base'],
-  wire: ['base'],
-  storage: ['base'],
-  security: ['base', 'model', 'storage'],
-  'raft/core': ['base'],
-  'raft/wal': ['base', 'wire', 'storage', 'raft/core'],
-  'raft/runner': ['base', 'wire', 'raft/core', 'raft/wal'],
-  'raft/autopilot': ['base', 'raft/core'],
-  raft: ['base', 'wire', 'raft/core', 'raft/wal', 'raft/runner', 'raft/autopilot'],
-  files: ['base', 'model'],
-  drivers: ['base', 'model', 'files'],
-  images: ['base', 'model', 'files', 'drivers'],
-  'overlay/transport': ['base', 'wire', 'security', 'contract'],
-  'overlay/swim': ['base', 'wire', 'overlay/transport'],
-  'overlay/gossip': ['base', 'wire'],
-  'overlay/datagram': ['base', 'model', 'overlay/transport'],
-  store: ['base', 'model', 'wire', 'storage', 'raft/runner'],
-  backup: ['base', 'model', 'wire', 'security', 'store'],
-  contract: ['base', 'model', 'wire', 'security', 'drivers', 'compose'],
-  blobs: ['base', 'model', 'security', 'drivers', 'contract'],
-  client: [
-    'base',
-    'blobs',
-    'model',
-    'wire',
-    'security',
-    'drivers',
-    'files',
-    'images',
-    'compose',
-    'contract',
-    'coordination',
-    'machines',
-    'overlay/transport',
-  ],
-  coordination: ['base', 'model', 'contract'],
-  queue: ['base', 'model', 'wire', 'contract', 'coordination'],
-  machines: ['base', 'model', 'wire', 'contract', 'store'],
-  scheduler: ['base', 'model', 'store'],
-  orchestrator: ['base', 'model', 'store', 'scheduler'],
-  dispatcher: ['base', 'model', 'store', 'contract', 'overlay/transport'],
-  agent: ['base', 'model', 'files', 'wire', 'storage', 'contract', 'drivers', 'overlay/transport'],
-  discovery: ['base', 'model', 'contract'],
-  ingress: ['base', 'model', 'wire', 'discovery', 'contract', 'drivers', 'agent', 'overlay/transport'],
-  manager: [
-    'files',
-    'base',
-    'blobs',
-    'drivers',
-    'images',
-    'model',
-    'wire',
-    'storage',
-    'security',
-    'raft/core',
-    'raft/wal',
-    'raft/runner',
-    'raft/autopilot',
-    'overlay/transport',
-    'store',
-    'backup',
-    'machines',
-    'contract',
-    'scheduler',
-    'orchestrator',
-    'dispatcher',
-  ],
-  web: ['base', 'model', 'contract', 'raft/core'],
-  compose: ['base', 'model'],
-  adapters: ['base', 'model', 'contract'],
-  kubernetes: ['base', 'model', 'drivers'],
-  grader: ['base', 'sim'],
-  'docker-api': ['base', 'model', 'contract', 'compose', 'drivers'],
-}
-/** Folders at the top: they wire everything below and nothing below may know them. */
-const top: Readonly<Record<string, readonly string[]>> = {
-  peer: ['offline', 'cli', 'sim', 'testing', ''],
-  offline: ['cli', 'sim', 'testing', ''],
-  cli: ['sim', 'testing', ''],
-  '': ['cli', 'sim', 'testing'],
-}
-/** These folders are outside the layers and may import anything below the composition root. */
-const beside = new Set(['sim', 'testing'])
+const read = (file: string): string => readFileSync(join(lib, file), 'utf8')
+
+/** A layer imports only those before it. Imports of types count too. */
+const layers = 'base model raft protocol overlay scheduler runtime control features peer lab frontends index.ts'.split(' ')
+/** "About 30". */
+const filesInFolderMax = 32
 
 interface Import {
   /** An import of types alone is gone when the code runs. */
@@ -102,26 +22,9 @@ interface Import {
   readonly line: number
 }
 
-function sources(folder: string): string[] {
-  return readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
-    const path = join(folder, entry.name)
-    if (entry.isDirectory()) return sources(path)
-    return entry.name.endsWith('.ts') ? [path] : []
-  })
-}
-
-/** The folder of the table a file belongs to: the longest name that fits. */
-function folderOf(file: string): string {
-  const folder = dirname(file).replaceAll('\\', '/')
-  if (folder === '.') return ''
-  const names = [...Object.keys(mayImport), ...Object.keys(top), ...beside].filter((name) => name !== '')
-  const fitting = names.filter((name) => folder === name || folder.startsWith(`${name}/`))
-  return fitting.sort((a, b) => b.length - a.length)[0] ?? folder
-}
-
 function importsOf(file: string): Import[] {
   const options = { languageVersion: ts.ScriptTarget.ES2022, jsDocParsingMode: ts.JSDocParsingMode.ParseNone }
-  const source = ts.createSourceFile(file, readFileSync(file, 'utf8'), options)
+  const source = ts.createSourceFile(file, read(file), options)
   const found: Import[] = []
   const visit = (node: ts.Node): void => {
     const specifier =
@@ -131,9 +34,10 @@ function importsOf(file: string): Import[] {
           ? node.arguments[0]
           : undefined
     if (specifier !== undefined && ts.isStringLiteral(specifier) && specifier.text.startsWith('.')) {
-      const target = normalize(join(dirname(file), specifier.text.replace(/\.js$/, '.ts')))
+      const target = posix.join(dirname(file), specifier.text.replace(/\.js$/, '.ts'))
+      const to = existsSync(join(lib, target)) ? target : `${target}x`
       const { line } = source.getLineAndCharacterOfPosition(node.getStart(source))
-      found.push({ typeOnly: isTypeOnly(node), from: relative(lib, file), to: relative(lib, target), line: line + 1 })
+      found.push({ typeOnly: isTypeOnly(node), from: file, to, line: line + 1 })
     }
     ts.forEachChild(node, visit)
   }
@@ -150,71 +54,120 @@ function isTypeOnly(node: ts.Node): boolean {
   return namedBindings.elements.every((element) => element.isTypeOnly)
 }
 
-const files = sources(lib)
-const imports = files.flatMap(importsOf)
+const files = readdirSync(lib, { recursive: true, encoding: 'utf8' })
+  .map((path) => path.replaceAll('\\', '/'))
+  .filter((path) => /\.tsx?$/.test(path))
+const importsByFile = new Map(files.map((file) => [file, importsOf(file)]))
+const imports = [...importsByFile.values()].flat()
 
-function allowed({ from, to }: Import): boolean {
-  const [a, b] = [folderOf(from), folderOf(to)]
-  if (a === b) return true
-  if (beside.has(a)) return !(b in top)
-  if (beside.has(b)) return mayImport[a]?.includes(b) ?? false
-  const forbidden = top[a]
-  if (forbidden !== undefined) return !forbidden.includes(b)
-  return mayImport[a]?.includes(b) ?? false
+/** By folder, the finer rule in the header of its `index.ts`. A name is the end of a folder's path. */
+const mayImport = new Map(
+  files
+    .filter((file) => file.endsWith('/index.ts'))
+    .flatMap((file) => {
+      const [, list] = /May import: (.*?)\. Must never know: \S/.exec(read(file)) ?? []
+      return list === undefined ? [] : [[dirname(file), list.replace(/ \([^)]*\)/g, '').split(', ')] as const]
+    }),
+)
+
+/** The nearest folder with a rule, or else the feature or the part of a layer. */
+function partOf(file: string): string {
+  for (let folder = dirname(file); folder !== '.'; folder = dirname(folder)) if (mayImport.has(folder)) return folder
+  return file.split('/').slice(0, 2).join('/')
 }
 
-t.test('imports only point to lower layers', async (t) => {
-  t.ok(imports.length > 100, 'imports were found')
+function isAmong(names: readonly string[], file: string): boolean {
+  return names.some((name) => `/${partOf(file)}`.endsWith(`/${name}`))
+}
+
+function allowed({ from, to }: Pick<Import, 'from' | 'to'>): boolean {
+  const [own = '', other = ''] = [from, to].map((file) => file.split('/')[0])
+  if (layers.indexOf(other) > layers.indexOf(own)) return false
+  if (from === 'index.ts') return layers.indexOf(other) <= layers.indexOf('peer')
+  if (partOf(from) === partOf(to)) return true
+  const names = mayImport.get(partOf(from))
+  return names === undefined || isAmong(names, to) || (own !== other && names.includes('all lower layers'))
+}
+
+function reachedFrom(starts: readonly string[], follows = (_: Import) => true): readonly string[] {
+  const reached = new Set(starts)
+  for (const file of reached) for (const { to } of importsByFile.get(file)?.filter(follows) ?? []) reached.add(to)
+  return [...reached]
+}
+
+t.test('lib/ holds only the layers, and each part outside the features has its rule', async (t) => {
+  t.strictSame(readdirSync(lib).sort(), layers.toSorted())
+  const parts = new Set(files.filter((file) => !file.startsWith('features/')).map(partOf))
+  t.strictSame(
+    [...parts].filter((part) => !mayImport.has(part)),
+    ['index.ts'],
+  )
+})
+
+t.test('imports only point to lower layers, and keep the rule of their folder', async (t) => {
+  t.ok(
+    imports.some(({ from, to }) => from.endsWith('.tsx') && to.endsWith('.tsx')),
+    'the pages were read too',
+  )
   const climbs = imports.filter((each) => !allowed(each)).map(({ from, to, line }) => `lib/${from}:${line} imports lib/${to}`)
   t.strictSame(climbs, [], 'no climb')
 })
 
-t.test('every folder is assigned to a layer', async (t) => {
-  const known = new Set([...Object.keys(mayImport), ...Object.keys(top), ...beside])
-  const folders = new Set(files.map((file) => folderOf(relative(lib, file))))
+t.test('no folder holds many more than 30 files', async (t) => {
+  const counts = new Map<string, number>()
+  for (const folder of files.map(dirname)) counts.set(folder, (counts.get(folder) ?? 0) + 1)
   t.strictSame(
-    [...folders].filter((folder) => !known.has(folder)),
+    [...counts].filter(([, count]) => count > filesInFolderMax),
     [],
   )
 })
 
-t.test('the header of every folder says what it may import and what it must never know, as the table does', async (t) => {
-  for (const folder of [...Object.keys(mayImport), ...Object.keys(top), ...beside]) {
-    const header = readFileSync(join(lib, folder, 'index.ts'), 'utf8').split('*/')[0] ?? ''
-    if (folder === '') continue // the package's entry point
-    const [, list] = /May import: ([\s\S]*?)\. Must never know: \S/.exec(header) ?? []
-    if (list === undefined) {
-      t.fail(`lib/${folder}/index.ts has no header`)
-      continue
-    }
-    const named = list
-      .replace(/\([^)]*\)/g, '')
-      .split(',')
-      .map((name) => name.trim())
-    const table = mayImport[folder] ?? []
-    if (/^(anything|everything|nothing)/.test(list)) t.equal(/^nothing/.test(list), folder === 'base', folder)
-    else if (folder in mayImport)
-      t.strictSame(
-        named.filter((name) => !table.includes(name)),
-        [],
-        `lib/${folder}/index.ts`,
-      )
+t.test('no two features import each other, also not through others', async (t) => {
+  const next = new Map<string, string[]>()
+  for (const { from, to } of imports) {
+    const [a, b] = [from, to].map((file) => /^features\/([^/]+)/.exec(file)?.[1])
+    if (a !== undefined && b !== undefined && a !== b) next.set(a, [...(next.get(a) ?? []), b])
+  }
+  t.ok(next.size > 5)
+  t.strictSame(cycles(next), [])
+})
+
+t.test('each side of a feature is in its list', async (t) => {
+  for (const side of ['client', 'manager']) {
+    const listed = importsByFile.get(`features/${side}-list.ts`)?.map(({ to }) => to)
+    const sides = files.filter((file) => new RegExp(`^features/[^/]+/${side}\\.ts$`).test(file))
+    t.ok(sides.length > 5)
+    t.strictSame(
+      sides.filter((file) => !listed?.includes(file)),
+      [],
+      side,
+    )
   }
 })
 
+t.test("a client's code never reaches a manager's, and loads neither Raft nor the tables", async (t) => {
+  const starts = ['features/client-list.ts', 'features/queues/index.ts', 'features/coordination/node-cron.ts']
+  t.strictSame(
+    reachedFrom(starts).filter((file) => /^control\/manager\/|\/manager\.ts$/.test(file)),
+    [],
+  )
+  t.strictSame(
+    reachedFrom(starts, ({ typeOnly }) => !typeOnly).filter((file) => /^(raft|protocol\/store)\//.test(file)),
+    [],
+  )
+})
+
 t.test('no file imports itself through others, not even for a type', async (t) => {
-  const next = new Map<string, string[]>()
-  for (const { from, to } of imports) next.set(from, [...(next.get(from) ?? []), to])
+  const next = new Map([...importsByFile].map(([file, its]) => [file, its.map(({ to }) => to)]))
   t.strictSame(cycles(next), [], 'no cycle; a cycle prints its path')
 })
 
-t.test('outside drivers/, only model/driver-abilities knows a driver by its name', async (t) => {
+t.test('outside drivers/, only driver-abilities knows a driver by its name', async (t) => {
   const naming = /(['"`])docker\1|driverStatus\??\.docker\b|\bdriver(?:\.name)? [!=]== '(?:process|inline)'/
   const isAllowed = (path: string): boolean =>
     path.startsWith('runtime/drivers/docker/') || path === 'model/nodes/driver-abilities.ts'
-  const found = files.flatMap((file) => {
-    const path = relative(lib, file).replaceAll('\\', '/')
-    const lines = isAllowed(path) ? [] : readFileSync(file, 'utf8').split('\n')
+  const found = files.flatMap((path) => {
+    const lines = isAllowed(path) ? [] : read(path).split('\n')
     return lines.flatMap((line, at) => (naming.test(line) && !/^\s*(?:\/?\*|\/\/)/.test(line) ? `lib/${path}:${at + 1}` : []))
   })
   t.strictSame(found, [], 'ask `abilitiesOf` instead')
@@ -222,7 +175,8 @@ t.test('outside drivers/, only model/driver-abilities knows a driver by its name
 
 t.test('the command line and the dashboard reach a running cluster only through the public client', async (t) => {
   // The process of the demo's peers is no door: it breaks its own links for the story.
-  const isDoor = (file: string): boolean => /^(cli|web\/dashboard)\//.test(file) && file !== 'frontends/cli/demo/peer-process.ts'
+  const isDoor = (file: string): boolean =>
+    /^(frontends\/cli|features\/web\/dashboard)\//.test(file) && file !== 'frontends/cli/demo/peer-process.ts'
   const cannotCall = [
     'base',
     'model',
@@ -231,6 +185,7 @@ t.test('the command line and the dashboard reach a running cluster only through 
     'cli',
     'web',
     'grader',
+    'raft-lab',
     'offline',
     'drivers',
     'docker-api',
@@ -249,37 +204,35 @@ t.test('the command line and the dashboard reach a running cluster only through 
     'protocol/security/access-key.ts',
     'base/storage/whole-file.ts',
   ]
-  const inner = imports.filter(({ from, to }) => isDoor(from) && !cannotCall.includes(folderOf(to)) && !alsoAllowed.includes(to))
+  const inner = imports.filter(({ from, to }) => isDoor(from) && !isAmong(cannotCall, to) && !alsoAllowed.includes(to))
   t.strictSame(inner, [], 'no import of the inside of the client, a peer or a manager')
   const publicNames = new Set([...(readFileSync(join(lib, 'index.ts'), 'utf8').match(/\w+/g) ?? []), 'deadlineMsMax'])
-  for (const file of files.map((each) => relative(lib, each)).filter(isDoor)) {
-    const text = readFileSync(join(lib, file), 'utf8')
-    const lists = [...text.matchAll(/\{([^{}]*)\} from '[./]*\/(?:contract|client)\//g)]
+  for (const file of files.filter(isDoor)) {
+    const text = read(file)
+    const lists = [...text.matchAll(/\{([^{}]*)\} from '[./]*\/\w+\/(?:contract|client|backup)\//g)]
     const names = lists.flatMap(([, list = '']) => list.match(/\w+/g) ?? []).filter((name) => !publicNames.has(name))
     const casts = text.match(/\bas (?:any|never)\b|\bas unknown as (?!Args\b)|@ts-|createPeerOver/g) ?? []
     if (names.length + casts.length > 0) t.fail(`lib/${file} goes past the public types: ${[...names, ...casts].join(', ')}`)
   }
   const hidden = files.filter(
     (file) =>
-      /[\\/]contract[\\/]/.test(file) &&
-      /^ +(?:\/\*)?\*.*@internal/m.test(readFileSync(file, 'utf8').replace(/^\/\*\*[\s\S]*?\*\//gm, '')),
+      /[\\/]contract[\\/]/.test(file) && /^ +(?:\/\*)?\*.*@internal/m.test(read(file).replace(/^\/\*\*[\s\S]*?\*\//gm, '')),
   )
   t.strictSame(hidden, [], 'no public type has a member that programs cannot see')
 })
 
 t.test('the code that loads a stack from text has no way to the disk or the environment', async (t) => {
-  const reached = new Set(['features/stacks/compose/load-text.ts'])
-  for (const file of reached) for (const each of imports) if (each.from === file && !each.typeOnly) reached.add(each.to)
-  t.ok(reached.has('features/stacks/compose/stack.ts'), 'the loader was found')
+  const reached = reachedFrom(['features/stacks/compose/load-text.ts'], ({ typeOnly }) => !typeOnly)
+  t.ok(reached.includes('features/stacks/compose/stack.ts'), 'the loader was found')
   const outside = /'node:(?!(?:path|util|buffer|net|crypto)')|\bprocess\.(?:env|cwd|stdin)|\bimport\(/
   t.strictSame(
-    [...reached].filter((file) => outside.test(readFileSync(join(lib, file), 'utf8'))),
+    reached.filter((file) => outside.test(read(file))),
     [],
   )
 })
 
 t.test("in ingress, the proxy's process shares no code with the peer and the app, except the files between them", async (t) => {
-  const sideOf = (file: string): string | undefined => /^ingress[\\/](peer|proxy|app)[\\/]/.exec(file)?.[1]
+  const sideOf = (file: string): string | undefined => /^runtime\/ingress\/(peer|proxy|app)\//.exec(file)?.[1]
   const crossing = imports.filter(({ typeOnly, from, to }) => {
     const [a, b] = [sideOf(from), sideOf(to)]
     // The peer calls its proxy through a channel, whose types are the proxy's. It also makes the app's clients.
@@ -292,17 +245,18 @@ t.test('no code tests the name of a verb', async (t) => {
   const test =
     /\b(?:verb|method)(?: [!=]== |\.(?:starts|ends)With\()'(?:control\.\w|[a-z]*\.|status|watch|logs|lease|backup|invite)/
   t.same(
-    files.filter((file) => test.test(readFileSync(file, 'utf8'))),
+    files.filter((file) => test.test(read(file))),
     [],
   )
 })
 
 t.test('the check detects an upward import and a cycle', async (t) => {
-  const at = { typeOnly: true, line: 1 }
-  t.notOk(allowed({ ...at, from: 'base/ids.ts', to: 'model/tasks/task.ts' }))
-  t.notOk(allowed({ ...at, from: 'runtime/agent/agent.ts', to: 'protocol/store/store.ts' }))
-  t.notOk(allowed({ ...at, from: 'peer/peer.ts', to: 'frontends/cli/main.ts' }))
-  t.ok(allowed({ ...at, from: 'model/tasks/task.ts', to: 'base/ids.ts' }))
+  t.notOk(allowed({ from: 'control/manager/manager.ts', to: 'features/queues/manager.ts' }))
+  t.notOk(allowed({ from: 'peer/peer.ts', to: 'peer/offline/down.ts' }))
+  t.notOk(allowed({ from: 'base/ids.ts', to: 'model/tasks/task.ts' }))
+  t.notOk(allowed({ from: 'runtime/agent/agent.ts', to: 'protocol/store/store.ts' }))
+  t.notOk(allowed({ from: 'peer/peer.ts', to: 'frontends/cli/main.ts' }))
+  t.ok(allowed({ from: 'model/tasks/task.ts', to: 'base/ids.ts' }))
   const loop = new Map([
     ['a', ['b']],
     ['b', ['c']],

@@ -1,7 +1,7 @@
 /**
  * peer: the composition root. Wires everything below into one running peer and decides nothing.
  *
- * May import: everything below it. Must never know: the command line.
+ * May import: all lower layers. Must never know: the command line.
  * @module
  */
 export { type ConnectOptions, connect } from './connect.js'

@@ -1,7 +1,7 @@
 /**
  * manager: what a manager runs; most of it only while it leads.
  *
- * May import: everything below it except drivers. Must never know: how the process started, how tasks run.
+ * May import: base, wire, storage, model, raft/core, raft/wal, raft/runner, raft/autopilot, security, contract, store, transport, scheduler, drivers, orchestrator, dispatcher. Must never know: how the process started, how tasks run.
  * @module
  */
 export { ControlServer } from './api/control-server.js'

@@ -1,7 +1,5 @@
 /**
  * backup: the tables of a running cluster as one sealed file, and the tables of a new cluster from such a file.
- *
- * May import: base, model, wire, security, store. Must never know: disks, sockets, raft, peers.
  * @module
  */
 export { FoundedTables, type Founder } from './founded-tables.js'

@@ -1,7 +1,5 @@
 /**
  * machines: runs an app's state machines on the commands and checkpoints in a manager's tables, and gives the app its handles.
- *
- * May import: base, model, wire, contract, store (types only, because workers do not load it). Must never know: Raft, links.
  * @module
  */
 export { checkMachines } from './check-machine.js'

@@ -1,7 +1,5 @@
 /**
  * queue: an app's side of the job queues, and the entry `skein/queue`.
- *
- * May import: base, model, wire, contract, coordination. Must never know: Raft, the tables, links.
  * @module
  */
 export { FinalError } from './final-error.js'

@@ -1,7 +1,7 @@
 /**
  * kubernetes: turns a stack into Kubernetes' manifests, and names every setting that has no counterpart there.
  *
- * May import: base, model, drivers (the mapping from a task to a pod). Must never know: clusters, stack files, the disk. Pure.
+ * May import: base, model, drivers, drivers/kubernetes (the mapping from a task to a pod). Must never know: clusters, stack files, the disk. Pure.
  * @module
  */
 export { exportStack } from './export.js'

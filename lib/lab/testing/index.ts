@@ -2,7 +2,7 @@
  * testing: suites for other implementations of skein's interfaces. The caller passes in a `t`-like object, so no test framework
  * is imported.
  *
- * May import: base, model, drivers, storage, overlay/transport. Must never know: tap.
+ * May import: base, storage, model, security, overlay/transport, drivers. Must never know: tap.
  * @module
  */
 export { type DriverCommands, type DriverSuite, type SuiteTest, testDriver } from './driver-suite.js'

@@ -1,7 +1,7 @@
 /**
  * agent: the worker's side. Runs the tasks assigned to this node and reports their states.
  *
- * May import: base, model, wire, storage, contract, drivers, overlay/transport. Must never know: raft, the store.
+ * May import: base, wire, storage, model, contract, overlay/transport, files, drivers. Must never know: raft, the store.
  * Source: Docker Swarm's agent.
  * @module
  */

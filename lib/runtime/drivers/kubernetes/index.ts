@@ -1,7 +1,7 @@
 /**
  * drivers/kubernetes: runs tasks as pods, from a peer that is a pod itself.
  *
- * May import: base, model. Must never know: the cluster, sessions, why a task exists.
+ * May import: base, model, drivers. Must never know: the cluster, sessions, why a task exists.
  * @module
  */
 export { kubernetesDriver } from './kubernetes-driver.js'
