@@ -28,7 +28,7 @@ const copied = {
     'test/paper/raft-paper.test.js',
     'test/lab/sim/raft-seeds.js',
   ],
-  'lib/raft/wal': ['lib/base', 'lib/base/wire', 'lib/base/storage', 'lib/raft/core', 'lib/raft/wal', 'test/raft/wal'],
+  'lib/raft/wal': ['lib/base', 'lib/raft/core', 'lib/raft/wal', 'test/raft/wal'],
 }
 const contracts = ['test/raft/contract.js', 'test/raft/checked-contract.js']
 /** A mutant counts as hung after this multiple of the unmodified code's run time. */

@@ -15,7 +15,7 @@ const features = {
   namespaces: ['access-keys', 'tenants', 'model/tenants/wall', 'paas'],
   ports: [],
   problems: ['doctor'],
-  rollouts: ['canary', 'update', 'outlook'],
+  rollouts: ['canary', 'update', 'client/progress'],
   routes: ['http', 'http2', 'acme', 'front-door', 'balancer'],
   secrets: ['payloads'],
   stacks: ['compose', 'frontends/cli/deploy'],
@@ -32,9 +32,12 @@ export function filesOf(part, names) {
   return names.filter((name) => [part, ...further].some((each) => wordsOf(name).includes(wordsOf(each))))
 }
 
-/** The features and top folders that have files among `names`. */
+/** The features and upper folders that have files among `names`. */
 export function partsOf(names) {
-  const parts = new Set([...Object.keys(features), ...names.map((name) => name.split('/')[0])])
+  const parts = new Set([
+    ...Object.keys(features),
+    ...names.flatMap((name) => name.split('/', name.startsWith('features/') ? 2 : 1)),
+  ])
   return [...parts].filter((part) => filesOf(part, names).length > 0).sort()
 }
 

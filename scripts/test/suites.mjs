@@ -115,7 +115,7 @@ const batched = [
 ]
 
 /** The pure files share a few processes, by the first letters of their names. */
-const pureBatches = ['a-c', 'd-m', 'n-o', 'p-r', 's-z']
+const pureBatches = ['a-c', 'd-f', 'g-o', 'p-q', 'r-z']
 
 /** These files share a process, and so its engines. The others stop, fill or configure their engines or their hosts. */
 const onSharedEngines = [

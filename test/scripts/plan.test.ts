@@ -9,31 +9,31 @@ const [{ planOf }, { Record }, { inOrder, mayBegin, runTogether }] = await Promi
 
 const names = [
   'cluster/blobs',
-  'manager/volumes',
-  'sim/mutants',
-  'sim/raft',
-  'sim/raft-more-seeds',
+  'features/volumes/volumes',
+  'lab/sim/mutants',
+  'lab/sim/raft',
+  'lab/sim/raft-more-seeds',
   'system/docker-data',
   'system/volume-moves',
   'virtual/blobs',
 ]
 
 t.test('suites, parts and paths select their files', async (t) => {
-  const volumes = ['manager/volumes', 'system/docker-data', 'system/volume-moves']
+  const volumes = ['features/volumes/volumes', 'system/docker-data', 'system/volume-moves']
   for (const [line, expected] of [
-    ['--times', ['manager/volumes', 'virtual/blobs']],
-    ['--suite quick', ['manager/volumes']],
-    ['--suite process --all-seeds', ['cluster/blobs', 'sim/raft', 'sim/raft-more-seeds']],
-    ['--suite release', ['sim/mutants', 'sim/raft-more-seeds']],
+    ['--times', ['features/volumes/volumes', 'virtual/blobs']],
+    ['--suite quick', ['features/volumes/volumes']],
+    ['--suite process --all-seeds', ['cluster/blobs', 'lab/sim/raft', 'lab/sim/raft-more-seeds']],
+    ['--suite release', ['lab/sim/mutants', 'lab/sim/raft-more-seeds']],
     ['volumes', volumes],
-    ['Volume manager', volumes],
+    ['Volume features', volumes],
     ['--suite system volumes', volumes.slice(1)],
     ['blobs', ['cluster/blobs', 'virtual/blobs']],
-    ['raft', ['sim/raft']],
-    ['mutants', ['sim/mutants']],
+    ['raft', ['lab/sim/raft']],
+    ['mutants', ['lab/sim/mutants']],
     ['cluster/blobs', ['cluster/blobs']],
     ['./test/virtual/', ['virtual/blobs']],
-    ['test/sim/mutants.test.ts dist/test/sim/raft.test.js', ['sim/mutants', 'sim/raft']],
+    ['test/lab/sim/mutants.test.ts dist/test/lab/sim/raft.test.js', ['lab/sim/mutants', 'lab/sim/raft']],
   ] as const)
     t.strictSame(planOf(line.split(' '), names).names, expected, line)
   t.throws(() => planOf(['--suite', 'system', 'blobs'], names), /No test matches/)
