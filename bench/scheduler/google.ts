@@ -65,7 +65,7 @@ export function place(scale: number) {
     for (const { ops } of planner(tables, cluster.nowMs)) for (const chunk of chunksOf(ops)) cluster.apply(...chunk)
   const { user, system } = process.cpuUsage(before)
   const sum = (of: (group: (typeof groups)[number], unplaced: number) => number): number =>
-    groups.reduce((total, group) => total + of(group, tables.census(group.id).pendingCount), 0)
+    groups.reduce((total, group) => total + of(group, tables.taskCounts(group.id).pendingCount), 0)
   return {
     tasks: sum(({ replicas }) => replicas),
     unplaced: sum((_, unplaced) => unplaced),

@@ -3,7 +3,7 @@
 import { type CompleteFeatures, type FeatureWorld, featureList } from '../control/manager/feature-list.js'
 import type { Manager } from '../control/manager/index.js'
 import type { AcmeOptions } from '../model/traffic/http-route.js'
-import type { AskShelf } from '../protocol/contract/peers/blob-store.js'
+import type { AskBlobStore } from '../protocol/contract/peers/blob-store.js'
 import type { Bulk } from '../protocol/contract/peers/bulk.js'
 import { autoscaleManager } from './autoscale/manager.js'
 import { backupManager } from './backup/manager.js'
@@ -26,7 +26,7 @@ import { volumesManager } from './volumes/manager.js'
 /** What the features need of their peer. */
 export interface ManagerSupplies {
   readonly acme: AcmeOptions | undefined
-  readonly askShelf: AskShelf
+  readonly askBlobStore: AskBlobStore
   readonly bulk: Bulk
   readonly machines: Pick<OwnMachines, 'get' | 'named'>
   readonly usageSources?: UsageSources

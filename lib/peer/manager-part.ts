@@ -12,7 +12,7 @@ import { levelOf } from '../model/level.js'
 import type { Triage } from '../overlay/swim/index.js'
 import type { LinkPool } from '../overlay/transport/index.js'
 import type { LogRequest, NodeLine } from '../protocol/contract/insight/logs.js'
-import type { AskShelf } from '../protocol/contract/peers/blob-store.js'
+import type { AskBlobStore } from '../protocol/contract/peers/blob-store.js'
 import type { Bulk } from '../protocol/contract/peers/bulk.js'
 import type { AskDial } from '../protocol/contract/peers/dials.js'
 import type { TrustUpdate } from '../protocol/contract/peers/join.js'
@@ -57,7 +57,7 @@ export interface ManagerPartWorld {
   readonly askDial: AskDial
   readonly askTask: AskTask
   readonly bulk: Bulk
-  readonly askShelf: AskShelf
+  readonly askBlobStore: AskBlobStore
   readonly usage: UsageSources
   ingress(): Ingress
   localLogs(task: string, request: LogRequest, signal: AbortSignal): AsyncIterable<NodeLine>
@@ -125,8 +125,8 @@ export class ManagerPart {
       askProxy: proxyAsker(pool, clock, node, world.ingress),
       sendToEngine: engineSender(pool, clock, node, options.drivers),
     }
-    const { askShelf, bulk, machines, usage: usageSources } = world
-    const supplies = { acme: options.acme, askShelf, bulk, machines, usageSources }
+    const { askBlobStore, bulk, machines, usage: usageSources } = world
+    const supplies = { acme: options.acme, askBlobStore, bulk, machines, usageSources }
     return new ManagerPart(world, await Manager.open(core, (manager) => managerFeatures(manager, supplies)))
   }
 

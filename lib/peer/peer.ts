@@ -187,7 +187,7 @@ class RunningPeer extends ClusterMembers implements Peer {
       this.#web.monitoringPart,
       this.#web.dashboardPart,
       { name: 'identity', start: () => loadIdentity(state), stop: () => state.identity.settled() },
-      { name: 'blobs', start: () => startBlobs(state), stop: () => state.shelf?.close() },
+      { name: 'blobs', start: () => startBlobs(state), stop: () => state.blobStore?.close() },
       { name: 'links', start: () => startLinks(state, this.#gate), stop: () => state.pool?.stop() },
       { name: 'failure watch', start: () => this.#watchFailures() },
       { name: 'cluster check', start: () => verifyCluster(state) },

@@ -107,12 +107,12 @@ function isAsleep(view: View, service: Service | undefined): boolean {
 }
 
 function nodesOf(view: View, service: Service | undefined, counts = (_share: Share) => true): readonly string[] {
-  return service === undefined ? [] : [...sharesOf(view.census(service.id))].filter(counts).map(({ node }) => node)
+  return service === undefined ? [] : [...sharesOf(view.taskCounts(service.id))].filter(counts).map(({ node }) => node)
 }
 
 function* vacatedBy(view: View, service: Service | undefined): Generator<string> {
   if (service === undefined) return
-  for (const slot of view.census(service.id).unsteady.unordered) {
+  for (const slot of view.taskCounts(service.id).unsteady.unordered) {
     const last = [...view.tasksOfSlot(service.id, slot)].findLast(({ node }) => node !== undefined)
     if (last?.node !== undefined && last.desired !== 'remove' && isTerminal(last.observed)) yield last.node
   }

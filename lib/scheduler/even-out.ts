@@ -46,17 +46,17 @@ export class Mover {
     const { most, closed, worthOf = () => 0 } = options
     const view = this.#view
     const { id, specVersion } = service
-    const census = view.census(id)
+    const taskCounts = view.taskCounts(id)
     this.#table ??= tableFor(view, id)
     const table = this.#table
-    countService(table, census)
-    const tasks = new Array<number>(census.steadyCount)
+    countService(table, taskCounts)
+    const tasks = new Array<number>(taskCounts.steadyCount)
     const group = { key: groupKeyOf({ service: id, specVersion }), service: id, specVersion, spec, tasks }
     new Filters(table, group).fillRoom()
-    fillPenalty(table, group, census.failures, this.#nowMs)
+    fillPenalty(table, group, taskCounts.failures, this.#nowMs)
     for (const row of table.rows) if (table.penalty[row]! > 0 || closed?.has(table.nodes[row]!.id)) table.room[row] = 0
     const movable = new Int32Array(table.rows.length)
-    for (const { node, steady } of sharesOf(census)) {
+    for (const { node, steady } of sharesOf(taskCounts)) {
       const row = table.row(node)
       if (row !== undefined && table.status[row] === status.open) movable[row]! += steady.size
     }
@@ -84,7 +84,7 @@ export class Mover {
   /** By slot. */
   #steadyOn(service: string, node: string): Task[] {
     const view = this.#view
-    const slots = [...view.census(service).cohorts.values()].flatMap(({ shares }) => [...(shares.get(node)?.steady ?? [])])
+    const slots = [...view.taskCounts(service).cohorts.values()].flatMap(({ shares }) => [...(shares.get(node)?.steady ?? [])])
     return slots.sort((a, b) => a - b).flatMap((slot) => steadyTaskOf([...view.tasksOfSlot(service, slot)]) ?? [])
   }
 }

@@ -1,5 +1,5 @@
 /** Finds the groups of tasks that wait for a node. Pure, with a cache. */
-import type { Census } from '../protocol/store/nouns/task/task-counts.js'
+import type { TaskCounts } from '../protocol/store/nouns/task/task-counts.js'
 import type { View } from '../protocol/store/view.js'
 import { awaitsPlacement, type Group, groupKeyOf } from './groups.js'
 import { nothing, type PlacementStep, rowsPerStep } from './step.js'
@@ -19,7 +19,7 @@ export interface PendingGroup extends Group {
 }
 
 /** Tasks that find no node stay pending, and every change in the cluster begins a pass. They are read again only if they changed. */
-const known = new WeakMap<Census, Pending>()
+const known = new WeakMap<TaskCounts, Pending>()
 
 /**
  * Groups are ordered by their service's oldest pending task, then by spec version. No service starves behind a newer service, and
@@ -29,16 +29,16 @@ export function* pendingGroups(view: View): Generator<PlacementStep, readonly Pe
   const services: (readonly [string, Pending])[] = []
   let unbroken = 0
   for (const { id } of [...view.services()]) {
-    const census = view.census(id)
-    if (census.pendingCount === 0) {
-      known.delete(census)
+    const taskCounts = view.taskCounts(id)
+    if (taskCounts.pendingCount === 0) {
+      known.delete(taskCounts)
       continue
     }
-    let pending = known.get(census)
-    if (pending?.revision !== census.revision) {
-      pending = yield* pendingOf(view, id, census)
-      known.set(census, pending)
-      unbroken += census.pendingCount
+    let pending = known.get(taskCounts)
+    if (pending?.revision !== taskCounts.revision) {
+      pending = yield* pendingOf(view, id, taskCounts)
+      known.set(taskCounts, pending)
+      unbroken += taskCounts.pendingCount
     }
     services.push([id, pending])
     if (++unbroken <= rowsPerStep) continue
@@ -57,7 +57,7 @@ export function* pendingGroups(view: View): Generator<PlacementStep, readonly Pe
     )
 }
 
-function* pendingOf(view: View, service: string, { revision, pending }: Census): Generator<PlacementStep, Pending> {
+function* pendingOf(view: View, service: string, { revision, pending }: TaskCounts): Generator<PlacementStep, Pending> {
   const found = { revision, oldest: Number.POSITIVE_INFINITY, versions: new Map<number, number[]>(), hasReplacements: false }
   let rows = 0
   for (const slot of pending) {

@@ -6,7 +6,7 @@
 import { readSpread } from '../model/spec/constraints.js'
 import type { ResolvedServiceSpec, Service } from '../model/spec/service.js'
 import type { Op } from '../protocol/store/command.js'
-import { type Census, sharesOf } from '../protocol/store/nouns/task/task-counts.js'
+import { sharesOf, type TaskCounts } from '../protocol/store/nouns/task/task-counts.js'
 import type { View } from '../protocol/store/view.js'
 import { packer } from './binpack.js'
 import { explain, type PlacementReport } from './explain.js'
@@ -86,7 +86,7 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
       if (last?.mayReturn) counts.set(last.service, table.ofService.slice())
       const counted = counts.get(service)
       if (counted === undefined) {
-        countService(table, view.census(service))
+        countService(table, view.taskCounts(service))
         discountIncumbents(table, view, group)
       } else table.ofService.set(counted)
     }
@@ -128,7 +128,7 @@ export function tableFor(view: View, service: string): NodeTable {
   const table = new NodeTable(view)
   const specOf = specReader(view)
   for (const node of table.nodes) for (const share of view.sharesOfNode(node.id)) table.count(share, specOf(share))
-  countService(table, view.census(service))
+  countService(table, view.taskCounts(service))
   return table
 }
 
@@ -138,7 +138,7 @@ export function tableFor(view: View, service: string): NodeTable {
  */
 function discountIncumbents(table: NodeTable, view: View, { service, spec }: Group): void {
   if (spec.placement.maxPerNode > 0 || view.runningOfService(service).size === 0) return
-  for (const slot of view.census(service).eventful) {
+  for (const slot of view.taskCounts(service).eventful) {
     const live = [...view.tasksOfSlot(service, slot)].filter((task) => countsForSpread(task) || awaitsPlacement(task))
     const row = live.length > 1 ? table.row(live[0]?.node ?? '') : undefined
     if (row === undefined || table.ofService[row] === 0) continue
@@ -147,9 +147,9 @@ function discountIncumbents(table: NodeTable, view: View, { service, spec }: Gro
   }
 }
 
-export function countService(table: NodeTable, census: Census): void {
+export function countService(table: NodeTable, taskCounts: TaskCounts): void {
   table.ofService.fill(0)
-  for (const { node, meantToRun } of sharesOf(census)) {
+  for (const { node, meantToRun } of sharesOf(taskCounts)) {
     const row = table.row(node)
     if (row !== undefined && !table.isDown(row)) table.ofService[row]! += meantToRun
   }
@@ -166,7 +166,7 @@ function placeAnywhere(table: NodeTable, group: Group, view: View, nowMs: number
   const filters = new Filters(table, group)
   const placeable = Math.min(group.tasks.length, filters.fillRoom())
   if (placeable > 0) {
-    fillPenalty(table, group, group.homes === undefined ? view.census(group.service).failures : [], nowMs)
+    fillPenalty(table, group, group.homes === undefined ? view.taskCounts(group.service).failures : [], nowMs)
     const preferences = readSpread(group.spec.placement.spread).map((attribute) => table.valueColumn(attribute))
     spread(
       table,

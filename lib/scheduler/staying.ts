@@ -45,7 +45,7 @@ export function placeStaying(table: NodeTable, group: Group, view: View, nowMs: 
   if (service?.imageVolumesVersion === undefined) return placeBesideFollowers(table, group, view, nowMs)
   const [tasks, nodes, others]: [number[], string[], number[]] = [[], [], []]
   new Filters(table, group).fillRoom()
-  fillPenalty(table, group, view.census(service.id).failures, nowMs)
+  fillPenalty(table, group, view.taskCounts(service.id).failures, nowMs)
   const freesRoom = (giver: Task, row: number): boolean =>
     !isTerminal(giver.observed) &&
     table.status[row] === status.open &&
@@ -73,7 +73,7 @@ function placeBesideFollowers(table: NodeTable, group: Group, view: View, nowMs:
   const hosts = table.hasAffinities ? [...nodesOfFollowers(view, group.spec)].sort() : []
   if (hosts.length === 0) return { tasks: [], nodes: [], others: group.tasks }
   new Filters(table, group).fillRoom()
-  fillPenalty(table, group, view.census(group.service).failures, nowMs)
+  fillPenalty(table, group, view.taskCounts(group.service).failures, nowMs)
   const nodes: string[] = []
   for (const node of hosts) {
     const row = table.row(node)

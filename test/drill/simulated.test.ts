@@ -1,7 +1,7 @@
 import t, { type Test } from 'tap'
 import { Engines } from '../../lib/control/manager/engines/engines.js'
 import { ControlServer } from '../../lib/control/manager/index.js'
-import { ProblemDesk } from '../../lib/features/problems/collector.js'
+import { ProblemCollector } from '../../lib/features/problems/collector.js'
 import type { Admission } from '../../lib/model/data/volume.js'
 import type { Problem } from '../../lib/protocol/contract/insight/problems.js'
 import { Store } from '../../lib/protocol/store/index.js'
@@ -23,9 +23,9 @@ function falsify<Answer>(t: Test, verb: string, change: (answer: Answer) => Answ
 }
 
 function falsifyList(t: Test, items: () => readonly Problem[]): void {
-  const { list } = ProblemDesk.prototype
-  t.teardown(() => Object.assign(ProblemDesk.prototype, { list }))
-  ProblemDesk.prototype.list = () => ({ items: items(), omitted: 0, stale: false })
+  const { list } = ProblemCollector.prototype
+  t.teardown(() => Object.assign(ProblemCollector.prototype, { list }))
+  ProblemCollector.prototype.list = () => ({ items: items(), omitted: 0, stale: false })
 }
 
 async function promiseBrokenBy(steps: string, seed = 1): Promise<string | undefined> {

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { drainOps, heldUpdate, planShortages, rehearse } from '../../lib/control/orchestrator/index.js'
+import { drainOps, dryRun, heldUpdate, planShortages } from '../../lib/control/orchestrator/index.js'
 import { type ServiceShape, specOf } from '../control/orchestrator/bench-cluster.js'
 import { idOf, PlacementWorld, reserving } from './placement-world.js'
 
@@ -158,7 +158,7 @@ t.test('a plan explains each rule, with a remedy', async (t) => {
     specOf('y', { placement: { apartFrom: ['db'] } }),
     specOf('z', reserving({ generic: { gpu: 1 } })),
   ]
-  const work = rehearse(world.tables.rows(), specs, { version: world.tables.version, nowMs: world.nowMs, missing: 'refuse' })
+  const work = dryRun(world.tables.rows(), specs, { version: world.tables.version, nowMs: world.nowMs, missing: 'refuse' })
   let next = work.next()
   while (!next.done) next = work.next()
   t.same(

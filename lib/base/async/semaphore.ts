@@ -1,7 +1,7 @@
 import { BoundedQueue } from './bounded-queue.js'
 
 /** Runs a limited number of acts at once. Further acts wait, and begin in the order in which they came. */
-export class Turnstile {
+export class Semaphore {
   readonly #waiting = new BoundedQueue<() => void>(Number.MAX_SAFE_INTEGER, 'refuse')
   #free: number
 

@@ -28,7 +28,7 @@ const cache = new ViewCache<ReadonlyMap<string, number>>()
 function triedNodes(view: View, service: string, specVersion: number): ReadonlyMap<string, number> {
   return cache.get(view, `${service} ${specVersion}`, () => {
     const nodes = new Map<string, number>()
-    for (const task of view.census(service).failures) {
+    for (const task of view.taskCounts(service).failures) {
       if (task.specVersion !== specVersion || task.node === undefined || !speaksAgainstNode(task)) continue
       nodes.set(task.node, Math.min(task.observedAtMs, nodes.get(task.node) ?? Number.POSITIVE_INFINITY))
     }

@@ -7,7 +7,7 @@ import { fencedUntilMs, type Silence } from './fencing.js'
 import { delayAfterQuarantineMs, isQuarantined } from './node-death.js'
 import { TaskChanges } from './plan.js'
 import { startsAtMs } from './restart.js'
-import type { Course } from './rollout/context.js'
+import type { RolloutContext } from './rollout/context.js'
 import { versionFor } from './rollout/next-version.js'
 import type { Moves } from './rollout/replacement.js'
 import type { Occupancy, Slot } from './slots.js'
@@ -17,15 +17,15 @@ import type { Place } from './update.js'
 export class SlotFiller {
   readonly changes = new TaskChanges()
   wakeAtMs: number | undefined
-  readonly #course: Course
+  readonly #context: RolloutContext
   readonly #silence: Silence
   readonly #replaced: ReadonlySet<Task>
 
-  constructor(course: Course, silence: Silence, { begun, stopped, replaced }: Moves) {
-    this.#course = course
+  constructor(context: RolloutContext, silence: Silence, { begun, stopped, replaced }: Moves) {
+    this.#context = context
     this.#silence = silence
     this.#replaced = new Set(replaced)
-    const desired = course.policy.order === 'start-first' ? 'running' : 'ready'
+    const desired = context.policy.order === 'start-first' ? 'running' : 'ready'
     for (const { place, specVersion } of begun)
       this.changes.create(place.slot.number, desired, undefined, place.node, specVersion)
     for (const task of stopped) this.changes.shutdown(task)
@@ -34,10 +34,10 @@ export class SlotFiller {
   /** Stops the tasks that the slot no longer needs, and creates or starts the task that it needs next. */
   fill(place: Place): void {
     const { slot, occupancy } = place
-    const { view, nowMs } = this.#course
+    const { view, nowMs } = this.#context
     const keeps = occupancy.state === 'filled' && !this.#replaced.has(occupancy.task) ? occupancy.task : undefined
     this.#stopOthers(place, keeps)
-    const specVersion = versionFor(this.#course, slot)
+    const specVersion = versionFor(this.#context, slot)
     if (occupancy.state === 'ended' || specVersion === undefined) return
     if (occupancy.state === 'empty' && occupancy.createAfterMs !== undefined) {
       this.wakeAtMs = earlier(this.wakeAtMs, occupancy.createAfterMs)
@@ -59,13 +59,13 @@ export class SlotFiller {
   }
 
   #create({ slot, node }: Place, startAfterMs: number | undefined, specVersion: number): void {
-    const desired = this.#mayStart(slot.tasks, startAfterMs, this.#course.nowMs) ? 'running' : 'ready'
+    const desired = this.#mayStart(slot.tasks, startAfterMs, this.#context.nowMs) ? 'running' : 'ready'
     this.changes.create(slot.number, desired, startAfterMs, node, specVersion)
   }
 
   #stopOthers({ slot, occupancy, successor }: Place, keeps: Task | undefined): void {
-    const { view, freshness } = this.#course
-    const isWanted = (task: Task): boolean => freshness.isCurrent(task) || task.specVersion === versionFor(this.#course, slot)
+    const { view, freshness } = this.#context
+    const isWanted = (task: Task): boolean => freshness.isCurrent(task) || task.specVersion === versionFor(this.#context, slot)
     const stays = occupancy.state === 'ended' ? occupancy.last : keeps
     for (const task of slot.tasks) {
       if (task === keeps || task === successor || !isMeantToRun(task)) continue
@@ -79,7 +79,7 @@ export class SlotFiller {
    * become unnecessary, for example because the original task's node has returned, and is removed.
    */
   #abandon(task: Task, stays: Task): void {
-    const { view, service } = this.#course
+    const { view, service } = this.#context
     const isOfUpdate = service.rollout !== undefined && task.node !== undefined && task.specVersion !== stays.specVersion
     if (isOfUpdate || (isTerminal(task.observed) && mustLeave(view, stays))) this.changes.shutdown(task)
     else this.changes.remove(task)
@@ -88,7 +88,7 @@ export class SlotFiller {
   /** If the answer is no, the planner is woken when it may change. */
   #mayStart(predecessors: readonly Task[], startAfterMs: number | undefined, createdAtMs: number): boolean {
     if (predecessors.length === 0 && startAfterMs === undefined) return true
-    const { view, nowMs } = this.#course
+    const { view, nowMs } = this.#context
     const atMs = Math.max(
       startsAtMs(view, predecessors, startAfterMs, createdAtMs),
       fencedUntilMs(view, predecessors, this.#silence, nowMs),

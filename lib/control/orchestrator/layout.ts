@@ -5,7 +5,7 @@ import type { Task } from '../../model/tasks/task.js'
 import { parkedBeside } from './autoscale/parking.js'
 import { globalPlaces } from './global.js'
 import { inSteps, nothing, type PlanStep } from './plan.js'
-import type { Course } from './rollout/context.js'
+import type { RolloutContext } from './rollout/context.js'
 import { placeOf } from './rollout/place.js'
 import { noneResting, type Resting, surveyOf } from './rollout/resting.js'
 import { keptOf } from './shrink.js'
@@ -23,33 +23,33 @@ export interface Layout {
 }
 
 /** Reads only the slots in which something happens, unless the number of slots has to change. */
-export function* layoutOf(course: Course): Generator<PlanStep, Layout> {
-  const { view, service, spec } = course
-  if (spec.mode.isGlobal || course.canary !== undefined) return yield* wholeLayoutOf(course)
-  const { resting, restless } = surveyOf(course)
+export function* layoutOf(context: RolloutContext): Generator<PlanStep, Layout> {
+  const { view, service, spec } = context
+  if (spec.mode.isGlobal || context.canary !== undefined) return yield* wholeLayoutOf(context)
+  const { resting, restless } = surveyOf(context)
   // Updates below level 3 derive their progress from all slots.
-  if (levelOf(view.cluster) < 3 && restless.length + resting.outdatedCount > 0) return yield* wholeLayoutOf(course)
+  if (levelOf(view.cluster) < 3 && restless.length + resting.outdatedCount > 0) return yield* wholeLayoutOf(context)
   const places: Place[] = []
   yield* inSteps(restless, (number) => {
-    const place = placeOf(course, slotAt(view, service.id, number))
+    const place = placeOf(context, slotAt(view, service.id, number))
     if (place.occupancy.state !== 'vacant') places.push(place)
   })
   const count = resting.count + resting.newCount + places.length
-  return count === spec.mode.replicas ? { places, resting, surplus: [] } : yield* wholeLayoutOf(course)
+  return count === spec.mode.replicas ? { places, resting, surplus: [] } : yield* wholeLayoutOf(context)
 }
 
 /** Reads every slot. It leads to the same plan as `layoutOf`. */
-export function* wholeLayoutOf(course: Course): Generator<PlanStep, Layout> {
-  const { view, service, spec, nowMs } = course
-  const hasExchanges = levelOf(view.cluster) >= 3
+export function* wholeLayoutOf(context: RolloutContext): Generator<PlanStep, Layout> {
+  const { view, service, spec, nowMs } = context
+  const hasReplacements = levelOf(view.cluster) >= 3
   const all: Place[] = []
   yield* inSteps(slotsOf(view, service.id), (slot) =>
-    all.push(hasExchanges ? placeOf(course, slot) : { slot, occupancy: occupancyOf(view, slot, service, spec, nowMs) }),
+    all.push(hasReplacements ? placeOf(context, slot) : { slot, occupancy: occupancyOf(view, slot, service, spec, nowMs) }),
   )
   if (spec.mode.isGlobal) return { ...globalPlaces(view, spec, all), resting: noneResting }
   const taken = all.filter(({ occupancy }) => occupancy.state !== 'vacant')
   yield nothing
-  const { places: kept, undecidedUntilMs } = yield* keptOf(course, taken)
+  const { places: kept, undecidedUntilMs } = yield* keptOf(context, taken)
   yield nothing
   const surplus: Task[] = []
   if (kept.length < taken.length) {
@@ -59,12 +59,12 @@ export function* wholeLayoutOf(course: Course): Generator<PlanStep, Layout> {
     })
   }
   const places: Place[] = []
-  yield* inSteps(withNewPlaces(course, kept, all), (place) => places.push(place))
+  yield* inSteps(withNewPlaces(context, kept, all), (place) => places.push(place))
   return { places, resting: noneResting, surplus, undecidedUntilMs }
 }
 
 /** Yields the kept slots and as many free slots as are missing, by number: parked slots, and then the lowest. `all` is sorted. */
-function* withNewPlaces({ service, spec }: Course, places: readonly Place[], all: readonly Place[]): Generator<Place> {
+function* withNewPlaces({ service, spec }: RolloutContext, places: readonly Place[], all: readonly Place[]): Generator<Place> {
   if (places.length >= spec.mode.replicas) return yield* places
   // There are too few slots, so every occupied slot is kept.
   const returning = new Set(parkedBeside(service, places).slice(0, spec.mode.replicas - places.length))

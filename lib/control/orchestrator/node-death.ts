@@ -63,7 +63,7 @@ function endedInDelay(tasks: readonly Task[], task: Task): boolean {
   return next.specVersion === task.specVersion
 }
 
-/** During an exchange, one death of a node can end two tasks of a slot. */
+/** During a replacement, one death of a node can end two tasks of a slot. */
 function isSameDeath(task: Task, later: Task | undefined): boolean {
   if (later === undefined || task.node !== later.node) return false
   return !isTerminal(task.observed) || (task.specVersion !== later.specVersion && task.observedAtMs === later.observedAtMs)

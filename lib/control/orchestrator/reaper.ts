@@ -53,7 +53,7 @@ export function* planReaping(view: View, nowMs: number, silence: Silence = noSil
 
 /** A new slot has nothing to delete, and neither has a steady slot unless its history is too long. */
 function slotsToTidy(view: View, service: string, history: number): Iterable<number> {
-  const { eventful, histories } = view.census(service)
+  const { eventful, histories } = view.taskCounts(service)
   const crowded = [...histories].filter(([length]) => length > history)
   return crowded.length === 0 ? eventful : new Uint32Array([...eventful, ...crowded.flatMap(([, slots]) => [...slots])]).sort()
 }

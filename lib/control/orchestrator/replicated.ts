@@ -20,7 +20,7 @@ import { type Layout, layoutOf } from './layout.js'
 import { inSteps, leftoversOf, type PlanStep } from './plan.js'
 import { canariesOf } from './rollout/canary-tasks.js'
 import { canaryVerdict, type Traffic, type TrafficOf } from './rollout/canary-verdict.js'
-import type { Course } from './rollout/context.js'
+import type { RolloutContext } from './rollout/context.js'
 import { planDrains, strandedOps } from './rollout/drain.js'
 import { planProof } from './rollout/proof.js'
 import { type Moves, nextMoves, noMoves } from './rollout/replacement.js'
@@ -66,7 +66,7 @@ export function* planService(
   if (spec.mode.job !== undefined) return yield* planJob(view, service, nowMs, silence)
   const gate = gateOf(view, service, spec)
   const standings = new Standings(view, service, nowMs)
-  const course: Course = {
+  const context: RolloutContext = {
     view,
     service,
     spec,
@@ -78,13 +78,13 @@ export function* planService(
     standings,
     freshness: new Freshness(view, service, spec),
   }
-  const layout = yield* readLayout(course)
+  const layout = yield* readLayout(context)
   const {
     moves,
     verdict,
     surplus = [],
-  } = levelOf(view.cluster) < 3 ? steerWithoutRecord(course, layout) : yield* steer(course, layout, silence, traffic)
-  const filler = new SlotFiller(course, silence, moves)
+  } = levelOf(view.cluster) < 3 ? steerWithoutRecord(context, layout) : yield* steer(context, layout, silence, traffic)
+  const filler = new SlotFiller(context, silence, moves)
   for (const task of [...layout.surplus, ...surplus]) filler.changes.remove(task)
   yield* inSteps(layout.places, (place) => filler.fill(place))
   // Discard the plan if the service was changed or removed meanwhile. That change triggers another pass.
@@ -95,7 +95,7 @@ export function* planService(
     ops: [
       ...verdict.ops,
       ...gateOps,
-      ...parkingOps(course, layout.surplus),
+      ...parkingOps(context, layout.surplus),
       ...strandedOps(view, moves.stranded),
       ...filler.changes.ops(service.id, service.specVersion),
     ],
@@ -110,34 +110,34 @@ interface Steering {
 }
 
 function* steer(
-  course: Course,
+  context: RolloutContext,
   { places, resting, undecidedUntilMs }: Layout,
   silence: Silence,
   traffic: Traffic | undefined,
 ): Generator<PlanStep, Steering> {
-  const tally = new Tally(course, resting)
+  const tally = new Tally(context, resting)
   yield* inSteps(places, (place) => tally.add(place))
-  const { canary } = course
-  const canaries = canary && (yield* canariesOf(course, canary, places, tally))
+  const { canary } = context
+  const canaries = canary && (yield* canariesOf(context, canary, places, tally))
   // Replace nothing while a scale-down is undecided, because the slot might be removed.
-  const usual = tally.waitsUntil(undecidedUntilMs ?? 0) ? noMoves : nextMoves(course, tally, resting)
+  const usual = tally.waitsUntil(undecidedUntilMs ?? 0) ? noMoves : nextMoves(context, tally, resting)
   const moves = canaries
     ? { ...usual, begun: [...usual.begun, ...canaries.begun], stopped: [...usual.stopped, ...canaries.stopped] }
     : usual
-  const verdict = isUnderWay(course.service.rollout)
+  const verdict = isUnderWay(context.service.rollout)
     ? verdictOn(
-        course,
+        context,
         tally,
         moves,
         silence,
-        canaries && canaryVerdict(course, canary, { ...canaries, begun: moves.begun }, tally, traffic),
+        canaries && canaryVerdict(context, canary, { ...canaries, begun: moves.begun }, tally, traffic),
       )
-    : { ...planProof(course, tally, silence), isHalted: false }
+    : { ...planProof(context, tally, silence), isHalted: false }
   return { moves, surplus: canaries?.surplus, verdict: { ...verdict, wakeAtMs: earlier(verdict.wakeAtMs, tally.wakeAtMs) } }
 }
 
 /** Below level 3 an older manager may lead next, so an update must proceed as that release would do it. */
-function steerWithoutRecord({ view, service, spec, nowMs }: Course, layout: Layout): Steering {
+function steerWithoutRecord({ view, service, spec, nowMs }: RolloutContext, layout: Layout): Steering {
   if (layout.undecidedUntilMs !== undefined) return { moves: noMoves, verdict: noVerdict }
   const places = layout.places.filter(({ occupancy }) => occupancy.state !== 'vacant')
   const kept =

@@ -28,7 +28,7 @@ export function planShortages(view: View, nowMs: number, hasNoNode: (task: Task)
   let isOpen = false
   for (const service of levelOf(view.cluster) < 5 ? [] : view.services()) {
     const { id } = service
-    if (service.shortage === undefined && view.census(id).pendingCount === 0) continue
+    if (service.shortage === undefined && view.taskCounts(id).pendingCount === 0) continue
     // While a large service starts, thousands of tasks only wait for their turn.
     if (service.shortage === undefined && !isTried(view, id, hasNoNode)) {
       isOpen = true
@@ -47,7 +47,7 @@ export function planShortages(view: View, nowMs: number, hasNoNode: (task: Task)
 
 /** Judges by the task that has waited longest, which the scheduler tries first. */
 function isTried(view: View, service: string, hasNoNode: (task: Task) => boolean): boolean {
-  const { pending, pendingCount } = view.census(service)
+  const { pending, pendingCount } = view.taskCounts(service)
   const [slot = 0] = pending.unordered
   return pendingCount < slotsReadMax || [...view.tasksOfSlot(service, slot)].some(hasNoNode)
 }
@@ -56,7 +56,7 @@ function isTried(view: View, service: string, hasNoNode: (task: Task) => boolean
 function waitingOf(view: View, { id, specVersion, spec }: Service, nowMs: number) {
   const waiting: { count: number; sample?: Task; hasYoung: boolean } = { count: 0, hasYoung: false }
   if (view.spec(id, specVersion)?.mode.isGlobal || spec.placement?.with?.length) return waiting
-  const { pendingCount, pending } = view.census(id)
+  const { pendingCount, pending } = view.taskCounts(id)
   const freesRoom = ({ node = '', observed }: Task): boolean =>
     !isTerminal(observed) && view.node(node)?.availability === 'active' && view.node(node)?.state !== 'down'
   let read = 0

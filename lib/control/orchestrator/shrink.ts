@@ -6,7 +6,7 @@
 import { endedWithNode, settledMs, type Task, wasDisplaced } from '../../model/tasks/task.js'
 import { hasSlotData } from './autoscale/parking.js'
 import { inSteps, nothing, type PlanStep } from './plan.js'
-import type { Course } from './rollout/context.js'
+import type { RolloutContext } from './rollout/context.js'
 import type { Slot } from './slots.js'
 import { standing } from './stops/standing.js'
 import type { Place } from './update.js'
@@ -29,15 +29,15 @@ export interface Kept {
  * nodes, with the highest numbers. With `binpack`, the nodes with the fewest slots are emptied first.
  * @param taken The occupied slots, sorted by number.
  */
-export function* keptOf(course: Course, taken: readonly Place[]): Generator<PlanStep, Kept> {
-  const { service, spec, nowMs } = course
+export function* keptOf(context: RolloutContext, taken: readonly Place[]): Generator<PlanStep, Kept> {
+  const { service, spec, nowMs } = context
   const { replicas } = spec.mode
   if (taken.length <= replicas) return { places: taken, undecidedUntilMs: undefined }
   if (replicas === 0) return { places: [], undecidedUntilMs: undefined }
-  const { ranked, placedCount } = yield* inOrderOfKeeping(course, taken)
+  const { ranked, placedCount } = yield* inOrderOfKeeping(context, taken)
   const kept = ranked.slice(0, replicas)
   // Without its slot, a stop-first trial would begin again in the place of a good task, and on that task's data.
-  const trial = replicas > Math.max(1, course.policy.minRunning) ? ranked.find((place) => holdsTrial(course, place)) : undefined
+  const trial = replicas > Math.max(1, context.policy.minRunning) ? ranked.find((place) => holdsTrial(context, place)) : undefined
   if (trial !== undefined && !kept.includes(trial)) kept[replicas - 1] = trial
   // A slot that would go could take the place of a kept slot that turns out to fail.
   if (placedCount > replicas) {
@@ -52,10 +52,10 @@ export function* keptOf(course: Course, taken: readonly Place[]): Generator<Plan
 
 /** Runs in linear time and in steps, because a service may have 100,000 slots. `placedCount` slots have a node and do not fail. */
 function* inOrderOfKeeping(
-  course: Course,
+  context: RolloutContext,
   places: readonly Place[],
 ): Generator<PlanStep, { ranked: Place[]; placedCount: number }> {
-  const { service, spec, standings, nowMs } = course
+  const { service, spec, standings, nowMs } = context
   // An operator's scale gives data up for good, so a passing trial or job must not choose which.
   const givesUpData = service.autoscaled === undefined && hasSlotData(service, spec)
   const worthOf = givesUpData ? (task: Task) => Number(standings.of(task) > standing.out) : standings.worthOf
@@ -92,7 +92,7 @@ function worthOfSlot(worthOf: (task: Task) => number, place: Place, nowMs: numbe
   return 3 * best + (isFailing(place, nowMs) ? 0 : onNode(place) === undefined ? 1 : 2)
 }
 
-function holdsTrial({ service: { rollout }, policy, standings }: Course, { occupancy, slot }: Place): boolean {
+function holdsTrial({ service: { rollout }, policy, standings }: RolloutContext, { occupancy, slot }: Place): boolean {
   if (rollout?.phase !== 'updating' || policy.order !== 'stop-first' || occupancy.state !== 'filled') return false
   const { task } = occupancy
   const hasReplaced = task.specVersion >= rollout.specVersion && task.node !== undefined && slot.tasks.length > 1

@@ -47,7 +47,7 @@ function hasPassed(view: View, service: Service, spec: ResolvedServiceSpec): boo
   // A sleeping service has no task that would show it.
   if (service.spec.autoscale?.min === 0 && isProven(service)) return true
   const isCurrent = (specVersion: number): boolean => isSameProgram(view, service, spec, specVersion)
-  const { cohorts, newByVersion, eventful } = view.census(service.id)
+  const { cohorts, newByVersion, eventful } = view.taskCounts(service.id)
   if ([...cohorts.keys(), ...newByVersion.keys()].some(isCurrent)) return true
   for (const slot of eventful) {
     for (const task of view.tasksOfSlot(service.id, slot)) if (isCurrent(task.specVersion)) return true
@@ -114,7 +114,7 @@ function wasRolledBackDuring({ rollout }: Service, { rollout: waiting }: Service
 
 /** Such a task has no deadline, so only an operator ends its wait. */
 function waitingForData(view: View, { id }: Service): Task | undefined {
-  for (const slot of view.census(id).unsteady) {
+  for (const slot of view.taskCounts(id).unsteady) {
     for (const task of view.tasksOfSlot(id, slot)) if (task.observed === 'preparing' && waitsForData(task.message)) return task
   }
   return undefined
@@ -122,7 +122,7 @@ function waitingForData(view: View, { id }: Service): Task | undefined {
 
 /** True if the dependency is paused, lacks a node, or may keep failing without end. */
 function isTroubled(view: View, { service, spec }: Run): boolean {
-  const { failures, pendingCount } = view.census(service.id)
+  const { failures, pendingCount } = view.taskCounts(service.id)
   if (service.rollout?.phase === 'paused' || pendingCount > 0) return true
   return spec.restart.attemptsMax === 0 && [...failures].some(({ specVersion }) => specVersion === service.specVersion)
 }

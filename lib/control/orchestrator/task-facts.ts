@@ -65,7 +65,7 @@ export function isOfGlobalService(view: View, { service, specVersion }: Placed):
   return mode?.isGlobal === true && mode.job === undefined
 }
 
-/** True if a running task has to move by an exchange: its node is drained, or no longer suits a service with a budget. */
+/** True if a running task has to move by a replacement: its node is drained, or no longer suits a service with a budget. */
 export function mustLeave(view: View, task: Placed): boolean {
   const node = view.node(task.node ?? '')
   if (node?.availability !== 'active') return node?.drain !== undefined
@@ -86,6 +86,6 @@ function isReplica(view: View, { service, specVersion }: Placed): boolean {
 
 /** The tasks of a service that should run, and whose nodes report that they fail their ready check. */
 export function unreadyTasksOf(view: View, service: string): readonly Task[] {
-  const tasks = [...view.census(service).unsteady].flatMap((slot) => [...view.tasksOfSlot(service, slot)])
+  const tasks = [...view.taskCounts(service).unsteady].flatMap((slot) => [...view.tasksOfSlot(service, slot)])
   return tasks.filter((task) => isUnready(task) && isMeantToRun(task) && !isOver(task) && !nodeIsGone(view, task))
 }

@@ -129,7 +129,7 @@ export class Freshness {
 
   #tasksOn(node: string): number {
     let count = 0
-    for (const { shares } of this.#view.census(this.#service.id).cohorts.values()) count += shares.get(node)?.meantToRun ?? 0
+    for (const { shares } of this.#view.taskCounts(this.#service.id).cohorts.values()) count += shares.get(node)?.meantToRun ?? 0
     return count
   }
 

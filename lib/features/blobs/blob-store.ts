@@ -7,11 +7,11 @@ import * as v from 'valibot'
 import { unreachable } from '../../base/assert.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { memory } from '../../base/text/size-text.js'
-import { type ShelfRequest, shelfAnswerSchema } from '../../protocol/contract/peers/blob-store.js'
+import { type BlobStoreRequest, blobAnswerSchema } from '../../protocol/contract/peers/blob-store.js'
 import type { Bulk } from '../../protocol/contract/peers/bulk.js'
 import { sealedOffsetOf } from './pieces.js'
 
-type Request<Type> = Extract<ShelfRequest, { readonly type: Type }>
+type Request<Type> = Extract<BlobStoreRequest, { readonly type: Type }>
 
 /** Unsynced bytes delay every other sync on the same disk, and so Raft's log. Syncing more often slows a transfer down. */
 const syncEveryBytes = 16 * 1024 * 1024
@@ -19,7 +19,7 @@ const syncEveryBytes = 16 * 1024 * 1024
 const spareBytes = 256 * 1024 * 1024
 
 /** The directory in which a node holds encrypted blobs. The node has no keys, and the leader decides what stays. */
-export class Shelf {
+export class BlobStore {
   /** Undefined for a peer without a directory, which uses a temporary one. */
   readonly #given: string | undefined
   readonly #bulk: Pick<Bulk, 'read'>
@@ -33,7 +33,7 @@ export class Shelf {
   }
 
   /** @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_CORRUPT, ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION */
-  async answer(request: ShelfRequest, signal: AbortSignal): Promise<readonly string[]> {
+  async answer(request: BlobStoreRequest, signal: AbortSignal): Promise<readonly string[]> {
     try {
       if (request.type === 'list') return await this.#list()
       await this.#carryOut(request, await this.#dir(), signal)
@@ -68,7 +68,7 @@ export class Shelf {
     }
   }
 
-  /** A directory for plain files, which is emptied when a peer first uses its shelf. */
+  /** A directory for plain files, which is emptied when a peer first uses its blob store. */
   async scratchDir(): Promise<string> {
     return join(await this.#dir(), 'scratch')
   }
@@ -96,10 +96,10 @@ export class Shelf {
   async #list(): Promise<readonly string[]> {
     const path = this.#given ?? (await this.#made)
     const names = path === undefined ? [] : await readdir(path).catch(ifMissing([]))
-    return names.filter((name) => v.is(shelfAnswerSchema.item, name))
+    return names.filter((name) => v.is(blobAnswerSchema.item, name))
   }
 
-  async #carryOut(request: Exclude<ShelfRequest, { type: 'list' }>, dir: string, signal: AbortSignal): Promise<void> {
+  async #carryOut(request: Exclude<BlobStoreRequest, { type: 'list' }>, dir: string, signal: AbortSignal): Promise<void> {
     switch (request.type) {
       case 'room':
         return await checkRoom(dir, request.sizeBytes - (request.part === undefined ? 0 : await sizeOf(join(dir, request.part))))

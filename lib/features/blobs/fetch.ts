@@ -9,7 +9,7 @@ import type { ControlCaller } from '../../protocol/contract/control.js'
 import type { BlobLocation } from '../../protocol/contract/data/blobs.js'
 import type { Bulk } from '../../protocol/contract/peers/bulk.js'
 import type { TaskBlobs } from '../../runtime/drivers/task-blobs.js'
-import type { Shelf } from './blob-store.js'
+import type { BlobStore } from './blob-store.js'
 import { openPieces, sealedOffsetOf } from './pieces.js'
 
 export interface FetchWorld {
@@ -78,7 +78,7 @@ function damaged({ digest }: BlobLocation, why: string): SkeinError {
 }
 
 /** The blobs as the drivers of `node` get them. */
-export function taskBlobs(world: FetchWorld, caller: ControlCaller, node: string, shelf: Shelf): TaskBlobs {
+export function taskBlobs(world: FetchWorld, caller: ControlCaller, node: string, blobStore: BlobStore): TaskBlobs {
   const locate = (task: string, digest: string, signal: AbortSignal, isDoubted = false) =>
     caller.call('blobs.locate', { ref: node, task, digest, isDoubted }, headOf('blobs', { signal, deadlineMs: locateWithinMs }))
   const read: TaskBlobs['read'] = (task, digest, signal) =>
@@ -90,6 +90,6 @@ export function taskBlobs(world: FetchWorld, caller: ControlCaller, node: string
     },
     read,
     file: async (task, digest, signal) =>
-      await shelf.scratch((await locate(task, digest, signal)).sizeBytes, read(task, digest, signal)),
+      await blobStore.scratch((await locate(task, digest, signal)).sizeBytes, read(task, digest, signal)),
   }
 }

@@ -1,11 +1,9 @@
 /**
  * blobs: encrypts, stores, sends and fetches bytes that are addressed by their digest.
- *
- * May import: base, model, security, drivers, contract. Must never know: the tables, links, what the bytes mean.
  * @module
  */
 
-export { Shelf } from './blob-store.js'
+export { BlobStore } from './blob-store.js'
 export { fetchBlob, fetchPieces, taskBlobs } from './fetch.js'
 export { openPieces, pieceBytes, pieceCountOf, sealedOffsetOf, sealedSizeOf, sealPiece } from './pieces.js'
 export { type BlobSource, type Source, sendBlobs } from './send.js'

@@ -6,7 +6,7 @@ import type { BlobWorld } from './leader/world.js'
 import { blobProblems } from './problems.js'
 
 /** Stored files and layers, with two copies of each. */
-export function blobsManager(world: FeatureWorld & Pick<BlobWorld, 'askShelf' | 'bulk'>) {
+export function blobsManager(world: FeatureWorld & Pick<BlobWorld, 'askBlobStore' | 'bulk'>) {
   const blobs = termSlot<BlobKeeper>(world)
   return managerFeature({
     handlers: blobHandlers({ ...world, blobKeeper: blobs.get }, world.writer),

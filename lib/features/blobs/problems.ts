@@ -5,7 +5,7 @@ import { type Facts, type Found, nodeProblemId, type ProblemId } from '../../con
 import { listOf } from '../../model/nodes/host-measures.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
 import { type BlobUse, blobUses, wordsOfUses } from '../../protocol/store/nouns/blob/queries.js'
-import { liveHolders, shelvesOf, takersOf } from './leader/placement.js'
+import { blobStoresOf, liveHolders, takersOf } from './leader/placement.js'
 
 /** A second copy of a large image needs this long. */
 const secondCopyMs = 120_000
@@ -15,11 +15,11 @@ export const blobProblems = { finders: [findBlobs], endings: { blobs: endOfBlobs
 /** One entry for each namespace whose images and files are lost, and one for each with single copies. */
 function* findBlobs({ view }: Facts): Generator<Found> {
   if (view.blobCount() === 0) return
-  const shelves = shelvesOf(view)
+  const blobStores = blobStoresOf(view)
   const groups = new Map<ProblemId, { readonly isLost: boolean; readonly uses: [BlobUse, ...BlobUse[]] }>()
   for (const use of blobUses(view)) {
     const copies = liveHolders(view, use.blob).length
-    if (copies > 1 || (copies === 1 && takersOf(view, use.blob, shelves).length === 0)) continue
+    if (copies > 1 || (copies === 1 && takersOf(view, use.blob, blobStores).length === 0)) continue
     const id: ProblemId = `blobs/${namespaceOf(use.blob)}/${copies === 0 ? 'lost' : 'single'}`
     if (!groups.get(id)?.uses.push(use)) groups.set(id, { isLost: copies === 0, uses: [use] })
   }

@@ -11,24 +11,24 @@ import { invalid } from '../../model/validate.js'
 import type { SendOptions } from '../../protocol/contract/services.js'
 import { ignoreFile } from '../../runtime/files/folder.js'
 import { blobsClient } from './client.js'
-import { type Parcel, readParcel, reserveParcel, sendParcel, withRemedy } from './upload.js'
+import { readUpload, reserveParcel, sendUpload, type Upload, withRemedy } from './upload.js'
 
 export const ignoreRemedy = `list what the task does not need in ${ignoreFile}`
 
-/** Sends nothing. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, and as `readParcel` */
+/** Sends nothing. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, and as `readUpload` */
 export async function readFilesOf(
   given: ServiceSpec,
   signal: AbortSignal | undefined,
-): Promise<{ readonly spec: ServiceSpec; readonly parcels: readonly Parcel[] }> {
+): Promise<{ readonly spec: ServiceSpec; readonly uploads: readonly Upload[] }> {
   const { spec } = resolveServiceSpec(given)
-  const parcels: Parcel[] = []
-  const read = async (where: string, name: string, use: 'code' | 'mount'): Promise<Parcel> => {
-    const parcel = await readParcel(resolve(name), { name, use }, signal).catch((error: unknown) => {
+  const uploads: Upload[] = []
+  const read = async (where: string, name: string, use: 'code' | 'mount'): Promise<Upload> => {
+    const upload = await readUpload(resolve(name), { name, use }, signal).catch((error: unknown) => {
       throw withRemedy(error, ignoreRemedy)
     })
-    if (parcel === undefined) throw invalid(where, `${resolve(name)} does not exist on this machine`, name)
-    parcels.push(parcel)
-    return parcel
+    if (upload === undefined) throw invalid(where, `${resolve(name)} does not exist on this machine`, name)
+    uploads.push(upload)
+    return upload
   }
   const { files } = spec.task
   const isLocal = files !== undefined && !isDigest(files)
@@ -42,16 +42,16 @@ export async function readFilesOf(
       mounts.push({ ...mount, source: basename(resolve(mount.source)) || '.', digest, ...(copy && { copy }) })
     }
   }
-  return { spec: { ...spec, task: { ...task, ...(task.mounts && { mounts }) } }, parcels }
+  return { spec: { ...spec, task: { ...task, ...(task.mounts && { mounts }) } }, uploads }
 }
 
 /** An absolute working directory inside the folder becomes a relative one. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
-export function withCode({ workingDir: given, ...task }: TaskTemplate, path: string, parcel: Parcel): TaskTemplate {
-  if (!parcel.isDirectory) throw invalid('task.files', `${parcel.folder.name} is a file; name the folder that holds it`, path)
+export function withCode({ workingDir: given, ...task }: TaskTemplate, path: string, upload: Upload): TaskTemplate {
+  if (!upload.isDirectory) throw invalid('task.files', `${upload.folder.name} is a file; name the folder that holds it`, path)
   const workingDir = given !== undefined && isAbsolute(given) ? relative(path, given).replaceAll(sep, '/') : given
   if (workingDir?.split('/')[0] === '..')
-    throw invalid('task.workingDir', `${given} is outside ${parcel.folder.name}, in which the task starts; leave it out`, given)
-  return { ...task, files: parcel.digest, ...(workingDir && { workingDir }) }
+    throw invalid('task.workingDir', `${given} is outside ${upload.folder.name}, in which the task starts; leave it out`, given)
+  return { ...task, files: upload.digest, ...(workingDir && { workingDir }) }
 }
 
 /** Undoes `readFilesOf` in a spec that the leader has returned. */
@@ -66,17 +66,17 @@ export function withPathsOf(given: ServiceSpec | undefined, spec: ServiceSpec): 
 export async function sendFilesOf(calls: Calls, given: ServiceSpec, o: SendOptions = {}): Promise<ServiceSpec> {
   const { signal } = o
   const { blobs } = blobsClient(calls)
-  const { spec, parcels } = await readFilesOf(given, signal)
-  for (const parcel of parcels) {
-    const isStored = await reserveParcel(calls, parcel, signal ? { signal } : {}).catch((error: unknown) => {
+  const { spec, uploads } = await readFilesOf(given, signal)
+  for (const upload of uploads) {
+    const isStored = await reserveParcel(calls, upload, signal ? { signal } : {}).catch((error: unknown) => {
       // A worker's key may confirm a service, and uploads nothing. The write refuses whatever else the caller may not do.
       if (isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')) return true
       throw error
     })
     if (isStored) continue
-    const what = parcel.folder.name
+    const what = upload.folder.name
     const onProgress = (doneBytes: number, sizeBytes: number): void => o.onProgress?.({ what, doneBytes, sizeBytes })
-    await sendParcel(blobs, parcel, { signal, onProgress })
+    await sendUpload(blobs, upload, { signal, onProgress })
   }
   return spec
 }

@@ -14,7 +14,7 @@ import { type Folder, type FolderOptions, folderInMemory, folderOnDisk } from '.
 import { changedMeanwhile, digestOf, pack } from '../../runtime/files/pack.js'
 import { blobsClient } from './client.js'
 
-export interface Parcel {
+export interface Upload {
   readonly folder: Folder
   readonly digest: string
   /** The size of the blob. */
@@ -33,7 +33,7 @@ type Source = string | Parameters<typeof folderInMemory>[0]
  * Undefined if the path does not exist.
  * @throws {SkeinError} ERR_SKEIN_TOO_LARGE, ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_STORAGE, ERR_SKEIN_PRECONDITION
  */
-export async function readParcel(source: Source, options: FolderOptions, signal?: AbortSignal): Promise<Parcel | undefined> {
+export async function readUpload(source: Source, options: FolderOptions, signal?: AbortSignal): Promise<Upload | undefined> {
   try {
     const folder = typeof source === 'string' ? await folderOnDisk(source, options) : folderInMemory(source, options)
     if (folder === undefined) return undefined
@@ -68,16 +68,16 @@ export function withRemedy(error: unknown, remedy: string): unknown {
   return new SkeinError(error.code, `${error.message}; ${remedy}`, error.detail, { cause: error.cause })
 }
 
-/** False if the parcel has to be sent. Without a reservation, a stored parcel could be collected before the write that names it. */
-export async function reserveParcel(calls: Calls, { digest, packedBytes }: Parcel, call: Call): Promise<boolean> {
+/** False if the upload has to be sent. Without a reservation, a stored upload could be collected before the write that names it. */
+export async function reserveParcel(calls: Calls, { digest, packedBytes }: Upload, call: Call): Promise<boolean> {
   if ((await blobsClient(calls).blobs.missing([digest], call)).length > 0) return false
   return (await calls.call('blobs.reserve', { blobs: [{ digest, sizeBytes: packedBytes }] }, call)).length === 0
 }
 
-/** Uploads a parcel through a temporary file. An upload that was cut off goes on where it was. */
-export async function sendParcel(
+/** Sends an upload through a temporary file. An upload that was cut off goes on where it was. */
+export async function sendUpload(
   blobs: Cluster['blobs'],
-  { folder, digest }: Parcel,
+  { folder, digest }: Upload,
   o: {
     readonly signal?: AbortSignal | undefined
     readonly onProgress?: ((doneBytes: number, sizeBytes: number) => void) | undefined

@@ -2,7 +2,7 @@
 
 import { setMaxListeners } from 'node:events'
 import { abortable } from '../../base/async/abort.js'
-import type { Turnstile } from '../../base/async/semaphore.js'
+import type { Semaphore } from '../../base/async/semaphore.js'
 import { backoffMs } from '../../base/backoff.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
@@ -22,9 +22,9 @@ export interface ClaimListener {
 /** What the leases of one process share. */
 export interface Shared {
   /** Limits the requests for claims in flight. */
-  readonly asks: Turnstile
+  readonly asks: Semaphore
   /** Limits the other writes, so that a release never waits behind a burst of requests. */
-  readonly others: Turnstile
+  readonly others: Semaphore
 }
 
 export class HeldLease {

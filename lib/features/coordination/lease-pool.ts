@@ -1,6 +1,6 @@
 /** The leases of one process. Claims with the same lease time share a lease, which opens on first use and closes when idle. */
 import { setMaxListeners } from 'node:events'
-import { Turnstile } from '../../base/async/semaphore.js'
+import { Semaphore } from '../../base/async/semaphore.js'
 import { HeldLease, type Shared } from './held-lease.js'
 import { openLease } from './renewer.js'
 import type { LeaseTerms } from './upkeep.js'
@@ -25,8 +25,8 @@ export class LeasePool {
   readonly #open = new Set<HeldLease>()
   readonly #closed = new AbortController()
   readonly #shared: Shared = {
-    asks: new Turnstile(writesAtOnce),
-    others: new Turnstile(writesAtOnce),
+    asks: new Semaphore(writesAtOnce),
+    others: new Semaphore(writesAtOnce),
   }
   #lastInOrder: Promise<HeldLease> | undefined
 

@@ -14,7 +14,7 @@ import { nodeLevelOf } from '../../model/level.js'
 import type { Node } from '../../model/nodes/node.js'
 import { newServiceSpec } from '../../model/spec/new-spec.js'
 import { rank, type Task } from '../../model/tasks/task.js'
-import { inNamespace, type Sight, sees } from '../../model/tenants/namespace.js'
+import { inNamespace, sees, type Visibility } from '../../model/tenants/namespace.js'
 import { scopeOf } from '../../model/tenants/scope.js'
 import { invalid } from '../../model/validate.js'
 import type { imageVerbs } from '../../protocol/contract/data/images.js'
@@ -28,7 +28,7 @@ import { lastBuild } from './stored-pin.js'
 export function imageHandlers(world: ControlWorld, { submit, once }: Writer): Handlers<keyof typeof imageVerbs> {
   const { engines, store } = world
   /** A node knows a build by its scope and its id, so the id alone opens no other namespace's build. */
-  const ofBuild = <Params extends { readonly build: string }>(params: Params, { namespace }: Sight): Params => ({
+  const ofBuild = <Params extends { readonly build: string }>(params: Params, { namespace }: Visibility): Params => ({
     ...params,
     build: scopeOf(scopedIn(store.view(), namespace)) + params.build,
   })

@@ -7,7 +7,7 @@ import { ownCopy, pageOf, presentKey } from '../../control/manager/api/present/p
 import { requestIdIn } from '../../control/manager/api/visibility.js'
 import { submissionOf, type Writer } from '../../control/manager/api/writer.js'
 import type { KeyValue } from '../../model/apps/kv.js'
-import { defaultNamespace, inNamespace, type Sight } from '../../model/tenants/namespace.js'
+import { defaultNamespace, inNamespace, type Visibility } from '../../model/tenants/namespace.js'
 import type { kvVerbs } from '../../protocol/contract/apps/kv.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import { type Params, unknownOutcome, type Verb } from '../../protocol/contract/control.js'
@@ -69,16 +69,20 @@ export function kvHandlers(store: Store, writer: Writer): Handlers<keyof typeof 
   }
 }
 
-function* keysSeen(view: View, sight: Sight, { prefix, after, afterIn, start }: Params<'kv.list'>): Generator<KeyValue> {
+function* keysSeen(
+  view: View,
+  visibility: Visibility,
+  { prefix, after, afterIn, start }: Params<'kv.list'>,
+): Generator<KeyValue> {
   function* keysIn(namespace: string, past: string | undefined): Generator<KeyValue> {
     const startsLater = start !== undefined && (past === undefined || past < start)
     const atStart = startsLater && start.startsWith(prefix) ? view.key(start, namespace) : undefined
     if (atStart !== undefined) yield atStart
     yield* view.keys(prefix, startsLater ? start : past, namespace)
   }
-  const first = sight.seesAll ? (afterIn ?? defaultNamespace) : sight.namespace
+  const first = visibility.seesAll ? (afterIn ?? defaultNamespace) : visibility.namespace
   yield* keysIn(first, after)
-  const later = namespacesSeen(view, sight).slice(1)
+  const later = namespacesSeen(view, visibility).slice(1)
   for (const namespace of later) if (first === defaultNamespace || namespace > first) yield* keysIn(namespace, undefined)
 }
 

@@ -3,7 +3,7 @@
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
 import type { Writer } from '../../control/manager/api/writer.js'
 import { type Machine, machineKey, plainName } from '../../model/apps/machine.js'
-import { inNamespace, type Sight } from '../../model/tenants/namespace.js'
+import { inNamespace, type Visibility } from '../../model/tenants/namespace.js'
 import type { MachineInfo, machineVerbs } from '../../protocol/contract/apps/machines.js'
 import type { CallHead } from '../../protocol/contract/call.js'
 import type { Store } from '../../protocol/store/store.js'
@@ -26,7 +26,7 @@ export function machineHandlers(store: Store, router: Router, { submit, once }: 
   }
 }
 
-function keyed<Params extends { readonly name: string }>(params: Params, { namespace }: Sight): Params {
+function keyed<Params extends { readonly name: string }>(params: Params, { namespace }: Visibility): Params {
   return { ...params, name: machineKey(namespace, params.name) }
 }
 

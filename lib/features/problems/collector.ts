@@ -12,7 +12,7 @@ import { ListenerWatch } from './listener-watch.js'
 import { findUnchecked } from './of-nodes.js'
 import { OpenProblems } from './open-problems.js'
 
-export interface DeskWorld extends FeatureWorld, Pick<Facts, 'workersOf'> {
+export interface CollectorWorld extends FeatureWorld, Pick<Facts, 'workersOf'> {
   readonly usage: Pick<UsageWatch, 'lately' | 'lastRequests' | 'unreported'>
   judgeCertificates(): Facts['certificates']
 }
@@ -23,11 +23,11 @@ const outageMs = 10_000
 /** A look without a predecessor within this time cannot know whether a problem has lasted in between. */
 const rememberedMs = 60_000
 
-export class ProblemDesk {
+export class ProblemCollector {
   /** Why the last delivery to the webhook failed. */
   webhookFailure: string | undefined
   readonly listeners: ListenerWatch
-  readonly #world: DeskWorld
+  readonly #world: CollectorWorld
   readonly #certificates: () => Facts['certificates']
   readonly #look: (key: string) => readonly Dated[]
   #open: OpenProblems | undefined
@@ -36,7 +36,7 @@ export class ProblemDesk {
   #hadLeader = false
   #regainedAtMs = Number.NEGATIVE_INFINITY
 
-  constructor(world: DeskWorld) {
+  constructor(world: CollectorWorld) {
     this.#world = world
     this.listeners = new ListenerWatch(world)
     this.#certificates = rationed(world.clock, 100, () => world.judgeCertificates())

@@ -10,17 +10,17 @@ import { allNamespaces } from '../../model/tenants/namespace.js'
 import type { ProblemList, problemVerbs, Webhook } from '../../protocol/contract/insight/problems.js'
 import { homeOf } from '../../protocol/contract/principal.js'
 import { noWebhook } from '../../protocol/store/nouns/problem/ops.js'
-import type { Lookout } from './monitor.js'
+import type { ProblemMonitor } from './monitor.js'
 
 /** A leader that needs longer is probably gone, and this manager's own answer is better than none. */
 const leaderAnswerMs = 3_000
 /** How many election timeouts a manager that reaches a majority waits for a leader, so that an ordinary election is no problem. */
 const elections = 3
 
-export function problemHandlers(world: FeatureWorld, lookout: Lookout): Handlers<keyof typeof problemVerbs> {
+export function problemHandlers(world: FeatureWorld, monitor: ProblemMonitor): Handlers<keyof typeof problemVerbs> {
   const [{ store }, { submit, once }] = [world, world.writer]
   const shown = (): Webhook | null => {
-    const [record, spec, failure] = [store.view().webhook(), lookout.spec(), lookout.desk.webhookFailure]
+    const [record, spec, failure] = [store.view().webhook(), monitor.spec(), monitor.collector.webhookFailure]
     if (record === undefined) return null
     const url = spec === undefined ? '' : withoutPassword(spec.url)
     return { url, isSigned: spec?.secret !== undefined, updatedAt: new Date(record.updatedAtMs), ...(failure && { failure }) }
@@ -32,23 +32,23 @@ export function problemHandlers(world: FeatureWorld, lookout: Lookout): Handlers
       if (ofLeader !== undefined) return ofLeader
       // A worker and its apps live in `default`, but may list the nodes.
       const seesCluster = principal.key?.namespace === undefined && (isClusterWide === true || homeOf(principal) !== undefined)
-      return lookout.desk.list({ seesCluster, ...(!isClusterWide && { namespace }) })
+      return monitor.collector.list({ seesCluster, ...(!isClusterWide && { namespace }) })
     },
     'webhook.get': async () => shown(),
     'webhook.set': async (spec, context) => {
-      const receiver = (lookout.spec()?.url === spec.url && store.view().webhook()?.receiver) || idFrom(context.requestId)
+      const receiver = (monitor.spec()?.url === spec.url && store.view().webhook()?.receiver) || idFrom(context.requestId)
       await submit([{ op: 'webhook.set', receiver, sealed: world.sealSecret(webhookId, toBytes(JSON.stringify(spec))) }], context)
       return shown() ?? Promise.reject(noWebhook())
     },
     'webhook.remove': (_, context) => once(context, () => submit([{ op: 'webhook.remove' }], context)),
     'webhook.test': async () => {
       if (store.view().webhook() === undefined) throw noWebhook()
-      const failure = await lookout.test()
+      const failure = await monitor.test()
       if (failure === undefined) return null
       const words = `the webhook's test failed: ${failure}; check the URL, and that the managers reach it`
       throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'webhook' })
     },
-    'webhook.alarm': () => lookout.alarm(),
+    'webhook.alarm': () => monitor.alarm(),
   }
 }
 

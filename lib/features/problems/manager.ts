@@ -1,22 +1,22 @@
 import { managerFeature } from '../../control/manager/feature.js'
-import type { DeskWorld } from './collector.js'
+import type { CollectorWorld } from './collector.js'
 import { problemHandlers } from './handlers.js'
-import { Lookout } from './monitor.js'
+import { ProblemMonitor } from './monitor.js'
 import { coreProblems } from './of-core.js'
 
 /** The list of all features' problems, and its webhook. Every manager looks for problems. */
-export function problemsManager(world: DeskWorld) {
-  const lookout = new Lookout(world)
-  const { desk } = lookout
-  world.observeLeader((leader) => desk.leaderIs(leader))
+export function problemsManager(world: CollectorWorld) {
+  const monitor = new ProblemMonitor(world)
+  const { collector } = monitor
+  world.observeLeader((leader) => collector.leaderIs(leader))
   return managerFeature({
-    handlers: problemHandlers(world, lookout),
+    handlers: problemHandlers(world, monitor),
     problems: coreProblems,
     offers: {
-      unrecordedSilence: () => desk.unrecordedSilence(),
-      openProblem: (id: string) => desk.look().find((each) => each.id === id),
+      unrecordedSilence: () => collector.unrecordedSilence(),
+      openProblem: (id: string) => collector.look().find((each) => each.id === id),
     },
-    start: () => lookout.start(),
-    stop: () => lookout.stop(),
+    start: () => monitor.start(),
+    stop: () => monitor.stop(),
   })
 }

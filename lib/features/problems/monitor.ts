@@ -6,7 +6,7 @@ import { pause, settlesWithin } from '../../base/pause.js'
 import { systemRandom } from '../../base/system.js'
 import { checkHosts } from '../../control/manager/engines/check-hosts.js'
 import type { AlarmState, WebhookSpec } from '../../protocol/contract/insight/problems.js'
-import { type DeskWorld, ProblemDesk } from './collector.js'
+import { type CollectorWorld, ProblemCollector } from './collector.js'
 import type { Reporter } from './webhook/reporter.js'
 
 const lookMs = { withWebhook: 1_000, without: 10_000 } as const
@@ -17,9 +17,9 @@ const checkDeadlineMs = 60_000
 /** A leader that stops lets a delivery finish for this long. Its successor would repeat a message that is not on record. */
 const finishMs = 1_000
 
-export class Lookout {
-  readonly desk: ProblemDesk
-  readonly #world: DeskWorld
+export class ProblemMonitor {
+  readonly collector: ProblemCollector
+  readonly #world: CollectorWorld
   readonly #stopping = new AbortController()
   readonly #ending = new AbortController()
   #sleep = new AbortController()
@@ -27,14 +27,14 @@ export class Lookout {
   #work: Promise<void> = Promise.resolve()
   #checkAtMs = Number.NEGATIVE_INFINITY
 
-  constructor(world: DeskWorld) {
+  constructor(world: CollectorWorld) {
     this.#world = world
-    this.desk = new ProblemDesk(world)
+    this.collector = new ProblemCollector(world)
   }
 
   start(): void {
     const unlisten = this.#world.store.onWrite(['webhook'], () => {
-      this.desk.webhookFailure = undefined
+      this.collector.webhookFailure = undefined
       this.#sleep.abort()
     })
     this.#work = this.#run().finally(unlisten)
@@ -67,7 +67,7 @@ export class Lookout {
   async alarm(): Promise<AlarmState> {
     const reporter = await this.#openReporter()
     if (reporter?.hasRaisedAlarm) return 'raised'
-    return this.desk.isLed ? 'led' : reporter === undefined ? 'none' : 'ready'
+    return this.collector.isLed ? 'led' : reporter === undefined ? 'none' : 'ready'
   }
 
   async #run(): Promise<void> {
@@ -79,13 +79,13 @@ export class Lookout {
       if (this.#stopping.signal.aborted) return
       try {
         // The failure of an earlier term says nothing about the next leader's deliveries.
-        if (this.desk.isLed && !leading()) this.desk.webhookFailure = undefined
+        if (this.collector.isLed && !leading()) this.collector.webhookFailure = undefined
         if (leading()) this.#checkHostAgain()
-        if (leading()) void this.desk.listeners.step(new Set(this.desk.seenIds()))
-        else this.desk.listeners.forget()
+        if (leading()) void this.collector.listeners.step(new Set(this.collector.seenIds()))
+        else this.collector.listeners.forget()
         const reporter = await this.#openReporter()
         if (reporter !== undefined) await reporter.step()
-        else if (leading()) this.desk.look()
+        else if (leading()) this.collector.look()
       } catch (error) {
         logger.error({ error: messageOf(error) }, 'the look for problems failed')
       }
@@ -119,14 +119,14 @@ export class Lookout {
   }
 
   async #open(receiver: string): Promise<Reporter> {
-    const [{ clock, store, storage, node, cluster, logger, leading, term }, { desk }] = [this.#world, this]
+    const [{ clock, store, storage, node, cluster, logger, leading, term }, { collector }] = [this.#world, this]
     const { Reporter } = await import('./webhook/reporter.js')
     const world = {
       clock,
       store,
       storage,
       node,
-      desk,
+      collector,
       stopping: this.#ending.signal,
       term: () => (leading() ? term() : undefined),
       sender: () => ({ cluster, manager: store.view().node(node)?.name ?? node, wallMs: clock.wallMs() }),
@@ -134,8 +134,9 @@ export class Lookout {
       alarmsOfOthers: () => this.#alarmsOfOthers(),
       sent(failure: string | undefined): void {
         if (store.view().webhook()?.receiver !== receiver) return
-        if (failure !== undefined && desk.webhookFailure === undefined) logger.warn({ reason: failure }, 'the webhook failed')
-        desk.webhookFailure = failure
+        if (failure !== undefined && collector.webhookFailure === undefined)
+          logger.warn({ reason: failure }, 'the webhook failed')
+        collector.webhookFailure = failure
       },
     }
     return await Reporter.open(world, receiver)
@@ -143,7 +144,7 @@ export class Lookout {
 
   async #alarmsOfOthers(): Promise<ReadonlyMap<string, AlarmState>> {
     const { store, node: self, forward } = this.#world
-    const isSilent = this.desk.unrecordedSilence()
+    const isSilent = this.collector.unrecordedSilence()
     const others = [...store.view().nodes()].filter((node) => node.role === 'manager' && node.id !== self && !isSilent?.(node))
     const head = { requestId: makeId(systemRandom), deadlineMs: askMs, signal: this.#stopping.signal }
     const ask = async (id: string) => [id, await forward(id, 'webhook.alarm', {}, head).catch((): AlarmState => 'none')] as const

@@ -151,7 +151,7 @@ function ofJob({ view }: Facts, service: Service, { name, job, gate, why }: Show
     ),
     remedy: `read its output with skein service logs ${name}; skein job run ${name} tries again`,
     sinceMs: failures[0]?.endedAtMs,
-    ...crashOf([...view.census(service.id).failures].sort((a, b) => b.observedAtMs - a.observedAtMs)[0]),
+    ...crashOf([...view.taskCounts(service.id).failures].sort((a, b) => b.observedAtMs - a.observedAtMs)[0]),
   }
 }
 

@@ -1,4 +1,4 @@
-/** Says why slots of a service have no working task. It reads the census, and never the steady slots without a failure. Pure. */
+/** Says why slots of a service have no working task. It reads the task counts, and never the steady slots without a failure. Pure. */
 
 import type { Facts } from '../../control/manager/problem-facts.js'
 import { isCurrent, isSuspended, slotEnd } from '../../control/orchestrator/index.js'
@@ -34,7 +34,7 @@ const outlivedMs = 10_000
 const repeatMs = 10_000
 
 export function slotsForEach({ view }: Facts): number {
-  const unsettled = [...view.services()].filter(({ id }) => view.census(id).unsteady.size > slotsRead.least).length
+  const unsettled = [...view.services()].filter(({ id }) => view.taskCounts(id).unsteady.size > slotsRead.least).length
   return Math.max(slotsRead.least, Math.min(slotsRead.most, slotsRead.all / Math.max(1, unsettled)))
 }
 
@@ -43,7 +43,7 @@ export function slotsForEach({ view }: Facts): number {
  * @param isTroubled Whether a node has a problem of its own.
  */
 export function troublesOf(facts: Facts, service: Service, slotsMax: number, isTroubled: (node: string) => boolean) {
-  const { failures, unsteady } = facts.view.census(service.id)
+  const { failures, unsteady } = facts.view.taskCounts(service.id)
   const slots = new Set<number>()
   for (const { slot, observedAtMs } of failures)
     if (facts.nowMs - observedAtMs < loopMs && slots.add(slot).size >= slotsMax) break

@@ -16,7 +16,7 @@ import { type Weight, weightOfKeys } from './input.js'
 
 export type End = Params<'queues.exchange'>['ends'][number]
 
-export interface ShiftWorld extends AttemptWorld, Pick<HolderWorld, 'random' | 'caller'> {
+export interface SessionWorld extends AttemptWorld, Pick<HolderWorld, 'random' | 'caller'> {
   readonly failures: Failures
   /** Takes the ends that the lease can no longer report. Never rejects. */
   readonly reportLate: (ends: readonly End[], after?: Promise<void>) => Promise<void>
@@ -32,9 +32,9 @@ const roundTripMs = 1_000
 /** Without a leader, the log and `onFailed` wait this long for the report of a failure. */
 const lateReportMs = 5_000
 
-export class Shift {
+export class WorkerSession {
   readonly id: string
-  readonly #world: ShiftWorld
+  readonly #world: SessionWorld
   readonly #lease: HeldLease
   readonly #concurrency: number
   readonly #running = new Set<Attempt>()
@@ -50,7 +50,7 @@ export class Shift {
   #isExchanging = false
   #isClosing = false
 
-  constructor(world: ShiftWorld, lease: HeldLease, concurrency: number) {
+  constructor(world: SessionWorld, lease: HeldLease, concurrency: number) {
     this.id = makeId(world.random)
     this.#world = world
     this.#lease = lease

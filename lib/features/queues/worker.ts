@@ -11,7 +11,7 @@ import type { LeaseTerms } from '../coordination/lease-pool.js'
 import { type AttemptWorld, graceMs, newScope } from './attempt.js'
 import { Failures, type FailureWorld } from './failures.js'
 import { starterOf } from './starter.js'
-import { type End, Shift, type ShiftWorld } from './worker-session.js'
+import { type End, type SessionWorld, WorkerSession } from './worker-session.js'
 
 export interface WorkerTerms extends Pick<AttemptWorld, 'queue' | 'handler'>, Pick<FailureWorld, 'onFailed'> {
   readonly concurrency: number
@@ -30,11 +30,11 @@ export class Worker {
   readonly #stopping = new AbortController()
   /** Aborts when the running jobs have had their time. */
   readonly #overdue = new AbortController()
-  readonly #world: ShiftWorld
+  readonly #world: SessionWorld
   /** By kind: the last warning, and how many were left out since. */
   readonly #warned = new Map<string, { readonly atMs: number; leftOut: number }>()
   readonly #isWorking = (): boolean => !this.#isDone
-  #shift: Shift | undefined
+  #session: WorkerSession | undefined
   #work: Promise<void> = Promise.resolve()
   #lateReports: Promise<unknown> = Promise.resolve()
   #isDone = false
@@ -72,11 +72,11 @@ export class Worker {
   async stop(withinMs: number): Promise<void> {
     const { clock } = this.#holder.world
     this.#stopping.abort()
-    void this.#shift?.close()
+    void this.#session?.close()
     const cancel = clock.after(withinMs, () => this.#overdue.abort())
     await abortable(this.#work, this.#overdue.signal, 'stop').catch(() => undefined) // the time is over
     cancel()
-    this.#shift?.abort(new SkeinError('ERR_SKEIN_STOPPED', 'the worker has stopped', { what: 'worker' }), 'stop')
+    this.#session?.abort(new SkeinError('ERR_SKEIN_STOPPED', 'the worker has stopped', { what: 'worker' }), 'stop')
     await settlesWithin(this.#work, clock, graceMs + farewellMs)
   }
 
@@ -113,20 +113,20 @@ export class Worker {
   /** Resolves when the lease has ended or the worker stops, and its attempts are over. */
   async #serve(lease: HeldLease): Promise<void> {
     const [{ world }, { queue, concurrency }] = [this.#holder, this.#terms]
-    const [shift, done] = [new Shift(this.#world, lease, concurrency), new AbortController()]
+    const [session, done] = [new WorkerSession(this.#world, lease, concurrency), new AbortController()]
     // A worker that stops follows the leader until its jobs have ended, because they can still be cancelled.
-    void shift.done.then(() => done.abort())
-    if (this.#stopping.signal.aborted) void shift.close()
-    const request = { queue, lease: lease.id, worker: shift.id, concurrency }
-    this.#shift = shift
+    void session.done.then(() => done.abort())
+    if (this.#stopping.signal.aborted) void session.close()
+    const request = { queue, lease: lease.id, worker: session.id, concurrency }
+    this.#session = session
     // A cluster below level 6 refuses this, and then takes the worker for idle.
     if (world.task !== undefined) lease.call('leases.setTask', { lease: lease.id, task: world.task }).catch(() => undefined)
     try {
-      await lease.follow('queues.follow', request, done.signal, (notice) => shift.receive(notice))
+      await lease.follow('queues.follow', request, done.signal, (notice) => session.receive(notice))
       if (!this.#stopping.signal.aborted)
         this.#warn('lease', undefined, `its jobs are aborted: ${messageOf(lease.signal.reason)}`)
     } finally {
-      await shift.close()
+      await session.close()
     }
   }
 

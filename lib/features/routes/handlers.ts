@@ -41,7 +41,7 @@ export function routeHandlers(
       const steps = await walkUrl(
         {
           ...certificateWorld(world),
-          sight: context,
+          visibility: context,
           proxies,
           isUndiallable: (node) => world.survey.book.isUndiallable(node),
           hasLeader: world.leaderNode() !== undefined,

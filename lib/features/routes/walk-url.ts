@@ -11,7 +11,7 @@ import type { Service } from '../../model/spec/service.js'
 import { openCanaryOf } from '../../model/tasks/canary.js'
 import type { Task } from '../../model/tasks/task.js'
 import { taskId } from '../../model/tasks/task.js'
-import { defaultNamespace, type Sight, sees } from '../../model/tenants/namespace.js'
+import { defaultNamespace, sees, type Visibility } from '../../model/tenants/namespace.js'
 import { RouteIndex } from '../../model/traffic/http-route.js'
 import type { ResolvedPort, TaskPort } from '../../model/traffic/port.js'
 import type { UrlTarget } from '../../model/traffic/url-target.js'
@@ -25,7 +25,7 @@ import { type TunnelWorld, tunnelSteps } from './tunnel-step.js'
 
 export interface WalkWorld extends CertificateWorld, TunnelWorld {
   /** Routes, ports and services that the caller may not see count as missing. */
-  readonly sight: Sight
+  readonly visibility: Visibility
   readonly proxies: Pick<Proxies, 'ask' | 'askAll'>
   /** Waking a service is a write, so it needs a leader. */
   readonly hasLeader: boolean
@@ -45,8 +45,8 @@ const probedTasksMax = 32
 const found = (step: PathStep['step'], state: PathStep['state'], text: string): PathStep => ({ step, state, text })
 
 export async function walkUrl(world: WalkWorld, target: UrlTarget, addresses: readonly string[]): Promise<readonly PathStep[]> {
-  const { view, proxies, sight } = world
-  const [seen, routes] = [within(view, sight), allRoutes(view).filter(({ service }) => sees(sight, service))]
+  const { view, proxies, visibility } = world
+  const [seen, routes] = [within(view, visibility), allRoutes(view).filter(({ service }) => sees(visibility, service))]
   const { scheme, host, port, path } = target
   const index = new RouteIndex(routes)
   const route = index.find(host, path)
@@ -63,7 +63,7 @@ export async function walkUrl(world: WalkWorld, target: UrlTarget, addresses: re
 
   const published = publishedBackend(view, seen, port)
   const asked = await proxies.askAll({ type: 'listener', scheme, port, ...(published && { service: published.service.id }) })
-  const answers = sight.namespace === defaultNamespace ? asked : asked.map(withoutHolder)
+  const answers = visibility.namespace === defaultNamespace ? asked : asked.map(withoutHolder)
   const reached = answers.filter((answer) => addresses.some((address) => isAt(answer, address)))
   const doors = reached.length > 0 ? reached : answers
   const entries = doors.flatMap(({ node, problem }) => (problem === undefined ? node : []))
@@ -72,7 +72,7 @@ export async function walkUrl(world: WalkWorld, target: UrlTarget, addresses: re
     steps.push(found('route', 'ok', `port ${port} is published by service ${published.service.spec.name}`))
     return [...steps, ...(await walkTasks(world, published, published.port.mode === 'host' ? [] : entries))]
   }
-  if (route === undefined) return [...steps, missingRoute(target, [...index.ofHost(host), ...routes], sight)]
+  if (route === undefined) return [...steps, missingRoute(target, [...index.ofHost(host), ...routes], visibility)]
 
   const { service, portIndex } = route
   const isRedirected = scheme === 'http' && index.redirects(host, route)
@@ -138,7 +138,7 @@ function judgeListeners(port: number, answers: readonly NodeAnswer[]): PathStep 
     : found('listening node', 'warning', `${words}; ${listProblems(answers)}`)
 }
 
-function missingRoute({ host, path, port }: UrlTarget, others: readonly OwnedRoute[], { namespace }: Sight): PathStep {
+function missingRoute({ host, path, port }: UrlTarget, others: readonly OwnedRoute[], { namespace }: Visibility): PathStep {
   const known = [...new Set(others.map((route) => route.host + route.path))].slice(0, 5)
   const words = `no route takes ${host}${path}, and no service publishes port ${port}${namespace === defaultNamespace ? '' : ` in namespace ${namespace}`}`
   return found('route', 'broken', known.length === 0 ? words : `${words}; there are routes for ${known.join(', ')}`)

@@ -31,7 +31,7 @@ interface Held extends FreshRow {
 /** A confirmation may be this much later than two periods before the node's figures are dropped. */
 const graceMs = 2_000
 
-export class UsageBoard {
+export class UsageTable {
   /** By service, then by node. */
   readonly #rows = new Map<string, Map<string, Held>>()
   readonly #meters = new Map<string, MeterRow & { readonly atMs: number }>()

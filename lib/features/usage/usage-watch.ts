@@ -9,7 +9,7 @@ import type { View } from '../../protocol/store/view.js'
 import { hostFigures, isProxied, rounded, trafficFigures } from './figures.js'
 import { type Figures, Series, SeriesTable, stepMs, stepsKept, sumFigures } from './hour.js'
 import { withTraffic } from './last-requests.js'
-import { type FreshRow, type Integral, UsageBoard } from './usage-table.js'
+import { type FreshRow, type Integral, UsageTable } from './usage-table.js'
 
 export interface UsageSources {
   readonly rows: ObservedRows<UsageRow>
@@ -40,7 +40,7 @@ const quiet: Figures = { requestsPerSecond: 0, errorsPerSecond: 0 }
 export class UsageWatch {
   readonly #world: UsageWatchWorld
   readonly #last = new Map<string, LastRequests>()
-  readonly #board = new UsageBoard((service, traffic, heldMs) =>
+  readonly #table = new UsageTable((service, traffic, heldMs) =>
     this.#last.set(service, withTraffic(this.#last.get(service), traffic, heldMs / 1_000, this.#world.clock.wallMs())),
   )
   readonly #services = new SeriesTable(seriesMax.services)
@@ -60,9 +60,9 @@ export class UsageWatch {
     const { clock, usage } = this.#world
     if (usage === undefined) return
     const sawMeter = ({ owner }: { readonly owner: string }): void =>
-      this.#board.setMeter(owner, usage.meters.get(owner, ''), clock.now())
+      this.#table.setMeter(owner, usage.meters.get(owner, ''), clock.now())
     const sawRow = ({ owner, key }: { readonly owner: string; readonly key: string }): void => {
-      this.#board.setRow(owner, key, usage.rows.get(owner, key), clock.now())
+      this.#table.setRow(owner, key, usage.rows.get(owner, key), clock.now())
       for (const listener of this.#listeners) listener(key)
     }
     for (const row of usage.meters.rows()) sawMeter(row)
@@ -78,19 +78,19 @@ export class UsageWatch {
   /** For planners and keepers. The cost follows the number of nodes that have figures of the service. */
   readonly of: UsageOf = (service) => {
     const nowMs = this.#world.clock.now()
-    const rows = this.#board.rowsOf(service, nowMs)
+    const rows = this.#table.rowsOf(service, nowMs)
     return {
       traffic: noTraffic,
       ...rows.map(({ row }) => row).reduce(addRows, {}),
       unreportedNodes: this.unreported().length,
-      ageMs: rows.reduce((oldest, { node }) => Math.max(oldest, this.#board.ageMs(node, nowMs)), 0),
+      ageMs: rows.reduce((oldest, { node }) => Math.max(oldest, this.#table.ageMs(node, nowMs)), 0),
     }
   }
 
   /** A service's requests and errors in the last complete step and since, so within the last 10 to 20 s. */
   lately(service: string): { readonly requests: number; readonly errors: number } {
     const last = this.#services.get(service)?.get(this.#open.step - 1)
-    const since = this.#board.trafficSoFar(service, this.#world.clock.now())
+    const since = this.#table.trafficSoFar(service, this.#world.clock.now())
     const count = (rate: 'requestsPerSecond' | 'errorsPerSecond'): number => ((last?.[rate] ?? 0) * stepMs + since[rate]) / 1_000
     return { requests: count('requestsPerSecond'), errors: count('errorsPerSecond') }
   }
@@ -106,11 +106,11 @@ export class UsageWatch {
   }
 
   rows(): readonly FreshRow[] {
-    return this.#board.rows(this.#world.clock.now())
+    return this.#table.rows(this.#world.clock.now())
   }
 
   isReported(node: string): boolean {
-    return this.#board.isReported(node, this.#world.clock.now())
+    return this.#table.isReported(node, this.#world.clock.now())
   }
 
   /** The nodes that are not down and have no fresh figures. */
@@ -118,7 +118,7 @@ export class UsageWatch {
     const { clock, view } = this.#world
     const atMs = clock.now()
     if (this.#unreported === undefined || atMs - this.#unreported.atMs >= unreportedHoldsMs) {
-      const nodes = [...view().nodes()].filter(({ id, state }) => state !== 'down' && !this.#board.isReported(id, atMs))
+      const nodes = [...view().nodes()].filter(({ id, state }) => state !== 'down' && !this.#table.isReported(id, atMs))
       this.#unreported = { atMs, nodes }
     }
     return this.#unreported.nodes
@@ -172,14 +172,14 @@ export class UsageWatch {
     this.#open = { step: this.#step(), sinceMs: nowMs }
     // A manager that was stalled has received nothing meanwhile, and leaves a gap.
     if (nowMs > sinceMs && nowMs - sinceMs < 2 * stepMs) this.#record(step, nowMs - sinceMs, nowMs)
-    else this.#board.takeIntegrals(nowMs)
+    else this.#table.takeIntegrals(nowMs)
   }
 
   /** Processor use and requests are means over the step. Memory is the value at its end. */
   #record(step: number, spanMs: number, nowMs: number): void {
-    const [view, { services, nodes }] = [this.#world.view(), this.#board.takeIntegrals(nowMs)]
+    const [view, { services, nodes }] = [this.#world.view(), this.#table.takeIntegrals(nowMs)]
     const memory = { services: new Map<string, number | undefined>(), nodes: new Map<string, number | undefined>() }
-    for (const { node, service, row } of this.#board.rows(nowMs)) {
+    for (const { node, service, row } of this.#table.rows(nowMs)) {
       memory.services.set(service, addKnown(memory.services.get(service), totalOf(row, 'memoryBytes')))
       memory.nodes.set(node, addKnown(memory.nodes.get(node), totalOf(row, 'memoryBytes')))
     }
@@ -196,7 +196,7 @@ export class UsageWatch {
     for (const node of view.nodes()) {
       if (node.state === 'down' && !nodes.has(node.id)) continue
       this.#nodes.set(node.id, step, {
-        ...(this.#board.isReported(node.id, nowMs) && quiet),
+        ...(this.#table.isReported(node.id, nowMs) && quiet),
         ...figuresOf(nodes.get(node.id), memory.nodes.get(node.id)),
         ...hostFigures(node, this.#world.load(node.id)),
       })

@@ -23,7 +23,7 @@ import {
 import { engineDriverOf } from '../../model/nodes/driver-status.js'
 import { newServiceSpec } from '../../model/spec/new-spec.js'
 import { isTerminal } from '../../model/tasks/task.js'
-import { inNamespace, namespaceOf, type Sight, sees } from '../../model/tenants/namespace.js'
+import { inNamespace, namespaceOf, sees, type Visibility } from '../../model/tenants/namespace.js'
 import type { Volume, VolumeCopy, volumeVerbs } from '../../protocol/contract/data/volumes.js'
 import type { Op } from '../../protocol/store/command.js'
 import { findNode } from '../../protocol/store/index.js'
@@ -121,7 +121,7 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
  * The name of the binding that the caller means. A path alone stands for its binding, if it has only one.
  * @throws {SkeinError} ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_NOT_FOUND
  */
-export function bindingNamed(view: View, { namespace }: Sight, given: string): string {
+export function bindingNamed(view: View, { namespace }: Visibility, given: string): string {
   const name = scopedData(scopedIn(view, namespace), given)
   const isOwn = (each: string): boolean => namespaceOfData(view, each) === namespace
   const isExact = !(isPath(given) || isRelative(given)) || view.volume(name) !== undefined

@@ -15,7 +15,7 @@ import {
   type VolumeTransfers,
 } from '../../protocol/contract/data/transfers.js'
 import { type Change, changesIn, framesOf, Refusal } from '../../runtime/files/mirror/changes.js'
-import { Picture } from '../../runtime/files/mirror/remote-index.js'
+import { RemoteIndex } from '../../runtime/files/mirror/remote-index.js'
 import { exportPieceBytes, pieceDigestBytes, pieceDigestOf } from '../../runtime/files/mirror-to-tar.js'
 import { changesOfTar } from '../../runtime/files/tar-to-mirror.js'
 
@@ -91,10 +91,10 @@ export function archivesOver({ call, caller }: Calls, wait: Wait): Pick<VolumeTr
       const step = { deadlineMs: stepMs, ...signalOf(o) }
       const destination = { name, force: o.force ?? false, ...(o.to && { to: o.to }) }
       const id = await call('volumes.upload', destination, step)
-      const picture = await Picture.of(changesIn(caller.stream('volumes.inventory', { id }, o.signal)))
-      const changes = changesOfTar(await unzipped(archive, o.onBytes), picture, {
+      const remote = await RemoteIndex.of(changesIn(caller.stream('volumes.inventory', { id }, o.signal)))
+      const changes = changesOfTar(await unzipped(archive, o.onBytes), remote, {
         allowsOutsideLinks: o.outsideLinks ?? false,
-        destination: picture.destination ?? { isSent: isCopyPath(name) },
+        destination: remote.destination ?? { isSent: isCopyPath(name) },
         onWarning: o.onWarning,
       })
       let offset = 0

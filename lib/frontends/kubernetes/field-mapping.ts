@@ -6,7 +6,7 @@
 import type { Mount } from '../../model/data/mount.js'
 import type { ServiceSpec, TaskTemplate } from '../../model/spec/service.js'
 import type { Route } from '../../model/traffic/http-route.js'
-import { type Fates, type Gap, gapsIn, leftOut } from '../../runtime/drivers/kubernetes/field-mapping.js'
+import { type FieldMapping, type Gap, gapsIn, leftOut } from '../../runtime/drivers/kubernetes/field-mapping.js'
 import type { LeftToCaller } from '../../runtime/drivers/kubernetes/pod-gaps.js'
 
 const probe = {
@@ -19,7 +19,7 @@ const probe = {
 } as const
 
 const storageClass = 'a claim gets its storage from a StorageClass; set storageClassName'
-const mounts: Fates<Mount> = {
+const mounts: FieldMapping<Mount> = {
   type: true,
   source: true,
   target: true,
@@ -45,7 +45,7 @@ const mounts: Fates<Mount> = {
     ),
 }
 
-const task: Fates<Pick<TaskTemplate, LeftToCaller>> = {
+const task: FieldMapping<Pick<TaskTemplate, LeftToCaller>> = {
   mounts,
   health: { ...probe, disabled: true, startPeriodMs: true, startIntervalMs: true },
   ready: probe,
@@ -59,7 +59,7 @@ const task: Fates<Pick<TaskTemplate, LeftToCaller>> = {
 const byController = 'an Ingress has no such field; set the annotation of your ingress controller'
 /** `ingress` leaves such a route out, and says so. */
 const withheld = () => undefined
-const routes: Fates<Route> = {
+const routes: FieldMapping<Route> = {
   host: true,
   path: true,
   port: true,
@@ -84,7 +84,7 @@ const routes: Fates<Route> = {
 }
 
 const byHand = 'a rollout that fails stops where it is; kubectl rollout undo takes it back'
-const spec: Fates<Omit<ServiceSpec, 'task'>> = {
+const spec: FieldMapping<Omit<ServiceSpec, 'task'>> = {
   name: true,
   labels: true,
   // Only the client that wrote a note can read it.

@@ -9,14 +9,14 @@ import type { App, Draft } from './draft.js'
 export function annotationsFrom(draft: Draft, app: App, labels: Texts | undefined, at: string): Texts | undefined {
   const own = Object.entries(labels ?? {}).filter(([key]) => !key.startsWith('com.docker.stack.') && key !== builtContainerLabel)
   const kept = own.filter(([key]) => !/^traefik\./i.test(key) && !isPrivateLabel(key))
-  if (kept.length < own.length) draft.note(app, at, `Traefik's labels are left out; ${fateOfRoutes(app)}`)
+  if (kept.length < own.length) draft.note(app, at, `Traefik's labels are left out; ${mappingOfRoutes(app)}`)
   const invalid = kept.flatMap(([key]) => (isLabelKey(key) ? [] : key))
   if (invalid.length > 0) draft.note(app, at, `${invalid.join(', ')}: not valid as the key of an annotation`)
   return annotationsOf(Object.fromEntries(kept))
 }
 
 /** Only a spec that another client has written has a `note`. */
-function fateOfRoutes({ promises, spec }: App): string {
+function mappingOfRoutes({ promises, spec }: App): string {
   if (promises.routes.length > 0) return 'the routes that skein reads in them become an Ingress'
   const remedy = "; a deploy by Docker's client makes none, so export the stack file with -c"
   return `the service gets no Ingress, because it has no routes${spec.note === undefined ? '' : remedy}`

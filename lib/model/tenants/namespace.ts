@@ -61,7 +61,7 @@ export function namespaceRemoved(name: string): SkeinError<'ERR_SKEIN_NOT_FOUND'
 }
 
 /** What one call may see. Names are always looked up in `namespace`. */
-export interface Sight {
+export interface Visibility {
   readonly namespace: string
   /** Lists and ids reach every namespace. */
   readonly seesAll?: true
@@ -69,7 +69,10 @@ export interface Sight {
   readonly node?: string | undefined
 }
 
-export function sees({ namespace, seesAll, node }: Sight, record: InNamespace & { readonly node?: string | undefined }): boolean {
+export function sees(
+  { namespace, seesAll, node }: Visibility,
+  record: InNamespace & { readonly node?: string | undefined },
+): boolean {
   return namespaceOf(record) === namespace || seesAll === true || (node !== undefined && record.node === node)
 }
 

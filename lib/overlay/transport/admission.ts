@@ -1,9 +1,9 @@
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { type Identity, type LinkRole, mustRenew } from '../../protocol/security/index.js'
-import { Doubles } from './duplicate-ids.js'
+import { DuplicateIds } from './duplicate-ids.js'
 import type { Link } from './link.js'
-import { Places } from './link-quotas.js'
+import { LinkQuotas } from './link-quotas.js'
 
 export interface AdmissionWorld {
   readonly clock: Clock
@@ -23,22 +23,22 @@ const alwaysIn: ReadonlySet<LinkRole> = new Set(['manager', 'operator', 'newcome
 /** Decides whether an authenticated peer gets a link. There must be room, and no other process may hold its node id. */
 export class Admission {
   readonly #world: AdmissionWorld
-  readonly #places: Places
-  readonly #doubles = new Doubles()
+  readonly #quotas: LinkQuotas
+  readonly #duplicates = new DuplicateIds()
 
   constructor(world: AdmissionWorld) {
     this.#world = world
-    this.#places = new Places(world.linksMax)
+    this.#quotas = new LinkQuotas(world.linksMax)
   }
 
   /** Counts a link against the limits until it ends. */
   take(link: Link): void {
-    this.#places.take(link)
+    this.#quotas.take(link)
   }
 
   /** @param process the remote process: see `Link.instance` */
   refusal(identity: Identity, process: string): SkeinError | undefined {
-    return this.#full(identity) ?? this.#places.refusal(identity) ?? this.#impostor(identity) ?? this.#double(identity, process)
+    return this.#full(identity) ?? this.#quotas.refusal(identity) ?? this.#impostor(identity) ?? this.#double(identity, process)
   }
 
   #full({ role }: Identity): SkeinError | undefined {
@@ -64,6 +64,6 @@ export class Admission {
     const before = this.#world.link(node)
     // A link made with a key from before the promotion must not lock the manager out.
     if (role === 'manager' && before?.identity.role !== 'manager') return undefined
-    return this.#doubles.judge(node, process, before, this.#world.clock.now())
+    return this.#duplicates.judge(node, process, before, this.#world.clock.now())
   }
 }

@@ -23,7 +23,7 @@ const validMs = 30_000
  * Handles two processes with one node id, caused by a copied data directory or a restart after an unnoticed crash. The new
  * process waits while the old link is probed, and is refused as long as the old process answers.
  */
-export class Doubles {
+export class DuplicateIds {
   readonly #probes = new WeakMap<Answering, Probe>()
 
   /** Whether a link of this process may take the place of `before`; called again with each attempt. */

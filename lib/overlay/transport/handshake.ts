@@ -91,7 +91,7 @@ const fromAnybody: ReadonlySet<string> = new Set([
  * Refusal codes accepted from a holder of our own key, which only report a duplicate. Accepting more codes would let a thief shut
  * down the node whose key it stole.
  */
-const aboutDoubles: ReadonlySet<string> = new Set(['ERR_SKEIN_ALREADY_EXISTS', 'ERR_SKEIN_PRECONDITION'])
+const aboutDuplicates: ReadonlySet<string> = new Set(['ERR_SKEIN_ALREADY_EXISTS', 'ERR_SKEIN_PRECONDITION'])
 
 /**
  * The link handshake as a pure state machine: hello both ways (versions) → claim → answer → ready. TLS has already proved that
@@ -198,14 +198,14 @@ export class Handshake {
 
   /**
    * Whether a refusal is authoritative. Any admissible manager qualifies, even if we dialled another node. A holder of our own
-   * key qualifies only for `aboutDoubles`.
+   * key qualifies only for `aboutDuplicates`.
    */
   #isAuthority(code: string, proof: Proof | undefined): boolean {
     if (proof === undefined) return false
     try {
       const identity = this.#self.identify(proof.chain)
       if (identity.node !== '' && identity.node === this.#self.node)
-        return aboutDoubles.has(code) && identity.role === this.#self.role
+        return aboutDuplicates.has(code) && identity.role === this.#self.role
       return identity.role === 'manager' && this.#self.admit(identity, proof.instance, this.#version) === undefined
     } catch (error) {
       if (error instanceof SkeinError) return false

@@ -13,7 +13,7 @@ import type { LinkPurpose } from './handshake.js'
 import { afterFairly } from './lateness.js'
 import { Link, type LinkEvents, type LinkHost } from './link.js'
 import { type LinkOptions, type ResolvedLinkOptions, resolveLinkOptions } from './options.js'
-import { Keeper } from './reconnector.js'
+import { Reconnector } from './reconnector.js'
 import type { CallOptions } from './rpc.js'
 import { StuckLinks } from './stuck-links.js'
 import { type Connection, type ConnectionEnd, type Diversion, type Evidence, evidenceOf, type Listener } from './transport.js'
@@ -81,7 +81,7 @@ export class LinkPool implements AsyncDisposable {
   readonly #admission: Admission
   /** Links from peers without a certificate, oldest first. */
   readonly #newcomers = new Set<Link>()
-  readonly #keepers = new Map<string, Keeper>()
+  readonly #reconnectors = new Map<string, Reconnector>()
   /** The users that requested each kept link. */
   readonly #users = new Map<string, Set<string>>()
   readonly #waiting = new Map<string, Set<Deferred<Link>>>()
@@ -212,24 +212,24 @@ export class LinkPool implements AsyncDisposable {
     if (this.#stopping || node === this.#host.node) return
     const users = this.#users.get(node) ?? new Set()
     this.#users.set(node, users.add(user))
-    const keeper = this.#keepers.get(node)
-    if (keeper !== undefined) {
-      keeper.move(address)
+    const reconnector = this.#reconnectors.get(node)
+    if (reconnector !== undefined) {
+      reconnector.move(address)
       return
     }
-    const begun = new Keeper(address, {
+    const begun = new Reconnector(address, {
       options: this.#options,
       dial: (to, signal) => this.#dialPeer(node, to, signal),
       isUp: () => this.#links.has(node),
       missed: (to, error) => this.#tell({ type: 'missed', node, address: to, evidence: evidenceOf(error), error }),
     })
-    this.#keepers.set(node, begun)
+    this.#reconnectors.set(node, begun)
     begun.start()
   }
 
   /** Reports that a kept peer is not answering. Its link is replaced if it proves to be stuck. Idempotent. */
   doubt(node: string): void {
-    if (this.#keepers.has(node)) this.#stuck.doubt(node)
+    if (this.#reconnectors.has(node)) this.#stuck.doubt(node)
   }
 
   /** Releases one user's hold. After the last release, a link that we dialled closes once neither end uses it. */
@@ -239,7 +239,7 @@ export class LinkPool implements AsyncDisposable {
     this.#unkeep(node)
     const link = this.#links.get(node)
     // Do not close at once: a worker may run its session over the link that we dialled to observe it.
-    if (link?.side === 'dialler') this.#closeUnused(link, 'not in use', () => this.#keepers.has(node))
+    if (link?.side === 'dialler') this.#closeUnused(link, 'not in use', () => this.#reconnectors.has(node))
   }
 
   /** Stops keeping this peer for all users, and closes its link. */
@@ -251,8 +251,8 @@ export class LinkPool implements AsyncDisposable {
 
   #unkeep(node: string): void {
     this.#users.delete(node)
-    this.#keepers.get(node)?.stop()
-    this.#keepers.delete(node)
+    this.#reconnectors.get(node)?.stop()
+    this.#reconnectors.delete(node)
     this.#stuck.forget(node)
     this.#bulk.closeIdle(node, 'forgotten')
     if (this.#waiting.has(node)) this.#failWaiters(node, noLinkTo(node))
@@ -369,7 +369,7 @@ export class LinkPool implements AsyncDisposable {
    * @throws as `dial` and `call`
    */
   async callBulk(node: string, method: string, params: unknown, options: CallOptions = {}): Promise<unknown> {
-    if (!this.#keepers.has(node)) return await this.call(node, method, params, options)
+    if (!this.#reconnectors.has(node)) return await this.call(node, method, params, options)
     return await this.#bulk.with(node, (link) => link.call(method, params, options))
   }
 
@@ -397,8 +397,8 @@ export class LinkPool implements AsyncDisposable {
   async #stop(): Promise<void> {
     this.#stopping = true
     const unlistened = this.#listener?.close()
-    for (const keeper of this.#keepers.values()) keeper.stop()
-    this.#keepers.clear()
+    for (const reconnector of this.#reconnectors.values()) reconnector.stop()
+    this.#reconnectors.clear()
     this.#users.clear()
     this.#clients.stop()
     for (const node of [...this.#waiting.keys()]) this.#failWaiters(node, stopped())
@@ -499,7 +499,7 @@ export class LinkPool implements AsyncDisposable {
       }
       this.#tell({ type: 'up', node, identity: link.identity, dialledAt: link.dialledAt })
     }
-    this.#keepers.get(node)?.linkUp()
+    this.#reconnectors.get(node)?.linkUp()
     for (const waiter of this.#waiting.get(node) ?? []) waiter.resolve(link)
     this.#waiting.delete(node)
     return link
@@ -516,7 +516,7 @@ export class LinkPool implements AsyncDisposable {
   }
 
   /**
-   * Whether a new link replaces the existing link. Normally it does, as `Doubles` keeps a second process out. When two processes
+   * Whether a new link replaces the existing link. Normally it does, as `DuplicateIds` keeps a second process out. When two processes
    * dial each other at once, both keep the link that the smaller node id dialled. A link older than the dial timeout is not part
    * of such a race: the dialler had lost it or found it stuck.
    */
@@ -531,7 +531,7 @@ export class LinkPool implements AsyncDisposable {
     if (this.#links.get(node) !== link) return
     this.#links.delete(node)
     this.#tell({ type: 'down', node, evidence, reason })
-    this.#keepers.get(node)?.linkDown()
+    this.#reconnectors.get(node)?.linkDown()
   }
 
   async #dialPeer(node: string, address: string, signal: AbortSignal): Promise<void> {
@@ -552,7 +552,7 @@ export class LinkPool implements AsyncDisposable {
 
   /** @throws {SkeinError} ERR_SKEIN_UNREACHABLE: the peer is not kept */
   #addressOf(node: string): string {
-    const address = this.#keepers.get(node)?.address
+    const address = this.#reconnectors.get(node)?.address
     if (address === undefined) throw noLinkTo(node)
     return address
   }
@@ -561,7 +561,7 @@ export class LinkPool implements AsyncDisposable {
     if (this.#stopping) throw stopped()
     const link = this.#links.get(node)
     if (link !== undefined) return link
-    if (!this.#keepers.has(node)) throw noLinkTo(node)
+    if (!this.#reconnectors.has(node)) throw noLinkTo(node)
     const waiters = this.#waiting.get(node) ?? new Set()
     if (waiters.size >= waitersMax)
       throw new SkeinError('ERR_SKEIN_BUSY', `${waitersMax} calls wait for a link to ${node}`, { limit: 'waiting calls' })

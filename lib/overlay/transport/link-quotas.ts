@@ -8,7 +8,7 @@ const holdersMin = 8
  * Link quotas per node and per client certificate, so that no peer can take all links. A join token yields any number of
  * certificates, so apps and operators also have a quota per role.
  */
-export class Places {
+export class LinkQuotas {
   readonly #limit: number
   readonly #roleMax: number
   readonly #heldBy = new Map<string, number>()

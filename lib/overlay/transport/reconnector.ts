@@ -2,8 +2,8 @@ import { backoffMs } from '../../base/backoff.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { ResolvedLinkOptions } from './options.js'
 
-/** What a keeper needs of its pool. */
-export interface KeeperWorld {
+/** What a reconnector needs of its pool. */
+export interface ReconnectorWorld {
   readonly options: ResolvedLinkOptions
   /** Dials and adopts the link; rejects when there is none. */
   dial(address: string, signal: AbortSignal): Promise<unknown>
@@ -22,8 +22,8 @@ const lasting: ReadonlySet<string> = new Set([
 const slowest = 30
 
 /** Holds a link to one peer: dials whenever there is none, with growing and jittered pauses. */
-export class Keeper {
-  readonly #world: KeeperWorld
+export class Reconnector {
+  readonly #world: ReconnectorWorld
   #address: string
   #attempt = 0
   #upSinceMs: number | undefined
@@ -32,7 +32,7 @@ export class Keeper {
   #isStopped = false
   #cancelTimer: (() => void) | undefined
 
-  constructor(address: string, world: KeeperWorld) {
+  constructor(address: string, world: ReconnectorWorld) {
     this.#address = address
     this.#world = world
   }

@@ -1,13 +1,13 @@
 /** Both ends of `agent.shelf`, by which the leader reaches the blobs of any node. */
 import { type Clock, timerMaxMs } from '../../base/clock.js'
-import type { Shelf } from '../../features/blobs/index.js'
+import type { BlobStore } from '../../features/blobs/index.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
 import {
-  type AskShelf,
-  shelfAnswerSchema,
-  shelfReadSchema,
-  shelfRequestSchema,
-  shelfTicket,
+  type AskBlobStore,
+  blobAnswerSchema,
+  blobReadSchema,
+  blobRequestSchema,
+  blobStoreTicket,
 } from '../../protocol/contract/peers/blob-store.js'
 import type { Bulk } from '../../protocol/contract/peers/bulk.js'
 import { asBroken } from './bulk.js'
@@ -17,25 +17,25 @@ import { read } from './read-parameters.js'
 /** For what does not read a whole blob. A sync on a busy disk can take long. */
 const briefMs = 120_000
 
-export function shelfHandler(shelf: () => Shelf): RpcHandler {
-  return (value, { signal }) => shelf().answer(read(shelfRequestSchema, value), signal)
+export function blobStoreHandler(blobStore: () => BlobStore): RpcHandler {
+  return (value, { signal }) => blobStore().answer(read(blobRequestSchema, value), signal)
 }
 
-export function offerShelf(bulk: Bulk, shelf: Shelf): void {
+export function offerBlobStore(bulk: Bulk, blobStore: BlobStore): void {
   const readCopy = (params: unknown): AsyncIterable<Uint8Array> => {
-    const { name, offset } = read(shelfReadSchema, params)
-    return shelf.read(name, offset)
+    const { name, offset } = read(blobReadSchema, params)
+    return blobStore.read(name, offset)
   }
-  bulk.offer({ read: readCopy }, shelfTicket)
+  bulk.offer({ read: readCopy }, blobStoreTicket)
 }
 
-export function shelfAsker(self: string, shelf: Shelf, pool: LinkPool, clock: Clock): AskShelf {
+export function blobStoreAsker(self: string, blobStore: BlobStore, pool: LinkPool, clock: Clock): AskBlobStore {
   return async (node, request, signal) => {
-    if (node === self) return await shelf.answer(request, signal)
+    if (node === self) return await blobStore.answer(request, signal)
     const deadlineMs = request.type === 'copy' || request.type === 'verify' ? timerMaxMs : briefMs
     try {
       await linked(pool, clock, node, signal)
-      return read(shelfAnswerSchema, await pool.call(node, 'agent.shelf', request, { signal, deadlineMs }))
+      return read(blobAnswerSchema, await pool.call(node, 'agent.shelf', request, { signal, deadlineMs }))
     } catch (error) {
       throw asBroken(error)
     }

@@ -7,7 +7,7 @@ import { isDisconnect } from '../../base/retry.js'
 import type { LinkChoice } from '../../control/client/connection/link-caller.js'
 import { gatherLogs, type LogScope, refuseConflicts } from '../../control/manager/api/logs/kept-logs.js'
 import { noticeLine, retryMs } from '../../control/manager/api/logs/merge-logs.js'
-import { sightOf } from '../../control/manager/api/visibility.js'
+import { visibilityOf } from '../../control/manager/api/visibility.js'
 import { LogPosition } from '../../model/tasks/log-position.js'
 import { parseTaskId } from '../../model/tasks/task.js'
 import { sees } from '../../model/tenants/namespace.js'
@@ -140,13 +140,15 @@ async function read({ clock, agent, self, scope, signal }: Reading, request: Log
 function scopeOf({ agent, self }: OwnLogsWorld, request: LogRequest, namespace: string | undefined): LogScope | undefined {
   const tasks = agent()?.loggedTasks() ?? []
   if (tasks.length === 0) return undefined
-  const sight = sightOf({ role: 'worker', node: self().id }, namespace, 'logs')
+  const visibility = visibilityOf({ role: 'worker', node: self().id }, namespace, 'logs')
   const task = request.service === undefined ? (request.task ?? '') : ''
   const attempt = parseTaskId(task)
   const [, name, slot] = /^(.+)\.(\d{1,9})$/.exec(task) ?? []
   const ref = request.service ?? attempt?.service ?? name
   const found = tasks.findLast(({ id, service, serviceName, spec }) =>
-    id === task ? sees(sight, { ...spec, node: self().id }) : (service === ref || serviceName === ref) && sees(sight, spec),
+    id === task
+      ? sees(visibility, { ...spec, node: self().id })
+      : (service === ref || serviceName === ref) && sees(visibility, spec),
   )
   const kept = attempt ? { slot: attempt.slot, generation: attempt.generation } : slot ? { slot: Number(slot) } : {}
   return found && { service: found.service, kept, tasks: () => [] }

@@ -3,7 +3,7 @@
 import * as v from 'valibot'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
-import type { Shelf } from '../../features/blobs/index.js'
+import type { BlobStore } from '../../features/blobs/index.js'
 import type { FullManager } from '../../features/manager-list.js'
 import { refuseOldManager } from '../../model/level.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
@@ -17,7 +17,7 @@ import { mustRenew } from '../../protocol/security/index.js'
 import type { Agent } from '../../runtime/agent/index.js'
 import type { Ingress } from '../../runtime/ingress/index.js'
 import { installSessionHandlers } from '../session/session-handlers.js'
-import { shelfHandler } from './blob-store-calls.js'
+import { blobStoreHandler } from './blob-store-calls.js'
 import { installBulkHandlers, type PeerBulk } from './bulk.js'
 import { type ControlHandlerWorld, installControlHandlers } from './control-handlers.js'
 import { read } from './read-parameters.js'
@@ -37,7 +37,7 @@ export interface HandlerWorld extends ControlHandlerWorld {
   agent(): Agent | undefined
   readonly bulk: PeerBulk
   readonly usage: OwnUsage
-  shelf(): Shelf
+  blobStore(): BlobStore
   localLogs(task: string, request: LogRequest, signal: AbortSignal): AsyncIterable<NodeLine>
 }
 
@@ -80,7 +80,7 @@ export function installHandlers(handlers: Map<string, RpcHandler>, world: Handle
   handlers.set('agent.engine', (value, { signal }) => world.engine(value, signal))
   handlers.set('agent.proxy', (value) => world.ingress().answerLeader(value as ProxyRequest))
   installBulkHandlers(handlers, world.bulk)
-  handlers.set('agent.shelf', shelfHandler(world.shelf))
+  handlers.set('agent.shelf', blobStoreHandler(world.blobStore))
   handlers.set('agent.task', taskHandler(world.agent))
   handlers.set('agent.usage', async (value) => answerUsage(world.usage, value))
   handlers.set('agent.logs', (value, { signal }) => {

@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path'
 import { SkeinError } from '../../base/errors.js'
 import { systemRandom } from '../../base/system.js'
 import type { Gate } from '../../control/manager/api/gate.js'
-import { Shelf } from '../../features/blobs/index.js'
+import { BlobStore } from '../../features/blobs/index.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import { headOf } from '../../protocol/contract/call-options.js'
 import type { ControlCaller } from '../../protocol/contract/control.js'
@@ -18,7 +18,7 @@ import { openDatagrams } from '../membership/datagrams.js'
 import { PeerGossip } from '../membership/peer-gossip.js'
 import { PeerMembership } from '../membership/peer-membership.js'
 import { throwIfStopping } from '../parts.js'
-import { offerShelf } from '../rpc/blob-store-calls.js'
+import { offerBlobStore } from '../rpc/blob-store-calls.js'
 import { auditRefusals } from '../rpc/control-handlers.js'
 import { answerDial } from '../rpc/dial-calls.js'
 import { callEngine } from '../rpc/engine-calls.js'
@@ -29,8 +29,8 @@ import { type PeerState, started } from './peer-state.js'
 import { ownUsage } from './usage.js'
 
 export function startBlobs(peer: PeerState): void {
-  peer.shelf = new Shelf(peer.dir?.blobs, peer.bulk)
-  offerShelf(peer.bulk, peer.shelf)
+  peer.blobStore = new BlobStore(peer.dir?.blobs, peer.bulk)
+  offerBlobStore(peer.bulk, peer.blobStore)
 }
 
 export async function startLinks(peer: PeerState, gate: Gate): Promise<void> {
@@ -38,7 +38,7 @@ export async function startLinks(peer: PeerState, gate: Gate): Promise<void> {
     agent: () => peer.agent,
     usage: ownUsage(peer),
     bulk: peer.bulk,
-    shelf: () => peer.theShelf(),
+    blobStore: () => peer.theShelf(),
     manager: () => peer.manager,
     managers: () => peer.managerAddresses(),
     pool: () => peer.thePool(),

@@ -2,7 +2,7 @@ import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { systemClock } from '../../base/system.js'
 import type { Seeds } from '../../control/client/connection/seeds.js'
-import type { Shelf } from '../../features/blobs/index.js'
+import type { BlobStore } from '../../features/blobs/index.js'
 import { OwnMachines } from '../../features/machines/index.js'
 import type { FullManager } from '../../features/manager-list.js'
 import type { DatagramLane } from '../../overlay/datagram/index.js'
@@ -54,7 +54,7 @@ export class PeerState {
   seeds: Seeds | undefined
   seedKeeper: SeedKeeper | undefined
   directory: OwnDirectory | undefined
-  shelf: Shelf | undefined
+  blobStore: BlobStore | undefined
   keys: OwnKeys | undefined
   keyWork: KeyWork | undefined
   pool: LinkPool | undefined
@@ -126,8 +126,8 @@ export class PeerState {
     return started(this.pool, 'links')
   }
 
-  theShelf(): Shelf {
-    return started(this.shelf, 'blobs')
+  theShelf(): BlobStore {
+    return started(this.blobStore, 'blobs')
   }
 
   theGossip(): PeerGossip {

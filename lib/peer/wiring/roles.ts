@@ -18,7 +18,7 @@ import { freeDiskBytes } from '../host/system-world.js'
 import type { StartupWatch } from '../joining/startup-watch.js'
 import { throwIfStopping } from '../parts.js'
 import { RoleChange } from '../role-change.js'
-import { shelfAsker } from '../rpc/blob-store-calls.js'
+import { blobStoreAsker } from '../rpc/blob-store-calls.js'
 import { answerDial } from '../rpc/dial-calls.js'
 import { dataHost, engineStoreHost, filesReporter } from '../rpc/engine-calls.js'
 import { localLogs } from '../rpc/local-logs.js'
@@ -66,7 +66,7 @@ export async function startRoles(peer: PeerState, holders: Holders, events: AppE
         bulk: peer.bulk,
         usage: usageSources(peer),
         askDial: (request) => answerDial(peer, request),
-        askShelf: shelfAsker(peer.id, peer.theShelf(), pool, peer.clock),
+        askBlobStore: blobStoreAsker(peer.id, peer.theShelf(), pool, peer.clock),
         askTask: taskAsker(peer.id, () => peer.agent, peer.thePool(), peer.clock),
         localLogs: (task, request, signal) => localLogs(peer, task, request, signal),
       })

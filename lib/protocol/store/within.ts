@@ -1,7 +1,7 @@
 /** The look-ups of a view, cut to what one call may see. Handlers find objects only through these. Pure. */
 
 import type { Task } from '../../model/tasks/task.js'
-import { type InNamespace, type Sight, sees } from '../../model/tenants/namespace.js'
+import { type InNamespace, sees, type Visibility } from '../../model/tenants/namespace.js'
 import type { View } from './view.js'
 
 type ByName = 'serviceByName' | 'secretByName' | 'configByName' | 'networkByName'
@@ -24,12 +24,12 @@ export type NamespaceView = Pick<
   | 'servicesOfTasks'
 > & { readonly [Name in ByName]: (name: string) => ReturnType<View[Name]> }
 
-export function within(view: View, sight: Sight): NamespaceView {
-  const { namespace, seesAll } = sight
+export function within(view: View, visibility: Visibility): NamespaceView {
+  const { namespace, seesAll } = visibility
   const seen = <T extends InNamespace>(record: T | undefined): T | undefined =>
-    record !== undefined && sees(sight, record) ? record : undefined
+    record !== undefined && sees(visibility, record) ? record : undefined
   function* seenTasks(tasks: Iterable<Task>): Generator<Task> {
-    for (const task of tasks) if (sees(sight, task)) yield task
+    for (const task of tasks) if (sees(visibility, task)) yield task
   }
   const servicesOfTasks = () => (seesAll ? view.servicesOfTasks() : view.servicesOfTasksIn(namespace))
   return {

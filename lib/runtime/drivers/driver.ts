@@ -132,7 +132,7 @@ export interface Unit {
   readonly imageHealth?: HealthCheck | undefined
 }
 
-/** Takes whole records in the format of `LogBook`. The caller awaits a returned promise before it writes more. @internal */
+/** Takes whole records in the format of `TaskLog`. The caller awaits a returned promise before it writes more. @internal */
 export type RecordSink = (records: Uint8Array) => Promise<void> | undefined
 
 /** A figure that the driver cannot measure is left out. */

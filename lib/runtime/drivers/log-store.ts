@@ -1,9 +1,9 @@
 import { mkdir, readdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { KeptLog } from './driver.js'
-import { LogBook, type LogBookOptions } from './task-log.js'
+import { TaskLog, type TaskLogOptions } from './task-log.js'
 
-export interface LogShelfOptions extends LogBookOptions {
+export interface LogStoreOptions extends TaskLogOptions {
   /** The size limit for the logs of all ended tasks together. Above it, the oldest logs are dropped. */
   readonly endedBytesMax: number
 }
@@ -22,15 +22,15 @@ const privateMode = 0o700
  * The logs of a driver's tasks, in memory or in one directory per task. Directories outlive this process. A log is kept until the
  * cluster no longer lists its task, or until `endedBytesMax` evicts it.
  */
-export class LogShelf {
-  readonly #options: LogShelfOptions
+export class LogStore {
+  readonly #options: LogStoreOptions
   /** Logs by task id, in the order in which the tasks ended. */
   readonly #ended = new Map<string, Ended>()
   #endedBytes = 0
   /** Tasks of earlier processes whose logs are still to be counted. */
   readonly #uncounted = new Set<string>()
 
-  constructor(options: LogShelfOptions) {
+  constructor(options: LogStoreOptions) {
     this.#options = options
   }
 
@@ -41,17 +41,17 @@ export class LogShelf {
   }
 
   /** Opens the log of a task that is about to run. Appends to an existing log with the same task id. */
-  async open(task: string): Promise<LogBook> {
+  async open(task: string): Promise<TaskLog> {
     this.#forget(task)
     const dir = this.dirOf(task)
-    if (dir === undefined) return new LogBook(this.#options)
+    if (dir === undefined) return new TaskLog(this.#options)
     const isNew = (await mkdir(dir, { recursive: true, mode: privateMode })) !== undefined
-    return isNew ? new LogBook({ ...this.#options, dir }) : await LogBook.reopen({ ...this.#options, dir })
+    return isNew ? new TaskLog({ ...this.#options, dir }) : await TaskLog.reopen({ ...this.#options, dir })
   }
 
   /** Keeps an ended task's log and counts it against `endedBytesMax`. */
-  ended(task: string, book: LogBook): void {
-    this.#shelve(task, { sizeBytes: book.sizeBytes, drop: () => book.drop() })
+  ended(task: string, taskLog: TaskLog): void {
+    this.#shelve(task, { sizeBytes: taskLog.sizeBytes, drop: () => taskLog.drop() })
   }
 
   /** Deletes a task's log and directory. */
@@ -80,9 +80,9 @@ export class LogShelf {
     const options = { ...this.#options, dir }
     return {
       async *logs(request) {
-        const book = await LogBook.reopen(options)
-        await book.close()
-        yield* book.read(request)
+        const taskLog = await TaskLog.reopen(options)
+        await taskLog.close()
+        yield* taskLog.read(request)
       },
       remove: () => this.remove(task),
     }

@@ -9,7 +9,7 @@ import type { RecordSink } from './driver.js'
 import { LineSplitter } from './line-splitter.js'
 import { FileSegment, type LogSegment, MemorySegment } from './log-segment.js'
 
-export interface LogBookOptions {
+export interface TaskLogOptions {
   /** Directory of the files `1.log`, `2.log`, …; it must exist. Leave out: in memory. */
   readonly dir?: string | undefined
   /** Bytes per file, at least 2 × lineBytesMax. When the newest is full the oldest is dropped. */
@@ -27,8 +27,8 @@ export const missingText = '[skein: lines are missing here: they were dropped be
  * A task's bounded log. The oldest lines are dropped first, and the log can be read while it grows. Each record is `<ISO time>
  * <stream> <bytes>`. A `+` replaces the space after the stream if the line continues in the next record.
  */
-export class LogBook {
-  readonly #options: LogBookOptions
+export class TaskLog {
+  readonly #options: TaskLogOptions
   /** Oldest first; the segment at place i has number `#first + i`. */
   #segments: LogSegment[] = []
   #first = 1
@@ -44,24 +44,24 @@ export class LogBook {
   /** Gets every record that `append` makes. */
   copy: RecordSink | undefined
 
-  constructor(options: LogBookOptions) {
+  constructor(options: TaskLogOptions) {
     this.#options = options
   }
 
   /** Continues the log that an earlier process left in the directory. Starts empty if there is none or it is unreadable. */
-  static async reopen(options: LogBookOptions & { readonly dir: string }): Promise<LogBook> {
-    const book = new LogBook(options)
+  static async reopen(options: TaskLogOptions & { readonly dir: string }): Promise<TaskLog> {
+    const taskLog = new TaskLog(options)
     const numbers = await segmentNumbers(options.dir)
     // Use the newest consecutive segments. Segments before a gap were being dropped when the process ended.
     const first = numbers.findLastIndex((number, index) => numbers[index - 1] !== number - 1)
     for (const number of numbers.slice(Math.max(0, first))) {
       const segment = await FileSegment.reopen(join(options.dir, fileOf(number))).catch(() => undefined)
-      if (segment === undefined) return new LogBook(options)
-      if (book.#segments.length === 0) book.#first = number
-      book.#segments.push(segment)
-      book.#oldUpTo = number
+      if (segment === undefined) return new TaskLog(options)
+      if (taskLog.#segments.length === 0) taskLog.#first = number
+      taskLog.#segments.push(segment)
+      taskLog.#oldUpTo = number
     }
-    return book
+    return taskLog
   }
 
   /** Adds lines as `LineSplitter` makes them; await what it returns before reading more from the task, so that memory stays bounded. Never rejects. */

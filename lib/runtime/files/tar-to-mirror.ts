@@ -12,7 +12,7 @@ import {
   shownPath,
   zeroBlock,
 } from './mirror/changes.js'
-import type { Picture } from './mirror/remote-index.js'
+import type { RemoteIndex } from './mirror/remote-index.js'
 import { verified } from './tar-checksum.js'
 import { type ReadEntry, readTar } from './tar-reader.js'
 
@@ -32,7 +32,7 @@ const unlisted = { mode: 0o755, uid: 0, gid: 0 }
 /** @throws {Refusal}, and what `readTar` throws */
 export async function* changesOfTar(
   archive: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
-  picture: Picture,
+  remote: RemoteIndex,
   { allowsOutsideLinks, destination = { isSent: false }, onWarning }: ImportRules,
 ): AsyncGenerator<Change> {
   const seenPath = seenPathOf(destination)
@@ -45,7 +45,7 @@ export async function* changesOfTar(
     yield* parents(parentOf(path), of)
     directories.add(path)
     const { mode, uid, gid } = (isAtOrBelow(path, seenPath) && destination.top) || unlisted
-    yield* picture.enter({ ...of, path, type: 'directory', mode, uid, gid, sizeBytes: 0, link: '', isSparse: false })
+    yield* remote.enter({ ...of, path, type: 'directory', mode, uid, gid, sizeBytes: 0, link: '', isSparse: false })
   }
   const withAttributes: string[] = []
   let [totalBytes, hasFiles] = [0, false]
@@ -61,9 +61,9 @@ export async function* changesOfTar(
     if (type === 'directory') directories.add(path)
     if (type === 'link') links.set(path, link)
     else links.delete(path)
-    yield* picture.enter(entry)
+    yield* remote.enter(entry)
     if (type !== 'file') continue
-    for await (const [at, bytes] of blocksOf(read, entry.sizeBytes)) yield* picture.block(at, bytes)
+    for await (const [at, bytes] of blocksOf(read, entry.sizeBytes)) yield* remote.block(at, bytes)
     totalBytes += read.sizeBytes
   }
   // A rebuild also imports the exports of empty volumes.
@@ -76,8 +76,8 @@ export async function* changesOfTar(
   }
   const warning = attributesWarning(withAttributes)
   if (warning !== undefined) onWarning?.(warning)
-  yield { type: 'key', key: picture.key }
-  yield* picture.end(totalBytes)
+  yield { type: 'key', key: remote.key }
+  yield* remote.end(totalBytes)
 }
 
 async function* itemsOf(archive: AsyncIterable<Uint8Array> | Iterable<Uint8Array>) {

@@ -37,9 +37,11 @@ async function startNode(t: Teardown, name: string, options: PeerOptions = {}) {
   }
   const dir = options.dir ?? freshDir(t)
   const peer = await startPeer(t, { name, dir, drivers: [driver], ...options })
-  const shelf = join(dir, 'blobs')
+  const blobStore = join(dir, 'blobs')
   const copies = () =>
-    (existsSync(shelf) ? readdirSync(shelf) : []).filter((each) => each.length === 64).map((each) => join(shelf, each))
+    (existsSync(blobStore) ? readdirSync(blobStore) : [])
+      .filter((each) => each.length === 64)
+      .map((each) => join(blobStore, each))
   async function fetch(task: string, digest: string): Promise<Buffer> {
     const file = await (blobs as TaskBlobs).file(task, digest, signal)
     const bytes = readFileSync(file.path)

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { outlookOfEnds, outlookOfService, trialLeftMs, trialMs } from '../../../lib/control/client/follow/progress.js'
+import { progressOfEnds, progressOfService, trialLeftMs, trialMs } from '../../../lib/control/client/follow/progress.js'
 import { trialMs as updaterTrialMs } from '../../../lib/control/orchestrator/update.js'
 import type { Task } from '../../../lib/protocol/contract/tasks.js'
 import { serviceOf, taskOf } from './tables.js'
@@ -64,7 +64,7 @@ const cases: readonly {
 
 for (const { name, desired, tasks, is } of cases) {
   t.test(`${name}: ${is}`, (t) => {
-    const { isReached, exhausted, progress } = outlookOfService(serviceOf('web', { desired }), tasks)
+    const { isReached, exhausted, progress } = progressOfService(serviceOf('web', { desired }), tasks)
     const names = (words: string, rests: readonly { readonly name: string }[] = []): string =>
       rests.length === 0 ? '' : `, ${words}: ${rests.map((rest) => rest.name).join()}`
     const parts = [names('ends', progress.ending), names('away', progress.away), names('gave up', exhausted && [exhausted])]
@@ -76,7 +76,7 @@ for (const { name, desired, tasks, is } of cases) {
 t.test('a drain waits for every task that has not ended, whatever its desired state', (t) => {
   const tasks = [taskOf('web', 1), taskOf('db', 1, { desired: 'shutdown' }), taskOf('job', 1, { observed: 'complete' })]
   t.same(
-    outlookOfEnds(tasks).progress.ending?.map(({ name }) => name),
+    progressOfEnds(tasks).progress.ending?.map(({ name }) => name),
     ['web.1', 'db.1'],
   )
   t.end()

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
-import { outlookOfService } from '../../../lib/control/client/follow/progress.js'
+import { progressOfService } from '../../../lib/control/client/follow/progress.js'
 import { presentService, presentTask } from '../../../lib/control/manager/api/present/present.js'
 import { isCurrent, newTry, slotEnd } from '../../../lib/control/orchestrator/index.js'
 import { provenMs } from '../../../lib/control/orchestrator/shrink.js'
@@ -51,7 +51,7 @@ t.test('a scale-down does not wait where there is nothing to choose', async (t) 
 })
 
 /** The progress that a client waiting for the service would see. */
-function outlookOf({ tables }: BenchCluster, id: string): ReturnType<typeof outlookOfService> {
+function outlookOf({ tables }: BenchCluster, id: string): ReturnType<typeof progressOfService> {
   const service = tables.service(id)
   assert.ok(service !== undefined)
   const lights = {
@@ -66,7 +66,7 @@ function outlookOf({ tables }: BenchCluster, id: string): ReturnType<typeof outl
     },
   }
   const tasks = [...tables.tasksOfService(id)].map((task) => presentTask(tables, task, lights))
-  return outlookOfService(presentService(tables, service), tasks)
+  return progressOfService(presentService(tables, service), tasks)
 }
 
 const story = fc.record({

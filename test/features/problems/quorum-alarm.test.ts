@@ -30,20 +30,21 @@ async function managers(t: Test) {
   await once(server, 'listening')
   t.teardown(() => server.close().closeAllConnections())
   const [clock, { signal }, reporters] = [new ManualClock(), new AbortController(), new Map<string, Reporter>()]
-  const desk = {
+  const collector = {
     isLed: false,
     regainedAtMs: 0,
     lacksVoter: true,
-    look: () => (desk.isLed ? [] : [lost]),
+    look: () => (collector.isLed ? [] : [lost]),
     seenIds: () => [],
     endOf: () => undefined,
   }
   let [alive, leader] = [[] as string[], undefined as string | undefined]
-  const stateOf = (node: string): AlarmState => (reporters.get(node)?.hasRaisedAlarm ? 'raised' : desk.isLed ? 'led' : 'ready')
+  const stateOf = (node: string): AlarmState =>
+    reporters.get(node)?.hasRaisedAlarm ? 'raised' : collector.isLed ? 'led' : 'ready'
   for (const node of 'abcde') {
     const world: ReporterWorld = {
       clock,
-      desk,
+      collector,
       node,
       store: { view: () => ({ notices: () => [] }) } as never,
       storage: new MemoryStorage(),
@@ -60,7 +61,7 @@ async function managers(t: Test) {
   return async (names: string): Promise<string> => {
     alive = [...names]
     leader = alive.length >= 3 ? alive.at(-1) : undefined
-    Object.assign(desk, { isLed: leader !== undefined, regainedAtMs: clock.now(), lacksVoter: alive.length < 5 })
+    Object.assign(collector, { isLed: leader !== undefined, regainedAtMs: clock.now(), lacksVoter: alive.length < 5 })
     for (let seconds = 0; seconds < 60; seconds++) {
       clock.advance(1_000)
       await Promise.all(alive.map(async (node) => await reporters.get(node)?.step()))

@@ -9,7 +9,7 @@ import { deferred } from '../../../lib/base/async/deferred.js'
 import { MemoryStorage } from '../../../lib/base/storage/index.js'
 import { Announcer } from '../../../lib/features/problems/webhook/announcer.js'
 import { noticeOf } from '../../../lib/features/problems/webhook/episodes.js'
-import { OwnBook } from '../../../lib/features/problems/webhook/local-notices.js'
+import { LocalNotices } from '../../../lib/features/problems/webhook/local-notices.js'
 import { messageOfChanges } from '../../../lib/features/problems/webhook/message.js'
 import { answerMs, post } from '../../../lib/features/problems/webhook/post.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
@@ -164,12 +164,12 @@ t.test('through elections and outages, each beginning is followed by exactly one
 
 t.test('the notice of a lost quorum outlives a restart, for the same receiver only', async (t) => {
   const [storage, notice] = [new MemoryStorage(), noticeOf(problem('quorum'))]
-  await (await OwnBook.open(storage, 'a')).record([notice])
-  t.same((await OwnBook.open(storage, 'b')).notices(), [])
-  const reopened = await OwnBook.open(storage, 'a')
+  await (await LocalNotices.open(storage, 'a')).record([notice])
+  t.same((await LocalNotices.open(storage, 'b')).notices(), [])
+  const reopened = await LocalNotices.open(storage, 'a')
   t.same(reopened.notices(), [notice])
   await reopened.record([])
-  t.same((await OwnBook.open(storage, 'a')).notices(), [])
+  t.same((await LocalNotices.open(storage, 'a')).notices(), [])
 })
 
 t.test('a task’s words stay text in a chat, and a long message is cut', async (t) => {

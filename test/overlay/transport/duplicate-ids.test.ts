@@ -1,5 +1,5 @@
 import t from 'tap'
-import { Doubles } from '../../../lib/overlay/transport/duplicate-ids.js'
+import { DuplicateIds } from '../../../lib/overlay/transport/duplicate-ids.js'
 
 /** A link whose other end answers probes, or not. */
 function link(instance: string) {
@@ -14,33 +14,37 @@ function link(instance: string) {
 }
 
 t.test('the first link of a node, and another one of the same process, are always welcome', async (t) => {
-  const doubles = new Doubles()
-  t.equal(doubles.judge('n', 'a', undefined, 0), undefined)
-  t.equal(doubles.judge('n', 'a', link('a'), 0), undefined)
+  const duplicates = new DuplicateIds()
+  t.equal(duplicates.judge('n', 'a', undefined, 0), undefined)
+  t.equal(duplicates.judge('n', 'a', link('a'), 0), undefined)
 })
 
 t.test('a process that answers probes keeps its link, however often a duplicate dials', async (t) => {
-  const doubles = new Doubles()
+  const duplicates = new DuplicateIds()
   const older = link('a')
-  t.match(doubles.judge('n', 'b', older, 100), { code: 'ERR_SKEIN_BUSY' })
+  t.match(duplicates.judge('n', 'b', older, 100), { code: 'ERR_SKEIN_BUSY' })
   t.equal(older.probes, 1)
   for (const nowMs of [200, 5_000, 30_000]) {
     older.answeredProbe = older.probes
-    t.match(doubles.judge('n', 'b', older, nowMs), { code: 'ERR_SKEIN_ALREADY_EXISTS', detail: { kind: 'node', name: 'n' } })
+    t.match(duplicates.judge('n', 'b', older, nowMs), { code: 'ERR_SKEIN_ALREADY_EXISTS', detail: { kind: 'node', name: 'n' } })
   }
   t.equal(older.probes, 4, 'each attempt sends a new probe')
   older.answeredProbe = older.probes
-  t.match(doubles.judge('n', 'b', older, 100_000), { code: 'ERR_SKEIN_BUSY' }, 'an old answer does not count')
-  t.equal(doubles.judge('n', 'b', older, 101_000), undefined)
+  t.match(duplicates.judge('n', 'b', older, 100_000), { code: 'ERR_SKEIN_BUSY' }, 'an old answer does not count')
+  t.equal(duplicates.judge('n', 'b', older, 101_000), undefined)
 })
 
 t.test('a link whose process died without a word gives way after a second', async (t) => {
-  const doubles = new Doubles()
+  const duplicates = new DuplicateIds()
   const older = link('a')
   older.probe()
   older.answeredProbe = 1
-  t.match(doubles.judge('n', 'b', older, 100), { code: 'ERR_SKEIN_BUSY' }, 'an answer to an older question is none to this one')
-  t.match(doubles.judge('n', 'b', older, 1_099), { code: 'ERR_SKEIN_BUSY' })
-  t.equal(doubles.judge('n', 'b', older, 1_100), undefined)
+  t.match(
+    duplicates.judge('n', 'b', older, 100),
+    { code: 'ERR_SKEIN_BUSY' },
+    'an answer to an older question is none to this one',
+  )
+  t.match(duplicates.judge('n', 'b', older, 1_099), { code: 'ERR_SKEIN_BUSY' })
+  t.equal(duplicates.judge('n', 'b', older, 1_100), undefined)
   t.equal(older.probes, 2)
 })

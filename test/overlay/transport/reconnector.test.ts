@@ -2,25 +2,25 @@ import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { resolveLinkOptions } from '../../../lib/overlay/transport/options.js'
-import { Keeper } from '../../../lib/overlay/transport/reconnector.js'
+import { Reconnector } from '../../../lib/overlay/transport/reconnector.js'
 
 const settled = () => new Promise((resolve) => setImmediate(resolve))
 
-/** A keeper against a world in which dialling fails with `error`, or brings the link up when there is none. */
+/** A reconnector against a world in which dialling fails with `error`, or brings the link up when there is none. */
 function world(error: () => SkeinError | undefined, random = () => 1) {
   const clock = new ManualClock()
   const dials: { readonly atMs: number; readonly address: string }[] = []
   const state = { up: false }
   // With maximum jitter the pauses are 100, 200, 400, … up to 1,000 ms.
   const options = resolveLinkOptions({ clock, random, redial: { firstMs: 100, maxMs: 1000 } })
-  const keeper: Keeper = new Keeper('a:1', {
+  const reconnector: Reconnector = new Reconnector('a:1', {
     options,
     dial: async (address) => {
       dials.push({ atMs: clock.now(), address })
       const failure = error()
       if (failure !== undefined) throw failure
       state.up = true
-      keeper.linkUp()
+      reconnector.linkUp()
     },
     isUp: () => state.up,
     missed: () => undefined,
@@ -34,32 +34,32 @@ function world(error: () => SkeinError | undefined, random = () => 1) {
   }
   const drop = () => {
     state.up = false
-    keeper.linkDown()
+    reconnector.linkDown()
   }
-  return { clock, keeper, dials, pass, drop, times: () => dials.map(({ atMs }) => atMs) }
+  return { clock, reconnector, dials, pass, drop, times: () => dials.map(({ atMs }) => atMs) }
 }
 
 const refused = new SkeinError('ERR_SKEIN_UNREACHABLE', 'nobody', { address: 'a:1' })
 
 t.test('pauses double up to their bound', async (t) => {
-  const { keeper, pass, times, clock } = world(() => refused)
-  keeper.start()
+  const { reconnector, pass, times, clock } = world(() => refused)
+  reconnector.start()
   await pass(4000)
   t.strictSame(times(), [0, 100, 300, 700, 1500, 2500, 3500])
-  keeper.stop()
+  reconnector.stop()
   t.equal(clock.pending, 0)
 })
 
 t.test('pauses are drawn by chance, so that many who lost the same peer do not come back at once', async (t) => {
   const dialled = await Promise.all(
     [0, 1].map(async (chance) => {
-      const { keeper, pass, times } = world(
+      const { reconnector, pass, times } = world(
         () => refused,
         () => chance,
       )
-      keeper.start()
+      reconnector.start()
       await pass(1400)
-      keeper.stop()
+      reconnector.stop()
       return times()
     }),
   )
@@ -70,17 +70,17 @@ t.test('pauses are drawn by chance, so that many who lost the same peer do not c
 })
 
 t.test('a refusal only an operator can lift is asked about no faster than the slowest redial', async (t) => {
-  const { keeper, pass, times } = world(() => new SkeinError('ERR_SKEIN_REMOVED', 'removed', { node: 'x' }))
-  keeper.start()
+  const { reconnector, pass, times } = world(() => new SkeinError('ERR_SKEIN_REMOVED', 'removed', { node: 'x' }))
+  reconnector.start()
   await pass(2500)
   t.strictSame(times(), [0, 1000, 2000])
-  keeper.stop()
+  reconnector.stop()
 })
 
 t.test('while the link is up nothing is dialled; after a lasting link the pauses begin anew', async (t) => {
   let error: SkeinError | undefined = refused
-  const { keeper, pass, times, drop } = world(() => error)
-  keeper.start()
+  const { reconnector, pass, times, drop } = world(() => error)
+  reconnector.start()
   await pass(1000)
   error = undefined
   await pass(5000)
@@ -93,17 +93,17 @@ t.test('while the link is up nothing is dialled; after a lasting link the pauses
   t.equal(times().at(-1), 6100, 'after a short link the pauses go on growing')
   await pass(50)
   t.equal(times().at(-1), 6400)
-  keeper.stop()
+  reconnector.stop()
 })
 
 t.test('a new address is dialled at once', async (t) => {
-  const { keeper, pass, dials } = world(() => refused)
-  keeper.start()
+  const { reconnector, pass, dials } = world(() => refused)
+  reconnector.start()
   await pass(2000)
-  keeper.move('b:2')
+  reconnector.move('b:2')
   await pass(50)
   t.equal(dials.at(-1)?.address, 'b:2')
-  keeper.stop()
+  reconnector.stop()
 })
 
 t.test('a new address does not wait for a dial to the old one, and that one is not called missed', async (t) => {
@@ -112,7 +112,7 @@ t.test('a new address does not wait for a dial to the old one, and that one is n
   const dialled: string[] = []
   const missed: string[] = []
   let isUp = false
-  const keeper = new Keeper('silent:1', {
+  const reconnector = new Reconnector('silent:1', {
     options,
     dial: async (address, signal) => {
       dialled.push(address)
@@ -122,15 +122,15 @@ t.test('a new address does not wait for a dial to the old one, and that one is n
     isUp: () => isUp,
     missed: (address) => missed.push(address),
   })
-  keeper.start()
+  reconnector.start()
   await settled()
-  keeper.move('here:2')
+  reconnector.move('here:2')
   await settled()
   clock.advance(0)
   await settled()
   t.same(dialled, ['silent:1', 'here:2'])
   t.same(missed, [])
-  keeper.stop()
+  reconnector.stop()
   t.equal(clock.pending, 0)
 })
 
@@ -139,10 +139,10 @@ t.test('a permanent refusal is retried rarely, and a refusal of an unknown key s
     ['unknown-root', [0, 1000, 2000]],
     ['retired-root', [0, 100, 300, 700, 1500]],
   ] as const) {
-    const { keeper, pass, times: seen } = world(() => new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', 'no', { reason }))
-    keeper.start()
+    const { reconnector, pass, times: seen } = world(() => new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', 'no', { reason }))
+    reconnector.start()
     await pass(2000)
-    keeper.stop()
+    reconnector.stop()
     t.strictSame(seen(), times, reason)
   }
 })

@@ -155,7 +155,7 @@ t.test('a removal waits for keys, locks and machines, ends watches, and leaves n
   const { inside, submit, view, create, store } = await open()
   const shop = inside('shop')
   const since = view().version
-  const watch = store.watch({ sight: { namespace: 'shop' }, kinds: ['kv'] })[Symbol.asyncIterator]()
+  const watch = store.watch({ visibility: { namespace: 'shop' }, kinds: ['kv'] })[Symbol.asyncIterator]()
   await watch.next()
   await shop.submit(put('k'))
   await shop.ask(await shop.lease(), 't', 'work', 'singleton')
@@ -174,7 +174,7 @@ t.test('a removal waits for keys, locks and machines, ends watches, and leaves n
     [await watch.next(), await watch.next(), await watch.next()],
     [{ value: { type: 'set' } }, { value: { type: 'removed' } }, { done: true }],
   )
-  for await (const { type } of store.watch({ sight: { namespace: 'shop' }, since })) {
+  for await (const { type } of store.watch({ visibility: { namespace: 'shop' }, since })) {
     t.equal(type, 'resync')
     break
   }

@@ -4,7 +4,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import type { LogOptions, UnitLogLine } from '../../../lib/model/tasks/task-io.js'
 import { LineSplitter, lineBytesMax } from '../../../lib/runtime/drivers/line-splitter.js'
-import { LogBook } from '../../../lib/runtime/drivers/task-log.js'
+import { TaskLog } from '../../../lib/runtime/drivers/task-log.js'
 
 const bytes = (text: string): Uint8Array => Buffer.from(text)
 /** A whole line as `LineSplitter` returns it. */
@@ -56,11 +56,11 @@ t.test('bytes that are not UTF-8 are kept as the task wrote them, beside a text 
   const bad = Uint8Array.from([0x61, 0xff, 0xfe, 0x80])
   const many = new Uint8Array(50_000).fill(0x80)
   const splitter = new LineSplitter()
-  const book = new LogBook({ bytesMax: 4 * bytesMax, filesMax: 2 })
-  book.append('stdout', splitter.push(Buffer.concat([bad, bytes('\nnext\n'), many])))
-  book.append('stdout', splitter.end())
+  const taskLog = new TaskLog({ bytesMax: 4 * bytesMax, filesMax: 2 })
+  taskLog.append('stdout', splitter.push(Buffer.concat([bad, bytes('\nnext\n'), many])))
+  taskLog.append('stdout', splitter.end())
   const lines: UnitLogLine[] = []
-  for await (const line of book.read()) lines.push(line)
+  for await (const line of taskLog.read()) lines.push(line)
   t.match(lines[0], { text: 'a\ufffd\ufffd\ufffd', bytes: bad })
   t.equal(lines[0]?.continues, undefined)
   t.equal(lines[1]?.text, 'next')
@@ -75,23 +75,23 @@ t.test('bytes that are not UTF-8 are kept as the task wrote them, beside a text 
 })
 
 for (const body of ['memory', 'files'] as const) {
-  const make = (t: { testdir(): string }, filesMax = 2): LogBook =>
-    new LogBook({ dir: body === 'files' ? t.testdir() : undefined, bytesMax, filesMax })
+  const make = (t: { testdir(): string }, filesMax = 2): TaskLog =>
+    new TaskLog({ dir: body === 'files' ? t.testdir() : undefined, bytesMax, filesMax })
 
   t.test(`${body}: what is kept is always the newest lines, whole and in order, within the bound`, async (t) => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(fc.array(fc.integer({ min: 0, max: 3000 }), { maxLength: 20 }), { maxLength: 30 }),
         async (batches) => {
-          const book = make(t)
+          const taskLog = make(t)
           const all: string[] = []
           for (const sizes of batches) {
             const lines = sizes.map((size) => `${all.length + size}:`.padEnd(size, 'x'))
             all.push(...lines)
-            await book.append('stdout', lines.map(lineOf))
+            await taskLog.append('stdout', lines.map(lineOf))
           }
-          const kept = await texts(book)
-          await book.remove()
+          const kept = await texts(taskLog)
+          await taskLog.remove()
           const keptBytes = kept.reduce((sum, line) => sum + line.length, 0)
           const mustKeepAll = all.reduce((sum, line) => sum + line.length + 40, 0) <= bytesMax
           return (
@@ -106,109 +106,109 @@ for (const body of ['memory', 'files'] as const) {
   })
 
   t.test(`${body}: a follower sees each line once, across rotation, and ends with the log`, async (t) => {
-    const book = make(t, 100)
-    const followed = texts(book, { follow: true })
+    const taskLog = make(t, 100)
+    const followed = texts(taskLog, { follow: true })
     const written: string[] = []
     for (let i = 0; i < 200; i++) {
       written.push(`${i} `.padEnd(1000, '.'))
-      await book.append(i % 2 === 0 ? 'stdout' : 'stderr', [lineOf(written[i] ?? '')])
+      await taskLog.append(i % 2 === 0 ? 'stdout' : 'stderr', [lineOf(written[i] ?? '')])
       if (i % 50 === 0) await new Promise((resolve) => setImmediate(resolve))
     }
-    await book.close()
+    await taskLog.close()
     t.same(await followed, written)
   })
 
   t.test(`${body}: a tail goes on where it ended`, async (t) => {
-    const book = make(t)
-    for (const text of ['1', '2', '3', '4']) await book.append('stdout', [lineOf(text)])
-    const lines = book.read({ tail: 2, follow: true })
+    const taskLog = make(t)
+    for (const text of ['1', '2', '3', '4']) await taskLog.append('stdout', [lineOf(text)])
+    const lines = taskLog.read({ tail: 2, follow: true })
     t.equal((await lines.next()).value?.text, '3')
-    await book.append('stdout', [lineOf('5')])
+    await taskLog.append('stdout', [lineOf('5')])
     t.equal((await lines.next()).value?.text, '4')
     t.equal((await lines.next()).value?.text, '5')
-    await book.close()
+    await taskLog.close()
     t.equal((await lines.next()).done, true)
   })
 
   t.test(`${body}: a follower overtaken by rotation gets a notice of missing lines`, async (t) => {
-    const book = make(t)
-    const lines = book.read({ follow: true })
-    await book.append('stdout', [lineOf('first')])
+    const taskLog = make(t)
+    const lines = taskLog.read({ follow: true })
+    await taskLog.append('stdout', [lineOf('first')])
     t.equal((await lines.next()).value?.text, 'first')
-    for (let i = 0; i < 200; i++) await book.append('stdout', [lineOf(`${i} `.padEnd(1000, '.'))])
+    for (let i = 0; i < 200; i++) await taskLog.append('stdout', [lineOf(`${i} `.padEnd(1000, '.'))])
     t.match((await lines.next()).value, { stream: 'stderr', text: /lines are missing here/ })
-    await book.close()
+    await taskLog.close()
     const rest: string[] = []
     for await (const line of lines) rest.push(line.text)
     t.match(rest.at(-1), /^199 /)
   })
 
   t.test(`${body}: after its end a log takes no more lines`, async (t) => {
-    const book = make(t)
-    await book.append('stdout', [lineOf('in time')])
-    await book.close()
-    await book.append('stdout', [lineOf('too late')])
-    t.same(await texts(book), ['in time'])
-    await book.remove()
-    t.same(await texts(book), [])
+    const taskLog = make(t)
+    await taskLog.append('stdout', [lineOf('in time')])
+    await taskLog.close()
+    await taskLog.append('stdout', [lineOf('too late')])
+    t.same(await texts(taskLog), ['in time'])
+    await taskLog.remove()
+    t.same(await texts(taskLog), [])
   })
 }
 
 t.test('files: never more files than asked for, none longer than asked for', async (t) => {
   const dir = t.testdir()
-  const book = new LogBook({ dir, bytesMax, filesMax: 3 })
-  for (let i = 0; i < 50; i++) await book.append('stdout', Array(7).fill(lineOf('x'.repeat(1000))))
-  await book.close()
+  const taskLog = new TaskLog({ dir, bytesMax, filesMax: 3 })
+  for (let i = 0; i < 50; i++) await taskLog.append('stdout', Array(7).fill(lineOf('x'.repeat(1000))))
+  await taskLog.close()
   await new Promise((resolve) => setImmediate(resolve))
   const files = readdirSync(dir)
   t.ok(files.length >= 3, 'rotation happened')
   for (const file of files) t.ok(statSync(join(dir, file)).size <= bytesMax, file)
-  await book.remove()
+  await taskLog.remove()
 })
 
 t.test('files: a line that cannot be written is counted, and the ones after it are kept', async (t) => {
   const dir = t.testdir()
   mkdirSync(join(dir, '1.log'))
-  const book = new LogBook({ dir, bytesMax, filesMax: 2 })
-  await book.append('stdout', [lineOf('lost'), lineOf('lost too')])
-  t.equal(book.linesLost, 2)
-  t.match(book.lossReason, /EISDIR/)
-  t.same(await texts(book), [])
+  const taskLog = new TaskLog({ dir, bytesMax, filesMax: 2 })
+  await taskLog.append('stdout', [lineOf('lost'), lineOf('lost too')])
+  t.equal(taskLog.linesLost, 2)
+  t.match(taskLog.lossReason, /EISDIR/)
+  t.same(await texts(taskLog), [])
   rmdirSync(join(dir, '1.log'))
-  await book.append('stdout', [lineOf('kept')])
-  t.same(await texts(book), ['kept'])
-  t.equal(book.linesLost, 2)
-  await book.close()
+  await taskLog.append('stdout', [lineOf('kept')])
+  t.same(await texts(taskLog), ['kept'])
+  t.equal(taskLog.linesLost, 2)
+  await taskLog.close()
 })
 
 t.test('files: what a killed process wrote is read up to its last whole line, and goes on in another file', async (t) => {
   const dir = t.testdir()
-  const first = new LogBook({ dir, bytesMax, filesMax: 3 })
+  const first = new TaskLog({ dir, bytesMax, filesMax: 3 })
   await first.append('stdout', [lineOf('x'.repeat(bytesMax - 40))])
   await first.append('stdout', [lineOf('last')])
   for (const torn of ['2030-01-31T12:00:00.000Z stdout half a li', '\0'.repeat(5_000)]) {
     appendFileSync(join(dir, '2.log'), torn)
-    const next = await LogBook.reopen({ dir, bytesMax, filesMax: 3 })
+    const next = await TaskLog.reopen({ dir, bytesMax, filesMax: 3 })
     t.equal((await texts(next)).at(-1), 'last', 'without a torn line')
   }
-  const again = await LogBook.reopen({ dir, bytesMax, filesMax: 3 })
+  const again = await TaskLog.reopen({ dir, bytesMax, filesMax: 3 })
   await again.append('stdout', [lineOf('new')])
   t.same((await texts(again)).slice(-2), ['last', 'new'])
   t.same(readdirSync(dir).sort(), ['1.log', '2.log', '3.log'])
   for (const name of readdirSync(dir)) t.equal(statSync(join(dir, name)).mode & 0o777, 0o600)
   writeFileSync(join(dir, '5.log'), `${'\0'.repeat(100)}\n`)
-  t.same(await texts(await LogBook.reopen({ dir, bytesMax, filesMax: 3 })), [], 'a gap, and a block that a power cut left empty')
+  t.same(await texts(await TaskLog.reopen({ dir, bytesMax, filesMax: 3 })), [], 'a gap, and a block that a power cut left empty')
 })
 
-async function texts(book: LogBook, options: LogOptions = {}): Promise<string[]> {
+async function texts(taskLog: TaskLog, options: LogOptions = {}): Promise<string[]> {
   const found: UnitLogLine[] = []
-  for await (const line of book.read(options)) found.push(line)
+  for await (const line of taskLog.read(options)) found.push(line)
   return found.map(({ text }) => text)
 }
 
 t.test('a reader without follow stops at the initial end of the log, however fast it grows', async (t) => {
   for (const tail of [undefined, 5]) {
-    const log = new LogBook({ bytesMax, filesMax: 2 })
+    const log = new TaskLog({ bytesMax, filesMax: 2 })
     const write = async (): Promise<void> =>
       void (await log.append(
         'stdout',

@@ -3,13 +3,13 @@ import * as fs from 'node:fs'
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import { Receiver } from '../../../lib/runtime/files/mirror/receiver.js'
-import { Picture } from '../../../lib/runtime/files/mirror/remote-index.js'
+import { RemoteIndex } from '../../../lib/runtime/files/mirror/remote-index.js'
 import { archiveEnd, headerOf } from '../../../lib/runtime/files/tar.js'
 import { changesOfTar } from '../../../lib/runtime/files/tar-to-mirror.js'
 import { archiveOf, imported, pass, stateOf } from './trees.js'
 
 const tar = (dir: string, ...names: string[]) => execFileSync('tar', ['-cf', '-', '-C', dir, ...names])
-const read = (...chunks: Buffer[]) => Picture.of(changesOfTar(chunks, new Picture(), { allowsOutsideLinks: false }))
+const read = (...chunks: Buffer[]) => RemoteIndex.of(changesOfTar(chunks, new RemoteIndex(), { allowsOutsideLinks: false }))
 const top = { holds: 'files', mode: 0o710, uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 } as const
 
 t.test('an export is a plain tar, and is refused after any damage', async (t) => {
@@ -51,7 +51,7 @@ t.test('plain archives and exports of sent files arrive where the tasks look', a
   const [plain, sent] = [await archiveOf(`${dir}/skein-content`), await archiveOf(dir)]
   const laidOut = async (archive: Buffer, isSent: boolean) => {
     const names: string[] = []
-    for await (const change of changesOfTar([archive], new Picture(), { allowsOutsideLinks: false, destination: { isSent } }))
+    for await (const change of changesOfTar([archive], new RemoteIndex(), { allowsOutsideLinks: false, destination: { isSent } }))
       if (change.type === 'entry') names.push(change.entry.path + (change.entry.link && `=${change.entry.link}`))
     return names.join(' ').replaceAll('skein-content', 'C')
   }
@@ -78,7 +78,7 @@ t.test("an archive's ACLs are named, and their mask does not become the group's 
     })
     const seen: unknown[] = []
     const rules = { allowsOutsideLinks: false, onWarning: (text: string) => seen.push(text) }
-    for await (const change of changesOfTar([header, archiveEnd], new Picture(), rules))
+    for await (const change of changesOfTar([header, archiveEnd], new RemoteIndex(), rules))
       if (change.type === 'entry' && change.entry.type === 'file') seen.push(change.entry.mode)
     t.match(seen, [mode, '"./f" are not kept'])
   }
@@ -87,9 +87,9 @@ t.test("an archive's ACLs are named, and their mask does not become the group's 
 t.test('an import cannot complete an upload that a later import has taken over', async (t) => {
   const dir = t.testdir({ from: { a: '1' } })
   const receiver = new Receiver([`${dir}/to`])
-  const [first, second] = [await Picture.of(receiver.inventory()), await Picture.of(receiver.inventory())]
-  const feed = (picture: Picture) =>
-    pass(receiver, changesOfTar([tar(`${dir}/from`, '.')], picture, { allowsOutsideLinks: false }))
+  const [first, second] = [await RemoteIndex.of(receiver.inventory()), await RemoteIndex.of(receiver.inventory())]
+  const feed = (remote: RemoteIndex) =>
+    pass(receiver, changesOfTar([tar(`${dir}/from`, '.')], remote, { allowsOutsideLinks: false }))
   await t.rejects(feed(first), /another import/)
   t.equal(await feed(second), 1)
 })

@@ -5,7 +5,7 @@ import { seededRandom } from '../../../lib/base/random.js'
 import { maskOf } from '../../../lib/runtime/files/mirror/attributes.js'
 import { mirrorBlockBytes, Refusal } from '../../../lib/runtime/files/mirror/changes.js'
 import { Receiver } from '../../../lib/runtime/files/mirror/receiver.js'
-import { Picture } from '../../../lib/runtime/files/mirror/remote-index.js'
+import { RemoteIndex } from '../../../lib/runtime/files/mirror/remote-index.js'
 import { checkSeals, writeSeals } from '../../../lib/runtime/files/mirror/seal.js'
 import { send } from '../../../lib/runtime/files/mirror/send.js'
 import { walk } from '../../../lib/runtime/files/mirror/walk.js'
@@ -28,7 +28,7 @@ t.test('after any edits, a pass makes the trees equal, and so does an archive', 
       () => fs.linkSync(path(), path()),
       () => fs.symlinkSync('none/such', path()),
     ]
-    let [receiver, picture] = [new Receiver([`${dir}/to`]), new Picture()]
+    let [receiver, remote] = [new Receiver([`${dir}/to`]), new RemoteIndex()]
     for (let round = 0; round < 4; round++) {
       for (let count = 0; count < 15; count++)
         await Promise.resolve()
@@ -36,9 +36,9 @@ t.test('after any edits, a pass makes the trees equal, and so does an archive', 
           .catch(() => undefined) // many edits do not fit
       if (round === 2) {
         receiver = new Receiver([`${dir}/to`])
-        picture = await Picture.of(receiver.inventory())
+        remote = await RemoteIndex.of(receiver.inventory())
       }
-      await pass(receiver, send([`${dir}/from`], picture, { withExtents: seed % 2 === 0 }))
+      await pass(receiver, send([`${dir}/from`], remote, { withExtents: seed % 2 === 0 }))
       t.strictSame(stateOf(`${dir}/to`), stateOf(`${dir}/from`), `seed ${seed}`)
     }
     await imported(`${dir}/again`, await archiveOf(`${dir}/from`))
@@ -48,11 +48,11 @@ t.test('after any edits, a pass makes the trees equal, and so does an archive', 
 
 t.test('a change of the same size and time is found, and only its block is sent', async (t) => {
   const dir = t.testdir({ from: {} })
-  const [receiver, picture, content] = [new Receiver([`${dir}/to`]), new Picture(), Buffer.alloc(1_000_000, 1)]
+  const [receiver, remote, content] = [new Receiver([`${dir}/to`]), new RemoteIndex(), Buffer.alloc(1_000_000, 1)]
   for (const expected of [content.length, mirrorBlockBytes]) {
     fs.writeFileSync(`${dir}/from/f`, content.fill(expected % 251, 5, 6))
     fs.utimesSync(`${dir}/from/f`, 1_000, 1_000)
-    t.equal(await pass(receiver, send([`${dir}/from`], picture)), expected)
+    t.equal(await pass(receiver, send([`${dir}/from`], remote)), expected)
   }
   t.ok(fs.readFileSync(`${dir}/to/f`).equals(content))
 })
@@ -61,8 +61,8 @@ t.test('files shrink before others grow, and a file that grows again meanwhile a
   const long = 'x'.repeat(300_000)
   const dir = t.testdir({ from: { a: long, b: 'x', c: 'y' }, to: { a: '', b: long, c: long } })
   const receiver = new Receiver([`${dir}/to`])
-  function* watched(picture: Picture) {
-    for (const change of send([`${dir}/from`], picture, { withExtents: true })) {
+  function* watched(remote: RemoteIndex) {
+    for (const change of send([`${dir}/from`], remote, { withExtents: true })) {
       if (change.type === 'entry' && change.entry.path === '0/a') {
         t.equal(fs.statSync(`${dir}/to/b`).size, 1)
         fs.writeFileSync(`${dir}/from/b`, long)
@@ -70,7 +70,7 @@ t.test('files shrink before others grow, and a file that grows again meanwhile a
       yield change
     }
   }
-  for await (const _ of receiver.receive(watched(await Picture.of(receiver.inventory()))));
+  for await (const _ of receiver.receive(watched(await RemoteIndex.of(receiver.inventory()))));
   t.strictSame(stateOf(`${dir}/to`), stateOf(`${dir}/from`))
 })
 
@@ -102,8 +102,8 @@ t.test('what leads outside its directory is refused by name', async (t) => {
     [[item('a', 'link', '.'), item('b', 'link', 'a/..')], /the link "\.\/b" leads outside/],
   ] as const
   for (const [items, why] of cases) {
-    const changes = changesOfTar([...items, archiveEnd], new Picture(), { allowsOutsideLinks: false })
-    await t.rejects(Picture.of(changes), why)
+    const changes = changesOfTar([...items, archiveEnd], new RemoteIndex(), { allowsOutsideLinks: false })
+    await t.rejects(RemoteIndex.of(changes), why)
   }
   fs.mkdirSync(`${dir}/to`)
   fs.symlinkSync('..', `${dir}/to/l`)
@@ -118,10 +118,10 @@ t.test('a volume inside another is read and written as a part of it', async (t) 
   const receiver = new Receiver([`${dir}/to`], new Map([['0/data', `${dir}/toInner`]]))
   await pass(
     new Receiver([`${dir}/copy`]),
-    send([`${dir}/from`], new Picture(), { grafts: new Map([['0/data', `${dir}/inner`]]) }),
+    send([`${dir}/from`], new RemoteIndex(), { grafts: new Map([['0/data', `${dir}/inner`]]) }),
   )
   t.same(fs.readdirSync(`${dir}/copy/data`), ['rows'])
-  await pass(receiver, send([`${dir}/copy`], await Picture.of(receiver.inventory())))
+  await pass(receiver, send([`${dir}/copy`], await RemoteIndex.of(receiver.inventory())))
   t.same([fs.readdirSync(`${dir}/to`), stateOf(`${dir}/toInner`)], [['a'], stateOf(`${dir}/inner`)])
 })
 

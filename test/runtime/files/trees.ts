@@ -1,7 +1,7 @@
 import * as fs from 'node:fs'
 import { type Change, changesIn, type Destination, framesOf } from '../../../lib/runtime/files/mirror/changes.js'
 import { Receiver } from '../../../lib/runtime/files/mirror/receiver.js'
-import { Picture } from '../../../lib/runtime/files/mirror/remote-index.js'
+import { RemoteIndex } from '../../../lib/runtime/files/mirror/remote-index.js'
 import { send } from '../../../lib/runtime/files/mirror/send.js'
 import { walk } from '../../../lib/runtime/files/mirror/walk.js'
 import { tarOf } from '../../../lib/runtime/files/mirror-to-tar.js'
@@ -24,10 +24,10 @@ export async function pass(receiver: Receiver, changes: Iterable<Change> | Async
 
 export async function archiveOf(root: string): Promise<Buffer> {
   const pieces: Buffer[] = []
-  for await (const change of tarOf(send([root], new Picture(), { withExtents: true }), new Uint8Array()))
+  for await (const change of tarOf(send([root], new RemoteIndex(), { withExtents: true }), new Uint8Array()))
     if (change.type === 'data') pieces.push(change.bytes)
   return Buffer.concat(pieces)
 }
 
 export const imported = (root: string, archive: Buffer, destination: Destination = { isSent: false }) =>
-  pass(new Receiver([root]), changesOfTar([archive], new Picture(), { allowsOutsideLinks: true, destination }))
+  pass(new Receiver([root]), changesOfTar([archive], new RemoteIndex(), { allowsOutsideLinks: true, destination }))

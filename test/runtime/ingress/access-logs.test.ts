@@ -3,13 +3,18 @@ import t from 'tap'
 import { Catalog } from '../../../lib/runtime/discovery/index.js'
 import { AccessLogs } from '../../../lib/runtime/ingress/peer/access-logs.js'
 import { Counters } from '../../../lib/runtime/ingress/proxy/counters.js'
-import type { Visit } from '../../../lib/runtime/ingress/proxy/http/request-context.js'
+import type { RequestContext } from '../../../lib/runtime/ingress/proxy/http/request-context.js'
 import { RequestTrace } from '../../../lib/runtime/ingress/proxy/http/request-trace.js'
 
-function visit(service: string, path: string): Visit {
+function visit(service: string, path: string): RequestContext {
   const client = { address: '192.0.2.1', scheme: 'http' }
   const fixed = { id: 'id', method: 'GET', status: 200, durationMs: 1, sentBytes: 0, header: () => undefined, client }
-  return { ...fixed, service, target: { host: 'a', path }, downstream: { head: { httpVersion: '1.1' } } } as unknown as Visit
+  return {
+    ...fixed,
+    service,
+    target: { host: 'a', path },
+    downstream: { head: { httpVersion: '1.1' } },
+  } as unknown as RequestContext
 }
 
 async function pathsOf(logs: AccessLogs, service: string): Promise<readonly string[]> {

@@ -1,5 +1,5 @@
 import { whenAborted } from '../../../base/async/abort.js'
-import { Turnstile } from '../../../base/async/semaphore.js'
+import { Semaphore } from '../../../base/async/semaphore.js'
 import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
@@ -18,7 +18,7 @@ const waitingMax = 100_000
 export class CallQueue implements ControlCaller {
   readonly #caller: ControlCaller
   readonly #clock: Clock
-  readonly #turnstile = new Turnstile(atOnce)
+  readonly #semaphore = new Semaphore(atOnce)
   readonly stream: ControlCaller['stream']
   readonly stopping?: AbortSignal
 
@@ -31,8 +31,8 @@ export class CallQueue implements ControlCaller {
 
   call<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
     if (!traitsOf(verb).isQueued) return this.#caller.call(verb, params, head)
-    if (this.#turnstile.hasRoom) return this.#turnstile.pass(() => this.#caller.call(verb, params, head))
-    if (this.#turnstile.waiting < waitingMax) return this.#callLater(verb, withOwnBytes(params), head)
+    if (this.#semaphore.hasRoom) return this.#semaphore.pass(() => this.#caller.call(verb, params, head))
+    if (this.#semaphore.waiting < waitingMax) return this.#callLater(verb, withOwnBytes(params), head)
     return pause(this.#clock, busyPauseMs).then(() => Promise.reject(busy(verb, `${waitingMax} calls of this process wait`)))
   }
 
@@ -53,7 +53,7 @@ export class CallQueue implements ControlCaller {
       unlisten = whenAborted(signal, () =>
         refuse(new SkeinError('ERR_SKEIN_ABORTED', `${verb} was aborted by its caller`, { what: verb })),
       )
-      void this.#turnstile.pass(async () => {
+      void this.#semaphore.pass(async () => {
         if (isRefused) return
         cancel()
         unlisten?.()

@@ -1,4 +1,4 @@
-/** Waits for several goals at once, using a single watch. `outlook` evaluates each reading of the tasks. */
+/** Waits for several goals at once, using a single watch. `progress` evaluates each reading of the tasks. */
 
 import { nanoid } from 'nanoid'
 import type { Clock } from '../../../base/clock.js'
@@ -16,7 +16,7 @@ import type { Task } from '../../../protocol/contract/tasks.js'
 import type { Change, Followed, FollowOptions, Goal, Progress } from '../../../protocol/contract/watch.js'
 import { readTasks, readTasksOfRemoved, type TaskReading } from '../read-tasks.js'
 import { awaitsPromotion } from './canary-wait.js'
-import { notConvergedText, type Outlook, outlookOfEnds, restsText, trialLeftMs, trialMs } from './progress.js'
+import { notConvergedText, type ProgressCheck, progressOfEnds, restsText, trialLeftMs, trialMs } from './progress.js'
 import { isAtWork } from './progress-modes.js'
 import { judgeService, type ServiceReading } from './service-reading.js'
 
@@ -34,7 +34,7 @@ const looksMax = 8
 
 /** The result of polling a goal once. */
 interface Look {
-  readonly outlook: Outlook
+  readonly checked: ProgressCheck
   /** The answer came from a manager without quorum and may be out of date. */
   readonly isStale: boolean
   /** The leader's wall clock, if it is known. */
@@ -174,8 +174,8 @@ class GoalTracker {
   }
 
   #judge(look: Look): Followed | undefined {
-    const { outlook, isStale, leaderMs, failure } = look
-    const { progress } = outlook
+    const { checked, isStale, leaderMs, failure } = look
+    const { progress } = checked
     if (failure !== undefined) return this.#fail(failure, progress)
     const nowMs = this.#clock.now()
     if (progress.running > this.#bestRunning || progress.ending !== undefined) this.#advancedMs = nowMs
@@ -183,9 +183,9 @@ class GoalTracker {
     if (pulls !== this.#pulls && pulls !== '') this.#advancedMs = nowMs
     this.#pulls = pulls
     this.#bestRunning = Math.max(this.#bestRunning, progress.running)
-    this.#stableSinceMs = outlook.isReached && !isStale ? (this.#stableSinceMs ?? nowMs) : undefined
+    this.#stableSinceMs = checked.isReached && !isStale ? (this.#stableSinceMs ?? nowMs) : undefined
     if (this.#stableSinceMs !== undefined) {
-      const leftMs = trialLeftMs(outlook, nowMs - this.#stableSinceMs, leaderMs, look.monitorMs ?? 0)
+      const leftMs = trialLeftMs(checked, nowMs - this.#stableSinceMs, leaderMs, look.monitorMs ?? 0)
       if (leftMs <= 0) {
         this.isOver = true
         return { goal: this.#goal, state: 'reached', progress: { ...progress, phase: 'converged' } }
@@ -244,14 +244,14 @@ class GoalTracker {
     // The rollout's own end is the better answer, so a short timeout cuts its last wait only at the last polls.
     const monitorMs = this.#endMs - this.#clock.now() < 1.5 * lookEveryMs ? ownMs : this.#monitorMs
     const reading = { goal, service, tasks: items, hasSeenRollout: this.#hasSeenRollout, monitorMs }
-    const { outlook, failure } = await judgeService(this.#caller, reading)
+    const { checked, failure } = await judgeService(this.#caller, reading)
     // The leader ends every rollout, except one that waits for an operator to promote its canary or settle a task's data.
     const isHeld = awaitsPromotion(service) || items.some(({ observed, why }) => observed === 'preparing' && waitsForData(why))
     if (isUnderWay(service.rollout) && !isHeld && !stale) this.#advancedMs = this.#rollingAtMs = this.#clock.now()
     if (isAtWork(service, items) && !stale) this.#advancedMs = this.#rollingAtMs = this.#clock.now()
-    const { progress } = outlook
+    const { progress } = checked
     return {
-      outlook,
+      checked,
       isStale: stale,
       leaderMs: atMs,
       monitorMs: ownMs ?? this.#proofMs ?? Math.min(policyMs ?? trialMs, trialMs),
@@ -295,11 +295,11 @@ class GoalTracker {
   }
 
   #ends(name: string, tasks: readonly Task[], isStale: boolean): Look {
-    const outlook = outlookOfEnds(tasks)
-    const { progress } = outlook
+    const checked = progressOfEnds(tasks)
+    const { progress } = checked
     const describe = (afterMs: number): SkeinError =>
       notConverged(`${name}: after ${this.#timeoutMs ?? afterMs} ms ${restsText(progress.ending ?? [])}`, name, progress)
-    return { outlook, isStale, leaderMs: undefined, failure: undefined, describe }
+    return { checked, isStale, leaderMs: undefined, failure: undefined, describe }
   }
 }
 

@@ -1,17 +1,17 @@
-/** Outlooks that do not ask every slot to run the current version. Pure. */
+/** Checks of progress that do not ask every slot to run the current version. Pure. */
 
 import { givenReplicas } from '../../../model/spec/service.js'
 import { hasEnded } from '../../../model/tasks/rollout.js'
 import { waitingMessage } from '../../../model/tasks/task.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
-import { type Outlook, outlookOfService } from './progress.js'
+import { type ProgressCheck, progressOfService } from './progress.js'
 
 /**
  * A deploy ends with its rollout, which skips the slots that find no node. The slots that a scale-up adds are still waited for,
  * and so is a service without any other slot.
  */
-export function outlookWithoutHomeless(service: Service, tasks: readonly Task[]): Outlook {
+export function progressWithoutHomeless(service: Service, tasks: readonly Task[]): ProgressCheck {
   const { rollout, desired, previous } = service
   // The caller has not asked for the slots that autoscaling adds.
   const isAutoscaled = service.spec.autoscale !== undefined
@@ -23,14 +23,14 @@ export function outlookWithoutHomeless(service: Service, tasks: readonly Task[])
     const placed = ofSlot.findLast(({ node }) => node !== undefined)
     return placed === undefined ? wasSkipped : placed.away || placed.observed === 'shutdown' || placed.observed === 'orphaned'
   })
-  return outlookWithout(homeless.size < desired ? homeless : new Set(), service, tasks)
+  return progressWithout(homeless.size < desired ? homeless : new Set(), service, tasks)
 }
 
 /**
  * During a pause, tasks of any version count. A slot in which the paused version has failed may run for a moment, but never counts.
  * `isBroken` is true if there is such a slot.
  */
-export function outlookInPause(service: Service, tasks: readonly Task[]): Outlook & { readonly isBroken: boolean } {
+export function progressInPause(service: Service, tasks: readonly Task[]): ProgressCheck & { readonly isBroken: boolean } {
   const { specVersion: first = 0, failedTask } = service.rollout ?? {}
   const broken = slotsWhere(tasks, (ofSlot) => {
     if (ofSlot.some((task) => task.specVersion < first && task.observed === 'running' && task.desired === 'running')) return false
@@ -39,16 +39,16 @@ export function outlookInPause(service: Service, tasks: readonly Task[]): Outloo
     return last !== undefined && last.specVersion >= first && service.rollout?.failed !== 0 && ofSlot.some(hasFailed)
   })
   const accepted = tasks.map((task) => ({ ...task, current: !broken.has(task.slot) }))
-  const outlook = outlookWithout(broken, service, accepted)
-  return { ...outlook, isBroken: broken.size > 0 }
+  const checked = progressWithout(broken, service, accepted)
+  return { ...checked, isBroken: broken.size > 0 }
 }
 
 /** The progress still shows all slots. */
-function outlookWithout(slots: ReadonlySet<number>, service: Service, tasks: readonly Task[]): Outlook {
-  const whole = outlookOfService(service, tasks)
+function progressWithout(slots: ReadonlySet<number>, service: Service, tasks: readonly Task[]): ProgressCheck {
+  const whole = progressOfService(service, tasks)
   if (slots.size === 0) return whole
   const others = tasks.filter(({ slot }) => !slots.has(slot))
-  return { ...outlookOfService({ ...service, desired: service.desired - slots.size }, others), progress: whole.progress }
+  return { ...progressOfService({ ...service, desired: service.desired - slots.size }, others), progress: whole.progress }
 }
 
 /** `holds` gets the tasks of one slot, oldest first, without those that are being removed. */

@@ -3,14 +3,14 @@
 import { isUnready } from '../../../model/spec/health.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
-import type { Outlook } from './progress.js'
+import type { ProgressCheck } from './progress.js'
 
-/** @param replicated The outlook of a replicated service, from which the other modes differ. */
-export function outlookInMode(
+/** @param replicated The progress of a replicated service, from which the other modes differ. */
+export function progressInMode(
   service: Service,
   tasks: readonly Task[],
-  replicated: (service: Service, tasks: readonly Task[]) => Outlook,
-): Outlook {
+  replicated: (service: Service, tasks: readonly Task[]) => ProgressCheck,
+): ProgressCheck {
   const { job, desired, spec } = service
   // A paused or down node gets the new version when it returns, so its slot is not waited for.
   const awaited = tasks.filter(({ suspended }) => !suspended)

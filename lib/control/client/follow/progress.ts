@@ -13,7 +13,7 @@ import type { Progress, TaskRest } from '../../../protocol/contract/watch.js'
 /** The default trial period: a new task counts as successful once it has run this long. */
 export const trialMs = testMonitorMs ?? defaultMonitorMs
 
-export interface Outlook {
+export interface ProgressCheck {
   readonly progress: Progress
   /** The observed state matches the goal now. The tasks may still be in their trial period. */
   readonly isReached: boolean
@@ -24,7 +24,7 @@ export interface Outlook {
 }
 
 /** The goal is that every slot runs the current spec and that no other task of the service runs. */
-export function outlookOfService(service: Service, tasks: readonly Task[]): Outlook {
+export function progressOfService(service: Service, tasks: readonly Task[]): ProgressCheck {
   const newest = newestBySlot(tasks)
   const running = newest.filter(isDone)
   const rests = restsOf(tasks.filter((task) => !shouldRun(task)))
@@ -50,7 +50,7 @@ export function outlookOfService(service: Service, tasks: readonly Task[]): Outl
 }
 
 /** The goal is that all these tasks end, as after removing a service or draining a node. */
-export function outlookOfEnds(tasks: readonly Task[]): Outlook {
+export function progressOfEnds(tasks: readonly Task[]): ProgressCheck {
   const rests = restsOf(tasks)
   const progress: Progress = { desired: 0, running: rests.ending?.length ?? 0, phase: 'rolling', slots: [], ...rests }
   return { progress, isReached: rests.ending === undefined, onTrial: [], exhausted: undefined }
@@ -62,7 +62,7 @@ export function outlookOfEnds(tasks: readonly Task[]): Outlook {
  * @param leaderMs the leader's wall clock now; undefined where it is not known
  */
 export function trialLeftMs(
-  { onTrial }: Pick<Outlook, 'onTrial'>,
+  { onTrial }: Pick<ProgressCheck, 'onTrial'>,
   watchedMs: number,
   leaderMs: number | undefined,
   monitorMs: number,

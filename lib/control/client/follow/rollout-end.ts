@@ -7,7 +7,7 @@ import type { ControlCaller } from '../../../protocol/contract/control.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 import { isHeldBack, promotionError } from './canary-wait.js'
-import { exhaustedError, type Outlook } from './progress.js'
+import { exhaustedError, type ProgressCheck } from './progress.js'
 
 /** The number of log lines in an error. */
 const lastLinesMax = 20
@@ -52,12 +52,16 @@ export async function failureOf(
  * A service has not converged while its rollout is under way. Pure.
  * @param monitorMs The caller's own trial period, which then replaces the rollout's last wait.
  */
-export function outlookInRollout({ rollout, why }: Service, outlook: Outlook, monitorMs: number | undefined): Outlook {
+export function progressInRollout(
+  { rollout, why }: Service,
+  checked: ProgressCheck,
+  monitorMs: number | undefined,
+): ProgressCheck {
   if (rollout === undefined || !isUnderWay(rollout))
-    return why === undefined ? outlook : { ...outlook, progress: { ...outlook.progress, reason: why } }
-  const { progress, isReached } = outlook
+    return why === undefined ? checked : { ...checked, progress: { ...checked.progress, reason: why } }
+  const { progress, isReached } = checked
   return {
-    ...outlook,
+    ...checked,
     progress: {
       ...progress,
       ...(rollout.rollback && { phase: 'rolling-back' }),

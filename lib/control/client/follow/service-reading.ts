@@ -8,10 +8,10 @@ import type { Task } from '../../../protocol/contract/tasks.js'
 import { isHeldBack } from './canary-wait.js'
 import type { ServiceGoal } from './goals.js'
 import { lastingRejectionOf } from './lasting-rejection.js'
-import { type Outlook, outlookOfService } from './progress.js'
-import { outlookInPause, outlookWithoutHomeless } from './progress-exceptions.js'
-import { outlookInMode } from './progress-modes.js'
-import { failedRunError, failureOf, outlookInRollout, supersededError } from './rollout-end.js'
+import { type ProgressCheck, progressOfService } from './progress.js'
+import { progressInPause, progressWithoutHomeless } from './progress-exceptions.js'
+import { progressInMode } from './progress-modes.js'
+import { failedRunError, failureOf, progressInRollout, supersededError } from './rollout-end.js'
 
 export interface ServiceReading {
   readonly goal: ServiceGoal
@@ -24,7 +24,7 @@ export interface ServiceReading {
 }
 
 interface Judgement {
-  readonly outlook: Outlook
+  readonly checked: ProgressCheck
   readonly failure: SkeinError | undefined
 }
 
@@ -35,23 +35,23 @@ export async function judgeService(caller: ControlCaller, reading: ServiceReadin
   if (acceptsPause && isHeldBack(service)) return await judgePause(caller, service, tasks, awaited)
   // Without a change of its own, `converge` waits until a lost slot runs again.
   const followsChange = (awaited !== undefined || hasSeenRollout) && !isUnderWay(service.rollout) && service.job === undefined
-  const inMode = outlookInMode(service, tasks, followsChange ? outlookWithoutHomeless : outlookOfService)
-  const outlook = outlookInRollout(service, awaitsPort(service, inMode) ? { ...inMode, isReached: false } : inMode, monitorMs)
-  const failure = await failureOf(caller, service, tasks, { awaited, exhausted: outlook.exhausted })
-  return { outlook, failure: failure ?? (isUnderWay(service.rollout) ? undefined : lastingRejectionOf(service, tasks)) }
+  const inMode = progressInMode(service, tasks, followsChange ? progressWithoutHomeless : progressOfService)
+  const checked = progressInRollout(service, awaitsPort(service, inMode) ? { ...inMode, isReached: false } : inMode, monitorMs)
+  const failure = await failureOf(caller, service, tasks, { awaited, exhausted: checked.exhausted })
+  return { checked, failure: failure ?? (isUnderWay(service.rollout) ? undefined : lastingRejectionOf(service, tasks)) }
 }
 
 /** The service is read before its tasks, and says nothing of its ports until one of them runs. */
-function awaitsPort({ portCheck, running, ports, spec }: Service, { onTrial }: Outlook): boolean {
+function awaitsPort({ portCheck, running, ports, spec }: Service, { onTrial }: ProgressCheck): boolean {
   return portCheck !== undefined || ((spec.routes ?? ports) !== undefined && running === 0 && onTrial.length > 0)
 }
 
 /** The pause is reported only if it keeps a slot from running, and only once the other slots run. */
 async function judgePause(caller: ControlCaller, service: Service, tasks: readonly Task[], awaited?: number): Promise<Judgement> {
-  const outlook = outlookInMode(service, tasks, outlookInPause)
-  const { isReached, exhausted } = outlook
-  const hasFailed = exhausted !== undefined || (isReached && outlookInPause(service, tasks).isBroken)
-  return { outlook, failure: hasFailed ? await failureOf(caller, service, tasks, { awaited, exhausted }) : undefined }
+  const checked = progressInMode(service, tasks, progressInPause)
+  const { isReached, exhausted } = checked
+  const hasFailed = exhausted !== undefined || (isReached && progressInPause(service, tasks).isBroken)
+  return { checked, failure: hasFailed ? await failureOf(caller, service, tasks, { awaited, exhausted }) : undefined }
 }
 
 async function judgeRun(caller: ControlCaller, service: Service, tasks: readonly Task[], awaited: number): Promise<Judgement> {
@@ -60,11 +60,11 @@ async function judgeRun(caller: ControlCaller, service: Service, tasks: readonly
   const run = runs.find(({ specVersion }) => specVersion === awaited)
   const isReplaced = runs.some(({ specVersion }) => specVersion > awaited)
   const state = run !== undefined && run.state !== 'running' ? run.state : isReplaced ? 'stopped' : current
-  const outlook = { ...outlookInMode(service, tasks, outlookOfService), isReached: state === 'succeeded' }
-  if (state === 'stopped') return { outlook, failure: supersededError(service, awaited) }
-  if (state !== 'failed' && state !== 'timed-out') return { outlook, failure: undefined }
+  const checked = { ...progressInMode(service, tasks, progressOfService), isReached: state === 'succeeded' }
+  if (state === 'stopped') return { checked, failure: supersededError(service, awaited) }
+  if (state !== 'failed' && state !== 'timed-out') return { checked, failure: undefined }
   return {
-    outlook,
+    checked,
     failure: await failedRunError(caller, service, tasks, { specVersion: awaited, why: run?.why ?? service.why }),
   }
 }

@@ -3,7 +3,7 @@ import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { retry, retryClassOf } from '../../../base/retry.js'
 import { setImmediate } from '../../../base/timers.js'
-import { defaultNamespace, type Sight } from '../../../model/tenants/namespace.js'
+import { defaultNamespace, type Visibility } from '../../../model/tenants/namespace.js'
 import type { CallHead, StreamHead } from '../../../protocol/contract/call.js'
 import { busyPauseMs } from '../../../protocol/contract/call.js'
 import type { AnyVerb } from '../../../protocol/contract/control.js'
@@ -24,8 +24,8 @@ import { Auditor } from '../audit/auditor.js'
 import { LeaderAbsence } from '../replica/leader-absence.js'
 import { coreHandlers, type FeatureHandlers } from './handler-table.js'
 import type { CallContext, Handlers, StreamContext } from './handlers.js'
-import { censorOf } from './redact.js'
-import { requestIdIn, sightOf } from './visibility.js'
+import { redactionOf } from './redact.js'
+import { requestIdIn, visibilityOf } from './visibility.js'
 import { whileLed } from './while-led.js'
 import type { ControlWorld } from './world.js'
 
@@ -164,16 +164,16 @@ export class ControlServer implements ControlCaller {
   #handle<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
     const whole = this.#handlers[verb] as (params: Params<V>, context: CallContext) => Promise<Result<V>>
     const principal = head.principal ?? { role: 'manager', node: head.by }
-    const censor = this.#admit(verb, principal)
-    const handler: typeof whole = censor === undefined ? whole : (...call) => whole(...call).then(censor)
-    const sight = sightOf(principal, head.namespace, verb)
-    const audit = this.audit.entryOfChange(verb, params, { principal, namespace: sight.namespace })
-    const isClusterWide = sight.seesAll ?? (head.namespace === undefined && homeOf(principal) === undefined)
-    const context = { ...head, ...sight, principal, audit, isClusterWide }
+    const redact = this.#admit(verb, principal)
+    const handler: typeof whole = redact === undefined ? whole : (...call) => whole(...call).then(redact)
+    const visibility = visibilityOf(principal, head.namespace, verb)
+    const audit = this.audit.entryOfChange(verb, params, { principal, namespace: visibility.namespace })
+    const isClusterWide = visibility.seesAll ?? (head.namespace === undefined && homeOf(principal) === undefined)
+    const context = { ...head, ...visibility, principal, audit, isClusterWide }
     const handle = (own: CallContext) =>
       this.audit.before(verb, params, own)?.then(() => handler(params, own)) ?? handler(params, own)
-    if (sight.namespace === defaultNamespace || traitsOf(verb).stale === 'always') return handle(context)
-    return this.#handleInNamespace(verb, head, sight, (requestId) => handle({ ...context, requestId }))
+    if (visibility.namespace === defaultNamespace || traitsOf(verb).stale === 'always') return handle(context)
+    return this.#handleInNamespace(verb, head, visibility, (requestId) => handle({ ...context, requestId }))
   }
 
   /**
@@ -186,13 +186,13 @@ export class ControlServer implements ControlCaller {
     const refusal = refusalOfKey(store.view(), principal.key.id, clock.wallMs())
     // A new leader may not have applied the key yet, for which the follower vouches.
     if (refusal !== undefined && refusal.detail.reason !== 'unknown') throw refusal
-    return censorOf(verb, principal, () => store.view())
+    return redactionOf(verb, principal, () => store.view())
   }
 
   async #handleInNamespace<T>(
     verb: Verb,
     head: CallHead,
-    { namespace }: Sight,
+    { namespace }: Visibility,
     handle: (requestId: string) => Promise<T>,
   ): Promise<T> {
     if (this.#world.store.view().namespace(namespace) === undefined) await this.#awaitNamespace(namespace)
@@ -248,15 +248,15 @@ export class ControlServer implements ControlCaller {
   ): AsyncIterable<Result<V>> {
     const handler = this.#handlers[verb] as (params: Params<V>, context: StreamContext) => AsyncIterable<Result<V>>
     const { principal = { role: 'manager' } } = head
-    const sight = sightOf(principal, head.namespace, verb)
-    const { namespace } = sight
+    const visibility = visibilityOf(principal, head.namespace, verb)
+    const { namespace } = visibility
     if (namespace !== defaultNamespace && this.#world.store.view().namespace(namespace) === undefined)
       await this.#awaitNamespace(namespace)
-    const context = { ...sight, signal, principal }
-    const censor = this.#admit(verb, principal)
+    const context = { ...visibility, signal, principal }
+    const redact = this.#admit(verb, principal)
     await this.audit.before(verb, params, context)
-    if (censor === undefined) return yield* handler(params, context)
-    for await (const item of handler(params, context)) yield censor(item)
+    if (redact === undefined) return yield* handler(params, context)
+    for await (const item of handler(params, context)) yield redact(item)
   }
 
   /** A leader that has lost its majority refuses writes at once. Proposing them would leave their outcome unknown. */

@@ -15,7 +15,7 @@ import {
 import { isOperator, type Principal } from '../../../protocol/contract/principal.js'
 import { readParams } from '../../../protocol/contract/read-params.js'
 import type { ControlServer } from './control-server.js'
-import { sightOf } from './visibility.js'
+import { visibilityOf } from './visibility.js'
 
 export interface GateWorld {
   /** Undefined on a worker, and while a manager starts. */
@@ -117,6 +117,6 @@ function admit<V extends AnyVerb>(verb: V, given: unknown, principal: Principal)
 /** Cuts the namespace to what the caller reaches, because a worker that relays the call does so with its own, wider rights. */
 function placed<Head extends StreamHead & { readonly principal: Principal }>(verb: AnyVerb, head: Head): Head {
   if (head.namespace === undefined) return head
-  const { namespace, seesAll, node } = sightOf(head.principal, head.namespace, verb)
+  const { namespace, seesAll, node } = visibilityOf(head.principal, head.namespace, verb)
   return seesAll || node !== undefined ? head : { ...head, namespace }
 }

@@ -2,12 +2,12 @@
 
 import type { DeployFence, StackWrite } from '../../../model/stacks/release.js'
 import type { AuditFacts } from '../../../model/tenants/audit.js'
-import type { Sight } from '../../../model/tenants/namespace.js'
+import type { Visibility } from '../../../model/tenants/namespace.js'
 import type { AnyVerb, Params, Result, StreamVerb } from '../../../protocol/contract/control.js'
 import type { Principal } from '../../../protocol/contract/principal.js'
 
 /** What a handler knows about its call. `within(view, context)` has the objects that the call may see. */
-export interface CallContext extends Sight {
+export interface CallContext extends Visibility {
   readonly principal: Principal
   /** The cluster's admin calls, and names no single namespace. */
   readonly isClusterWide?: boolean
@@ -21,7 +21,7 @@ export interface CallContext extends Sight {
   readonly deploy?: DeployFence | StackWrite | undefined
 }
 
-export interface StreamContext extends Sight {
+export interface StreamContext extends Visibility {
   readonly principal: Principal
   readonly signal: AbortSignal | undefined
 }

@@ -2,7 +2,7 @@
 
 import { checkLabels } from '../../../model/nodes/check-node.js'
 import { checkedNote } from '../../../model/object-note.js'
-import { inNamespace, type Sight } from '../../../model/tenants/namespace.js'
+import { inNamespace, type Visibility } from '../../../model/tenants/namespace.js'
 import { checkEngineNetwork, checkNetworkName } from '../../../model/traffic/network.js'
 import type { Network, networkVerbs } from '../../../protocol/contract/networks.js'
 import { findNetwork } from '../../../protocol/store/index.js'
@@ -17,7 +17,8 @@ import type { Writer } from './writer.js'
 type NetworkVerb = keyof typeof networkVerbs
 
 export function networkHandlers(view: () => View, { submit, once }: Writer): Handlers<NetworkVerb> {
-  const shown = (ref: string, sight: Sight): Network => presentNetwork(view(), findNetwork(within(view(), sight), ref))
+  const shown = (ref: string, visibility: Visibility): Network =>
+    presentNetwork(view(), findNetwork(within(view(), visibility), ref))
   return {
     'networks.create': async ({ name, labels, engine, note }, context) => {
       const id = idFrom(context.requestId)

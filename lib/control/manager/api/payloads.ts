@@ -9,7 +9,7 @@ import { checkPayload, checkPayloadName, type PayloadKind } from '../../../model
 import type { Secret as SecretRecord } from '../../../model/data/secret.js'
 import { checkLabels } from '../../../model/nodes/check-node.js'
 import { checkedNote } from '../../../model/object-note.js'
-import { inNamespace, type Sight } from '../../../model/tenants/namespace.js'
+import { inNamespace, type Visibility } from '../../../model/tenants/namespace.js'
 import type { Params } from '../../../protocol/contract/control.js'
 import type { Config, ConfigWithData, payloadVerbs, Secret } from '../../../protocol/contract/data/payloads.js'
 import type { Filter } from '../../../protocol/contract/objects.js'
@@ -27,8 +27,8 @@ type PayloadVerb = keyof typeof payloadVerbs
 export function payloadHandlers(world: ControlWorld, { submit, once }: Writer): Handlers<PayloadVerb> {
   const { store, sealSecret: seal, openSecret: open } = world
   const view = () => store.view()
-  const secretOf = (ref: string, sight: Sight): SecretRecord => findSecret(within(view(), sight), ref)
-  const configOf = (ref: string, sight: Sight): ConfigRecord => findConfig(within(view(), sight), ref)
+  const secretOf = (ref: string, visibility: Visibility): SecretRecord => findSecret(within(view(), visibility), ref)
+  const configOf = (ref: string, visibility: Visibility): ConfigRecord => findConfig(within(view(), visibility), ref)
   const list = <Row extends SecretRecord | ConfigRecord, Item>(
     rows: Iterable<Row>,
     filter: Filter,

@@ -22,7 +22,7 @@ const withNodes: { readonly [V in AnyVerb]?: (answer: Result<V>, cut: Cut) => Re
 }
 
 /** Returns undefined if the caller sees the verb's answers whole. */
-export function censorOf<V extends AnyVerb>(
+export function redactionOf<V extends AnyVerb>(
   verb: V,
   principal: Principal,
   view: () => View,

@@ -5,19 +5,19 @@ import { SkeinError } from '../../../base/errors.js'
 import { setImmediate } from '../../../base/timers.js'
 import { newServiceSpec } from '../../../model/spec/new-spec.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
-import type { Sight } from '../../../model/tenants/namespace.js'
+import type { Visibility } from '../../../model/tenants/namespace.js'
 import type { rolloutVerbs } from '../../../protocol/contract/rollouts.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { findNode, findService } from '../../../protocol/store/index.js'
 import { within } from '../../../protocol/store/within.js'
 import {
+  dryRun,
+  dryRunDrain,
   newTry,
   promotionOps,
   rebalancePlanOf,
   refuseBusyRebalance,
   refuseDrainOverBudget,
-  rehearse,
-  rehearseDrain,
   requestedAbort,
   requestedRollback,
 } from '../../orchestrator/index.js'
@@ -35,8 +35,8 @@ type RolloutVerb = keyof typeof rolloutVerbs
 export function rolloutHandlers(world: ControlWorld, { submit, once }: Writer): Handlers<RolloutVerb> {
   const { store, clock } = world
   const view = () => store.view()
-  const find = (ref: string, sight: Sight) => findService(within(view(), sight), ref)
-  const shown = (ref: string, sight: Sight) => presentService(view(), find(ref, sight))
+  const find = (ref: string, visibility: Visibility) => findService(within(view(), visibility), ref)
+  const shown = (ref: string, visibility: Visibility) => presentService(view(), find(ref, visibility))
   return {
     'rollouts.rollback': async ({ ref, to }, context) => {
       await once(context, () => submit([requestedRollback(view(), find(ref, context), to)], context))
@@ -65,7 +65,7 @@ export function rolloutHandlers(world: ControlWorld, { submit, once }: Writer): 
       const node = findNode(view(), ref)
       refuseDrainOverBudget(view(), node)
       const options = { version: view().version, nowMs: store.time.peek(), missing: 'refuse' } as const
-      return { items: await inSlices(rehearseDrain(store.rows(), node, options), clock, context) }
+      return { items: await inSlices(dryRunDrain(store.rows(), node, options), clock, context) }
     },
     'services.rebalance': async ({ ref }, context) => {
       const service = find(ref, context)
@@ -87,7 +87,7 @@ export function rolloutHandlers(world: ControlWorld, { submit, once }: Writer): 
       const tenant = view().namespace(context.namespace)
       if (tenant) refuseEndState(view(), tenant, { services: specs, removed })
       const options = { version: view().version, nowMs: store.time.peek(), missing, namespace: context.namespace }
-      return { items: await inSlices(rehearse(store.rows(), specs, options), clock, context) }
+      return { items: await inSlices(dryRun(store.rows(), specs, options), clock, context) }
     },
   }
 }

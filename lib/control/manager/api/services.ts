@@ -10,7 +10,7 @@ import { scaledMode } from '../../../model/spec/resolve-mode.js'
 import type { Service as ServiceRecord, ServiceSpec } from '../../../model/spec/service.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
 import { hasEnded } from '../../../model/tasks/rollout.js'
-import { defaultNamespace, inNamespace, namespaceOf, type Sight } from '../../../model/tenants/namespace.js'
+import { defaultNamespace, inNamespace, namespaceOf, type Visibility } from '../../../model/tenants/namespace.js'
 import { claimsOf, contest, yielding } from '../../../model/traffic/handover.js'
 import type { List } from '../../../protocol/contract/objects.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
@@ -38,8 +38,8 @@ export function serviceHandlers(world: ControlWorld, { submit, once }: Writer): 
   const hooks = () => world.features().offers
   const view = () => store.view()
   const list = <T>(items: readonly T[]): List<T> => ({ items, version: view().version, stale: false })
-  const find = (ref: string, sight: Sight): ServiceRecord => findService(within(view(), sight), ref)
-  const shown = (ref: string, sight: Sight): Service => presentService(view(), find(ref, sight))
+  const find = (ref: string, visibility: Visibility): ServiceRecord => findService(within(view(), visibility), ref)
+  const shown = (ref: string, visibility: Visibility): Service => presentService(view(), find(ref, visibility))
   return {
     'services.create': async ({ spec: given }, context) => {
       const id = idFrom(context.requestId)
@@ -150,7 +150,7 @@ function refuseRollout(view: View, { id, rollout }: ServiceRecord, spec: Service
 const slotsPerRemoval = 2_000
 
 function removalOf(view: View, id: string): Op {
-  const { steadyCount, unsteady } = view.census(id)
+  const { steadyCount, unsteady } = view.taskCounts(id)
   return {
     op: steadyCount + unsteady.size > slotsPerRemoval && levelOf(view.cluster) >= 3 ? 'service.retire' : 'service.remove',
     id,

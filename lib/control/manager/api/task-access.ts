@@ -3,7 +3,7 @@
 import { SkeinError } from '../../../base/errors.js'
 import { nodeLevelOf } from '../../../model/level.js'
 import { type Task, taskId } from '../../../model/tasks/task.js'
-import type { Sight } from '../../../model/tenants/namespace.js'
+import type { Visibility } from '../../../model/tenants/namespace.js'
 import type { TaskAnswer, TaskRequest } from '../../../protocol/contract/peers/task-access.js'
 import { findTask } from '../../../protocol/store/index.js'
 import type { View } from '../../../protocol/store/view.js'
@@ -14,10 +14,10 @@ import type { ControlWorld } from './world.js'
 export async function* accessTask(
   { store, askTask }: ControlWorld,
   { ref, request = { type: 'stats' } }: { readonly ref: string; readonly request?: TaskRequest },
-  { signal = new AbortController().signal, ...sight }: StreamContext,
+  { signal = new AbortController().signal, ...visibility }: StreamContext,
 ): AsyncGenerator<TaskAnswer> {
   const view = store.view()
-  const task = runningTask(view, sight, ref)
+  const task = runningTask(view, visibility, ref)
   const node = task.node === undefined ? undefined : view.node(task.node)
   const refusal = (why: string, what: string): SkeinError =>
     new SkeinError('ERR_SKEIN_PRECONDITION', `task ${ref}: ${why}`, { what })
@@ -35,9 +35,9 @@ export async function* accessTask(
 }
 
 /** A service's name stands for its first running task. */
-function runningTask(view: View, sight: Sight, ref: string): Task {
-  const service = view.serviceByName(ref, sight.namespace)
-  if (service === undefined) return findTask(within(view, sight), ref)
+function runningTask(view: View, visibility: Visibility, ref: string): Task {
+  const service = view.serviceByName(ref, visibility.namespace)
+  if (service === undefined) return findTask(within(view, visibility), ref)
   for (const task of view.tasksOfService(service.id))
     if (task.observed === 'running' && task.desired === 'running' && view.node(task.node ?? '')?.state !== 'down') return task
   throw new SkeinError('ERR_SKEIN_PRECONDITION', `service ${ref} has no running task; see \`skein service ps ${ref}\``, {

@@ -2,7 +2,7 @@
 
 import { isSkeinError } from '../../../base/errors.js'
 import { type Task as TaskRecord, taskId } from '../../../model/tasks/task.js'
-import type { Sight } from '../../../model/tenants/namespace.js'
+import type { Visibility } from '../../../model/tenants/namespace.js'
 import type { Params, StreamVerb } from '../../../protocol/contract/control.js'
 import { homeOf, type Principal } from '../../../protocol/contract/principal.js'
 import type { Task, taskVerbs, Why } from '../../../protocol/contract/tasks.js'
@@ -48,9 +48,9 @@ export function taskHandlers(
 /** Nodes and specs belong to no namespace, or are reached only through a task. */
 type TaskView = NamespaceView & Pick<View, 'node' | 'nodeByName' | 'nodes' | 'spec'>
 
-function seenBy(view: View, sight: Sight): TaskView {
+function seenBy(view: View, visibility: Visibility): TaskView {
   const { node, nodeByName, nodes, spec } = view
-  return { ...within(view, sight), node, nodeByName, nodes, spec }
+  return { ...within(view, visibility), node, nodeByName, nodes, spec }
 }
 
 type Filter = Omit<Params<'tasks.list'>, 'after'>

@@ -1,7 +1,7 @@
 /** Decides in which namespace a call acts, and what it sees. Pure. */
 import { createHash } from 'node:crypto'
 import { SkeinError } from '../../../base/errors.js'
-import { allNamespaces, defaultNamespace, type Sight } from '../../../model/tenants/namespace.js'
+import { allNamespaces, defaultNamespace, type Visibility } from '../../../model/tenants/namespace.js'
 import { methodOf } from '../../../protocol/contract/authorize.js'
 import { type AnyVerb, traitsOf } from '../../../protocol/contract/control.js'
 import { homeOf, type Principal } from '../../../protocol/contract/principal.js'
@@ -11,7 +11,7 @@ import type { View } from '../../../protocol/store/view.js'
  * @param asked The namespace that the call names. Without one, it acts in the caller's own namespace or in `default`.
  * @throws {SkeinError} ERR_SKEIN_FORBIDDEN, ERR_SKEIN_INVALID_OPTION
  */
-export function sightOf(principal: Principal, asked: string | undefined, verb: AnyVerb): Sight {
+export function visibilityOf(principal: Principal, asked: string | undefined, verb: AnyVerb): Visibility {
   const home = homeOf(principal)
   const namespace = home ?? defaultNamespace
   if (asked === undefined) return { namespace }

@@ -21,20 +21,20 @@ const allKinds: readonly Kind[] = ['service', 'task', 'node', 'network', 'kv']
 export async function* watch(
   world: ControlWorld,
   { kinds, prefix, since }: Params<'watch'>,
-  { signal, ...sight }: StreamContext,
+  { signal, ...visibility }: StreamContext,
 ): AsyncGenerator<Change> {
   const refusalFor = (kind: Kind) =>
-    authorizeKey(sight.principal, 'watch', kind === 'kv' ? 'coordinator' : 'viewer', `watch the kind ${kind}`)
+    authorizeKey(visibility.principal, 'watch', kind === 'kv' ? 'coordinator' : 'viewer', `watch the kind ${kind}`)
   const wanted = kinds ?? allKinds.filter((kind) => refusalFor(kind) === undefined)
   for (const refusal of wanted.map(refusalFor)) if (refusal !== undefined) throw refusal
   const changes = world.store.watch({
     kinds: wanted,
     prefix,
-    sight,
+    visibility,
     ...(since !== undefined && { since }),
     ...(signal && { signal }),
   })
-  const checkNamespace = guardOf(world, sight.namespace, since)
+  const checkNamespace = guardOf(world, visibility.namespace, since)
   let isBegun = false
   for await (const change of changes) {
     // A snapshot brings no changes, so the store cannot end the watch if it lacks the namespace.
@@ -42,7 +42,7 @@ export async function* watch(
     // Without a leader, this manager cannot confirm that nothing changed. The first mark only gives the starting version.
     if (isBegun && change.type === 'mark' && world.leaderNode() === undefined) continue
     isBegun = true
-    const shown = presentChange(world, sight, change)
+    const shown = presentChange(world, visibility, change)
     if (shown !== undefined) yield shown
   }
   // If the stream ended normally, the reader would assume that no more changes can come.
@@ -64,18 +64,28 @@ function guardOf({ store }: ControlWorld, namespace: string, since = 0): () => v
   return check
 }
 
-function presentChange(world: ControlWorld, sight: Pick<StreamContext, 'principal'>, change: StoreChange): Change | undefined {
+function presentChange(
+  world: ControlWorld,
+  visibility: Pick<StreamContext, 'principal'>,
+  change: StoreChange,
+): Change | undefined {
   if (change.type === 'mark' || change.type === 'resync') return change
   if (change.kind === 'cluster') return undefined
   const { kind, version } = change
-  const shown = (record: unknown) => presentRecord(world, sight, kind, record, change.atMs ?? world.clock.wallMs())
+  const shown = (record: unknown) => presentRecord(world, visibility, kind, record, change.atMs ?? world.clock.wallMs())
   const was = change.was === undefined ? undefined : shown(change.was)
   if (change.type === 'set') return { type: 'set', kind, version, object: shown(change.object), was }
   assert(was !== undefined, 'a removed record was there')
   return { type: 'removed', kind, version, was }
 }
 
-function presentRecord(world: ControlWorld, sight: Pick<StreamContext, 'principal'>, kind: Kind, record: unknown, atMs: number) {
+function presentRecord(
+  world: ControlWorld,
+  visibility: Pick<StreamContext, 'principal'>,
+  kind: Kind,
+  record: unknown,
+  atMs: number,
+) {
   const view = world.store.view()
   switch (kind) {
     case 'service':
@@ -83,7 +93,7 @@ function presentRecord(world: ControlWorld, sight: Pick<StreamContext, 'principa
     case 'task':
       return presentTask(view, record as TaskRecord, world)
     case 'node':
-      return withOwnTasks(presentNode(view, record as NodeRecord, world), sight.principal)
+      return withOwnTasks(presentNode(view, record as NodeRecord, world), visibility.principal)
     case 'network':
       return presentNetwork(view, record as NetworkRecord)
     case 'kv':

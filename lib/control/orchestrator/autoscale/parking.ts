@@ -8,7 +8,7 @@ import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.j
 import type { Task } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { lastRunOf } from '../../../protocol/store/nouns/volume/queries.js'
-import type { Course } from '../rollout/context.js'
+import type { RolloutContext } from '../rollout/context.js'
 import { slotsOf } from '../slots.js'
 import type { Place } from '../update.js'
 
@@ -20,7 +20,7 @@ export function hasSlotData({ id, imageVolumesVersion }: Service, spec: Resolved
  * Keeps the record of the slots up to date. Those that stayed longest return first.
  * @param surplus The tasks that this plan removes, after these operations.
  */
-export function parkingOps({ view, service, spec }: Course, surplus: readonly Task[]): readonly Op[] {
+export function parkingOps({ view, service, spec }: RolloutContext, surplus: readonly Task[]): readonly Op[] {
   const { id, parked = [] } = service
   const parks = surplus.length > 0 && !spec.mode.isGlobal && isUnasked(service) && hasSlotData(service, spec)
   if ((!parks && parked.length === 0) || levelOf(view.cluster) < 6) return []

@@ -35,7 +35,7 @@ export function scalableOf(view: View, service: Service, nowMs: number, whySleep
   if (autoscale === undefined || count === undefined || resolved === undefined) return undefined
   let running = 0
   for (const [node, tasks] of view.runningOfService(id)) if (!isNodeAway(view.node(node))) running += tasks
-  const { cohorts, unsteady } = view.census(id)
+  const { cohorts, unsteady } = view.taskCounts(id)
   const isRolling = rollout !== undefined && !hasEnded(rollout)
   const { order, minRunning } = policyOf(service, resolved)
   // A stop-first update could stop no task of a service that has shrunk to its budget.

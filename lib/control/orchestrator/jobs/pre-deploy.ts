@@ -45,7 +45,7 @@ export function preDeployGate(view: View, service: Service): Gate {
   }
   if (failed) return { state: 'failed', reason: `the pre-deploy task failed: ${failed.message}`, task: failed }
   if (run?.succeeded.length) return { state: 'wait', reason, ops: [{ op: 'service.preDeployed', id, specVersion }] }
-  const isStuck = view.census(job.id).pendingCount > 0
+  const isStuck = view.taskCounts(job.id).pendingCount > 0
   return { state: 'wait', reason: isStuck ? `${reason}, which has no node yet` : reason, isStuck }
 }
 

@@ -6,7 +6,7 @@
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import type { RunRecord } from '../../../model/tasks/job-run.js'
 import type { Task } from '../../../model/tasks/task.js'
-import type { Census } from '../../../protocol/store/nouns/task/task-counts.js'
+import type { TaskCounts } from '../../../protocol/store/nouns/task/task-counts.js'
 import type { View } from '../../../protocol/store/view.js'
 import { globalPlaces } from '../global.js'
 import { inSteps, type PlanStep } from '../plan.js'
@@ -56,13 +56,13 @@ export function overdueOf({ runs, specVersion }: Service): RunRecord | undefined
   return last?.state === 'timed-out' && last.specVersion === specVersion ? last : undefined
 }
 
-const settledRuns = new WeakMap<Census, { readonly job: Service; readonly revision: number; readonly run: Run }>()
+const settledRuns = new WeakMap<TaskCounts, { readonly job: Service; readonly revision: number; readonly run: Run }>()
 
 /** A run that has succeeded and needs no more planning. It is not read again until the job or one of its tasks changes. */
 export function settledRunOf(view: View, job: Service): Run | undefined {
-  const census = view.census(job.id)
-  const known = settledRuns.get(census)
-  return known?.job === job && known.revision === census.revision ? known.run : undefined
+  const taskCounts = view.taskCounts(job.id)
+  const known = settledRuns.get(taskCounts)
+  return known?.job === job && known.revision === taskCounts.revision ? known.run : undefined
 }
 
 export function runOf(view: View, job: Service): Run | undefined {
@@ -77,12 +77,12 @@ export function* readRun(view: View, job: Service, nowMs: number): Generator<Pla
   const version = runVersionOf(view, job)
   if (version === undefined) return undefined
   const { service, spec } = version
-  const census = view.census(job.id)
-  const { revision } = census
+  const taskCounts = view.taskCounts(job.id)
+  const { revision } = taskCounts
   const all: Place[] = []
   yield* inSteps(slotsOf(view, job.id), (slot) => all.push({ slot, occupancy: occupancyOf(view, slot, service, spec, nowMs) }))
   const run = sortedRun(view, version, all)
-  if (isSettled(run, all)) settledRuns.set(census, { job, revision, run })
+  if (isSettled(run, all)) settledRuns.set(taskCounts, { job, revision, run })
   return run
 }
 

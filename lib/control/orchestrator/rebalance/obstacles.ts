@@ -29,7 +29,8 @@ export function paceOf(view: View, service: Service, spec: ResolvedServiceSpec):
   const order = spec.task.selfFenceAfterMs === undefined ? (service.spec.update?.order ?? 'start-first') : 'stop-first'
   const policy = { ...policyOf(service, spec), order }
   let serving = 0
-  for (const { node, steady } of sharesOf(view.census(service.id))) if (view.node(node)?.state !== 'down') serving += steady.size
+  for (const { node, steady } of sharesOf(view.taskCounts(service.id)))
+    if (view.node(node)?.state !== 'down') serving += steady.size
   const counts = { total: spec.mode.replicas, serving, down: 0, doubled: 0, settling: 0, done: 0 }
   return { policy, width: Math.min(waveMax, movesAllowed(policy, counts)) }
 }
@@ -37,7 +38,7 @@ export function paceOf(view: View, service: Service, spec: ResolvedServiceSpec):
 export function obstacleOf(view: View, service: Service, spec: ResolvedServiceSpec): Obstacle | undefined {
   const pin = pinOf(service, spec)
   if (pin !== undefined) return { kind: 'pinned', why: pin }
-  const shares = [...sharesOf(view.census(service.id))].filter(({ node }) => view.node(node)?.state !== 'down')
+  const shares = [...sharesOf(view.taskCounts(service.id))].filter(({ node }) => view.node(node)?.state !== 'down')
   if (shares.length === 0) return undefined
   if (service.rollout !== undefined && !hasEnded(service.rollout)) return { kind: 'rollout', why: 'its rollout has not ended' }
   const freshness = new Freshness(view, service, spec)

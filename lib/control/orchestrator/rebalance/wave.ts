@@ -1,4 +1,4 @@
-/** Reads what has become of the moves of a wave. The service's own planner carries them out, as exchanges. Pure. */
+/** Reads what has become of the moves of a wave. The service's own planner carries them out, as replacements. Pure. */
 
 import { earlier } from '../../../base/clock.js'
 import { isFailing } from '../../../model/spec/health.js'

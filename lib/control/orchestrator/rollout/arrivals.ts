@@ -31,7 +31,7 @@ export interface Arrival {
 /** The moved tasks that the leader has to probe. */
 export function arrivalsOf(view: View, service: Service): readonly Arrival[] {
   if (service.spec.routes === undefined) return []
-  return [...view.census(service.id).eventful].flatMap((slot) => {
+  return [...view.taskCounts(service.id).eventful].flatMap((slot) => {
     const [first, task] = servingIn(view, service, slot)
     const ports = first && task ? awaitedPortsOf(view, service, first, task) : []
     return task === undefined || ports.length === 0 ? [] : { task, ports }

@@ -8,7 +8,7 @@ import { inSteps, type PlanStep } from '../plan.js'
 import { ableTasks } from '../slots.js'
 import { isMeantToRun, isOver, isServing, mustLeave } from '../task-facts.js'
 import type { Place } from '../update.js'
-import { type Course, hasCanariesBeside, isStopped } from './context.js'
+import { hasCanariesBeside, isStopped, type RolloutContext } from './context.js'
 import { retryAtMs } from './failure.js'
 import { attemptEndMs } from './next-version.js'
 import type { Moves } from './replacement.js'
@@ -25,23 +25,23 @@ export interface Canaries {
 
 /** Adds the canaries' failures to the tally, and takes all other slots out of its `outdated`. @param places All slots. */
 export function* canariesOf(
-  course: Course,
+  context: RolloutContext,
   canary: OpenCanary,
   places: readonly Place[],
   tally: Tally,
 ): Generator<PlanStep, Canaries> {
-  const { view, service, freshness } = course
+  const { view, service, freshness } = context
   const bySlot = new Map<number, readonly Task[]>()
   yield* inSteps(view.tasksOfService(service.id), (task) => {
     if (task.specVersion >= canary.fromVersion && task.desired !== 'remove')
       bySlot.set(task.slot, [...(bySlot.get(task.slot) ?? []), task])
   })
   const ownOf = ({ slot }: Place): readonly Task[] => bySlot.get(slot.number) ?? []
-  const isBeside = hasCanariesBeside(course)
+  const isBeside = hasCanariesBeside(context)
   const canStay = (task: Task): boolean => freshness.isCurrent(task) && !(isBeside && mustLeave(view, task))
   // A container outlives a restart of its peer, and is waited for as an old task is.
   const isAwaited = (task: Task): boolean =>
-    isServing(task) && tally.waitsUntil(awaitedUntilMs(task, course.spec.task, view.node(task.node ?? '')) ?? 0)
+    isServing(task) && tally.waitsUntil(awaitedUntilMs(task, context.spec.task, view.node(task.node ?? '')) ?? 0)
   const canaryIn = (place: Place): Task | undefined => {
     const able = ableTasks(view, ownOf(place)).filter(canStay)
     return able.find(isServing) ?? able.at(-1) ?? ownOf(place).find((task) => canStay(task) && isAwaited(task))
@@ -50,9 +50,9 @@ export function* canariesOf(
   const rankOf = (place: Place): number => {
     if (ownOf(place).some(isMeantToRun)) return -1
     const task = place.slot.tasks.find(isServing)
-    return isBeside ? 0 : task === undefined ? Number.MAX_SAFE_INTEGER : course.standings.worthOf(task)
+    return isBeside ? 0 : task === undefined ? Number.MAX_SAFE_INTEGER : context.standings.worthOf(task)
   }
-  const chosen = places.toSorted((a, b) => rankOf(a) - rankOf(b)).slice(0, countOf(course, canary, places))
+  const chosen = places.toSorted((a, b) => rankOf(a) - rankOf(b)).slice(0, countOf(context, canary, places))
   const slots = chosen.map((place) => ({ place, task: canaryIn(place) }))
   if (!isBeside) {
     const numbers = new Set(chosen.map(({ slot }) => slot.number))
@@ -66,9 +66,9 @@ export function* canariesOf(
   const isDue = (place: Place): boolean => {
     const [tasks, last] = [ownOf(place), ownOf(place).at(-1)]
     const own = last && ({ slot: { ...place.slot, tasks }, occupancy: { state: 'filled', task: last } } as const)
-    return own === undefined || !tally.waitsUntil(retryAtMs(course, own, service.specVersion))
+    return own === undefined || !tally.waitsUntil(retryAtMs(context, own, service.specVersion))
   }
-  const mustWait = isStopped(course) || (tally.serving === 0 && places.some((place) => isWaking(course, place, tally)))
+  const mustWait = isStopped(context) || (tally.serving === 0 && places.some((place) => isWaking(context, place, tally)))
   const empty = mustWait ? [] : slots.filter(({ place, task }) => !(task && kept.has(task)) && isDue(place))
   return {
     slots,
@@ -79,17 +79,17 @@ export function* canariesOf(
 }
 
 /** True during the first start of a slot's old version. A canary that was ready sooner would get all the waiting clients. */
-function isWaking(course: Course, { slot }: Place, tally: Tally): boolean {
+function isWaking(context: RolloutContext, { slot }: Place, tally: Tally): boolean {
   const [first, second] = slot.tasks.filter(({ desired }) => desired !== 'remove')
-  return first === undefined || (second === undefined && !isOver(first) && tally.waitsUntil(attemptEndMs(course, first)))
+  return first === undefined || (second === undefined && !isOver(first) && tally.waitsUntil(attemptEndMs(context, first)))
 }
 
 /** Canaries that replace old tasks leave one of them, unless a lone canary may take the requests. */
-function countOf(course: Course, canary: OpenCanary, places: readonly Place[]): number {
-  if (hasCanariesBeside(course)) return canaryCountOf(canary, places.length)
+function countOf(context: RolloutContext, canary: OpenCanary, places: readonly Place[]): number {
+  if (hasCanariesBeside(context)) return canaryCountOf(canary, places.length)
   if (places.length !== 1) return canaryCountOf(canary, Math.max(0, places.length - 1))
   // If a scale has taken the canary away, the last old task serves until the promotion.
-  const { previous, rollout, updatedAtMs } = course.service
+  const { previous, rollout, updatedAtMs } = context.service
   const wasScaled = updatedAtMs > (rollout?.startedAtMs ?? 0) && previous !== undefined && (givenReplicas(previous) ?? 1) > 1
   const isTried =
     (canary.stage === 'starting' && !wasScaled) || places[0]?.slot.tasks.some((task) => task.specVersion >= canary.fromVersion)

@@ -7,7 +7,7 @@ import { trialFromMs } from '../../../model/tasks/rollout.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { isMeantToRun, isOver, isServing, nodeIsGone } from '../task-facts.js'
 import type { Canaries } from './canary-tasks.js'
-import { type Course, hasCanariesBeside } from './context.js'
+import { hasCanariesBeside, type RolloutContext } from './context.js'
 import { type Failure, nameOf } from './failure.js'
 import type { Tally } from './tally.js'
 
@@ -32,13 +32,13 @@ export type CanaryVerdict =
   | { readonly type: 'doubted'; readonly failure: Failure }
 
 export function canaryVerdict(
-  course: Course,
+  context: RolloutContext,
   canary: OpenCanary,
   canaries: Canaries,
   tally: Tally,
   counted: Traffic | undefined,
 ): CanaryVerdict {
-  const { service, spec, policy } = course
+  const { service, spec, policy } = context
   const traffic = counted?.period === periodOf(service) ? counted : undefined
   const tasks = canaries.slots.flatMap(({ task }) => task ?? [])
   const fault = traffic && trafficFault(traffic, canary.maxErrorRate)
@@ -56,16 +56,16 @@ export function canaryVerdict(
     if (canary.stage === 'watching' && canary.promote === 'manual')
       return {
         type: 'waits',
-        reason: `${promotion}; ${task && isUnready(task) ? `${nameOf(course, task)} is ${task.message}` : 'a canary does not serve'}`,
+        reason: `${promotion}; ${task && isUnready(task) ? `${nameOf(context, task)} is ${task.message}` : 'a canary does not serve'}`,
       }
     // With stop-first, the next canary waits until the last has passed its trial.
     const isMoving =
-      missing.some((each) => isUnderWayIn(course, each, tally)) ||
-      (!hasCanariesBeside(course) && tally.settling > 0) ||
+      missing.some((each) => isUnderWayIn(context, each, tally)) ||
+      (!hasCanariesBeside(context) && tally.settling > 0) ||
       canaries.begun.some(({ specVersion }) => specVersion === service.specVersion)
     return isMoving ? { type: 'waits', reason: startsText(canaries) } : { type: 'stuck', task }
   }
-  if (course.port !== undefined && tasks.length > 0) return { type: 'waits', reason: course.port.why ?? startsText(canaries) }
+  if (context.port !== undefined && tasks.length > 0) return { type: 'waits', reason: context.port.why ?? startsText(canaries) }
   const earliestMs = trialFromMs(service, service.rollout?.startedAtMs ?? 0)
   const sinceMs = tasks.reduce((latest, { observedAtMs }) => Math.max(latest, observedAtMs), earliestMs)
   const isOnTrial = tally.waitsUntil(sinceMs + policy.monitorMs)
@@ -91,13 +91,13 @@ export function canaryVerdict(
 }
 
 /** True if the slot will get a ready canary or a failure without further help. */
-function isUnderWayIn(course: Course, { place, task }: Canaries['slots'][number], tally: Tally): boolean {
-  if (place.slot.tasks.some((other) => !isMeantToRun(other) && !isOver(other) && !nodeIsGone(course.view, other))) return true
-  if (task === undefined) return hasCanariesBeside(course)
+function isUnderWayIn(context: RolloutContext, { place, task }: Canaries['slots'][number], tally: Tally): boolean {
+  if (place.slot.tasks.some((other) => !isMeantToRun(other) && !isOver(other) && !nodeIsGone(context.view, other))) return true
+  if (task === undefined) return hasCanariesBeside(context)
   if (tally.isUnplaced(task)) return false
   if (isServing(task)) return !isUnready(task)
   return (
-    task.node === undefined || (task.observed !== task.desired && (hasCanariesBeside(course) || !tally.failed.has(task.slot)))
+    task.node === undefined || (task.observed !== task.desired && (hasCanariesBeside(context) || !tally.failed.has(task.slot)))
   )
 }
 

@@ -9,7 +9,7 @@ import type { Standings } from '../stops/standing.js'
 import type { Freshness } from '../update.js'
 import type { Policy } from './policy.js'
 
-export interface Course {
+export interface RolloutContext {
   readonly view: View
   readonly service: Service
   readonly spec: ResolvedServiceSpec
@@ -28,16 +28,16 @@ export interface Course {
  * With start-first, canaries run beside the old tasks of their slots. The usual rules then see only the old tasks, and treat them as
  * during a pause, while `canary-tasks` keeps the canaries. With stop-first, the usual rules update the canaries' slots.
  */
-export function hasCanariesBeside({ canary, policy }: Course): boolean {
+export function hasCanariesBeside({ canary, policy }: RolloutContext): boolean {
   return canary !== undefined && policy.order === 'start-first'
 }
 
 /** True while no further slot may get the current version. */
-export function isHeld(course: Course): boolean {
-  return isStopped(course) || hasCanariesBeside(course)
+export function isHeld(context: RolloutContext): boolean {
+  return isStopped(context) || hasCanariesBeside(context)
 }
 
 /** True while no task of the current version may be added, not even a canary. */
-export function isStopped({ service, gate }: Course): boolean {
+export function isStopped({ service, gate }: RolloutContext): boolean {
   return service.rollout?.phase === 'paused' || gate.state !== 'open'
 }

@@ -1,4 +1,4 @@
-/** Begins and ends paced drains, and refuses what a service's budget can never allow. `exchange` moves the tasks. Pure. */
+/** Begins and ends paced drains, and refuses what a service's budget can never allow. `replacement` moves the tasks. Pure. */
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../base/errors.js'
 import { levelOf } from '../../../model/level.js'

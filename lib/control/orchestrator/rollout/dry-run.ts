@@ -1,5 +1,5 @@
 /**
- * Makes the plan of a change by rehearsing it on a copy of the tables. The real planners, scheduler and store do the work; only
+ * Makes the plan of a change by trying it on a copy of the tables. The real planners, scheduler and store do the work; only
  * the workers and the time are simulated. Pure.
  */
 
@@ -35,7 +35,7 @@ import { promotionOps } from './rollback.js'
 import { StepLog } from './step-log.js'
 import { unplacedOf } from './unplaced.js'
 
-export interface RehearsalOptions {
+export interface DryRunOptions {
   /** The raft index of the rows. */
   readonly version: number
   readonly nowMs: number
@@ -49,10 +49,10 @@ export interface RehearsalOptions {
  * Plans each validated spec on the result of the earlier specs. Yields wherever the caller may pause.
  * @throws {SkeinError} what the real change would be refused with, except for quotas
  */
-export function* rehearse(
+export function* dryRun(
   rows: Iterable<Row>,
   specs: readonly ServiceSpec[],
-  options: RehearsalOptions,
+  options: DryRunOptions,
 ): Generator<void, readonly ServicePlan[]> {
   const stage = new Stage(options)
   for (const row of rows) yield stage.copy(row)
@@ -66,10 +66,10 @@ export function* rehearse(
 }
 
 /** Plans the drain of a node, one service after the other. Yields wherever the caller may pause. */
-export function* rehearseDrain(
+export function* dryRunDrain(
   rows: Iterable<Row>,
   node: Node,
-  options: RehearsalOptions,
+  options: DryRunOptions,
 ): Generator<void, readonly DrainedService[]> {
   const stage = new Stage(options)
   for (const row of rows) yield stage.copy(row)
@@ -85,7 +85,7 @@ class Stage {
   #nowMs: number
   #ids = 0
 
-  constructor({ version, nowMs, namespace }: RehearsalOptions) {
+  constructor({ version, nowMs, namespace }: DryRunOptions) {
     this.#namespace = namespace
     this.#tables.version = version
     this.#nowMs = nowMs
@@ -207,7 +207,7 @@ class Stage {
   #obedientReports(id: string): readonly TaskObservation[] {
     const tables = this.#tables
     const updates: TaskObservation[] = []
-    for (const slot of tables.census(id).unsteady) {
+    for (const slot of tables.taskCounts(id).unsteady) {
       for (const task of tables.tasksOfSlot(id, slot)) {
         const state = nodeIsGone(tables, task) ? undefined : obedientState(task)
         if (state !== undefined) updates.push({ task: task.handle, state, message: '' })

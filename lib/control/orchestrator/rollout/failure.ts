@@ -9,7 +9,7 @@ import { delayAfterDeathsMs } from '../node-death.js'
 import type { Slot } from '../slots.js'
 import { endedByItself, isMeantToRun } from '../task-facts.js'
 import type { Place } from '../update.js'
-import type { Course } from './context.js'
+import type { RolloutContext } from './context.js'
 import { timeToHealthMs } from './policy.js'
 
 export interface Failure {
@@ -24,16 +24,16 @@ export const silentPreparingMs = 10 * 60_000
  * A task of the rollout that has ended by its own fault. The plan that reports the task also marks it as replaced, so every
  * leader counts it exactly once. Restarts count too, and so does a crash after `monitorMs`.
  */
-export function crashIn(course: Course, rollout: Rollout, slot: Slot): Failure | undefined {
+export function crashIn(context: RolloutContext, rollout: Rollout, slot: Slot): Failure | undefined {
   for (const task of slot.tasks) {
     if (task.specVersion < rollout.specVersion || !isMeantToRun(task)) continue
-    const words = faultOf(course, rollout, slot, task)
-    if (words !== undefined) return { task, reason: `${nameOf(course, task)} ${words}` }
+    const words = faultOf(context, rollout, slot, task)
+    if (words !== undefined) return { task, reason: `${nameOf(context, task)} ${words}` }
   }
   return undefined
 }
 
-function faultOf({ view, service, spec, port }: Course, rollout: Rollout, slot: Slot, task: Task): string | undefined {
+function faultOf({ view, service, spec, port }: RolloutContext, rollout: Rollout, slot: Slot, task: Task): string | undefined {
   const ofRollout = slot.tasks.filter(({ specVersion }) => specVersion >= rollout.specVersion)
   if (delayAfterDeathsMs(view, ofRollout, task, spec.restart) !== undefined) return 'seems to kill the nodes that run it'
   if (!endedByItself(task) || endedByNodeDeathOrStop(task)) return undefined
@@ -49,7 +49,7 @@ export function isRepeating({ specVersion }: Rollout, { tasks }: Slot): boolean 
 }
 
 /** When the slot's newest task must have made progress. Undefined if the task waits for the leader or its data, or its node is silent. */
-export function deadlineOf({ view, policy }: Course, rollout: Rollout, task: Task): number | undefined {
+export function deadlineOf({ view, policy }: RolloutContext, rollout: Rollout, task: Task): number | undefined {
   if (task.node === undefined || view.node(task.node)?.state !== 'ready') return undefined
   if (task.observed === task.desired || waitsForData(task.message)) return undefined
   const allowedMs =
@@ -57,22 +57,22 @@ export function deadlineOf({ view, policy }: Course, rollout: Rollout, task: Tas
   return Math.max(task.observedAtMs, rollout.phaseAtMs) + allowedMs
 }
 
-export function missedDeadline(course: Course, task: Task): Failure {
-  const key = course.service.rollout?.rollback === undefined ? 'update' : 'rollback'
-  const limit = `within ${timeToHealthMs(course.policy, task) / 1000} s (${key}.progressDeadlineMs)`
+export function missedDeadline(context: RolloutContext, task: Task): Failure {
+  const key = context.service.rollout?.rollback === undefined ? 'update' : 'rollback'
+  const limit = `within ${timeToHealthMs(context.policy, task) / 1000} s (${key}.progressDeadlineMs)`
   if (isUnready(task))
-    return { task, reason: `${nameOf(course, task)} was not ready ${limit}: ${task.message.slice(unreadyWords.length)}` }
+    return { task, reason: `${nameOf(context, task)} was not ready ${limit}: ${task.message.slice(unreadyWords.length)}` }
   if (isDelayed(task))
-    return { task, reason: `${nameOf(course, task)} did not start ${limit}: ${task.message.slice(delayedWords.length)}` }
+    return { task, reason: `${nameOf(context, task)} did not start ${limit}: ${task.message.slice(delayedWords.length)}` }
   const words =
     task.observed === 'starting'
       ? `did not get healthy ${limit}`
       : `has made no progress since it was ${task.observed}: ${task.message}`
-  return { task, reason: `${nameOf(course, task)} ${words}` }
+  return { task, reason: `${nameOf(context, task)} ${words}` }
 }
 
 /** The time before which a slot gets no further successor of this version, because the last successor has just failed. */
-export function retryAtMs({ view, service, spec }: Course, { slot, occupancy }: Place, specVersion: number): number {
+export function retryAtMs({ view, service, spec }: RolloutContext, { slot, occupancy }: Place, specVersion: number): number {
   const last = slot.tasks.at(-1)
   const hasFailed = occupancy.state === 'filled' && last?.specVersion === specVersion && endedByItself(last)
   if (!hasFailed || nextNode(view, service, spec, last) === 'now') return Number.NEGATIVE_INFINITY
@@ -80,6 +80,6 @@ export function retryAtMs({ view, service, spec }: Course, { slot, occupancy }: 
   return last.observedAtMs + Math.max(1_000, spec.restart.delayMs)
 }
 
-export function nameOf({ view, spec }: Pick<Course, 'view' | 'spec'>, { slot, node }: Task): string {
+export function nameOf({ view, spec }: Pick<RolloutContext, 'view' | 'spec'>, { slot, node }: Task): string {
   return `${spec.name}.${slot} on ${view.node(node ?? '')?.name ?? 'a removed node'}`
 }

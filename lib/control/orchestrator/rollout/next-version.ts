@@ -6,28 +6,28 @@ import { endedByNodeDeathOrStop, rank, type Task } from '../../../model/tasks/ta
 import { isSameProgram } from '../program.js'
 import { ableTasks, type Slot } from '../slots.js'
 import { isMeantToRun, isServing } from '../task-facts.js'
-import { type Course, isHeld } from './context.js'
+import { isHeld, type RolloutContext } from './context.js'
 import { timeToHealthMs } from './policy.js'
 
 /**
  * The spec version of a slot's next task. While an update is held, slots that it has not reached stay on their version, and new
  * slots get the last good version. Undefined if no version may start.
  */
-export function versionFor(course: Course, { number, tasks }: Slot): number | undefined {
-  const { specVersion, rollout, kept } = course.service
+export function versionFor(context: RolloutContext, { number, tasks }: Slot): number | undefined {
+  const { specVersion, rollout, kept } = context.service
   if (rollout?.rollback !== undefined) return specVersion
-  if (course.gate.state === 'open' && hasNewData(course, number, tasks)) return specVersion
-  const firstCanary = isHeld(course) ? undefined : course.canary?.fromVersion
-  if (!isHeld(course) && firstCanary === undefined)
-    return versionForClients(course, tasks) ?? versionDuringTrial(course, tasks) ?? specVersion
+  if (context.gate.state === 'open' && hasNewData(context, number, tasks)) return specVersion
+  const firstCanary = isHeld(context) ? undefined : context.canary?.fromVersion
+  if (!isHeld(context) && firstCanary === undefined)
+    return versionForClients(context, tasks) ?? versionDuringTrial(context, tasks) ?? specVersion
   const last = tasks.find(isMeantToRun) ?? tasks.findLast(({ desired }) => desired !== 'remove')
   const fallback = rollout?.phase === 'completed' ? undefined : lastGood(kept)
-  if (last === undefined) return fallback?.specVersion ?? (course.gate.state === 'open' ? specVersion : undefined)
+  if (last === undefined) return fallback?.specVersion ?? (context.gate.state === 'open' ? specVersion : undefined)
   return last.specVersion < (firstCanary ?? rollout?.specVersion ?? 0) ? last.specVersion : specVersion
 }
 
 /** True for a parked slot on whose data the new version has run. Only a rollback gives that data to an older version. */
-function hasNewData({ service: { rollout, parked }, policy }: Course, number: number, tasks: readonly Task[]): boolean {
+function hasNewData({ service: { rollout, parked }, policy }: RolloutContext, number: number, tasks: readonly Task[]): boolean {
   if (parked === undefined || rollout === undefined || policy.order !== 'stop-first' || hasEnded(rollout)) return false
   const isEmpty = tasks.every(({ desired }) => desired === 'remove')
   return isEmpty && parked.some(({ slot, specVersion }) => slot === number && specVersion >= rollout.specVersion)
@@ -35,11 +35,11 @@ function hasNewData({ service: { rollout, parked }, policy }: Course, number: nu
 
 /**
  * A slot that wakes, is added for the load, or returns with its peer or from a backup has clients waiting. While the new version is
- * unproven, the last good version starts in it, and is exchanged as usual. That version may be broken by now, so it gets one
+ * unproven, the last good version starts in it, and is replaced as usual. That version may be broken by now, so it gets one
  * attempt. Undefined for all other slots.
  */
-function versionForClients(course: Course, tasks: readonly Task[]): number | undefined {
-  const { view, service, spec, policy, nowMs } = course
+function versionForClients(context: RolloutContext, tasks: readonly Task[]): number | undefined {
+  const { view, service, spec, policy, nowMs } = context
   const { rollout, kept } = service
   const good = rollout?.phase === 'updating' && rollout.done === 0 ? lastGood(kept)?.specVersion : undefined
   if (good === undefined) return undefined
@@ -47,10 +47,10 @@ function versionForClients(course: Course, tasks: readonly Task[]): number | und
   const [first, second] = tasks.slice(cutOffAt + 1).filter(({ desired }) => desired !== 'remove')
   if (first !== undefined && (second !== undefined || first.specVersion !== good || rank(first.observed) >= rank('running')))
     return undefined
-  if ((cutOffAt === -1 && !fillsByItself(course, good)) || isSameProgram(view, service, spec, good)) return undefined
-  if (first !== undefined) return nowMs < attemptEndMs(course, first) ? good : undefined
+  if ((cutOffAt === -1 && !fillsByItself(context, good)) || isSameProgram(view, service, spec, good)) return undefined
+  if (first !== undefined) return nowMs < attemptEndMs(context, first) ? good : undefined
   // With stop-first, the first slot must try the new version.
-  return policy.order === 'start-first' || isOnTrial(course) ? good : undefined
+  return policy.order === 'start-first' || isOnTrial(context) ? good : undefined
 }
 
 /** The index of the last task that ended with its peer or engine during the rollout. -1 unless a good task was among those. */
@@ -60,14 +60,14 @@ function lastCutOff({ rollout, kept }: Service, tasks: readonly Task[]): number 
 }
 
 /** False if an operator adds the slots. One who scales to zero around a deploy does not want the old version to run again. */
-function fillsByItself({ view, service }: Course, good: number): boolean {
+function fillsByItself({ view, service }: RolloutContext, good: number): boolean {
   const { id, previous, autoscaled, updatedAtMs } = service
   const isRestored = updatedAtMs < (view.cluster?.createdAtMs ?? 0)
   return isRestored || ((autoscaled ?? previous?.autoscale) !== undefined && view.spec(id, good)?.source?.autoscale !== undefined)
 }
 
 /** Until when a rollout waits for a task of the good version to start. */
-export function attemptEndMs({ policy }: Course, task: Task): number {
+export function attemptEndMs({ policy }: RolloutContext, task: Task): number {
   return task.createdAtMs + timeToHealthMs(policy, task)
 }
 
@@ -75,36 +75,36 @@ export function attemptEndMs({ policy }: Course, task: Task): number {
  * While another slot tries the new version for the first time, a slot that loses its task restarts on its good version. Otherwise
  * one lost node and a bad version would take both replicas of a service. Undefined for all other slots.
  */
-function versionDuringTrial(course: Course, tasks: readonly Task[]): number | undefined {
-  const { rollout, kept } = course.service
+function versionDuringTrial(context: RolloutContext, tasks: readonly Task[]): number | undefined {
+  const { rollout, kept } = context.service
   const last = tasks.at(-1)
   if (rollout?.phase !== 'updating' || rollout.done > 0 || last === undefined || last.desired === 'remove') return undefined
-  if (course.freshness.isCurrent(last)) return undefined
-  return wasGood(kept, last.specVersion) && isOnTrial(course) ? last.specVersion : undefined
+  if (context.freshness.isCurrent(last)) return undefined
+  return wasGood(kept, last.specVersion) && isOnTrial(context) ? last.specVersion : undefined
 }
 
-const trials = new WeakMap<Course, boolean>()
+const trials = new WeakMap<RolloutContext, boolean>()
 
 /** True if some slot has a task of the new version that waits for no other slot. The answer holds for the whole plan. */
-function isOnTrial(course: Course): boolean {
-  const { view, service } = course
+function isOnTrial(context: RolloutContext): boolean {
+  const { view, service } = context
   const tries = (tasks: readonly Task[]): boolean =>
     ableTasks(view, tasks).some(
       ({ specVersion, node, desired }) =>
         specVersion === service.specVersion && node !== undefined && (desired === 'running' || !tasks.some(isServing)),
     )
-  const { cohorts, unsteady } = view.census(service.id)
+  const { cohorts, unsteady } = view.taskCounts(service.id)
   const isTried =
-    trials.get(course) ??
+    trials.get(context) ??
     (Boolean(cohorts.get(service.specVersion)?.steadySince.size) ||
       [...unsteady].some((slot) => tries([...view.tasksOfSlot(service.id, slot)])))
-  trials.set(course, isTried)
+  trials.set(context, isTried)
   return isTried
 }
 
 /** The spec version of the successor of a task that leaves its node. A drain must not spread an unproven version. */
-export function versionForMove(course: Course, task: Task): number {
-  const { specVersion, rollout } = course.service
-  const isUnproven = rollout?.rollback === undefined && (isUnderWay(rollout) || isHeld(course))
-  return isUnproven && !course.freshness.isCurrent(task) ? task.specVersion : specVersion
+export function versionForMove(context: RolloutContext, task: Task): number {
+  const { specVersion, rollout } = context.service
+  const isUnproven = rollout?.rollback === undefined && (isUnderWay(rollout) || isHeld(context))
+  return isUnproven && !context.freshness.isCurrent(task) ? task.specVersion : specVersion
 }

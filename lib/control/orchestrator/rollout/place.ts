@@ -6,45 +6,45 @@ import { ableTasks, occupancyOf, type Slot } from '../slots.js'
 import { standing } from '../stops/standing.js'
 import { isServing, mustLeave } from '../task-facts.js'
 import type { Place } from '../update.js'
-import { type Course, hasCanariesBeside, isHeld } from './context.js'
+import { hasCanariesBeside, isHeld, type RolloutContext } from './context.js'
 import { versionFor, versionForMove } from './next-version.js'
 
-/** Reads a slot. In an exchange, the slot is filled by its running task, the incumbent, and also has a `successor`. */
-export function placeOf(course: Course, whole: Slot): Place {
-  const { view, service, nowMs, canary } = course
+/** Reads a slot. In a replacement, the slot is filled by its running task, the incumbent, and also has a `successor`. */
+export function placeOf(context: RolloutContext, whole: Slot): Place {
+  const { view, service, nowMs, canary } = context
   const slot =
-    canary && hasCanariesBeside(course)
+    canary && hasCanariesBeside(context)
       ? { ...whole, tasks: whole.tasks.filter((task) => task.specVersion < canary.fromVersion) }
       : whole
-  const specVersion = versionFor(course, slot) ?? service.specVersion
+  const specVersion = versionFor(context, slot) ?? service.specVersion
   const isCurrent = specVersion === service.specVersion
-  const spec = isCurrent ? course.spec : (view.spec(service.id, specVersion) ?? course.spec)
+  const spec = isCurrent ? context.spec : (view.spec(service.id, specVersion) ?? context.spec)
   const place = { slot, occupancy: occupancyOf(view, slot, isCurrent ? service : { ...service, specVersion }, spec, nowMs) }
   const able = slot.tasks.length < 2 ? [] : ableTasks(view, slot.tasks)
   const [incumbent, successor] = [able.find(isServing), able.at(-1)]
   if (incumbent === undefined || successor === undefined || incumbent === successor) return place
   const occupancy = { state: 'filled', task: incumbent } as const
-  if (movesBeforeUpdate(course, incumbent, successor)) return { slot, occupancy }
-  if (isSuccessorWanted(course, incumbent, successor)) return { slot, occupancy, successor }
+  if (movesBeforeUpdate(context, incumbent, successor)) return { slot, occupancy }
+  if (isSuccessorWanted(context, incumbent, successor)) return { slot, occupancy, successor }
   // After a restart, a superseded canary can be the older task of its slot. The good task stays all the same.
-  const isFormerCanary = incumbent.specVersion > successor.specVersion && !course.freshness.isCurrent(incumbent)
-  if (isFormerCanary && course.standings.of(successor) === standing.good) return place
+  const isFormerCanary = incumbent.specVersion > successor.specVersion && !context.freshness.isCurrent(incumbent)
+  if (isFormerCanary && context.standings.of(successor) === standing.good) return place
   // A task whose node has returned gives way to its running replacement, but never to a version that is being rolled back.
-  return course.freshness.isCurrent(successor) || successor.specVersion === incumbent.specVersion ? place : { slot, occupancy }
+  return context.freshness.isCurrent(successor) || successor.specVersion === incumbent.specVersion ? place : { slot, occupancy }
 }
 
 /** A drain has a deadline, so a good task does not wait for an unproven successor that may never serve. It moves as it is. */
-function movesBeforeUpdate(course: Course, incumbent: Task, successor: Task): boolean {
-  const { view, service, standings } = course
+function movesBeforeUpdate(context: RolloutContext, incumbent: Task, successor: Task): boolean {
+  const { view, service, standings } = context
   if (service.rollout?.done !== 0 || !mustLeave(view, incumbent)) return false
-  if (successor.specVersion === versionForMove(course, incumbent) || standings.of(successor) >= standing.onTrial) return false
+  if (successor.specVersion === versionForMove(context, incumbent) || standings.of(successor) >= standing.onTrial) return false
   const own = view.spec(service.id, incumbent.specVersion)
   return own !== undefined && standings.of(incumbent) === standing.good && hasRoomFor(view, service, own, () => true)
 }
 
-function isSuccessorWanted(course: Course, incumbent: Task, successor: Task): boolean {
-  const { view, freshness } = course
-  if (course.service.rebalance?.moves.some(({ to }) => to === successor.handle)) return true
-  if (mustLeave(view, incumbent) && successor.specVersion === versionForMove(course, incumbent)) return true
-  return !freshness.isCurrent(incumbent) && freshness.isCurrent(successor) && (!isHeld(course) || isServing(successor))
+function isSuccessorWanted(context: RolloutContext, incumbent: Task, successor: Task): boolean {
+  const { view, freshness } = context
+  if (context.service.rebalance?.moves.some(({ to }) => to === successor.handle)) return true
+  if (mustLeave(view, incumbent) && successor.specVersion === versionForMove(context, incumbent)) return true
+  return !freshness.isCurrent(incumbent) && freshness.isCurrent(successor) && (!isHeld(context) || isServing(successor))
 }

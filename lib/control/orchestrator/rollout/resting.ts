@@ -1,12 +1,12 @@
 /** Splits the slots of a service into those that a plan must read and those that it only counts. Pure. */
 import { levelOf } from '../../../model/level.js'
 import { hasEnded } from '../../../model/tasks/rollout.js'
-import { type Census, type Share, sharesOf, steadyTaskOf } from '../../../protocol/store/nouns/task/task-counts.js'
+import { type Share, sharesOf, steadyTaskOf, type TaskCounts } from '../../../protocol/store/nouns/task/task-counts.js'
 import { nodeIsLost } from '../../../scheduler/index.js'
 import { slotAt } from '../slots.js'
 import { mustLeave } from '../task-facts.js'
 import type { Place } from '../update.js'
-import type { Course } from './context.js'
+import type { RolloutContext } from './context.js'
 
 /** The steady slots whose tasks may stay on their nodes. */
 export interface Resting {
@@ -23,18 +23,18 @@ export interface Resting {
 export const noneResting: Resting = { count: 0, newCount: 0, outdated: [], outdatedCount: 0, recent: new Map() }
 
 /** `restless` lists the other slots, ascending. The cost grows with their number and with the nodes, not with the replicas. */
-export function surveyOf(course: Course): { readonly resting: Resting; readonly restless: Uint32Array } {
-  const { view, service, freshness, policy, nowMs } = course
-  const census = view.census(service.id)
-  const read = isCalm(course, census) ? census.eventful : census.unsteady
+export function surveyOf(context: RolloutContext): { readonly resting: Resting; readonly restless: Uint32Array } {
+  const { view, service, freshness, policy, nowMs } = context
+  const taskCounts = view.taskCounts(service.id)
+  const read = isCalm(context, taskCounts) ? taskCounts.eventful : taskCounts.unsteady
   const restless = [...read.unordered]
-  const newCount = census.unsteady.size - read.size
+  const newCount = taskCounts.unsteady.size - read.size
   const resting = { count: 0, newCount, outdated: [] as Share[], outdatedCount: 0, recent: new Map<number, number>() }
   const recentFromMs = nowMs - Math.max(policy.monitorMs, policy.delayMs)
   const note = (sinceMs: number, count: number): void => {
     if (sinceMs > recentFromMs) resting.recent.set(sinceMs, (resting.recent.get(sinceMs) ?? 0) + count)
   }
-  for (const { shares, steadySince } of census.cohorts.values()) {
+  for (const { shares, steadySince } of taskCounts.cohorts.values()) {
     const others: Share[] = []
     for (const share of shares.values()) {
       if (nodeIsLost(view, share) || mustLeave(view, share)) {
@@ -56,19 +56,19 @@ export function surveyOf(course: Course): { readonly resting: Resting; readonly 
   return { resting, restless: new Uint32Array(restless).sort() }
 }
 
-/** True if no task is to be exchanged. No budget then depends on the new slots, and they only wait for their nodes. */
-function isCalm({ view, service, freshness }: Course, census: Census): boolean {
-  const { newByVersion } = census
+/** True if no task is to be replaced. No budget then depends on the new slots, and they only wait for their nodes. */
+function isCalm({ view, service, freshness }: RolloutContext, taskCounts: TaskCounts): boolean {
+  const { newByVersion } = taskCounts
   if (newByVersion.size !== 1 || !newByVersion.has(service.specVersion) || service.rebalance?.state === 'moving') return false
   if (levelOf(view.cluster) < 3 || (service.rollout !== undefined && !hasEnded(service.rollout))) return false
-  for (const share of sharesOf(census))
+  for (const share of sharesOf(taskCounts))
     if (share.meantToRun > 0 && (nodeIsLost(view, share) || mustLeave(view, share) || !freshness.isCurrent(share))) return false
   return true
 }
 
 /** From each outdated share, the lowest `count` slots that `accepts` takes. The lowest `count` overall are among them. */
 export function* restingOutdated(
-  { view, service }: Course,
+  { view, service }: RolloutContext,
   { outdated }: Resting,
   count: number,
   accepts: (place: Place) => boolean,

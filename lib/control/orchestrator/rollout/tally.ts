@@ -11,7 +11,7 @@ import { startsAtMs } from '../restart.js'
 import type { Slot } from '../slots.js'
 import { isMeantToRun, isServing, mustLeave } from '../task-facts.js'
 import type { Place } from '../update.js'
-import { type Course, isHeld } from './context.js'
+import { isHeld, type RolloutContext } from './context.js'
 import { crashIn, deadlineOf, type Failure, isRepeating, missedDeadline } from './failure.js'
 import { attemptEndMs, versionFor } from './next-version.js'
 import { type Counts, settleMs } from './policy.js'
@@ -26,7 +26,7 @@ export interface Serving {
   readonly task: Task
 }
 
-export interface Exchange extends Serving {
+export interface Replacement extends Serving {
   readonly successor: Task
   /** The successor has found no room beside the task. */
   readonly isUnplaced: boolean
@@ -51,7 +51,7 @@ export class Tally implements Counts {
   readonly leaving: Serving[] = []
   /** Outdated tasks that do not run, so that replacing them interrupts nothing. */
   readonly idle: Task[] = []
-  readonly exchanges: Exchange[] = []
+  readonly replacements: Replacement[] = []
   /** Successors that have missed their deadline. */
   readonly overdue: Task[] = []
   /** The first new task that may not start because of its data. It has no deadline. */
@@ -66,13 +66,13 @@ export class Tally implements Counts {
   readonly failed: Set<number>
   readonly failedAgain: Set<number>
 
-  readonly #course: Course
+  readonly #context: RolloutContext
   /** Undefined unless the rollout is under way. */
   readonly #rollout: Rollout | undefined
 
-  constructor(course: Course, { count, newCount, outdatedCount, recent }: Resting) {
-    const { rollout } = course.service
-    this.#course = course
+  constructor(context: RolloutContext, { count, newCount, outdatedCount, recent }: Resting) {
+    const { rollout } = context.service
+    this.#context = context
     this.#rollout = isUnderWay(rollout) ? rollout : undefined
     this.failed = new Set(this.#rollout?.failed)
     this.failedAgain = new Set(this.#rollout?.failedAgain)
@@ -95,24 +95,24 @@ export class Tally implements Counts {
     if (occupancy.state === 'ended') this.done += occupancy.verdict.kind === 'finished' ? 1 : 0
     else if (task === undefined || !isServing(task)) this.#addDown(place, task)
     else if (successor === undefined) this.#addServing({ place, task })
-    else this.#addExchange({ place, task }, successor)
+    else this.#addReplacement({ place, task }, successor)
   }
 
   noteCrash(slot: Slot): void {
-    const crash = this.#rollout && crashIn(this.#course, this.#rollout, slot)
+    const crash = this.#rollout && crashIn(this.#context, this.#rollout, slot)
     if (crash !== undefined) this.#fail(slot.number, crash)
   }
 
   /** True if the time lies ahead. The planner is then woken at that time. */
   waitsUntil(atMs: number): boolean {
-    if (atMs <= this.#course.nowMs) return false
+    if (atMs <= this.#context.nowMs) return false
     this.wakeAtMs = earlier(this.wakeAtMs, atMs)
     this.isMoving = true
     return true
   }
 
   #addServing(serving: Serving): void {
-    const { view, freshness, port } = this.#course
+    const { view, freshness, port } = this.#context
     const { place, task } = serving
     const isCurrent = freshness.isCurrent(task)
     // A task from before the rollout has been ready, and no step of the rollout depends on it, unless it has to be probed.
@@ -135,7 +135,7 @@ export class Tally implements Counts {
   }
 
   #addRunning(sinceMs: number, slots: number): void {
-    const { service, policy, port } = this.#course
+    const { service, policy, port } = this.#context
     const [fromMs, awaitsPort] = [trialFromMs(service, sinceMs), port !== undefined]
     // The leader's probes end that wait.
     this.isMoving ||= awaitsPort
@@ -144,32 +144,32 @@ export class Tally implements Counts {
     else this.done += slots
   }
 
-  #addExchange(serving: Serving, successor: Task): void {
+  #addReplacement(serving: Serving, successor: Task): void {
     const isUnplaced = this.isUnplaced(successor)
-    const isStranded = isUnplaced && mustLeave(this.#course.view, serving.task)
+    const isStranded = isUnplaced && mustLeave(this.#context.view, serving.task)
     this.serving++
     if (isServing(successor) && isUnready(successor)) this.unready ??= successor
-    else if (isFailing(successor) || (isServing(successor) && this.#course.port !== undefined)) this.isMoving = true
+    else if (isFailing(successor) || (isServing(successor) && this.#context.port !== undefined)) this.isMoving = true
     // A task that cannot leave its node must not hold up the tasks that can.
     if (!isStranded) this.doubled++
-    if (this.#course.freshness.isCurrent(serving.task)) this.#addRunning(serving.task.observedAtMs, 1)
+    if (this.#context.freshness.isCurrent(serving.task)) this.#addRunning(serving.task.observedAtMs, 1)
     else this.open++
     if (this.isOverdue(successor)) this.overdue.push(successor)
-    else this.exchanges.push({ ...serving, successor, isUnplaced })
+    else this.replacements.push({ ...serving, successor, isUnplaced })
   }
 
   #addDown(place: Place, task: Task | undefined): void {
-    const { freshness } = this.#course
+    const { freshness } = this.#context
     const { slot } = place
     if (task !== undefined && !freshness.isCurrent(task)) {
-      if (versionFor(this.#course, slot) !== task.specVersion) this.idle.push(task)
-      else if (this.#rollout !== undefined && !isHeld(this.#course)) this.waitsUntil(attemptEndMs(this.#course, task))
+      if (versionFor(this.#context, slot) !== task.specVersion) this.idle.push(task)
+      else if (this.#rollout !== undefined && !isHeld(this.#context)) this.waitsUntil(attemptEndMs(this.#context, task))
     } else if (this.failed.has(slot.number) || this.#hasRepeated(place)) return
     else if (task === undefined) this.isMoving = true
     else if (this.isOverdue(task)) return
     else if (isServing(task) && isUnready(task)) this.unready ??= task
     else if (!this.isUnplaced(task) || this.#waitsForStop(place, task)) this.isMoving = true
-    else if (transferHolding(this.#course.view, task) !== undefined) this.isMoving = true
+    else if (transferHolding(this.#context.view, task) !== undefined) this.isMoving = true
     else if (this.#wasUnplacedAnyway(place)) return
     this.down++
     this.open++
@@ -186,7 +186,7 @@ export class Tally implements Counts {
 
   /** True if the slot lacks a node for another reason than this rollout. Such a slot holds nothing up. */
   #wasUnplacedAnyway({ slot }: Place): boolean {
-    if (this.#rollout === undefined || isHomeless(this.#course.view, slot.tasks)) return true
+    if (this.#rollout === undefined || isHomeless(this.#context.view, slot.tasks)) return true
     const last = slot.tasks.findLast(({ node }) => node !== undefined)
     return last !== undefined && isTerminal(last.observed) && last.observedAtMs < this.#rollout.startedAtMs
   }
@@ -197,7 +197,7 @@ export class Tally implements Counts {
 
   /** True while another task of the slot has yet to end. */
   #waitsForStop({ slot }: Place, task: Task): boolean {
-    const { view, nowMs } = this.#course
+    const { view, nowMs } = this.#context
     const others = slot.tasks.filter((other) => other !== task)
     return this.waitsUntil(startsAtMs(view, others, undefined, others.some(isMeantToRun) ? nowMs : task.createdAtMs))
   }
@@ -205,18 +205,18 @@ export class Tally implements Counts {
   /** Notes the failure of a task that has missed its deadline, or else the deadline. */
   isOverdue(task: Task): boolean {
     // The move of an old task says nothing about the canary.
-    if (task.specVersion < (this.#course.canary?.fromVersion ?? 0)) return false
+    if (task.specVersion < (this.#context.canary?.fromVersion ?? 0)) return false
     if (task.observed === 'preparing' && waitsForData(task.message)) {
       this.waitingForData ??= task
       this.isMoving = true
     }
-    const deadlineAtMs = this.#rollout && deadlineOf(this.#course, this.#rollout, task)
+    const deadlineAtMs = this.#rollout && deadlineOf(this.#context, this.#rollout, task)
     if (deadlineAtMs === undefined) return false
     if (this.waitsUntil(deadlineAtMs)) {
       this.deadlineAtMs = earlier(this.deadlineAtMs, deadlineAtMs)
       return false
     }
-    this.#fail(task.slot, missedDeadline(this.#course, task))
+    this.#fail(task.slot, missedDeadline(this.#context, task))
     return true
   }
 

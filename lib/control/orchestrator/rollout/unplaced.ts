@@ -1,4 +1,4 @@
-/** Explains the slots that a rehearsed change leaves without a new task, and searches for one change that makes room. Pure. */
+/** Explains the slots that a planned change leaves without a new task, and searches for one change that makes room. Pure. */
 
 import { dataWords } from '../../../model/data/volume.js'
 import type { ResolvedServiceSpec } from '../../../model/spec/service.js'
@@ -14,15 +14,15 @@ export function unplacedOf(view: View, id: string, last: PlacementReport | undef
   const service = view.service(id)
   const spec = service && view.spec(id, service.specVersion)
   if (service === undefined || spec === undefined) return undefined
-  const census = view.census(id)
+  const taskCounts = view.taskCounts(id)
   const stuck = service.rollout?.stuckSinceMs === undefined ? undefined : service.rollout
-  const outdated = stuck ? [...sharesOf(census)].filter((share) => !freshnessOf(view, id)?.isCurrent(share)) : []
+  const outdated = stuck ? [...sharesOf(taskCounts)].filter((share) => !freshnessOf(view, id)?.isCurrent(share)) : []
   // A global service that suits no node has no task that could be pending, and neither has a job before its scheduled time.
   const hasNoTasks = spec.mode.isGlobal
     ? desiredOf(view, spec) === 0
-    : spec.mode.schedule !== undefined && census.cohorts.size === 0
+    : spec.mode.schedule !== undefined && taskCounts.cohorts.size === 0
   const unborn = hasNoTasks && obstacleFor(view, service) !== undefined ? Math.max(1, spec.mode.replicas) : 0
-  const count = outdated.reduce((sum, { steady }) => sum + steady.size, census.pendingCount) || unborn
+  const count = outdated.reduce((sum, { steady }) => sum + steady.size, taskCounts.pendingCount) || unborn
   if (count === 0) return undefined
   const report = last ?? obstacleFor(view, service)
   if (report === undefined) return { count, why: stuck?.reason ?? 'no suitable node' }

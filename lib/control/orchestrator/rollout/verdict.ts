@@ -11,7 +11,7 @@ import type { Silence } from '../fencing.js'
 import { isIdle } from '../global.js'
 import type { PlanStep } from '../plan.js'
 import type { CanaryVerdict } from './canary-verdict.js'
-import type { Course } from './context.js'
+import type { RolloutContext } from './context.js'
 import { type Failure, nameOf } from './failure.js'
 import { hasTooManyFailures } from './policy.js'
 import { confirmAfterMs, proofOf } from './proof.js'
@@ -26,86 +26,98 @@ export interface RolloutVerdict extends PlanStep {
 
 export const noVerdict: RolloutVerdict = { ops: [], wakeAtMs: undefined, isHalted: false }
 
-export function verdictOn(course: Course, tally: Tally, moves: Moves, silence: Silence, canary?: CanaryVerdict): RolloutVerdict {
-  const { view, service, spec, policy, gate, port, nowMs } = course
+export function verdictOn(
+  context: RolloutContext,
+  tally: Tally,
+  moves: Moves,
+  silence: Silence,
+  canary?: CanaryVerdict,
+): RolloutVerdict {
+  const { view, service, spec, policy, gate, port, nowMs } = context
   const { rollout } = service
   if (rollout === undefined) return noVerdict
   const { specVersion, phase } = rollout
   const { done, total, deadlineAtMs, failures, failed } = tally
   const step: RolloutStep = { specVersion, phase, done, total, failed: [...failures.keys()], reason: '' }
   const [failure] = failures.values()
-  if (gate.state === 'failed') return halt(course, step, gate)
-  if (failure !== undefined && hasTooManyFailures(policy, failed.size, total)) return halt(course, step, failure)
+  if (gate.state === 'failed') return halt(context, step, gate)
+  if (failure !== undefined && hasTooManyFailures(policy, failed.size, total)) return halt(context, step, failure)
   if (port?.hasFailed) {
     // No task has accepted, so no policy tolerates this failure.
     const task = view.taskById(port.task ?? '')
-    return halt(course, { ...step, failed: task === undefined ? step.failed : [task.slot] }, { task, reason: port.why ?? '' })
+    return halt(context, { ...step, failed: task === undefined ? step.failed : [task.slot] }, { task, reason: port.why ?? '' })
   }
   if (gate.state === 'open' && tally.open === 0 && canary === undefined) {
-    const proof = restoresGood(service) ? 'confirmed' : proofOf(course, tally, silence)
+    const proof = restoresGood(service) ? 'confirmed' : proofOf(context, tally, silence)
     if (proof === 'confirmed') {
       const reason = failed.size === 0 ? '' : `the version failed in ${failed.size} of ${total} slots, which the policy allows`
-      return record(course, rollout, { ...step, phase: phase === 'updating' ? 'completed' : 'rolled-back', reason })
+      return record(context, rollout, { ...step, phase: phase === 'updating' ? 'completed' : 'rolled-back', reason })
     }
-    if (proof === 'unconfirmed') return { ...record(course, rollout, step), wakeAtMs: nowMs + confirmAfterMs }
+    if (proof === 'unconfirmed') return { ...record(context, rollout, step), wakeAtMs: nowMs + confirmAfterMs }
     if (failed.size > 0 && tally.failedAgain.size === failed.size)
-      return halt(course, step, { task: failure?.task, reason: 'the version failed in every slot that it reached' })
+      return halt(context, step, { task: failure?.task, reason: 'the version failed in every slot that it reached' })
   }
   // Neither wait is the version's fault, so neither has a deadline.
-  if (isIdle(view, service.id, spec)) return record(course, rollout, { ...step, reason: untriedReason })
+  if (isIdle(view, service.id, spec)) return record(context, rollout, { ...step, reason: untriedReason })
   if (![...view.nodes()].some(({ state }) => state === 'ready'))
-    return record(course, rollout, { ...step, reason: 'no node is ready' })
+    return record(context, rollout, { ...step, reason: 'no node is ready' })
   if (canary !== undefined && gate.state === 'open')
-    return followCanary(course, rollout, { ...step, ...(deadlineAtMs !== undefined && { deadlineAtMs }) }, tally, canary)
+    return followCanary(context, rollout, { ...step, ...(deadlineAtMs !== undefined && { deadlineAtMs }) }, tally, canary)
   const hasMoves = moves.begun.length + moves.stopped.length + moves.replaced.length > 0
-  if (gate.state === 'wait' ? !gate.isStuck : (tally.isMoving && !isOnlyLooping(course, tally)) || hasMoves) {
+  if (gate.state === 'wait' ? !gate.isStuck : (tally.isMoving && !isOnlyLooping(context, tally)) || hasMoves) {
     const { waitingForData: task } = tally
-    const ownReason = task === undefined ? (port?.why ?? '') : `${nameOf(course, task)} ${task.message}`
+    const ownReason = task === undefined ? (port?.why ?? '') : `${nameOf(context, task)} ${task.message}`
     const reason = gate.state === 'wait' ? gate.reason : ownReason
-    return record(course, rollout, { ...step, reason, ...(deadlineAtMs !== undefined && { deadlineAtMs }) })
+    return record(context, rollout, { ...step, reason, ...(deadlineAtMs !== undefined && { deadlineAtMs }) })
   }
   if (gate.state === 'open' && policy.order === 'start-first' && tally.open > 0 && tally.open <= tally.failedAgain.size)
-    return pause(course, step, leftBehind(course, tally.open))
+    return pause(context, step, leftBehind(context, tally.open))
   return stuck(
-    course,
+    context,
     rollout,
     step,
-    gate.state === 'wait' ? gate : (unreadyIn(course, tally.unready) ?? { reason: obstacleOf(course, tally) }),
+    gate.state === 'wait' ? gate : (unreadyIn(context, tally.unready) ?? { reason: obstacleOf(context, tally) }),
   )
 }
 
-function followCanary(course: Course, rollout: Rollout, step: RolloutStep, tally: Tally, verdict: CanaryVerdict): RolloutVerdict {
-  if (verdict.type === 'failed') return halt(course, step, verdict.failure)
-  if (verdict.type === 'waits') return record(course, rollout, { ...step, reason: verdict.reason })
-  if (verdict.type === 'doubted') return stuck(course, rollout, step, verdict.failure)
+function followCanary(
+  context: RolloutContext,
+  rollout: Rollout,
+  step: RolloutStep,
+  tally: Tally,
+  verdict: CanaryVerdict,
+): RolloutVerdict {
+  if (verdict.type === 'failed') return halt(context, step, verdict.failure)
+  if (verdict.type === 'waits') return record(context, rollout, { ...step, reason: verdict.reason })
+  if (verdict.type === 'doubted') return stuck(context, rollout, step, verdict.failure)
   if (verdict.type === 'stuck')
     return stuck(
-      course,
+      context,
       rollout,
       step,
-      unreadyIn(course, verdict.task) ?? { reason: `a canary cannot start: ${obstacleOf(course, tally)}` },
+      unreadyIn(context, verdict.task) ?? { reason: `a canary cannot start: ${obstacleOf(context, tally)}` },
     )
   const { type: stage, ...facts } = verdict
-  const advance: Op = { op: 'rollout.canary', id: course.service.id, specVersion: rollout.specVersion, stage, ...facts }
-  return { ...noVerdict, ops: [...record(course, rollout, step).ops, advance] }
+  const advance: Op = { op: 'rollout.canary', id: context.service.id, specVersion: rollout.specVersion, stage, ...facts }
+  return { ...noVerdict, ops: [...record(context, rollout, step).ops, advance] }
 }
 
-function unreadyIn(course: Course, task: Task | undefined): Failure | undefined {
-  return task && isUnready(task) ? { task, reason: `${nameOf(course, task)} is ${task.message}` } : undefined
+function unreadyIn(context: RolloutContext, task: Task | undefined): Failure | undefined {
+  return task && isUnready(task) ? { task, reason: `${nameOf(context, task)} is ${task.message}` } : undefined
 }
 
 /** Lets the deadline run, and fails the rollout at its end. */
-function stuck(course: Course, rollout: Rollout, step: RolloutStep, { reason, task }: Failure): RolloutVerdict {
-  const { policy, nowMs } = course
+function stuck(context: RolloutContext, rollout: Rollout, step: RolloutStep, { reason, task }: Failure): RolloutVerdict {
+  const { policy, nowMs } = context
   const stuckSinceMs = rollout.stuckSinceMs ?? nowMs
   const endMs = stuckSinceMs + policy.progressDeadlineMs
   if (nowMs >= endMs)
-    return halt(course, step, { task, reason: `no progress for ${policy.progressDeadlineMs / 1000} s: ${reason}` })
-  return record(course, rollout, { ...step, reason, stuckSinceMs, deadlineAtMs: endMs })
+    return halt(context, step, { task, reason: `no progress for ${policy.progressDeadlineMs / 1000} s: ${reason}` })
+  return record(context, rollout, { ...step, reason, stuckSinceMs, deadlineAtMs: endMs })
 }
 
 /** Crash loops keep tasks on trial. If the budget lets no further slot begin, that is no progress, and the deadline must run. */
-function isOnlyLooping({ policy }: Course, { done, down, doubled, failed, failedAgain }: Tally): boolean {
+function isOnlyLooping({ policy }: RolloutContext, { done, down, doubled, failed, failedAgain }: Tally): boolean {
   const allFailTwice = done === 0 && failed.size > 0 && failedAgain.size === failed.size
   // Any other task on trial is done before the deadline.
   const areTrialsShort = Math.max(policy.monitorMs, policy.delayMs) < policy.progressDeadlineMs
@@ -113,27 +125,27 @@ function isOnlyLooping({ policy }: Course, { done, down, doubled, failed, failed
 }
 
 /** Writes the step, unless the record says the same already. */
-function record({ service }: Course, rollout: Rollout, step: RolloutStep): RolloutVerdict {
+function record({ service }: RolloutContext, rollout: Rollout, step: RolloutStep): RolloutVerdict {
   const keys = ['phase', 'done', 'total', 'reason', 'deadlineAtMs', 'stuckSinceMs'] as const
   const isKnown = step.failed.length === 0 && keys.every((key) => step[key] === rollout[key])
   return { ops: isKnown ? [] : [{ op: 'rollout.step', id: service.id, step }], wakeAtMs: step.deadlineAtMs, isHalted: false }
 }
 
 /** Rolls back where the policy asks for it and a good version can be restored. Otherwise pauses. */
-function halt(course: Course, step: RolloutStep, { reason, task }: Failure): RolloutVerdict {
-  const { view, service, policy } = course
-  if (policy.onFailure !== 'rollback') return pause(course, step, { reason, task })
+function halt(context: RolloutContext, step: RolloutStep, { reason, task }: Failure): RolloutVerdict {
+  const { view, service, policy } = context
+  if (policy.onFailure !== 'rollback') return pause(context, step, { reason, task })
   const good = lastGood(service.kept)
-  if (good === undefined) return pause(course, step, { reason: `${reason}; no earlier version was good`, task })
+  if (good === undefined) return pause(context, step, { reason: `${reason}; no earlier version was good`, task })
   try {
     return halted(rollbackOp(view, service, { to: good.specVersion, failure: reason, ...(task && { failedTask: taskId(task) }) }))
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error
-    return pause(course, step, { reason: `${reason}; ${error.message}`, task })
+    return pause(context, step, { reason: `${reason}; ${error.message}`, task })
   }
 }
 
-function pause({ service }: Course, step: RolloutStep, { reason, task }: Failure): RolloutVerdict {
+function pause({ service }: RolloutContext, step: RolloutStep, { reason, task }: Failure): RolloutVerdict {
   const paused: RolloutStep = { ...step, phase: 'paused', reason, ...(task && { failedTask: taskId(task) }) }
   return halted({ op: 'rollout.step', id: service.id, step: paused })
 }
@@ -143,15 +155,15 @@ function halted(op: Op): RolloutVerdict {
 }
 
 /** The policy tolerates the failures, but a service with two versions must not be called completed. */
-function leftBehind({ view, service }: Course, slots: number): Failure {
-  const [task] = [...view.census(service.id).failures].sort((a, b) => b.handle - a.handle)
+function leftBehind({ view, service }: RolloutContext, slots: number): Failure {
+  const [task] = [...view.taskCounts(service.id).failures].sort((a, b) => b.handle - a.handle)
   return {
     task,
     reason: `the new version failed twice in ${slots === 1 ? '1 slot' : `${slots} slots`}, where the old one still runs`,
   }
 }
 
-function obstacleOf({ view, service, policy }: Course, { serving, open, failed, whySpared }: Tally): string {
+function obstacleOf({ view, service, policy }: RolloutContext, { serving, open, failed, whySpared }: Tally): string {
   if (open === 0 && failed.size > 0) return 'the version has run healthy in no slot'
   const report = obstacleFor(view, service)
   const reasons = report === undefined ? absentHomeOf(view, service.id) : [summaryOf(report)]
@@ -161,8 +173,8 @@ function obstacleOf({ view, service, policy }: Course, { serving, open, failed, 
 }
 
 /** Names a slot that cannot start because the node with its data takes no task. */
-function absentHomeOf(view: Course['view'], service: string): string[] {
-  for (const slot of view.census(service).pending) {
+function absentHomeOf(view: RolloutContext['view'], service: string): string[] {
+  for (const slot of view.taskCounts(service).pending) {
     const pending = [...view.tasksOfSlot(service, slot)].find(({ observed }) => observed === 'pending')
     const [home] = pending === undefined ? [] : homesOfTask(view, pending)
     if (home !== undefined)

@@ -80,11 +80,11 @@ function isLastThatWorks(standings: Standings, best: Task, leaving: ReadonlySet<
 /** One slot stands for all steady slots of its version and node, unless a transfer may be about to stop some. */
 function readySlotsOf(standings: Standings): number {
   const { view, service, spec } = standings
-  const census = view.census(service.id)
+  const taskCounts = view.taskCounts(service.id)
   const isReady = (slot: number): boolean =>
     [...view.tasksOfSlot(service.id, slot)].some((task) => standings.of(task) > standing.doubtful)
-  let count = [...census.unsteady.unordered].filter(isReady).length
-  for (const { steady } of sharesOf(census)) {
+  let count = [...taskCounts.unsteady.unordered].filter(isReady).length
+  for (const { steady } of sharesOf(taskCounts)) {
     const [first] = steady.unordered
     if (spec.task.mounts !== undefined) count += [...steady.unordered].filter(isReady).length
     else if (first !== undefined && isReady(first)) count += steady.size

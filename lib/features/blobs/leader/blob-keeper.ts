@@ -6,10 +6,10 @@ import { pause } from '../../../base/pause.js'
 import { type KeeperLoop, keeper, type Round } from '../../../control/manager/keepers/keeper.js'
 import { type StoredBlob, shortDigest } from '../../../model/data/blob.js'
 import type { Node } from '../../../model/nodes/node.js'
-import { shelfOf } from '../../../protocol/contract/peers/blob-store.js'
+import { blobStoreOf } from '../../../protocol/contract/peers/blob-store.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { sealedSizeOf } from '../index.js'
-import { type BlobPlan, compareShelf, holdOp, liveHolders, planBlobs, shelvesOf } from './placement.js'
+import { type BlobPlan, blobStoresOf, compareStore, holdOp, liveHolders, planBlobs } from './placement.js'
 import { Uploads } from './uploads.js'
 import { type BlobWorld, ofNode } from './world.js'
 
@@ -17,7 +17,7 @@ import { type BlobWorld, ofNode } from './world.js'
 const gatherMs = 500
 /** The pause before a node that failed is asked again. A full disk stays full for longer. */
 const retryMs = { other: 2_000, disk: 60_000 }
-/** At this interval every node lists its shelf, which finds copies that were deleted by hand. */
+/** At this interval every node lists its blob store, which finds copies that were deleted by hand. */
 const sweepEveryMs = 600_000
 const copiesAtOnceMax = 4
 const sweepsAtOnceMax = 8
@@ -33,7 +33,7 @@ export class BlobKeeper {
   readonly #verifying = new Set<string>()
   /** By file and node, why the last copy failed. */
   readonly #failures = new Map<string, Map<string, { readonly error: unknown; readonly untilMs: number }>>()
-  /** The nodes that have listed their shelves, each with the start of the peer that did so. */
+  /** The nodes that have listed their blob stores, each with the start of the peer that did so. */
   readonly #swept = new Map<string, string>()
   readonly #sweeping = new Set<string>()
   readonly #inTurn = limited(sweepsAtOnceMax)
@@ -84,14 +84,14 @@ export class BlobKeeper {
 
   /** Has the holders verify their copies. A damaged copy is removed, and replaced from the other. */
   doubt(blob: StoredBlob): void {
-    const { askShelf, store } = this.#world
+    const { askBlobStore, store } = this.#world
     const { file } = blob
     if (file === undefined || this.#verifying.has(file)) return
     this.#verifying.add(file)
     this.#run(async () => {
       const holders = liveHolders(store.view(), blob)
       // The sweep finds what is missing, also on a node that could not verify.
-      await Promise.allSettled(holders.map(({ id }) => askShelf(id, { type: 'verify', file }, this.loop.signal)))
+      await Promise.allSettled(holders.map(({ id }) => askBlobStore(id, { type: 'verify', file }, this.loop.signal)))
       this.#verifying.delete(file)
       for (const { id } of holders) this.#swept.delete(id)
     })
@@ -103,7 +103,7 @@ export class BlobKeeper {
     const { ops, wanting, dueAtMs } = planBlobs(view, nowMs)
     if (ops.length > 0) this.#run(() => this.#submitPlan(ops), 'plan')
     this.#startCopies(wanting)
-    for (const node of shelvesOf(view)) if (node.state === 'ready') this.#startSweep(node)
+    for (const node of blobStoresOf(view)) if (node.state === 'ready') this.#startSweep(node)
     this.uploads.prune()
     if (view.blobCount() > 0) this.loop.wake(Math.min(sweepEveryMs, Math.max(gatherMs, dueAtMs - nowMs)))
     this.#changed.resolve()
@@ -153,12 +153,12 @@ export class BlobKeeper {
   }
 
   async #copy(blob: StoredBlob, file: string, { id }: Node): Promise<void> {
-    const { store, askShelf, clock, logger } = this.#world
+    const { store, askBlobStore, clock, logger } = this.#world
     const { signal } = this.loop
     this.#copying.add(file)
     try {
-      const from = liveHolders(store.view(), blob).map(shelfOf)
-      await askShelf(id, { type: 'copy', file, sizeBytes: sealedSizeOf(blob.sizeBytes), from }, signal).catch(
+      const from = liveHolders(store.view(), blob).map(blobStoreOf)
+      await askBlobStore(id, { type: 'copy', file, sizeBytes: sealedSizeOf(blob.sizeBytes), from }, signal).catch(
         ofNode(store.view(), id),
       )
       await this.#submit([holdOp(blob, id, true)])
@@ -193,19 +193,19 @@ export class BlobKeeper {
   }
 
   async #sweep(node: string): Promise<void> {
-    const { store, askShelf, confirm } = this.#world
+    const { store, askBlobStore, confirm } = this.#world
     const { signal } = this.loop
     const held = [...store.view().blobs()].filter(({ holders }) => holders.includes(node))
     const before = new Set(held.flatMap(({ file }) => file ?? []))
-    const listed = new Set(await askShelf(node, { type: 'list' }, signal))
+    const listed = new Set(await askBlobStore(node, { type: 'list' }, signal))
     if (listed.size === 0 && before.size === 0) return
     // A deposed leader does not know the blobs of its successor, and would take them for garbage.
     await confirm()
     const busy = new Set([...this.uploads.finishing, ...this.#copying])
-    const { ops, garbage } = compareShelf(store.view(), node, { listed, before, busy }, this.#collected)
+    const { ops, garbage } = compareStore(store.view(), node, { listed, before, busy }, this.#collected)
     await this.#submit(ops)
     if (garbage.length === 0) return
-    await askShelf(node, { type: 'remove', names: garbage }, signal)
+    await askBlobStore(node, { type: 'remove', names: garbage }, signal)
     // A copy to this node may have counted on a file that was just removed.
     this.#swept.delete(node)
   }

@@ -21,10 +21,10 @@ import { missingBlob } from '../../../protocol/store/nouns/blob/ops.js'
 import { withLayers } from '../../../protocol/store/nouns/blob/queries.js'
 import { sealedSizeOf } from '../index.js'
 import type { BlobKeeper } from './blob-keeper.js'
-import { isDurable, liveHolders, reportBlobs, shelvesOf, takersOf } from './placement.js'
+import { blobStoresOf, isDurable, liveHolders, reportBlobs, takersOf } from './placement.js'
 import { type BlobWorld, locate, ofNode } from './world.js'
 
-export interface BlobVerbWorld extends ControlWorld, Pick<BlobWorld, 'askShelf' | 'bulk'> {
+export interface BlobVerbWorld extends ControlWorld, Pick<BlobWorld, 'askBlobStore' | 'bulk'> {
   /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
   blobKeeper(): BlobKeeper
 }
@@ -104,7 +104,7 @@ async function receiversOf(
   if (missing.length === 0) return new Map()
   const view = world.store.view()
   const begun = missing.flatMap(({ digest }) => view.blob(digest, namespace) ?? []).find(({ uploadAt }) => uploadAt !== undefined)
-  const ready = shelvesOf(view).filter(({ id, state }) => state === 'ready' || id === world.node)
+  const ready = blobStoresOf(view).filter(({ id, state }) => state === 'ready' || id === world.node)
   const best = ready.some(isDurable) ? ready.filter(isDurable) : ready
   const rank = (id: string): number => (id === begun?.uploadAt ? 0 : id === world.node ? 1 : 2)
   const nodes = best.map(({ id }) => id).sort((a, b) => rank(a) - rank(b))
@@ -113,7 +113,7 @@ async function receiversOf(
   const refusals: unknown[] = []
   for (const node of nodes.length === 0 ? [world.node] : nodes.slice(0, askedMax)) {
     try {
-      await world.askShelf(node, request, signal).catch(ofNode(view, node))
+      await world.askBlobStore(node, request, signal).catch(ofNode(view, node))
       return new Map(missing.map(({ digest }) => [digest, node]))
     } catch (error) {
       refusals.push(error)
@@ -125,11 +125,11 @@ async function receiversOf(
 /** @throws {SkeinError} ERR_SKEIN_STORAGE if every node that could take a second copy has a full disk */
 function copiesOf(world: BlobVerbWorld, digests: readonly string[], namespace: string): Result<'blobs.await'> {
   const [view, keeper] = [world.store.view(), world.blobKeeper()]
-  const shelves = shelvesOf(view)
+  const blobStores = blobStoresOf(view)
   let why: string | undefined
   for (const blob of digests.map((digest) => view.blob(digest, namespace))) {
     if (blob === undefined || liveHolders(view, blob).length === 0) return { state: 'lost' }
-    const takers = takersOf(view, blob, shelves)
+    const takers = takersOf(view, blob, blobStores)
     if (takers[0] === undefined) continue
     const failures = takers.map(({ id }) => keeper.failureOf(blob, id))
     const full = noRoom('no second node can take a copy', failures)

@@ -32,12 +32,12 @@ export function planBlobs(view: View, nowMs: number): BlobPlan {
   const needed = neededBlobs(view)
   const reserved = [...view.blobs()].filter((blob) => !needed.has(blob) && blob.reservedUntilMs > nowMs)
   const kept = new Set([...needed, ...reserved.flatMap(({ digest, namespace }) => withLayers(view, [digest], namespace))])
-  const shelves = shelvesOf(view)
+  const blobStores = blobStoresOf(view)
   const ops: Op[] = [...kept].flatMap((blob) => surplusHolders(view, blob).map((node) => holdOp(blob, node, false)))
   if (kept.size < view.blobCount() && mayCollect(view, kept)) ops.push({ op: 'blobs.collect' })
   const wanting = [...kept]
     .filter((blob) => liveHolders(view, blob).length > 0)
-    .map((blob) => ({ blob, takers: takersOf(view, blob, shelves) }))
+    .map((blob) => ({ blob, takers: takersOf(view, blob, blobStores) }))
     .filter(({ takers }) => takers.length > 0)
   return { ops, wanting, dueAtMs: reserved.reduce((soonest, blob) => Math.min(soonest, blob.reservedUntilMs), Infinity) }
 }
@@ -50,19 +50,19 @@ function mayCollect(view: View, kept: ReadonlySet<StoredBlob>): boolean {
 
 /** A single copy is reported only if another node could take a second. */
 export function reportBlobs(view: View): BlobReport {
-  const [uses, shelves] = [[...blobUses(view)], shelvesOf(view)]
+  const [uses, blobStores] = [[...blobUses(view)], blobStoresOf(view)]
   const usesOf = (isLacking: (blob: StoredBlob) => boolean): BlobReport['lost'] => {
     const words = wordsOfUses(uses.filter(({ blob }) => isLacking(blob)))
     return { count: words.length, first: words.slice(0, reportedMax) }
   }
   return {
     lost: usesOf((blob) => liveHolders(view, blob).length === 0),
-    single: usesOf((blob) => liveHolders(view, blob).length === 1 && takersOf(view, blob, shelves).length > 0),
+    single: usesOf((blob) => liveHolders(view, blob).length === 1 && takersOf(view, blob, blobStores).length > 0),
   }
 }
 
 /** The nodes that may hold blobs, now or once they have registered: those with directories first, then the least burdened. */
-export function shelvesOf(view: View): readonly Node[] {
+export function blobStoresOf(view: View): readonly Node[] {
   const heldBytes = new Map<string, number>()
   for (const { holders, sizeBytes } of view.blobs())
     for (const node of holders) heldBytes.set(node, (heldBytes.get(node) ?? 0) + sizeBytes)
@@ -77,11 +77,11 @@ export function liveHolders(view: View, { holders }: StoredBlob): readonly Node[
   return holders.flatMap((id) => view.node(id) ?? []).filter(({ state }) => state !== 'down')
 }
 
-/** The shelves on which a further copy would make the blob safer. */
-export function takersOf(view: View, blob: StoredBlob, shelves: readonly Node[]): readonly Node[] {
+/** The blob stores on which a further copy would make the blob safer. */
+export function takersOf(view: View, blob: StoredBlob, blobStores: readonly Node[]): readonly Node[] {
   const live = liveHolders(view, blob)
   if (live.filter(isDurable).length >= copiesWanted) return []
-  return shelves.filter((node) => !blob.holders.includes(node.id) && (isDurable(node) || live.length < copiesWanted))
+  return blobStores.filter((node) => !blob.holders.includes(node.id) && (isDurable(node) || live.length < copiesWanted))
 }
 
 /** A holder that is down stays on record while its copy could be missed. */
@@ -100,7 +100,7 @@ function safeHolders(view: View, blob: StoredBlob): readonly string[] {
  * @param busy The files that are being finished or copied, and that the tables will name shortly.
  * @param collected Files whose records this leader saw go. While a restore lacks blobs, other unknown files stay.
  */
-export function compareShelf(
+export function compareStore(
   view: View,
   node: string,
   { listed, before, busy }: Readonly<Record<'listed' | 'before' | 'busy', ReadonlySet<string>>>,

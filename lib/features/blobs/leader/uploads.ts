@@ -2,7 +2,7 @@ import { createHash, type Hash } from 'node:crypto'
 import { isOneOf, SkeinError } from '../../../base/errors.js'
 import type { StoredBlob } from '../../../model/data/blob.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
-import { shelfOf } from '../../../protocol/contract/peers/blob-store.js'
+import { blobStoreOf } from '../../../protocol/contract/peers/blob-store.js'
 import { missingBlob } from '../../../protocol/store/nouns/blob/ops.js'
 import { blobKey } from '../../../protocol/store/nouns/blob/rows.js'
 import { openPieces, pieceBytes, pieceCountOf, sealedOffsetOf, sealPiece } from '../index.js'
@@ -75,7 +75,7 @@ export class Uploads {
     const [key, plain, sealed] = [openSecret(blob), createHash('sha256'), createHash('sha256')]
     const progress = { blob, node: node.id, key, plain, sealed, pieces: 0 }
     try {
-      const chunks = bulk.read(shelfOf(node), { name: `${blob.id}.part`, offset: 0 }, this.#signal)
+      const chunks = bulk.read(blobStoreOf(node), { name: `${blob.id}.part`, offset: 0 }, this.#signal)
       for await (const piece of openPieces({ ...blob, key }, 0, chunks)) take(progress, piece.plain, piece.sealed)
     } catch (error) {
       // The upload goes on after its last good piece.
@@ -118,8 +118,8 @@ export class Uploads {
     }
   }
 
-  async #ask(node: string, request: Parameters<BlobWorld['askShelf']>[1]): Promise<void> {
-    await this.#world.askShelf(node, request, this.#signal).catch((error: unknown) => {
+  async #ask(node: string, request: Parameters<BlobWorld['askBlobStore']>[1]): Promise<void> {
+    await this.#world.askBlobStore(node, request, this.#signal).catch((error: unknown) => {
       // The caller goes on with the next leader.
       if (this.#signal.aborted)
         throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'this manager no longer leads', { leader: undefined })

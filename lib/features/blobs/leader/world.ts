@@ -3,7 +3,7 @@ import { SkeinError } from '../../../base/errors.js'
 import type { ControlWorld } from '../../../control/manager/api/world.js'
 import { type StoredBlob, shortDigest } from '../../../model/data/blob.js'
 import type { BlobLocation } from '../../../protocol/contract/data/blobs.js'
-import { type AskShelf, shelfOf } from '../../../protocol/contract/peers/blob-store.js'
+import { type AskBlobStore, blobStoreOf } from '../../../protocol/contract/peers/blob-store.js'
 import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { View } from '../../../protocol/store/view.js'
@@ -12,7 +12,7 @@ import { liveHolders } from './placement.js'
 export interface BlobWorld extends Pick<ControlWorld, 'clock' | 'logger' | 'node' | 'openSecret'> {
   readonly store: Pick<Store, 'view' | 'submit' | 'onChange' | 'onWrite' | 'time'>
   readonly bulk: Bulk
-  readonly askShelf: AskShelf
+  readonly askBlobStore: AskBlobStore
   /** Resolves once a majority has confirmed that this manager still leads. */
   confirm(): Promise<void>
 }
@@ -36,11 +36,11 @@ export function locate(view: View, blob: StoredBlob, reader: string, openSecret:
   }
   const turned = reader.charCodeAt(0) % 2 === 0 ? live : live.toReversed()
   const rank = ({ id, state }: (typeof live)[number]): number => (id === reader ? 0 : state === 'ready' ? 1 : 2)
-  const holders = turned.toSorted((a, b) => rank(a) - rank(b)).map((node) => ({ ...shelfOf(node), name: node.name }))
+  const holders = turned.toSorted((a, b) => rank(a) - rank(b)).map((node) => ({ ...blobStoreOf(node), name: node.name }))
   return { digest, sizeBytes, key: openSecret(blob), file, holders, ...(image && { image }) }
 }
 
-/** For `catch`: names the node in the error of its shelf. */
+/** For `catch`: names the node in the error of its blob store. */
 export function ofNode(view: View, node: string): (cause: unknown) => never {
   const name = view.node(node)?.name ?? node
   return (cause) => {

@@ -6,7 +6,7 @@ import type { NoticeBook } from './announcer.js'
 
 const key = makeKey('webhook', 'quorum')
 
-export class OwnBook implements NoticeBook {
+export class LocalNotices implements NoticeBook {
   readonly #storage: Storage
   readonly #receiver: string
   #notices: readonly Notice[] = []
@@ -17,8 +17,8 @@ export class OwnBook implements NoticeBook {
   }
 
   /** A record that cannot be read, or that is for another receiver, counts as none. */
-  static async open(storage: Storage, receiver: string): Promise<OwnBook> {
-    const book = new OwnBook(storage, receiver)
+  static async open(storage: Storage, receiver: string): Promise<LocalNotices> {
+    const book = new LocalNotices(storage, receiver)
     const stored = await storage
       .get(key)
       .then((bytes) => bytes && (JSON.parse(Buffer.from(bytes).toString()) as { receiver: string; notices: Notice[] }))

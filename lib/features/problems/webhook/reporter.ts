@@ -8,11 +8,11 @@ import type { Clock } from '../../../base/clock.js'
 import type { Storage } from '../../../base/storage/index.js'
 import type { AlarmState, WebhookSpec } from '../../../protocol/contract/insight/problems.js'
 import type { Store } from '../../../protocol/store/store.js'
-import type { ProblemDesk } from '../collector.js'
+import type { ProblemCollector } from '../collector.js'
 import { listFor } from '../list.js'
 import { Announcer, type NoticeBook } from './announcer.js'
 import { type Change, times } from './episodes.js'
-import { OwnBook } from './local-notices.js'
+import { LocalNotices } from './local-notices.js'
 import { messageOfChanges, type Sender, testMessage } from './message.js'
 import { post } from './post.js'
 
@@ -20,7 +20,7 @@ export interface ReporterWorld {
   readonly clock: Clock
   readonly store: Pick<Store, 'view' | 'submit'>
   readonly storage: Storage
-  readonly desk: Pick<ProblemDesk, 'isLed' | 'look' | 'seenIds' | 'endOf' | 'regainedAtMs' | 'lacksVoter'>
+  readonly collector: Pick<ProblemCollector, 'isLed' | 'look' | 'seenIds' | 'endOf' | 'regainedAtMs' | 'lacksVoter'>
   readonly node: string
   readonly stopping: AbortSignal
   /** Aborts when this manager's leadership ends. Undefined unless it leads. */
@@ -38,25 +38,25 @@ const everything = { seesCluster: true }
 export class Reporter {
   readonly receiver: string
   readonly #world: ReporterWorld
-  readonly #ownBook: OwnBook
+  readonly #localNotices: LocalNotices
   readonly #alarm: Announcer
   /** The end of an outage whose sender is not among the managers that answer. */
   #unclaimedAtMs: number | undefined
   #leading: { readonly term: AbortSignal; readonly announcer: Announcer } | undefined
 
-  private constructor(world: ReporterWorld, receiver: string, book: OwnBook) {
+  private constructor(world: ReporterWorld, receiver: string, book: LocalNotices) {
     this.#world = world
     this.receiver = receiver
-    this.#ownBook = book
+    this.#localNotices = book
     this.#alarm = this.#announcer(book)
   }
 
   static async open(world: ReporterWorld, receiver: string): Promise<Reporter> {
-    return new Reporter(world, receiver, await OwnBook.open(world.storage, receiver))
+    return new Reporter(world, receiver, await LocalNotices.open(world.storage, receiver))
   }
 
   get hasRaisedAlarm(): boolean {
-    return this.#ownBook.notices().length > 0
+    return this.#localNotices.notices().length > 0
   }
 
   get idle(): Promise<unknown> {
@@ -64,22 +64,22 @@ export class Reporter {
   }
 
   async step(): Promise<void> {
-    const { desk, store } = this.#world
+    const { collector, store } = this.#world
     const term = this.#world.term()
-    if (!desk.isLed) {
+    if (!collector.isLed) {
       const isMine = this.hasRaisedAlarm || (await this.#isFirstSurvivor())
-      const lost = isMine ? listFor(desk.look(), everything).filter(({ id }) => id === 'quorum') : []
+      const lost = isMine ? listFor(collector.look(), everything).filter(({ id }) => id === 'quorum') : []
       return this.#alarm.step(lost, new Set(lost.map(({ id }) => id)))
     }
     this.#alarm.step([], new Set())
     if (term === undefined) return
     const isNewTerm = this.#leading?.term !== term
     if (this.#leading?.term !== term) this.#leading = { term, announcer: this.#announcer(this.#storeBook(term)) }
-    const all = desk.look().filter(({ id }) => id !== 'webhook')
+    const all = collector.look().filter(({ id }) => id !== 'webhook')
     const listed = listFor(all, everything)
-    const [present, reasons] = [new Set(desk.seenIds()), new Map<string, string>()]
+    const [present, reasons] = [new Set(collector.seenIds()), new Map<string, string>()]
     for (const { id } of store.view().notices()) {
-      const end = desk.endOf(id)
+      const end = collector.endOf(id)
       if (end === undefined) present.add(id)
       else if (end.is === 'closed') reasons.set(id, end.reason)
     }
@@ -99,17 +99,17 @@ export class Reporter {
    * An end without a beginning harms less than an alarm that never ends.
    */
   async #adoptAlarm(isNewTerm: boolean): Promise<void> {
-    const { clock, desk, alarmsOfOthers } = this.#world
+    const { clock, collector, alarmsOfOthers } = this.#world
     if (isNewTerm) {
-      const mayBeOwed = clock.now() - desk.regainedAtMs < times.holdMs && desk.lacksVoter && !this.hasRaisedAlarm
+      const mayBeOwed = clock.now() - collector.regainedAtMs < times.holdMs && collector.lacksVoter && !this.hasRaisedAlarm
       const isUnclaimed = mayBeOwed && ![...(await alarmsOfOthers()).values()].includes('raised')
       this.#unclaimedAtMs = isUnclaimed ? clock.now() : undefined
     }
     if (this.#unclaimedAtMs === undefined || clock.now() - this.#unclaimedAtMs < times.warmUpMs) return
     const sinceMs = clock.wallMs() - (clock.now() - this.#unclaimedAtMs)
     this.#unclaimedAtMs = undefined
-    if (desk.lacksVoter)
-      await this.#ownBook.record([
+    if (collector.lacksVoter)
+      await this.#localNotices.record([
         { id: 'quorum', kind: 'quorum', severity: 'critical', title: 'The cluster has no quorum', sinceMs },
       ])
   }

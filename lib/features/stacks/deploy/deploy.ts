@@ -92,7 +92,7 @@ async function attemptDeploy(
   target: RollbackTarget | undefined,
 ): Promise<{ readonly result: DeployResult } | { readonly conflict: unknown }> {
   flow.throwIfOver()
-  await sendFiles(flow, prepared.files.parcels)
+  await sendFiles(flow, prepared.files.uploads)
   let release: OpenRelease
   try {
     release = await beginRelease(flow, prepared, o.place, target)

@@ -20,12 +20,12 @@ export async function planLoaded(flow: Workflow, given: Stack, o: PrepareOptions
   const prepared = await prepareDeploy(flow, given, o)
   const { stack, services } = prepared
   const changed = new Map([...services.create, ...services.update.map(({ spec }) => spec)].map((spec) => [spec.name, spec]))
-  // An image that has yet to be built cannot be pinned, so its service cannot be rehearsed.
+  // An image that has yet to be built cannot be pinned, so its service cannot be planned.
   const built = stack.builds.map(({ service }) => service)
   // An unchanged service that lacks tasks may be one that cannot be placed.
   const lacking = services.unchanged.filter(({ running, desired }) => running < desired || desired === 0)
-  const rehearsed = new Map([...lacking.map(({ name, spec }) => [name, spec] as const), ...changed])
-  const specs = stack.services.flatMap((spec) => (built.includes(spec.name) ? [] : (rehearsed.get(spec.name) ?? [])))
+  const tried = new Map([...lacking.map(({ name, spec }) => [name, spec] as const), ...changed])
+  const specs = stack.services.flatMap((spec) => (built.includes(spec.name) ? [] : (tried.get(spec.name) ?? [])))
   // The quotas were judged with all services, so those that are left out here must not count with their old size.
   const removed = [...services.remove.map(({ name }) => name), ...built]
   const all = await flow.cluster.services.planAll(specs, { ...flow.call, ...(prepared.namespace !== undefined && { removed }) })

@@ -150,8 +150,8 @@ export class ServiceWriter {
         continue
       }
       // Another deploy of the same files may have ended their reservation meanwhile.
-      const parcels = this.#files.parcels.filter(({ service }) => service === name)
-      await sendFiles(this.#flow, parcels)
+      const uploads = this.#files.uploads.filter(({ service }) => service === name)
+      await sendFiles(this.#flow, uploads)
       const isWhole = !held.some((claims) => contest(claims, this.#claimsOf(spec)))
       this.#outcomes.add(await this.#put(isWhole ? spec : awaiting(spec, held), takeFrom))
       if (isWhole) this.#complete.add(name)

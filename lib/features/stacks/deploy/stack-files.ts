@@ -13,7 +13,7 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack, StackPath } from '../../../model/stacks/loaded-stack.js'
 import type { PlannedFiles, StackEvent } from '../../../protocol/contract/stacks.js'
 import { ignoreRemedy, withCode } from '../../blobs/spec-files.js'
-import { type Parcel, readParcel, reserveParcel, sendParcel, withRemedy } from '../../blobs/upload.js'
+import { readUpload, reserveParcel, sendUpload, type Upload, withRemedy } from '../../blobs/upload.js'
 import {
   groupsOf,
   isCopied,
@@ -31,17 +31,17 @@ import {
 export interface StackFiles {
   readonly services: readonly ServiceSpec[]
   readonly planned: readonly PlannedFiles[]
-  /** The parcels that the cluster lacks, or that are new to the service. */
-  readonly parcels: readonly { readonly service: string; readonly parcel: Parcel }[]
+  /** The uploads that the cluster lacks, or that are new to the service. */
+  readonly uploads: readonly { readonly service: string; readonly upload: Upload }[]
 }
 
 /** What all mounts of one path share. */
 type Sent = Pick<FilesMount, 'source' | 'digest' | 'copy' | 'subpath'>
 
 /** A deploy that builds is prepared twice. It reads each folder once, and makes each remark once. */
-const memories = new WeakMap<object, { readonly parcels: Map<string, Promise<Parcel | undefined>>; readonly said: Set<string> }>()
+const memories = new WeakMap<object, { readonly uploads: Map<string, Promise<Upload | undefined>>; readonly said: Set<string> }>()
 
-/** @throws {SkeinError} ERR_SKEIN_INVALID_STACK, and as `readParcel` */
+/** @throws {SkeinError} ERR_SKEIN_INVALID_STACK, and as `readUpload` */
 export async function planFiles(flow: Workflow, stack: Stack, running: readonly ServiceSpec[]): Promise<StackFiles> {
   const plan = new FilesPlan(flow, stack, running)
   await plan.addMounts()
@@ -49,17 +49,17 @@ export async function planFiles(flow: Workflow, stack: Stack, running: readonly 
   return await plan.result()
 }
 
-export async function sendFiles(flow: Workflow<StackEvent>, parcels: StackFiles['parcels']): Promise<void> {
+export async function sendFiles(flow: Workflow<StackEvent>, uploads: StackFiles['uploads']): Promise<void> {
   const { remainingMs, call } = flow
   const signals = [
     call.signal ?? [],
     remainingMs === undefined ? [] : AbortSignal.timeout(Math.min(remainingMs, 2 ** 31 - 1)),
   ].flat()
-  for (const { service, parcel } of parcels) {
-    if (await reserveParcel(flow.calls, parcel, flow.call)) continue
+  for (const { service, upload } of uploads) {
+    if (await reserveParcel(flow.calls, upload, flow.call)) continue
     const onProgress = (doneBytes: number, sizeBytes: number): void =>
-      flow.emit({ type: 'transfer', service, what: parcel.folder.name, doneBytes, sizeBytes })
-    await sendParcel(flow.cluster.blobs, parcel, { signal: AbortSignal.any(signals), onProgress }).catch((error: unknown) => {
+      flow.emit({ type: 'transfer', service, what: upload.folder.name, doneBytes, sizeBytes })
+    await sendUpload(flow.cluster.blobs, upload, { signal: AbortSignal.any(signals), onProgress }).catch((error: unknown) => {
       flow.throwIfOver()
       throw error
     })
@@ -73,7 +73,7 @@ class FilesPlan {
   readonly #memory: NonNullable<ReturnType<(typeof memories)['get']>>
   readonly #specs: Map<string, ServiceSpec>
   readonly #sent = new Map<string, Sent>()
-  readonly #read: { readonly path: string; readonly services: readonly string[]; readonly parcel: Parcel }[] = []
+  readonly #read: { readonly path: string; readonly services: readonly string[]; readonly upload: Upload }[] = []
   /** The nodes' paths that stand in for paths of this checkout. */
   readonly #kept = new Map<string, string>()
   readonly #staying: PlannedFiles[] = []
@@ -83,7 +83,7 @@ class FilesPlan {
     this.#stack = stack
     this.#running = running
     this.#specs = new Map(stack.services.map((spec) => [spec.name, spec]))
-    this.#memory = memories.get(flow) ?? { parcels: new Map(), said: new Set() }
+    this.#memory = memories.get(flow) ?? { uploads: new Map(), said: new Set() }
     memories.set(flow, this.#memory)
   }
 
@@ -111,31 +111,31 @@ class FilesPlan {
 
   async addCode({ service, path, name, files }: StackPath): Promise<void> {
     const source = name.startsWith('.') ? name : `./${name}`
-    const parcel = await this.#parcelOf({ path, source, ...(files !== undefined && { files }) }, 'code').catch(
+    const upload = await this.#uploadOf({ path, source, ...(files !== undefined && { files }) }, 'code').catch(
       (error: unknown) => {
         throw withRemedy(error, `${ignoreRemedy}; nothing was changed`)
       },
     )
-    if (parcel === undefined) throw this.#missing(service, path, 'x-skein-files')
-    this.#change(service, (task) => withCode(task, path, parcel))
-    this.#read.push({ path: source, services: [service], parcel })
+    if (upload === undefined) throw this.#missing(service, path, 'x-skein-files')
+    this.#change(service, (task) => withCode(task, path, upload))
+    this.#read.push({ path: source, services: [service], upload })
   }
 
   async result(): Promise<StackFiles> {
     const { cluster, call } = this.#flow
-    const digests = [...new Set(this.#read.map(({ parcel }) => parcel.digest))]
+    const digests = [...new Set(this.#read.map(({ upload }) => upload.digest))]
     const canSend = digests.length > 0 && !(await this.#isBelowLevel())
     const missing = new Set(canSend ? await cluster.blobs.missing(digests, call) : [])
-    const lacks = (name: string, { digest }: Parcel): boolean =>
+    const lacks = (name: string, { digest }: Upload): boolean =>
       missing.has(digest) || !digestsOfFiles(this.#running.find((spec) => spec.name === name)?.task ?? {}).includes(digest)
-    const planned = this.#read.map(({ path, services, parcel }): PlannedFiles => {
-      const action = services.some((name) => lacks(name, parcel)) ? 'send' : 'none'
-      return { path, services, action, sizeBytes: parcel.sizeBytes, count: parcel.count }
+    const planned = this.#read.map(({ path, services, upload }): PlannedFiles => {
+      const action = services.some((name) => lacks(name, upload)) ? 'send' : 'none'
+      return { path, services, action, sizeBytes: upload.sizeBytes, count: upload.count }
     })
-    const parcels = this.#read.flatMap(({ services, parcel }) =>
-      services.filter((name) => canSend && lacks(name, parcel)).map((service) => ({ service, parcel })),
+    const uploads = this.#read.flatMap(({ services, upload }) =>
+      services.filter((name) => canSend && lacks(name, upload)).map((service) => ({ service, upload })),
     )
-    return { services: [...this.#specs.values()], planned: [...planned, ...this.#staying], parcels }
+    return { services: [...this.#specs.values()], planned: [...planned, ...this.#staying], uploads }
   }
 
   /** Undefined if the mounts stay those of the node's own path. */
@@ -162,9 +162,9 @@ class FilesPlan {
     const before = sentBefore(group, around.running)
     const hasCopy = isWritten && (before?.copy === copy || isCopied(group, around))
     const asItIs = { source, copy, ...(before?.digest !== undefined && { digest: before.digest }) }
-    let parcel: Parcel | undefined
+    let upload: Upload | undefined
     try {
-      parcel = await this.#parcelOf(group, 'mount')
+      upload = await this.#uploadOf(group, 'mount')
     } catch (error) {
       const isUnfit = isSkeinError(error, 'ERR_SKEIN_TOO_LARGE') || isSkeinError(error, 'ERR_SKEIN_STORAGE')
       if (isUnfit && hasCopy) {
@@ -175,16 +175,16 @@ class FilesPlan {
       throw withRemedy(error, `${ignoreRemedy}, or mount the node's own path with \`x-skein-send: false\`; nothing was changed`)
     }
     // A checkout without the data must not take it away.
-    if (hasCopy && (parcel === undefined || parcel.isEmpty)) return asItIs
+    if (hasCopy && (upload === undefined || upload.isEmpty)) return asItIs
     const services = [...new Set(uses.map(({ service }) => service))]
-    if (parcel === undefined && send === true) throw this.#missing(services.join(', '), path, 'x-skein-send')
-    if (parcel === undefined && before !== undefined) {
+    if (upload === undefined && send === true) throw this.#missing(services.join(', '), path, 'x-skein-send')
+    if (upload === undefined && before !== undefined) {
       const remedy = "bring it back, or mount the node's own path with `x-skein-send: false`"
       const words = `${services.join(', ')}: ${path} does not exist, but the running version was sent from ${source}; ${remedy}; nothing was changed`
       throw new SkeinError('ERR_SKEIN_INVALID_STACK', words, { file: this.#stack.file })
     }
-    if (parcel === undefined) return undefined
-    this.#read.push({ path: source, services, parcel })
+    if (upload === undefined) return undefined
+    this.#read.push({ path: source, services, upload })
     if (isWritten && !hasCopy) {
       const fate = `they write to a copy on their node, not to ${source}, and stay on that node once it holds data`
       this.#say('note', `${source} is sent, and its tasks may write it: ${fate}; add :ro if they only read it`)
@@ -192,7 +192,7 @@ class FilesPlan {
     const inner = isWritten ? undefined : writablePaths(around.specs).find((other) => isInside(other, path))
     if (inner !== undefined)
       this.#say('warn', `${source} is sent as it is now, and does not show what tasks write to ${inner}; mount that path too`)
-    return { source, digest: parcel.digest, ...(isWritten && { copy }) }
+    return { source, digest: upload.digest, ...(isWritten && { copy }) }
   }
 
   #warnOfLeftData(group: PathGroup, sent: Sent | undefined, around: Surroundings): void {
@@ -244,18 +244,18 @@ class FilesPlan {
   }
 
   /** A stack that was given as text has `files` for every path, and so never reaches the disk. */
-  #parcelOf(
+  #uploadOf(
     { path, source, files }: Pick<PathGroup, 'path' | 'source' | 'files'>,
     use: 'mount' | 'code',
-  ): Promise<Parcel | undefined> {
+  ): Promise<Upload | undefined> {
     const options = { name: source, use, withheld: use === 'code' ? (this.#stack.withheld ?? []) : [] }
-    const { parcels } = this.#memory
+    const { uploads } = this.#memory
     const key = `${use} ${path}`
-    const parcel =
-      parcels.get(key) ??
-      (files === null ? Promise.resolve(undefined) : readParcel(files ?? path, options, this.#flow.call.signal))
-    parcels.set(key, parcel)
-    return parcel
+    const upload =
+      uploads.get(key) ??
+      (files === null ? Promise.resolve(undefined) : readUpload(files ?? path, options, this.#flow.call.signal))
+    uploads.set(key, upload)
+    return upload
   }
 
   /** Only a writable path that no service mounts can have data of which the specs do not tell. */

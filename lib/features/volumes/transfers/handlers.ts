@@ -18,7 +18,7 @@ import { ageText, isActive, type Spare, type Transfer, type TransferPlan } from 
 import { dataWords, isPath, shellName, sourceOf, unscopedData } from '../../../model/data/volume.js'
 import { levelOf } from '../../../model/level.js'
 import { isTerminal } from '../../../model/tasks/task.js'
-import { inNamespace, type Sight, sees } from '../../../model/tenants/namespace.js'
+import { inNamespace, sees, type Visibility } from '../../../model/tenants/namespace.js'
 import type { SpareCopy, transferVerbs, VolumeTransfer } from '../../../protocol/contract/data/transfers.js'
 import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
 import { homeOf as namespaceOfCaller } from '../../../protocol/contract/principal.js'
@@ -69,8 +69,8 @@ export function transferHandlers(
       spare.isDropped && spare.names.includes(name) && view().node(spare.node)?.state === 'ready'
     for (let waits = 0; waits < 100 && [...view().spares()].some(isPending); waits++) await pause(clock, 100, signal)
   }
-  const openUpload = (sight: Sight, id: string) => {
-    const spare = spareNamed(view(), sight, id)
+  const openUpload = (visibility: Visibility, id: string) => {
+    const spare = spareNamed(view(), visibility, id)
     if (spare.kind !== 'upload' || isInUse(view(), spare)) missing('upload', id)
     const order = { id, places: placesOf(spare), bytesMax: bytesLeftIn(view(), spare.namespace, [spare]) }
     return { spare, offer: () => engines.ask(spare.node, 'offerUpload', order, askWithinMs) }
@@ -282,14 +282,14 @@ function missing(kind: string, ref: string): never {
   throw new SkeinError('ERR_SKEIN_NOT_FOUND', `${kind} ${ref}: there is none`, { kind, ref })
 }
 
-function spareNamed(view: View, sight: Sight, id: string): Spare {
+function spareNamed(view: View, visibility: Visibility, id: string): Spare {
   const spare = view.spare(id)
-  return spare !== undefined && !spare.isDropped && sees(sight, spare) ? spare : missing('copy', id)
+  return spare !== undefined && !spare.isDropped && sees(visibility, spare) ? spare : missing('copy', id)
 }
 
 /** The newest copy is the newest whose node is up. */
-function copyNamed(view: View, sight: Sight, name: string, id = 'newest'): Spare {
-  const all = id === 'newest' ? copiesOf(view, name) : [spareNamed(view, sight, id)]
+function copyNamed(view: View, visibility: Visibility, name: string, id = 'newest'): Spare {
+  const all = id === 'newest' ? copiesOf(view, name) : [spareNamed(view, visibility, id)]
   const spare = all.find((each) => nodeOfSpare(view, each)?.state === 'ready') ?? all[0]
   const isWhole = spare?.kind === 'copy' || (spare?.kind === 'upload' && !spare.isOpen)
   return isWhole && spare.names.includes(name)

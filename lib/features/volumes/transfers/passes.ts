@@ -22,7 +22,7 @@ import { mayBeSame } from './verdict.js'
 export type PassWorld = Pick<ControlWorld, 'askTask' | 'clock' | 'engines' | 'store'>
 
 /** An error that another attempt would meet again. */
-export class Hopeless extends Error {}
+export class PermanentError extends Error {}
 
 export const askWithinMs = 10_000
 /** The transfer's record is written at each report, and holds these texts. */
@@ -40,7 +40,7 @@ export async function prepare(world: PassWorld, transfer: Transfer, signal: Abor
   const spare = kind === 'restore' ? view.spare(transfer.spare ?? '') : undefined
   const damage = spare && (await damageOf(world, spare, originOf(transfer), signal))
   if (damage !== undefined)
-    throw new Hopeless(
+    throw new PermanentError(
       `${damage}; nothing has changed, so choose another with --copy, or export this one and import what is left`,
     )
   const slots = kind === 'move' ? followersOf(view, names) : []
@@ -71,9 +71,9 @@ async function runBefore(
     } catch (error) {
       if (!overdue.aborted) throw error
     }
-    if (overdue.aborted) throw new Hopeless(`backup.before did not end within ${timeoutMs / 1000} s`)
+    if (overdue.aborted) throw new PermanentError(`backup.before did not end within ${timeoutMs / 1000} s`)
   })
-  if (code !== 0) throw new Hopeless(`backup.before exited with code ${code}${last && `: ${last}`}`)
+  if (code !== 0) throw new PermanentError(`backup.before exited with code ${code}${last && `: ${last}`}`)
 }
 
 /** Resolves with the size of the data and of its changes. `transfer.pass` is the number that this leader has taken. */
@@ -89,7 +89,7 @@ export async function runPass(
   // A cancelled `write` may still be writing.
   if (leg === 'revert') await engines.ask(to.node, 'endData', { id: transfer.id }, askWithinMs, signal)
   const fault = kind === 'restore' ? undefined : await faultOfData(world, names, from.node, false)
-  if (fault !== undefined) throw new Hopeless(fault)
+  if (fault !== undefined) throw new PermanentError(fault)
   const stillness =
     phase !== 'syncing' || (kind === 'restore' && leg !== 'save') ? 'running' : kind === 'copy' ? 'paused' : 'stopped'
   const sent = await seenPlaces(world, { ...from, names }, route.sent, signal)
@@ -98,7 +98,7 @@ export async function runPass(
     ? await sparingUncopied(world, seen, { ...from, places: route.sent }, signal)
     : seen
   const offer = await engines.ask(from.node, 'offerPass', { id, pass, places: sent.places, stillness }, askWithinMs, signal)
-  if (offer.node !== from.node) throw new Hopeless(`${from.nodeName} offers another node's data`)
+  if (offer.node !== from.node) throw new PermanentError(`${from.nodeName} offers another node's data`)
   const bytesMax = kind === 'copy' ? bytesLeftIn(store.view(), namespace, copiesDisplacedBy(store.view(), transfer)) : undefined
   const seals = phase === 'syncing' && transfer.keep !== undefined
   await engines.ask(
@@ -117,8 +117,8 @@ export async function runPass(
       signal,
     )
     if (failure?.isFinal && leg === 'save' && phase === 'copying' && saysDiskIsFull(failure.why))
-      throw new Hopeless((await lackWithoutUndo(world, transfer, signal)) ?? failure.why)
-    if (failure !== undefined) throw new (failure.isFinal ? Hopeless : Error)(failure.why)
+      throw new PermanentError((await lackWithoutUndo(world, transfer, signal)) ?? failure.why)
+    if (failure !== undefined) throw new (failure.isFinal ? PermanentError : Error)(failure.why)
     const now = store.view().transfer(transfer.id)
     if (totalBytes > 0 && (now?.copiedBytes !== doneBytes || now.totalBytes !== totalBytes))
       await submitAll(
@@ -165,7 +165,9 @@ export async function finish(
     const { state, mark = '' } = findings[index] ?? {}
     if (state === 'unknown' && isPath(source)) return [source, unseenMark] as const
     if (state === 'present' && mayBeSame(expected?.[source], mark)) return [source, mark] as const
-    throw new Hopeless(`the ${dataWords(isPath(source) ? `${source}@` : source)} on ${to.nodeName} is gone, or was replaced`)
+    throw new PermanentError(
+      `the ${dataWords(isPath(source) ? `${source}@` : source)} on ${to.nodeName} is gone, or was replaced`,
+    )
   })
   await submitAll(world, [{ op: 'transfer.finish', id, pass, marks: Object.fromEntries(marks) }], signal)
 }

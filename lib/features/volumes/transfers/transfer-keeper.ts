@@ -7,7 +7,7 @@ import { legIdsOf } from '../../../model/data/restore.js'
 import { isActive, type Spare, type Transfer } from '../../../model/data/transfer.js'
 import { withoutScopes } from '../../../model/tenants/scope.js'
 import { nodeOfSpare } from '../../../protocol/store/nouns/transfer/queries.js'
-import { askWithinMs, finish, Hopeless, type PassWorld, prepare, runPass, submitAll } from './passes.js'
+import { askWithinMs, finish, type PassWorld, PermanentError, prepare, runPass, submitAll } from './passes.js'
 import { placesOf } from './places.js'
 import { mayBeSame } from './verdict.js'
 
@@ -62,7 +62,11 @@ export class TransferKeeper {
       } catch (error) {
         const now = store.view().transfer(id)
         if (step.signal.aborted || now === undefined) continue
-        const setback = { why: withoutScopes(messageOf(error)), isFinal: error instanceof Hopeless, errorsInARow: ++count.errors }
+        const setback = {
+          why: withoutScopes(messageOf(error)),
+          isFinal: error instanceof PermanentError,
+          errorsInARow: ++count.errors,
+        }
         await submitAll(this.#world, opsAfterSetback(now, setback), stopping).catch(() => undefined) // the next attempt reports again
         await pause(clock, 500 * 2 ** Math.min(count.errors, 6), step.signal)
       } finally {

@@ -19,10 +19,10 @@ export function reportRollback({ output }: Session, { name, spec, previous, roll
 /** The lines of `service update`. The user has not typed these values, so those that a viewer may not see are hidden. */
 export function changeLines(was: ServiceSpec, now: ServiceSpec): readonly string[] {
   const real = differences(was, now)
-  const censored = differences(withoutValues(was) as ServiceSpec, withoutValues(now) as ServiceSpec)
+  const redacted = differences(withoutValues(was) as ServiceSpec, withoutValues(now) as ServiceSpec)
   return [...new Set(real.map(({ flag }) => flag))].flatMap((flag) => {
     // The lines of variables hold only names.
-    const shown = (flag === 'env' || flag === 'pre-deploy-env' ? real : censored).filter((each) => each.flag === flag)
+    const shown = (flag === 'env' || flag === 'pre-deploy-env' ? real : redacted).filter((each) => each.flag === flag)
     return shown.length === 0 ? `~ ${flag} ${hiddenValue}` : shown.map(({ text }) => text)
   })
 }

@@ -1,4 +1,4 @@
-/** What the leader asks of a node's shelf, the directory in which the node holds encrypted blobs. */
+/** What the leader asks of a node's blob store, the directory in which the node holds encrypted blobs. */
 import * as v from 'valibot'
 import type { Checked } from '../define.js'
 import { bytes, count } from '../schemas.js'
@@ -10,7 +10,7 @@ const file = v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/))
 const part = v.pipe(v.string(), v.regex(/^[0-9a-z]{1,64}\.part$/))
 const name = v.union([file, part])
 
-export const shelfRequestSchema = v.variant('type', [
+export const blobRequestSchema = v.variant('type', [
   v.object({ type: v.literal('list') }),
   /** Refuses unless the disk has room for this much more. */
   v.object({ type: v.literal('room'), sizeBytes: count, part: v.exactOptional(part) }),
@@ -23,19 +23,19 @@ export const shelfRequestSchema = v.variant('type', [
   v.object({ type: v.literal('remove'), names: v.array(name) }),
 ])
 
-export type ShelfRequest = Checked<v.InferOutput<typeof shelfRequestSchema>>
+export type BlobStoreRequest = Checked<v.InferOutput<typeof blobRequestSchema>>
 
 /** The names for `list`, and none for the other requests. */
-export const shelfAnswerSchema = v.array(name)
+export const blobAnswerSchema = v.array(name)
 
-export type AskShelf = (node: string, request: ShelfRequest, signal: AbortSignal) => Promise<readonly string[]>
+export type AskBlobStore = (node: string, request: BlobStoreRequest, signal: AbortSignal) => Promise<readonly string[]>
 
-/** The parameters for reading from a shelf. */
-export const shelfReadSchema = v.object({ name, offset: count })
+/** The parameters for reading from a blob store. */
+export const blobReadSchema = v.object({ name, offset: count })
 
-/** Every member may read from every shelf. The bytes are encrypted, and their names cannot be guessed. */
-export const shelfTicket = 'shelf'
+/** Every member may read from every blob store. The bytes are encrypted, and their names cannot be guessed. */
+export const blobStoreTicket = 'shelf'
 
-export function shelfOf({ id, address }: { readonly id: string; readonly address: string }): Offer {
-  return { node: id, address, ticket: shelfTicket }
+export function blobStoreOf({ id, address }: { readonly id: string; readonly address: string }): Offer {
+  return { node: id, address, ticket: blobStoreTicket }
 }

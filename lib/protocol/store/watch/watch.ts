@@ -4,7 +4,7 @@ import { BoundedQueue } from '../../../base/async/bounded-queue.js'
 import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import { Rounds } from '../../../base/async/rounds.js'
 import type { Clock } from '../../../base/clock.js'
-import { type Sight, sees } from '../../../model/tenants/namespace.js'
+import { sees, type Visibility } from '../../../model/tenants/namespace.js'
 import { defaultNetwork } from '../../../model/traffic/network.js'
 import { ChangeWindows, commonWindow, heldBytesMax, valueBytes, windowOf } from './change-windows.js'
 import type { Change, ChangeKind, StoreChange } from './changes.js'
@@ -18,7 +18,7 @@ export interface WatchOptions {
   /** Leaves out the changes of keys that do not start with this text. */
   readonly prefix?: string | undefined
   /** Leaves out the objects of namespaces that are not seen. Nodes belong to no namespace. The watch ends with its namespace. */
-  readonly sight?: Sight
+  readonly visibility?: Visibility
   /** Start after this version, taken from a list or from the last change received. Default: the current version. */
   readonly since?: number
   readonly signal?: AbortSignal
@@ -83,8 +83,8 @@ export class Watchers {
   }
 
   /** Ends when the signal fires or the store closes. May be iterated once. */
-  watch({ kinds, prefix = '', sight, since = this.#version, signal }: WatchOptions = {}): AsyncIterable<StoreChange> {
-    return this.#follow(new Watcher(kinds, prefix, sight, since), since, signal)
+  watch({ kinds, prefix = '', visibility, since = this.#version, signal }: WatchOptions = {}): AsyncIterable<StoreChange> {
+    return this.#follow(new Watcher(kinds, prefix, visibility, since), since, signal)
   }
 
   close(): void {
@@ -130,7 +130,7 @@ class Watcher {
   readonly windows: readonly string[] | undefined
   readonly #kinds: ReadonlySet<ChangeKind> | undefined
   readonly #prefix: string
-  readonly #sight: Sight | undefined
+  readonly #visibility: Visibility | undefined
   /** The version that the reader claims to have. It may come from a replica that is ahead of this replica. */
   #since: number
   readonly #queue = new BoundedQueue<Change>(queuedMax, 'refuse')
@@ -140,14 +140,14 @@ class Watcher {
   #isEnding = false
   #waiting: Deferred<void> | undefined
 
-  constructor(kinds: readonly ChangeKind[] | undefined, prefix: string, sight: Sight | undefined, since: number) {
-    this.#sight = sight
+  constructor(kinds: readonly ChangeKind[] | undefined, prefix: string, visibility: Visibility | undefined, since: number) {
+    this.#visibility = visibility
     this.#prefix = prefix
     this.#kinds = kinds && new Set(kinds)
     this.#since = since
     const wantsCommon = kinds?.some((kind) => kind === 'node' || kind === 'cluster') ?? true
-    if (sight !== undefined && sight.seesAll === undefined && sight.node === undefined)
-      this.windows = wantsCommon ? [sight.namespace, commonWindow] : [sight.namespace]
+    if (visibility !== undefined && visibility.seesAll === undefined && visibility.node === undefined)
+      this.windows = wantsCommon ? [visibility.namespace, commonWindow] : [visibility.namespace]
   }
 
   takes(kind: ChangeKind): boolean {
@@ -166,7 +166,7 @@ class Watcher {
   #wants(change: Change): boolean {
     if (change.kind === 'node' || change.kind === 'cluster') return true
     if (change.kind === 'kv' && !(change.type === 'set' ? change.object : change.was).key.startsWith(this.#prefix)) return false
-    return this.#sight === undefined || sees(this.#sight, change.type === 'set' ? change.object : change.was)
+    return this.#visibility === undefined || sees(this.#visibility, change.type === 'set' ? change.object : change.was)
   }
 
   /** The namespace was removed. A reader that is ahead of this replica watches a namesake, and goes on. */

@@ -22,7 +22,7 @@ import type { LogCollector } from './collector.js'
 import { type Extent, extentsOf, type LineSource, linesAfter } from './unkept-lines.js'
 
 /** A task that is gone has no source. */
-interface TaskLog {
+interface SearchedLog {
   readonly task: string
   readonly extents: readonly Extent[]
   readonly source: LineSource | undefined
@@ -81,7 +81,11 @@ export async function* searchKept(
   yield { ...marked('begin'), agedMs: beganMs - archive.options.keepMs, deletedMs: archive.deletedMs(service) }
 }
 
-function logsOf(collector: LogCollector, service: string, { slot, generation }: LogRequest['kept'] & object): readonly TaskLog[] {
+function logsOf(
+  collector: LogCollector,
+  service: string,
+  { slot, generation }: LogRequest['kept'] & object,
+): readonly SearchedLog[] {
   const segments = collector.archive.segmentsOf(service)
   const sources = new Map(collector.tasksOf(service).map((listed) => [listed.task.id, listed]))
   return [...new Set([...segments.keys(), ...sources.keys()])]
@@ -101,7 +105,7 @@ function logsOf(collector: LogCollector, service: string, { slot, generation }: 
  * The driver of a listed task may have lines that the archive lacks: newer ones that are not copied yet or met a full disk, and
  * older ones that the archive has deleted.
  */
-async function scan(archive: LogArchive, logs: readonly TaskLog[], filter: LogRequest, found: Found, signal: AbortSignal) {
+async function scan(archive: LogArchive, logs: readonly SearchedLog[], filter: LogRequest, found: Found, signal: AbortSignal) {
   const take = async (task: string, lines: AsyncIterable<UnitLogLine>, rank: number): Promise<void> => {
     try {
       for await (const line of matching(paced(lines, signal), filter)) found.add({ ...line, task }, rank)
@@ -127,7 +131,13 @@ async function scan(archive: LogArchive, logs: readonly TaskLog[], filter: LogRe
   }
 }
 
-async function scanSegments(archive: LogArchive, logs: readonly TaskLog[], filter: LogFilter, found: Found, signal: AbortSignal) {
+async function scanSegments(
+  archive: LogArchive,
+  logs: readonly SearchedLog[],
+  filter: LogFilter,
+  found: Found,
+  signal: AbortSignal,
+) {
   const { clock, keepMs } = archive.options
   const { sinceMs = -Infinity, untilMs = Infinity } = filter
   // A segment is deleted only when its newest line is too old.

@@ -1,4 +1,4 @@
-/** Where kept lines lie: in files, or in memory. A segment holds records of one task, in the format of `LogBook`. */
+/** Where kept lines lie: in files, or in memory. A segment holds records of one task, in the format of `TaskLog`. */
 import { appendFile, mkdir, readdir, readFile, rm, rmdir, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { parseTaskId } from '../../../model/tasks/task.js'

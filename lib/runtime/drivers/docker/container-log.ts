@@ -1,19 +1,19 @@
 /**
  * A container's log. The engine holds the lines while the container exists, so they cost the peer nothing and survive its restart.
- * They are copied to the log shelf before the container is removed.
+ * They are copied to the log store before the container is removed.
  */
 import { addAbortSignal } from 'node:stream'
 import { abortable } from '../../../base/async/abort.js'
 import { deferred } from '../../../base/async/deferred.js'
 import type { LogOptions, UnitLogLine } from '../../../model/tasks/task-io.js'
 import type { Assigned } from '../driver.js'
-import type { LogShelf } from '../log-store.js'
-import type { LogBook } from '../task-log.js'
+import type { LogStore } from '../log-store.js'
+import type { TaskLog } from '../task-log.js'
 import { type Engine, statusOf } from './engine.js'
 import { Follower } from './follower.js'
 import { frames, logLinesOf, type StampedLines, stampedLines, terminalFrames } from './output.js'
 
-/** Bounds the copy, of which the shelf keeps only the newest megabytes. */
+/** Bounds the copy, of which the log store keeps only the newest megabytes. */
 const copiedLinesMax = 50_000
 /** The copy delays the report of the task's end, so a hung engine must not hold it for long. */
 const copyWithinMs = 10_000
@@ -23,18 +23,18 @@ export class ContainerLog {
   readonly #engine: Engine
   readonly #path: string
   readonly #task: Assigned
-  readonly #shelf: LogShelf
+  readonly #logStore: LogStore
   readonly #readable = deferred()
   readonly #followers = new Set<Follower>()
-  #book: LogBook | undefined
+  #taskLog: TaskLog | undefined
   #isClosed = false
   #isRemoved = false
 
-  constructor(engine: Engine, container: string, task: Assigned, shelf: LogShelf) {
+  constructor(engine: Engine, container: string, task: Assigned, logStore: LogStore) {
     this.#engine = engine
     this.#path = `/containers/${container}/logs`
     this.#task = task
-    this.#shelf = shelf
+    this.#logStore = logStore
   }
 
   /** Releases readers that follow. The engine would end their streams at once before the start. */
@@ -59,13 +59,13 @@ export class ContainerLog {
       if (!this.#isClosed) throw error
     }
     // The container may have been removed while the request was on its way.
-    if (!hasLines && this.#isClosed && this.#book !== undefined) yield* this.#book.read(options)
+    if (!hasLines && this.#isClosed && this.#taskLog !== undefined) yield* this.#taskLog.read(options)
   }
 
-  /** Copies the lines of the ended container to the shelf. */
+  /** Copies the lines of the ended container to the log store. */
   async copy(): Promise<void> {
     if (this.#isRemoved) return
-    const book = await this.#shelf.open(this.#task.id)
+    const taskLog = await this.#logStore.open(this.#task.id)
     try {
       const signal = AbortSignal.timeout(copyWithinMs)
       let run: (StampedLines & { lines: Uint8Array[] }) | undefined
@@ -73,20 +73,20 @@ export class ContainerLog {
       for await (const next of this.#fromEngine({ tail: copiedLinesMax, signal })) {
         if (run?.stream === next.stream && run.at.getTime() === next.at.getTime()) run.lines.push(...next.lines)
         else {
-          if (run !== undefined) await book.append(run.stream, run.lines, run.at)
+          if (run !== undefined) await taskLog.append(run.stream, run.lines, run.at)
           run = { ...next, lines: [...next.lines] }
         }
       }
-      if (run !== undefined) await book.append(run.stream, run.lines, run.at)
+      if (run !== undefined) await taskLog.append(run.stream, run.lines, run.at)
       // The rest of a burst is lost to its readers once the container is removed.
       const behind = [...this.#followers].flatMap(({ isBehind, ended }) => (isBehind ? [ended] : []))
       await abortable(Promise.all(behind), signal, 'logs').catch(() => {})
     } catch (error) {
       if (statusOf(error) !== notReadableStatus) throw error
     } finally {
-      this.#book = book
-      await book.close()
-      this.#shelf.ended(this.#task.id, book)
+      this.#taskLog = taskLog
+      await taskLog.close()
+      this.#logStore.ended(this.#task.id, taskLog)
     }
   }
 
@@ -98,8 +98,8 @@ export class ContainerLog {
 
   async remove(): Promise<void> {
     this.#isRemoved = true
-    await this.#book?.remove()
-    await this.#shelf.remove(this.#task.id)
+    await this.#taskLog?.remove()
+    await this.#logStore.remove(this.#task.id)
   }
 
   async *#read(options: LogOptions & { readonly signal: AbortSignal }): AsyncGenerator<StampedLines, void> {

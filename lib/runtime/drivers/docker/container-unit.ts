@@ -10,7 +10,7 @@ import { containerWaitMs } from '../../../model/tasks/outliving.js'
 import { engineLostMessage } from '../../../model/tasks/task.js'
 import type { ExecOptions, LogOptions, UnitLogLine, UnitStats } from '../../../model/tasks/task-io.js'
 import type { Assigned, Unit, UnitEnd, UnitUsage } from '../driver.js'
-import type { LogShelf } from '../log-store.js'
+import type { LogStore } from '../log-store.js'
 import { blamed } from '../probe-failure.js'
 import { ContainerLog } from './container-log.js'
 import { containerUsage } from './container-usage.js'
@@ -26,7 +26,7 @@ export interface ContainerParts {
   readonly task: Assigned
   readonly imageHealth: HealthCheck | undefined
   readonly forwardsPorts: boolean
-  readonly shelf: LogShelf
+  readonly logStore: LogStore
   readonly logger: Logger
   /** Limits how many heavy requests the engine gets at once. */
   inTurn<T>(request: () => Promise<T>): Promise<T>
@@ -69,7 +69,7 @@ export class ContainerUnit implements Unit {
     this.imageHealth = parts.imageHealth
     this.#parts = parts
     this.#path = `/containers/${parts.id}`
-    this.#log = new ContainerLog(parts.engine, parts.id, parts.task, parts.shelf)
+    this.#log = new ContainerLog(parts.engine, parts.id, parts.task, parts.logStore)
   }
 
   /** The container's address on its first network. */

@@ -11,7 +11,7 @@ import type { HealthCheck } from '../../../model/spec/health.js'
 import { engineLostMessage } from '../../../model/tasks/task.js'
 import { type Scoped, withoutScopes } from '../../../model/tenants/scope.js'
 import type { Assigned, DriverDescription, DriverHost, KeptLog, RuntimeDriver, Unit } from '../driver.js'
-import { LogShelf } from '../log-store.js'
+import { LogStore } from '../log-store.js'
 import { ContainerGuard } from './container-guard.js'
 import { ContainerLog } from './container-log.js'
 import { ContainerUnit } from './container-unit.js'
@@ -109,7 +109,7 @@ class DockerDriver {
   readonly #guard: ContainerGuard
   readonly #hostCheck: HostCheck
   readonly #dir: string | undefined
-  readonly #shelf: LogShelf
+  readonly #logStore: LogStore
   readonly #data: TaskData
   readonly #sent: SentFiles
   readonly #logBounds: LogBounds
@@ -158,7 +158,7 @@ class DockerDriver {
     this.disk = new EngineDisk({ ...host, engine: this.#engine, root, cluster: () => store.host.cluster })
     this.#dir = settings.dir ?? host.dir
     const endedBytesMax = this.#dir === undefined ? 64 * 1024 ** 2 : 1024 ** 3
-    this.#shelf = new LogShelf({
+    this.#logStore = new LogStore({
       dir: this.#dir,
       bytesMax: settings.endedLogBytesMax,
       filesMax: settings.logFilesMax,
@@ -253,7 +253,7 @@ class DockerDriver {
       this.#host.logger.warn({ why: messageOf(error) }, 'could not take over the containers of the last start')
     }
     for (const task of tasks.filter(({ id }) => !units.has(id))) {
-      const log = new ContainerLog(this.#engine, containerName(task), task, this.#shelf)
+      const log = new ContainerLog(this.#engine, containerName(task), task, this.#logStore)
       log.close()
       this.#uncopied.set(task.id, log)
       this.#unadopted.set(task.id, { logs: (options) => log.read(options), remove: () => log.remove() })
@@ -265,7 +265,7 @@ class DockerDriver {
   async kept(): Promise<ReadonlyMap<string, KeptLog>> {
     if (this.#dir !== undefined) await mkdir(this.#dir, { recursive: true, mode: 0o700 })
     // A log that an earlier peer has copied already takes precedence.
-    return new Map([...this.#unadopted, ...(await this.#shelf.kept())])
+    return new Map([...this.#unadopted, ...(await this.#logStore.kept())])
   }
 
   /** Containers that were not stopped keep running, unless the guard removes them. */
@@ -423,7 +423,7 @@ class DockerDriver {
       task,
       imageHealth,
       forwardsPorts: this.#watch.info !== undefined && hidesBridges(this.#watch.info),
-      shelf: this.#shelf,
+      logStore: this.#logStore,
       logger: this.#host.logger,
       inTurn: this.#inTurn,
       wasPausedWithin: (ms) => this.#pauses.wasWithin(id, ms),

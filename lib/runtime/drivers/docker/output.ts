@@ -8,7 +8,7 @@ export interface Frame {
   readonly data: Buffer
 }
 
-/** Lines in the form that `LineSplitter` makes and `LogBook` takes. */
+/** Lines in the form that `LineSplitter` makes and `TaskLog` takes. */
 export interface StampedLines {
   readonly stream: Frame['stream']
   readonly at: Date

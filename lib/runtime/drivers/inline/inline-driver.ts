@@ -7,8 +7,8 @@ import type { LogOptions, UnitLogLine } from '../../../model/tasks/task-io.js'
 import type { Assigned, RecordSink, RuntimeDriver, Unit, UnitEnd } from '../driver.js'
 import { hostShare } from '../host-share.js'
 import { LineSplitter } from '../line-splitter.js'
-import { LogShelf } from '../log-store.js'
-import type { LogBook } from '../task-log.js'
+import { LogStore } from '../log-store.js'
+import type { TaskLog } from '../task-log.js'
 
 /** What a task's function is given. */
 export interface InlineContext {
@@ -65,7 +65,7 @@ const abandonedCode = 137
 export function inlineDriver(options: InlineDriverOptions): RuntimeDriver {
   refuseUnknown('inlineDriver', options, ['functions'])
   const { functions } = options
-  const logs = new LogShelf(logBounds)
+  const logs = new LogStore(logBounds)
   return {
     name: 'inline',
     abilities: [],
@@ -92,13 +92,13 @@ export function inlineDriver(options: InlineDriverOptions): RuntimeDriver {
 class InlineUnit implements Unit {
   readonly #task: Assigned
   readonly #work: InlineFunction
-  readonly #logs: LogShelf
-  readonly #log: LogBook
+  readonly #logs: LogStore
+  readonly #log: TaskLog
   readonly #stopping = new AbortController()
   readonly #ended = deferred<UnitEnd>()
   #state: 'prepared' | 'started' | 'ended' = 'prepared'
 
-  constructor(task: Assigned, work: InlineFunction, logs: LogShelf, log: LogBook) {
+  constructor(task: Assigned, work: InlineFunction, logs: LogStore, log: TaskLog) {
     this.#task = task
     this.#work = work
     this.#logs = logs

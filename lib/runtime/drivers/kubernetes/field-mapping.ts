@@ -14,21 +14,24 @@ export interface Gap {
 type Judge<Value> = (value: Value) => string | false | undefined
 
 /** `true`: the field is translated, or needs no translation. A text: why it never is. Objects need a row for each of their fields. */
-type Fate<Value> = string | Judge<NonNullable<Value>> | ([Objects<Value>] extends [never] ? true : Fates<Objects<Value>>)
+type Mapping<Value> =
+  | string
+  | Judge<NonNullable<Value>>
+  | ([Objects<Value>] extends [never] ? true : FieldMapping<Objects<Value>>)
 
-export type Fates<Union> = { readonly [Name in Names<Union>]: Fate<ValueOf<Union, Name>> }
+export type FieldMapping<Union> = { readonly [Name in Names<Union>]: Mapping<ValueOf<Union, Name>> }
 
 /** The gaps of the fields that `value` sets. A field that is false or empty counts as not set. */
-export function gapsIn(fates: object, value: unknown, path: string): readonly Gap[] {
-  if (Array.isArray(value)) return value.flatMap((item, index) => gapsIn(fates, item, `${path}[${index}]`))
+export function gapsIn(mappings: object, value: unknown, path: string): readonly Gap[] {
+  if (Array.isArray(value)) return value.flatMap((item, index) => gapsIn(mappings, item, `${path}[${index}]`))
   if (typeof value !== 'object' || value === null) return []
-  return Object.entries(fates).flatMap(([name, fate]: [string, unknown]) => {
+  return Object.entries(mappings).flatMap(([name, mapping]: [string, unknown]) => {
     const given = (value as Record<string, unknown>)[name]
     const at = path === '' ? name : `${path}.${name}`
-    if (fate === true || given === undefined) return []
-    if (typeof fate === 'object' && fate !== null) return gapsIn(fate, given, at)
+    if (mapping === true || given === undefined) return []
+    if (typeof mapping === 'object' && mapping !== null) return gapsIn(mapping, given, at)
     const isSet = given !== false && given !== null && (typeof given !== 'object' || Object.keys(given).length > 0)
-    const why = typeof fate === 'string' ? isSet && fate : (fate as Judge<unknown>)(given)
+    const why = typeof mapping === 'string' ? isSet && mapping : (mapping as Judge<unknown>)(given)
     return why ? [{ path: at, why }] : []
   })
 }

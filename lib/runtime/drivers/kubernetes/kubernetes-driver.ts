@@ -7,7 +7,7 @@ import { silentLogger } from '../../../base/logger.js'
 import { kubernetesAbilities, kubernetesDriverName } from '../../../model/nodes/driver-abilities.js'
 import type { DriverStatus } from '../../../model/nodes/node.js'
 import type { Assigned, DriverHost, KeptLog, RuntimeDriver, Unit } from '../driver.js'
-import { LogShelf } from '../log-store.js'
+import { LogStore } from '../log-store.js'
 import { Api, isDuplicate, isPassing, retryMs, statusOf } from './api.js'
 import { Budgets } from './budgets.js'
 import { type LivePod, stateOf } from './live-pod.js'
@@ -68,7 +68,7 @@ class Pods {
   readonly #settings: KubernetesSettings
   readonly #host: DriverHost
   readonly #api: Api
-  readonly #shelf: LogShelf
+  readonly #logStore: LogStore
   readonly #meter: PodMeter
   /** The uid of the peer's pod. */
   readonly #owner = deferred<string>()
@@ -91,7 +91,7 @@ class Pods {
     const peer = this.#owner.promise.then((uid) => ({ name: settings.pod, uid }))
     this.budgets = new Budgets(this.#api, peer, (why) => this.#troubled('budgets', why))
     const endedBytesMax = host.dir === undefined ? 64 * 1024 ** 2 : 1024 ** 3
-    this.#shelf = new LogShelf({ dir: host.dir, bytesMax: settings.logBytesMax, filesMax: 2, endedBytesMax })
+    this.#logStore = new LogStore({ dir: host.dir, bytesMax: settings.logBytesMax, filesMax: 2, endedBytesMax })
   }
 
   status(): DriverStatus {
@@ -143,7 +143,7 @@ class Pods {
 
   async kept(): Promise<ReadonlyMap<string, KeptLog>> {
     if (this.#host.dir !== undefined) await mkdir(this.#host.dir, { recursive: true, mode: 0o700 })
-    return await this.#shelf.kept()
+    return await this.#logStore.kept()
   }
 
   /** Pods that were not stopped keep running, for as long as the peer's pod exists. */
@@ -192,11 +192,11 @@ class Pods {
 
   async #unit(task: Assigned, payloads: ReturnType<typeof payloadsOf>): Promise<PodUnit> {
     const where = containerOf(task, this.#host.node)
-    const book = await this.#shelf.open(task.id)
+    const taskLog = await this.#logStore.open(task.id)
     const unit = new PodUnit({
       api: this.#api,
       where,
-      book,
+      taskLog,
       startTimeoutMs: this.#settings.startTimeoutMs,
       usage: (exited) => this.#meter.of(where, exited),
       create: async (signal, onRetry) => {
@@ -218,9 +218,9 @@ class Pods {
         this.budgets.forget(where.pod)
         payloads = undefined
         this.#units.delete(where.pod)
-        this.#shelf.ended(task.id, book)
+        this.#logStore.ended(task.id, taskLog)
       },
-      removeLog: () => book.remove().then(() => this.#shelf.remove(task.id)),
+      removeLog: () => taskLog.remove().then(() => this.#logStore.remove(task.id)),
     })
     this.#units.set(where.pod, unit)
     return unit

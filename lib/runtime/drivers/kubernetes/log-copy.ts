@@ -1,7 +1,7 @@
 /** Copies a pod's output to the node as it is written, because Kubernetes deletes the log with the pod. */
 import { messageOf } from '../../../base/errors.js'
 import { LineSplitter } from '../line-splitter.js'
-import type { LogBook } from '../task-log.js'
+import type { TaskLog } from '../task-log.js'
 import { type Api, isPassing, retryMs, statusOf } from './api.js'
 import type { Container } from './exec.js'
 
@@ -17,10 +17,10 @@ const lastTriesMax = 3
  * @param exited Aborts when the container has ended.
  * @param onRequest Called when a request is answered or has failed.
  */
-export async function copyLog(api: Api, where: Container, book: LogBook, exited: AbortSignal, onRequest: () => void) {
+export async function copyLog(api: Api, where: Container, taskLog: TaskLog, exited: AbortSignal, onRequest: () => void) {
   let lastNanos = 0n
   // An earlier peer has kept only milliseconds.
-  for await (const { at } of book.read({ tail: 1 })) lastNanos = BigInt(at.getTime() + 1) * 1_000_000n - 1n
+  for await (const { at } of taskLog.read({ tail: 1 })) lastNanos = BigInt(at.getTime() + 1) * 1_000_000n - 1n
   let [isExplained, lastTries] = [false, 0]
 
   async function read(follow: boolean): Promise<void> {
@@ -42,7 +42,7 @@ export async function copyLog(api: Api, where: Container, book: LogBook, exited:
           if (stamp.nanos > lastNanos) lastNanos = stamp.nanos
           at = new Date(Number(stamp.nanos / 1_000_000n))
         }
-        if (isNew) writes.push(book.append('stdout', [piece.subarray(stamp?.length)], at))
+        if (isNew) writes.push(taskLog.append('stdout', [piece.subarray(stamp?.length)], at))
       }
       await Promise.all(writes)
     }
@@ -61,7 +61,7 @@ export async function copyLog(api: Api, where: Container, book: LogBook, exited:
       if (statusOf(error) === 404) return
       if (statusOf(error) === 403 && !isExplained) {
         isExplained = true
-        await book.append('stderr', [Buffer.from(`[skein: the log cannot be read: ${messageOf(error)}]\n`)])
+        await taskLog.append('stderr', [Buffer.from(`[skein: the log cannot be read: ${messageOf(error)}]\n`)])
       }
     }
     if (isLast && (!isPassing(failure) || ++lastTries > lastTriesMax)) return

@@ -4,12 +4,12 @@ import type { PayloadRef } from '../../../model/data/payload.js'
 import { gpuKind } from '../../../model/nodes/generic.js'
 import type { ContainerSettings } from '../../../model/spec/container.js'
 import type { ResolvedTask } from '../../../model/spec/service.js'
-import { type Fates, type Gap, gapsIn, leftOut } from './field-mapping.js'
+import { type FieldMapping, type Gap, gapsIn, leftOut } from './field-mapping.js'
 import { hostAliasOf, variableNameForm } from './pod.js'
 import { isDnsLabel, isDnsName, isLabelKey } from './pod-names.js'
 import { numericId, safeSysctls, securityOption } from './pod-security.js'
 
-const container: Fates<ContainerSettings> = {
+const container: FieldMapping<ContainerSettings> = {
   entrypoint: true,
   user: (user) =>
     user.split(':').some((part) => numericId(part) === undefined) &&
@@ -70,12 +70,12 @@ const container: Fates<ContainerSettings> = {
 }
 
 const owner = (id: number) => id !== 0 && 'the file belongs to root, and all users of the pod may read it'
-const payload: Fates<PayloadRef> = { id: true, target: true, uid: owner, gid: owner, mode: true }
+const payload: FieldMapping<PayloadRef> = { id: true, target: true, uid: owner, gid: owner, mode: true }
 
 /** The driver declares that it lacks these fields, or the agent carries them out. The export translates them itself. */
 export type LeftToCaller = 'mounts' | 'health' | 'ready' | 'networks' | 'localImage' | 'files' | 'selfFenceAfterMs' | 'options'
 
-const task: Fates<Omit<ResolvedTask, LeftToCaller>> = {
+const task: FieldMapping<Omit<ResolvedTask, LeftToCaller>> = {
   namespace: true,
   namespaceId: true,
   driver: true,

@@ -7,7 +7,7 @@ import { evictedWords, neverStartedMessage } from '../../../model/tasks/task.js'
 import type { ExecOptions, LogOptions, UnitLogLine } from '../../../model/tasks/task-io.js'
 import type { Unit, UnitEnd, UnitUsage } from '../driver.js'
 import { blamed } from '../probe-failure.js'
-import type { LogBook } from '../task-log.js'
+import type { TaskLog } from '../task-log.js'
 import { type Api, isPassing } from './api.js'
 import { type Container, execIn } from './exec.js'
 import { evictionOf, killedCode, type LivePod, stateOf, wordsOf } from './live-pod.js'
@@ -16,7 +16,7 @@ import { copyLog } from './log-copy.js'
 export interface PodParts {
   readonly api: Api
   readonly where: Container
-  readonly book: LogBook
+  readonly taskLog: TaskLog
   readonly startTimeoutMs: number
   usage(exited: AbortSignal): () => Promise<UnitUsage | undefined>
   /** Creates the pod and its Secret. */
@@ -102,7 +102,7 @@ export class PodUnit implements Unit {
       this.#leaving.resolve()
       void this.#forceAfter(deletionGracePeriodSeconds * 1_000 + lostAfterMs)
     }
-    const { api, where, book } = this.#parts
+    const { api, where, taskLog } = this.#parts
     const state = stateOf(pod, where.container)
     if (state.is === 'waiting') this.#waits(state.why)
     else if (state.is === 'refused') void this.#finish({ code: 126, why: state.why })
@@ -111,7 +111,7 @@ export class PodUnit implements Unit {
     else {
       this.host ??= pod.status?.podIP
       this.#onDelay = undefined
-      this.#copying ??= copyLog(api, where, book, this.#exited.signal, this.#logRequested.resolve)
+      this.#copying ??= copyLog(api, where, taskLog, this.#exited.signal, this.#logRequested.resolve)
       this.#running.resolve(undefined)
       if (state.is === 'ended') void this.#finish(this.#explained(state.end))
     }
@@ -146,7 +146,7 @@ export class PodUnit implements Unit {
   }
 
   logs(options: LogOptions): AsyncIterable<UnitLogLine> {
-    return this.#parts.book.read(options)
+    return this.#parts.taskLog.read(options)
   }
 
   async exec(command: readonly string[], options: ExecOptions): Promise<number> {
@@ -195,9 +195,9 @@ export class PodUnit implements Unit {
     if (this.#exited.signal.aborted) return
     this.#exited.abort()
     this.#leaving.resolve()
-    const { book, ended } = this.#parts
+    const { taskLog, ended } = this.#parts
     await this.#bounded(this.#copying)
-    await book.close().catch(() => {}) // a full disk must not hide the end
+    await taskLog.close().catch(() => {}) // a full disk must not hide the end
     // Even a creation that failed may have left a pod.
     if (this.#creating !== undefined || this.isCreated)
       await this.#bounded(Promise.resolve(this.#creating).then(() => this.#parts.delete(1)))

@@ -8,7 +8,7 @@ import { refuseUnknown } from '../../../model/options.js'
 import type { Assigned, DriverDescription, KeptLog, RuntimeDriver, Unit } from '../driver.js'
 import { hostShare } from '../host-share.js'
 import { lineBytesMax } from '../line-splitter.js'
-import { LogShelf, unitPrefix } from '../log-store.js'
+import { LogStore, unitPrefix } from '../log-store.js'
 import { readyCommand } from './command.js'
 import { Guardian, markVariable } from './guardian.js'
 import { processesHere } from './life-sign.js'
@@ -62,8 +62,8 @@ export function processDriver(options: ProcessDriverOptions = {}): RuntimeDriver
   requireWhole('logBytesMax', logBytesMax, 2 * lineBytesMax)
   requireWhole('logFilesMax', logFilesMax, 1)
   requireWhole('endedLogsBytesMax', endedLogsBytesMax, 0)
-  const shelf = new LogShelf({ dir, bytesMax: logBytesMax, filesMax: logFilesMax, endedBytesMax: endedLogsBytesMax })
-  return new ProcessDriver(dir, shelf)
+  const logStore = new LogStore({ dir, bytesMax: logBytesMax, filesMax: logFilesMax, endedBytesMax: endedLogsBytesMax })
+  return new ProcessDriver(dir, logStore)
 }
 
 /** The on-disk record of a running unit. The start time guards against pid reuse. */
@@ -90,7 +90,7 @@ class ProcessDriver implements RuntimeDriver {
   readonly name = 'process'
   readonly abilities = ['exec', 'stats'] as const
   readonly #dir: string | undefined
-  readonly #logs: LogShelf
+  readonly #logs: LogStore
   readonly #mark = randomUUID()
   readonly #trees = new ProcessTrees()
   readonly #files: TaskFiles
@@ -102,7 +102,7 @@ class ProcessDriver implements RuntimeDriver {
   #sweepUnderWay: Promise<void> | undefined
   #sweepNext: Promise<void> | undefined
 
-  constructor(dir: string | undefined, logs: LogShelf) {
+  constructor(dir: string | undefined, logs: LogStore) {
     this.#dir = dir
     this.#logs = logs
     this.#files = new TaskFiles(this.#mark, dir)

@@ -8,7 +8,7 @@ import { real } from '../../../base/timers.js'
 import type { ExecOptions, LogOptions, UnitLogLine, UnitStats } from '../../../model/tasks/task-io.js'
 import type { RecordSink, Unit, UnitEnd, UnitUsage } from '../driver.js'
 import { LineSplitter } from '../line-splitter.js'
-import type { LogBook } from '../task-log.js'
+import type { TaskLog } from '../task-log.js'
 import type { ReadyCommand } from './command.js'
 import { execBeside, execRefusal } from './exec.js'
 import { markVariable } from './guardian.js'
@@ -48,7 +48,7 @@ export class ProcessUnit implements Unit {
   readonly #command: ReadyCommand
   readonly #env: Readonly<Record<string, string>>
   readonly #rests = new Map<UnitLogLine['stream'], { readonly at: Date; readonly rest: Uint8Array }>()
-  readonly #log: LogBook
+  readonly #log: TaskLog
   readonly #host: UnitHost
   readonly #ended = deferred<UnitEnd>()
   readonly #exited = deferred()
@@ -61,7 +61,7 @@ export class ProcessUnit implements Unit {
   #forced = false
   #isGroupEmpty = false
 
-  constructor(command: ReadyCommand, env: Readonly<Record<string, string>>, log: LogBook, host: UnitHost) {
+  constructor(command: ReadyCommand, env: Readonly<Record<string, string>>, log: TaskLog, host: UnitHost) {
     this.#command = command
     this.#env = env
     this.#log = log

@@ -25,7 +25,7 @@ export function digestOf(key: Buffer, block: Buffer): string | undefined {
   return cipher.getAuthTag().toString('base64')
 }
 
-export class Picture {
+export class RemoteIndex {
   /** Of an upload, if the leader has said it. */
   destination: Destination | undefined
   readonly #known = new Map<string, Known>()
@@ -34,19 +34,19 @@ export class Picture {
   #file: { readonly known: Known; readonly hadBytes: number; isAnnounced: boolean } | undefined
   #changedBytes = 0
 
-  /** A picture of the files that an inventory lists. */
-  static async of(inventory: AsyncIterable<Change> | Iterable<Change>): Promise<Picture> {
-    const picture = new Picture()
+  /** An index of the files that an inventory lists. */
+  static async of(inventory: AsyncIterable<Change> | Iterable<Change>): Promise<RemoteIndex> {
+    const remote = new RemoteIndex()
     let digests = new Map<number, string>()
     for await (const change of inventory) {
-      if (change.type === 'destination') picture.destination = change
-      if (change.type === 'key') picture.#key = Buffer.from(change.key, 'hex')
+      if (change.type === 'destination') remote.destination = change
+      if (change.type === 'key') remote.#key = Buffer.from(change.key, 'hex')
       if (change.type === 'digests') for (const [index, digest] of change.blocks) digests.set(index, digest)
       if (change.type !== 'entry') continue
       digests = new Map()
-      picture.#known.set(change.entry.path, { entry: change.entry, digests, pass: 0 })
+      remote.#known.set(change.entry.path, { entry: change.entry, digests, pass: 0 })
     }
-    return picture
+    return remote
   }
 
   get key(): string {

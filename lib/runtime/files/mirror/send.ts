@@ -2,7 +2,7 @@
 import { type BigIntStats, existsSync, statfsSync } from 'node:fs'
 import type { Attributes } from './attributes.js'
 import { type Change, type Extent, isZero, Refusal } from './changes.js'
-import type { Picture } from './remote-index.js'
+import type { RemoteIndex } from './remote-index.js'
 import { type Found, type Grafts, syncFileSystem, walk } from './walk.js'
 
 export interface SendOptions {
@@ -24,16 +24,16 @@ const coarseMs = 2_000
 const progressEveryMs = 250
 
 /** @throws {Refusal} */
-export function* send(roots: readonly string[], picture: Picture, options: SendOptions & Source = {}): Generator<Change> {
+export function* send(roots: readonly string[], remote: RemoteIndex, options: SendOptions & Source = {}): Generator<Change> {
   const { isEarly, withExtents, grafts, attributes } = options
   if (!roots.every((root) => existsSync(root))) throw new Refusal('the data is missing')
   let totalBytes = 0
-  const obsolete = new Set(isEarly ? picture.paths() : [])
+  const obsolete = new Set(isEarly ? remote.paths() : [])
   const cuts: Change[] = []
   for (const { entry, usedBytes } of isEarly || withExtents ? walk(roots, grafts) : []) {
     totalBytes += usedBytes
     obsolete.delete(entry.path)
-    cuts.push(...picture.shorten(entry))
+    cuts.push(...remote.shorten(entry))
   }
   const settledBeforeMs = Date.now() - coarseMs
   const isTruthful =
@@ -47,7 +47,7 @@ export function* send(roots: readonly string[], picture: Picture, options: SendO
   }
   // The receiver checks its room at the first progress. Removals and cuts follow, so old and new files need not fit together.
   yield* progress(0)
-  for (const path of obsolete) yield picture.remove(path)
+  for (const path of obsolete) yield remote.remove(path)
   yield* cuts
   for (const found of walk(roots, grafts)) {
     const { stats, usedBytes } = found
@@ -55,19 +55,19 @@ export function* send(roots: readonly string[], picture: Picture, options: SendO
     const entry = mask === undefined ? found.entry : { ...found.entry, mode: found.entry.mode & mask }
     yield* progress(0)
     const signature = entry.type === 'file' ? signatureOf(stats) : undefined
-    if (!picture.isUnchanged(entry, signature)) {
+    if (!remote.isUnchanged(entry, signature)) {
       const extents = withExtents && entry.isSparse ? { extents: extentsOf(found) } : undefined
       const isSettled = isTruthful && Number(stats.ctimeMs) < settledBeforeMs
-      for (const change of picture.enter(entry, isSettled ? signature : undefined)) yield { ...change, ...extents }
+      for (const change of remote.enter(entry, isSettled ? signature : undefined)) yield { ...change, ...extents }
       for (const [at, bytes] of found.blocks()) {
-        yield* picture.block(at, bytes)
+        yield* remote.block(at, bytes)
         yield* progress((usedBytes * at) / entry.sizeBytes)
       }
     }
     doneBytes += usedBytes
   }
   if (attributes?.warning !== undefined) yield { type: 'warning', text: attributes.warning }
-  yield* picture.end(doneBytes)
+  yield* remote.end(doneBytes)
 }
 
 /** No program can set a ctime, as it can the time of modification. */

@@ -11,7 +11,7 @@ import { type Change, changesIn, frameOf, framesOf, Refusal } from './changes.js
 import { commandBytes, type MoverCommand, type RootLook } from './commands.js'
 import { removeTree, survey } from './disk.js'
 import { Receiver } from './receiver.js'
-import { Picture } from './remote-index.js'
+import { RemoteIndex } from './remote-index.js'
 import { checkSeals, writeSeals } from './seal.js'
 import { send } from './send.js'
 import { walk } from './walk.js'
@@ -23,7 +23,7 @@ const end: Change = { type: 'end', totalBytes: 0, changedBytes: 0 }
 const grafts = new Map(JSON.parse(process.env.GRAFTS ?? '[]') as readonly [string, string][])
 const receiver = new Receiver(roots, grafts)
 let attributes: Attributes | undefined
-let picture = new Picture()
+let remote = new RemoteIndex()
 let turn: Promise<unknown> = Promise.resolve()
 // The peer may die before it connects.
 const unheld = setTimeout(() => process.exit(1), 60_000)
@@ -66,9 +66,9 @@ async function* carryOut(command: MoverCommand, input: AsyncIterable<Change>): A
     // Tasks wait for the last pass. It does not repeat a search that has just found nothing.
     if (command.isEarly || attributes === undefined || attributes.masks.size > 0)
       attributes = await findAttributes([...roots.map((root, index) => [String(index), root] as const), ...grafts])
-    return yield* send(roots, picture, { ...command, grafts, attributes })
+    return yield* send(roots, remote, { ...command, grafts, attributes })
   }
-  if (command.type === 'learn') picture = await Picture.of(input)
+  if (command.type === 'learn') remote = await RemoteIndex.of(input)
   if (command.type === 'look') yield { type: 'data', at: 0, bytes: Buffer.from(JSON.stringify(roots.map(lookAt))) }
   if (command.type === 'survey') yield { type: 'data', at: 0, bytes: Buffer.from(JSON.stringify(survey(roots, grafts))) }
   if (command.type === 'seal') writeSeals(roots)

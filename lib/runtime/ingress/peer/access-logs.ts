@@ -2,7 +2,7 @@
 import { mkdir, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { LogOptions, UnitLogLine } from '../../../model/tasks/task-io.js'
-import { LogBook } from '../../drivers/task-log.js'
+import { TaskLog } from '../../drivers/task-log.js'
 import type { AccessRecords } from '../proxy/http/request-trace.js'
 
 const onDisk = { bytesMax: 4 * 1024 * 1024, filesMax: 4 }
@@ -10,7 +10,7 @@ const inMemory = { bytesMax: 1024 * 1024, filesMax: 2 }
 
 export class AccessLogs {
   readonly #dir: string | undefined
-  readonly #books = new Map<string, Promise<LogBook>>()
+  readonly #books = new Map<string, Promise<TaskLog>>()
 
   /** @param dir Undefined keeps the logs in memory. */
   constructor(dir: string | undefined) {
@@ -45,20 +45,20 @@ export class AccessLogs {
     await Promise.allSettled([...this.#books.values()].map(async (book) => await (await book).close()))
   }
 
-  #bookOf(service: string): Promise<LogBook> {
+  #bookOf(service: string): Promise<TaskLog> {
     const book = this.#books.get(service) ?? this.#open(service)
     this.#books.set(service, book)
     return book
   }
 
-  async #open(service: string): Promise<LogBook> {
-    if (this.#dir === undefined || !/^[-\w]+$/.test(service)) return new LogBook(inMemory)
+  async #open(service: string): Promise<TaskLog> {
+    if (this.#dir === undefined || !/^[-\w]+$/.test(service)) return new TaskLog(inMemory)
     const dir = join(this.#dir, service)
     try {
       await mkdir(dir, { recursive: true, mode: 0o700 })
-      return await LogBook.reopen({ ...onDisk, dir })
+      return await TaskLog.reopen({ ...onDisk, dir })
     } catch {
-      return new LogBook(inMemory) // a full disk must not end the log
+      return new TaskLog(inMemory) // a full disk must not end the log
     }
   }
 }

@@ -1,7 +1,7 @@
 /** What other writes do to the count of a service with `autoscale`, and the specs that are refused. */
 import t from 'tap'
 import { decode, encode } from '../../../../lib/base/wire/codec.js'
-import { countOp, gateOf, rehearse, requestedRollback } from '../../../../lib/control/orchestrator/index.js'
+import { countOp, dryRun, gateOf, requestedRollback } from '../../../../lib/control/orchestrator/index.js'
 import { keptRows } from '../../../../lib/features/backup/kept-rows.js'
 import { deployPlan, loadStack } from '../../../../lib/features/stacks/compose/index.js'
 import { newServiceSpec } from '../../../../lib/model/spec/new-spec.js'
@@ -65,7 +65,7 @@ t.test('bad input is refused by name', async (t) => {
 
 t.test('a deploy, a restart, a rollback and a plan keep the count', async (t) => {
   const cluster = grownTo(6)
-  const plan = rehearse(cluster.tables.rows(), [cluster.record.spec], {
+  const plan = dryRun(cluster.tables.rows(), [cluster.record.spec], {
     version: cluster.tables.version,
     nowMs: cluster.nowMs,
     missing: 'refuse',

@@ -1,11 +1,11 @@
 import t from 'tap'
-import { rehearse, rehearseDrain } from '../../../../lib/control/orchestrator/index.js'
+import { dryRun, dryRunDrain } from '../../../../lib/control/orchestrator/index.js'
 import type { ServiceSpec } from '../../../../lib/model/spec/service.js'
 import type { ServicePlan } from '../../../../lib/model/tasks/service-plan.js'
 import { served, World } from './world.js'
 
 function plans({ tables, nowMs }: World, specs: readonly ServiceSpec[], missing: 'refuse' | 'assume' = 'refuse') {
-  const work = rehearse(tables.rows(), specs, { version: tables.version, nowMs, missing })
+  const work = dryRun(tables.rows(), specs, { version: tables.version, nowMs, missing })
   for (let next = work.next(); ; next = work.next()) if (next.done) return next.value
 }
 
@@ -46,7 +46,7 @@ t.test('a plan changes nothing, and says what the rollout then does', async (t) 
 
 t.test('the plan of a drain says where each task goes, and which tasks no other node can take', async (t) => {
   const drainPlan = ({ tables, nowMs }: World) => {
-    const work = rehearseDrain(tables.rows(), tables.nodeByName('n1')!, { version: tables.version, nowMs, missing: 'refuse' })
+    const work = dryRunDrain(tables.rows(), tables.nodeByName('n1')!, { version: tables.version, nowMs, missing: 'refuse' })
     for (let next = work.next(); ; next = work.next()) if (next.done) return next.value
   }
   const world = new World({ replicas: 2, ...served })

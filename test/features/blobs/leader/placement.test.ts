@@ -1,5 +1,5 @@
 import t from 'tap'
-import { compareShelf, planBlobs, reportBlobs } from '../../../../lib/features/blobs/leader/placement.js'
+import { compareStore, planBlobs, reportBlobs } from '../../../../lib/features/blobs/leader/placement.js'
 import { findCopies, findFailedCopies } from '../../../../lib/features/problems/doctor/copies.js'
 import type { StoredBlob } from '../../../../lib/model/data/blob.js'
 import type { Node } from '../../../../lib/model/nodes/node.js'
@@ -63,12 +63,12 @@ t.test('collection spares what is needed, what is being sent, and the layers of 
 
 t.test('a shelf is corrected, but nothing is collected while a restore lacks a needed blob', async (t) => {
   const blobs = { gone: { holders: ['a'] }, late: { holders: ['a'] }, found: {}, loose: { file: undefined, uploadAt: 'a' } }
-  const shelf = {
+  const blobStore = {
     listed: new Set(['found', 'loose.part', 'finishing', 'stray']),
     before: new Set(['gone']),
     busy: new Set(['finishing']),
   }
-  const { ops, garbage } = compareShelf(tablesOf({ a: {} }, blobs), 'a', shelf)
+  const { ops, garbage } = compareStore(tablesOf({ a: {} }, blobs), 'a', blobStore)
   t.strictSame(
     ops.map((op) => op.op === 'blob.hold' && [op.digest, op.holds]),
     [
@@ -78,7 +78,7 @@ t.test('a shelf is corrected, but nothing is collected while a restore lacks a n
   )
   t.strictSame(garbage, ['stray'])
   const restored = tablesOf({ a: {} }, { ...blobs, missing: { isRestored: true } })
-  t.strictSame([compareShelf(restored, 'a', shelf).garbage, planBlobs(restored, 1).ops], [[], []])
+  t.strictSame([compareStore(restored, 'a', blobStore).garbage, planBlobs(restored, 1).ops], [[], []])
 })
 
 t.test('doctor names what is lost, and what has one copy where two could be', async (t) => {

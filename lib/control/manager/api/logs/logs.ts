@@ -3,7 +3,7 @@
 import { isSkeinError, SkeinError } from '../../../../base/errors.js'
 import { levelOf } from '../../../../model/level.js'
 import { parseTaskId } from '../../../../model/tasks/task.js'
-import type { Sight } from '../../../../model/tenants/namespace.js'
+import type { Visibility } from '../../../../model/tenants/namespace.js'
 import type { Params } from '../../../../protocol/contract/control.js'
 import { isSearch } from '../../../../protocol/contract/insight/log-search.js'
 import type { LogLine } from '../../../../protocol/contract/insight/logs.js'
@@ -58,14 +58,14 @@ export async function* logs(world: ControlWorld, asked: Params<'logs'>, context:
 }
 
 /** Resolves the name only once, so that followed logs continue while a removed service's tasks stop. */
-function scopeOf({ store }: ControlWorld, request: Params<'logs'>, sight: Sight): LogScope {
+function scopeOf({ store }: ControlWorld, request: Params<'logs'>, visibility: Visibility): LogScope {
   if (request.service !== undefined) {
-    const { id, createdAtMs } = findService(within(store.view(), sight), request.service)
+    const { id, createdAtMs } = findService(within(store.view(), visibility), request.service)
     return { service: id, createdAtMs, kept: {}, tasks: () => [...store.view().tasksOfService(id)] }
   }
   if (request.task === undefined)
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'logs: name a service or a task', { option: 'service' })
-  const { service, slot, generation, handle, createdAtMs } = findTask(within(store.view(), sight), request.task)
+  const { service, slot, generation, handle, createdAtMs } = findTask(within(store.view(), visibility), request.task)
   // A name like web.1 follows the slot; an id is that one attempt.
   const isAttempt = parseTaskId(request.task) !== undefined
   return {
@@ -78,8 +78,8 @@ function scopeOf({ store }: ControlWorld, request: Params<'logs'>, sight: Sight)
 }
 
 /** A task or a slot that the cluster no longer lists. The caller must be able to see its service. */
-function goneScopeOf({ store }: ControlWorld, ref: string | undefined, sight: Sight): LogScope | undefined {
-  const view = within(store.view(), sight)
+function goneScopeOf({ store }: ControlWorld, ref: string | undefined, visibility: Visibility): LogScope | undefined {
+  const view = within(store.view(), visibility)
   const attempt = parseTaskId(ref ?? '')
   const [, name = '', slot] = /^(.+)\.(\d{1,9})$/.exec(ref ?? '') ?? []
   const service = attempt ? view.service(attempt.service) : (view.serviceByName(name) ?? view.service(name))

@@ -30,7 +30,7 @@ function onRollback(view: View, service: Service, to: number): Pick<ServiceVersi
   return { changesOnRollback: shownChanges(service.spec, spec), ...(warnings.length > 0 && { warningsOnRollback: warnings }) }
 }
 
-/** Values come from the censored specs. A change that only the real specs show keeps its path and has no values. */
+/** Values come from the redacted specs. A change that only the real specs show keeps its path and has no values. */
 function shownChanges(from: ServiceSpec, to: ServiceSpec): readonly FieldChange[] {
   const open = new Map(changedFields(withoutValues(from), withoutValues(to)).map((change) => [change.path, change]))
   return changedFields(from, to).map(({ path, type }) => open.get(path) ?? { path, type })

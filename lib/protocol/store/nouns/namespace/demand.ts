@@ -46,7 +46,7 @@ export function versionsInUse(view: View, service: Service): readonly ResolvedSe
   const { id, specVersion, rollout, kept } = service
   if (rollout === undefined || hasEnded(rollout)) return [currentOf(view, service)]
   const versions = new Set([specVersion, lastGood(kept)?.specVersion ?? specVersion])
-  for (const share of sharesOf(view.census(id))) if (share.holding > 0) versions.add(share.specVersion)
+  for (const share of sharesOf(view.taskCounts(id))) if (share.holding > 0) versions.add(share.specVersion)
   return [...versions].sort((a, b) => b - a).flatMap((version) => view.spec(id, version) ?? [])
 }
 

@@ -11,7 +11,7 @@ import {
   type InNamespace,
   type Namespace,
   namespacesLevel,
-  type Sight,
+  type Visibility,
 } from '../../../../model/tenants/namespace.js'
 import type { Scoped } from '../../../../model/tenants/scope.js'
 import { defaultNetwork } from '../../../../model/traffic/network.js'
@@ -43,7 +43,7 @@ export function scopedIn(view: Pick<View, 'namespace'>, namespace: string | unde
 }
 
 /** The names of the namespaces that a list covers: `default` first, then in order. */
-export function namespacesSeen(view: Pick<View, 'namespaces'>, { namespace, seesAll }: Sight): readonly string[] {
+export function namespacesSeen(view: Pick<View, 'namespaces'>, { namespace, seesAll }: Visibility): readonly string[] {
   return seesAll ? [defaultNamespace, ...Array.from(view.namespaces(), ({ name }) => name)] : [namespace]
 }
 

@@ -25,7 +25,7 @@ export function roomAfter(
     const added = [...new Set(handover)].filter((name) => !services.includes(name))
     const sums = new Map(Object.entries(nodes))
     for (const service of added.flatMap((name) => tables.serviceByName(name, namespace) ?? []))
-      for (const { node, specVersion, holding } of sharesOf(tables.census(service.id))) {
+      for (const { node, specVersion, holding } of sharesOf(tables.taskCounts(service.id))) {
         const spec = tables.spec(service.id, specVersion)
         if (spec !== undefined && holding > 0) sums.set(node, withTasks(tables, sums.get(node) ?? {}, node, spec, holding))
       }

@@ -19,9 +19,9 @@ export function verdictOnReplaced(view: View, service: Service, atMs: number): V
   if (openCanaryOf(service) !== undefined) return 'unproven'
   if (isProven(service)) return 'good'
   const first = rollout?.specVersion ?? 0
-  const census = view.census(id)
-  if ([...sharesOf(census)].some((share) => share.specVersion < first && share.meantToRun > 0)) return 'unproven'
-  const hasFailed = [...census.failures].some(
+  const taskCounts = view.taskCounts(id)
+  if ([...sharesOf(taskCounts)].some((share) => share.specVersion < first && share.meantToRun > 0)) return 'unproven'
+  const hasFailed = [...taskCounts.failures].some(
     (task) => task.specVersion >= first && !endedByNodeDeathOrStop(task) && !wasDisplaced(task),
   )
   // A version in a crash loop runs much of the time, so after a failure only a task that has lasted counts. The same holds if
@@ -37,7 +37,7 @@ export function verdictOnReplaced(view: View, service: Service, atMs: number): V
 
 /** True if a task of version `first` or later passes its probes on a node that answers, and began to run by `latestMs`. */
 function runsHealthy(view: View, service: string, first: number, latestMs: number): boolean {
-  return [...view.census(service).cohorts].some(
+  return [...view.taskCounts(service).cohorts].some(
     ([specVersion, { shares, steadySince }]) =>
       specVersion >= first &&
       [...steadySince.keys()].some((sinceMs) => sinceMs <= latestMs) &&
@@ -53,13 +53,14 @@ function hasCompleted(view: View, service: string): boolean {
 
 /** Older managers apply the same log, so these rules must not change. */
 function verdictBelowLevel5(view: View, { id, rollout, spec }: Service): VersionVerdict {
-  const census = view.census(id)
+  const taskCounts = view.taskCounts(id)
   const running = view.runningOfService(id).size > 0
   // Restoring a version skips its gate, so the version must have passed that gate once.
-  if ((spec.preDeploy ?? spec.dependsOn) !== undefined && census.steadyCount + census.unsteady.size === 0) return 'unproven'
-  if (rollout === undefined) return running || census.failures.size === 0 ? 'good' : 'failed'
+  if ((spec.preDeploy ?? spec.dependsOn) !== undefined && taskCounts.steadyCount + taskCounts.unsteady.size === 0)
+    return 'unproven'
+  if (rollout === undefined) return running || taskCounts.failures.size === 0 ? 'good' : 'failed'
   if (hasEnded(rollout)) return rollout.done >= rollout.failed.length ? 'good' : 'failed'
   if (rollout.failed.length > 0) return 'failed'
-  const hasOlder = [...sharesOf(census)].some((share) => share.specVersion < rollout.specVersion && share.meantToRun > 0)
+  const hasOlder = [...sharesOf(taskCounts)].some((share) => share.specVersion < rollout.specVersion && share.meantToRun > 0)
   return running && !hasOlder ? 'good' : 'unproven'
 }

@@ -72,7 +72,7 @@ export const tasks = noun({
         /** Per node, the number of the service's tasks whose observed and desired states are both `running`. */
         runningOfService: (service: string) => index.runningOfService(service),
         /** Live counts over a service's tasks. */
-        census: (service: string) => index.census(service),
+        taskCounts: (service: string) => index.taskCounts(service),
         /** Live counts of the node's unfinished tasks, in no fixed order. */
         sharesOfNode: (node: string) => index.sharesOfNode(node),
         taskCount: () => index.size,

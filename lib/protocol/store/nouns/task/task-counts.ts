@@ -35,7 +35,7 @@ export interface Cohort {
 }
 
 /** A slot is steady if one task runs as desired and passes its probes, and all its other tasks have ended and were replaced. */
-export interface Census {
+export interface TaskCounts {
   /** Grows with every write to a task of the service. Local to this replica, and meant only for caches. */
   readonly revision: number
   readonly steadyCount: number
@@ -97,8 +97,8 @@ interface OpenCohort extends Cohort {
   readonly steadySince: Map<number, number>
 }
 
-/** The census of one service. */
-export class CensusTaker implements Census {
+/** The task counts of one service. */
+export class TaskCounter implements TaskCounts {
   revision = 0
   steadyCount = 0
   pendingCount = 0
@@ -221,6 +221,6 @@ export function steadyTaskOf(tasks: readonly Task[]): Task | undefined {
 }
 
 /** All shares of a service. */
-export function* sharesOf({ cohorts }: Census): Generator<Share> {
+export function* sharesOf({ cohorts }: TaskCounts): Generator<Share> {
   for (const { shares } of cohorts.values()) yield* shares.values()
 }

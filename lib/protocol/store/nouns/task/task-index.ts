@@ -3,7 +3,7 @@
 import { parseTaskId, type Task } from '../../../../model/tasks/task.js'
 import { namespaceOf } from '../../../../model/tenants/namespace.js'
 import { SortedTable } from '../../collections/sorted-table.js'
-import { addTo, type Census, CensusTaker, type Share } from './task-counts.js'
+import { addTo, type Share, TaskCounter, type TaskCounts } from './task-counts.js'
 
 interface Slot {
   /** Kept after the slot's tasks are deleted, so that a generation is never reused. */
@@ -21,7 +21,7 @@ interface Places {
   readonly bySpec: Map<number, number>
   /** Per node, the number of tasks whose observed and desired states are both `running`. */
   readonly running: Map<string, number>
-  readonly census: CensusTaker
+  readonly taskCounts: TaskCounter
 }
 
 /** The last generation of each slot of one service. */
@@ -61,7 +61,7 @@ export class TaskIndex {
     this.#byHandle.set(task.handle, task)
     const places = this.#places(task.service)
     const slot = this.#slot(places, task.slot)
-    places.census.before(slot.tasks)
+    places.taskCounts.before(slot.tasks)
     // An array that grows reserves room for 16 more, and most slots never get a second task.
     if (slot.tasks.length === 0) slot.tasks = [task]
     const { tasks } = slot
@@ -73,7 +73,7 @@ export class TaskIndex {
     } else {
       tasks[tasks.indexOf(was)] = task
     }
-    places.census.after(task.slot, tasks, was, task)
+    places.taskCounts.after(task.slot, tasks, was, task)
     countRunning(places, was, -1)
     countRunning(places, task, 1)
     if (was?.node !== task.node) {
@@ -88,9 +88,9 @@ export class TaskIndex {
     this.#byHandle.delete(handle)
     const places = this.#places(task.service)
     const { tasks } = this.#slot(places, task.slot)
-    places.census.before(tasks)
+    places.taskCounts.before(tasks)
     tasks.splice(tasks.indexOf(task), 1)
-    places.census.after(task.slot, tasks, task, undefined)
+    places.taskCounts.after(task.slot, tasks, task, undefined)
     if (--places.tasks === 0) this.#leaveNamespace(task)
     addTo(places.bySpec, task.specVersion, -1)
     countRunning(places, task, -1)
@@ -170,8 +170,8 @@ export class TaskIndex {
     return this.#byService.get(service)?.running ?? none
   }
 
-  census(service: string): Census {
-    return this.#byService.get(service)?.census ?? noTasks
+  taskCounts(service: string): TaskCounts {
+    return this.#byService.get(service)?.taskCounts ?? noTasks
   }
 
   sharesOfNode(node: string): Iterable<Share> {
@@ -202,7 +202,7 @@ export class TaskIndex {
       tasks: 0,
       bySpec: new Map(),
       running: new Map(),
-      census: new CensusTaker(this.#shares),
+      taskCounts: new TaskCounter(this.#shares),
     }
     this.#byService.set(service, places)
     return places
@@ -255,7 +255,7 @@ export class TaskIndex {
   }
 }
 
-const noTasks: Census = new CensusTaker(new Map())
+const noTasks: TaskCounts = new TaskCounter(new Map())
 const none: ReadonlyMap<string, number> = new Map()
 
 function countRunning({ running }: Places, task: Task | undefined, by: 1 | -1): void {

@@ -1,5 +1,5 @@
 /** One request as a line of JSON. The query, the cookies and all headers but `User-Agent` stay out: they may hold credentials. */
-import type { Visit } from './request-context.js'
+import type { RequestContext } from './request-context.js'
 
 /** Longer texts are cut, so that a client cannot push other lines out of the log with a few requests. */
 const textCharsMax = 512
@@ -7,10 +7,10 @@ const plain = /^[ !#-[\]-~]*$/
 
 let latest = { atMs: 0, text: '' }
 
-/** A record as `LogBook` stores it. A request that the proxy has answered or broken off counts as `stderr`. */
-export function accessRecord(visit: Visit, atMs: number): string {
-  const { id, client, method, target, status, durationMs, sentBytes, task, cause, grpcStatus, downstream } = visit
-  const agent = visit.header('user-agent')
+/** A record as `TaskLog` stores it. A request that the proxy has answered or broken off counts as `stderr`. */
+export function accessRecord(request: RequestContext, atMs: number): string {
+  const { id, client, method, target, status, durationMs, sentBytes, task, cause, grpcStatus, downstream } = request
+  const agent = request.header('user-agent')
   if (latest.atMs !== atMs) latest = { atMs, text: new Date(atMs).toISOString() }
   // `join` makes one flat string. The pieces of a concatenation would stay alive until the batch is sent, and slow each collection.
   return [

@@ -17,7 +17,7 @@ import {
   requestTrailers,
   wantsUpgrade,
 } from './messages.js'
-import type { Visit } from './request-context.js'
+import type { RequestContext } from './request-context.js'
 import type { Failure, Receiver, Sender, Sending } from './upstream/sender.js'
 import { sendWithH2c } from './upstream/with-h2c.js'
 import { sendWithNode } from './upstream/with-node.js'
@@ -56,7 +56,7 @@ const refusals = { ofTask: 3, inAll: 5, avoidMs: 100 }
 
 export class Exchange implements Receiver {
   readonly #world: ExchangeWorld
-  readonly #visit: Visit
+  readonly #request: RequestContext
   readonly #forwarded: Forwarded
   readonly #passage: Passage
   /** Runs while the client waits for status 100. */
@@ -81,16 +81,16 @@ export class Exchange implements Receiver {
   /** The task's response has ended or failed, or the client has gone. */
   #isOver = false
 
-  constructor(world: ExchangeWorld, visit: Visit, forwarded: Forwarded) {
+  constructor(world: ExchangeWorld, request: RequestContext, forwarded: Forwarded) {
     this.#world = world
-    this.#visit = visit
+    this.#request = request
     this.#forwarded = forwarded
     this.#copy = forwarded.h2c ? new BodyCopy(world.copies) : undefined
-    this.#passage = { socket: visit.downstream.carrier, carries: 'http', service: world.catalog.service(forwarded.to.service) }
+    this.#passage = { socket: request.downstream.carrier, carries: 'http', service: world.catalog.service(forwarded.to.service) }
   }
 
   start(): void {
-    const { downstream, silenceMs } = this.#visit
+    const { downstream, silenceMs } = this.#request
     const { head, body, sink } = downstream
     const { bodyBytesMax = Number.POSITIVE_INFINITY, h2c } = this.#forwarded
     if (downstream.carrier.destroyed) return
@@ -103,7 +103,7 @@ export class Exchange implements Receiver {
   }
 
   onInterim(status: number, message: string, headers: readonly string[]): void {
-    const { downstream } = this.#visit
+    const { downstream } = this.#request
     if (this.#isOver) return
     this.#interimBytes += 32 + message.length + headers.join().length
     if (this.#interimBytes > interimBytesMax) this.#fail(502, 'the task sent too many interim responses')
@@ -112,7 +112,7 @@ export class Exchange implements Receiver {
   }
 
   onHead(status: number, message: string | undefined, headers: readonly string[]): void {
-    const visit = this.#visit
+    const request = this.#request
     this.#endWait()
     this.#copy?.drop()
     if (this.#isOver) return
@@ -121,22 +121,22 @@ export class Exchange implements Receiver {
       this.#fail(502, 'the response has an unknown transfer coding')
       return
     }
-    if (visit.isGrpc || isEventStream(headers)) this.#markAsStream()
-    if (this.#passage.stream !== undefined && !visit.isGrpc) this.#countEarly(status)
+    if (request.isGrpc || isEventStream(headers)) this.#markAsStream()
+    if (this.#passage.stream !== undefined && !request.isGrpc) this.#countEarly(status)
     try {
-      visit.begin({ status, headers: endToEndHeaders(headers), task: visit.task }, message)
+      request.begin({ status, headers: endToEndHeaders(headers), task: request.task }, message)
     } catch (error) {
       this.#fail(502, messageOf(error)) // Node parses some status lines that it refuses to write
       return
     }
     // The head of a stream must not wait for the first event.
-    process.nextTick(() => this.#isOver || this.#hasData || visit.downstream.flush())
+    process.nextTick(() => this.#isOver || this.#hasData || request.downstream.flush())
   }
 
   onData(chunk: Buffer): boolean {
     this.#hasData = true
-    if (this.#isOver || this.#visit.write(chunk)) return true
-    if (!this.#isPaused) this.#visit.onDrain(() => this.#resume())
+    if (this.#isOver || this.#request.write(chunk)) return true
+    if (!this.#isPaused) this.#request.onDrain(() => this.#resume())
     this.#isPaused = true
     return false
   }
@@ -144,22 +144,22 @@ export class Exchange implements Receiver {
   onEnd(trailers: readonly string[]): void {
     if (this.#isOver) return
     this.#isOver = true
-    this.#visit.end(trailers)
+    this.#request.end(trailers)
   }
 
   onUpgrade(message: string, rawHeaders: string[], rest: Buffer): void {
-    const visit = this.#visit
-    const { head, carrier } = visit.downstream
+    const request = this.#request
+    const { head, carrier } = request.downstream
     const { stream } = this.#connected as Connected
     this.#endWait()
     if (!wantsUpgrade(head)) {
       this.#fail(502, 'the task switched protocols without being asked')
       return
     }
-    const { headers } = visit.amend({ status: 101, headers: rawHeaders, task: visit.task })
-    visit.status = 101
-    visit.isAnswered = true
-    visit.downstream.limitSilence(0)
+    const { headers } = request.amend({ status: 101, headers: rawHeaders, task: request.task })
+    request.status = 101
+    request.isAnswered = true
+    request.downstream.limitSilence(0)
     carrier.write(headText(101, message, headers), 'latin1')
     carrier.write(rest)
     this.#countEarly(101)
@@ -175,7 +175,7 @@ export class Exchange implements Receiver {
   }
 
   onError(error: Error, kind: Failure): void {
-    const { isAnswered, isGrpc, downstream } = this.#visit
+    const { isAnswered, isGrpc, downstream } = this.#request
     const { h2c } = this.#forwarded
     if (this.#isOver) return
     const hint = h2c ? (isAnswered ? '' : '; does the task speak h2c?') : isGrpc ? '; gRPC needs a route with h2c' : ''
@@ -190,10 +190,10 @@ export class Exchange implements Receiver {
 
   #onRefusal(): void {
     const { balancer, dialer, counters } = this.#world
-    const visit = this.#visit
+    const request = this.#request
     const { task, stream } = this.#connected as Connected
     const attempts = this.#refusedBy.push(task)
-    visit.isRefused = true
+    request.isRefused = true
     counters.add('refused_streams')
     // This is as bad as a refused connection. A canary that refuses everything would otherwise pass for a quiet canary.
     if (this.#refusedBy.filter((each) => each === task).length === refusals.ofTask) {
@@ -202,7 +202,7 @@ export class Exchange implements Receiver {
     }
     if (attempts >= refusals.inAll) this.#fail(502, `the request was refused unread ${attempts} times`)
     else {
-      visit.downstream.body?.unpipe().pause()
+      request.downstream.body?.unpipe().pause()
       this.#sending = undefined
       stream.destroy()
       void this.#attempt('h2c', 'new')
@@ -212,20 +212,20 @@ export class Exchange implements Receiver {
   async #attempt(sender: keyof typeof senders, connection: 'pooled' | 'new'): Promise<void> {
     const { dialer, pool } = this.#world
     const { service, port } = this.#forwarded.to
-    const visit = this.#visit
-    const { head, body, carrier } = visit.downstream
+    const request = this.#request
+    const { head, body, carrier } = request.downstream
     this.#kind = `${sender} ${port.name}/${port.target}`
     this.#isReused = false
     const reuse = (task: string): Duplex | undefined => {
       const stream = connection === 'pooled' ? pool.take(task, this.#kind) : undefined
-      visit.task = task
+      request.task = task
       this.#isReused = stream !== undefined
       return stream
     }
     try {
-      const { client, preferredTask, balance = this.#forwarded.to.balance } = visit
-      const [source, prefer, isRepeat] = [client.address, this.#refusedBy.at(-1) ?? preferredTask, visit.isDialled]
-      visit.isDialled = true
+      const { client, preferredTask, balance = this.#forwarded.to.balance } = request
+      const [source, prefer, isRepeat] = [client.address, this.#refusedBy.at(-1) ?? preferredTask, request.isDialled]
+      request.isDialled = true
       this.#connected = await dialer.dial({ service, port, balance, source, prefer, reuse, isRepeat, carries: 'http' }, carrier)
     } catch (error) {
       return this.#fail(503, messageOf(error))
@@ -233,9 +233,9 @@ export class Exchange implements Receiver {
     if (this.#isOver) return void this.#connected.stream.destroy()
     if (this.#hasSent && body !== undefined && this.#copy?.bytes === undefined)
       return this.#fail(502, 'the task refused the request, whose body is too large to send again')
-    visit.isRefused = false
+    request.isRefused = false
     try {
-      this.#sending = senders[sender](this.#connected.stream, visit, this)
+      this.#sending = senders[sender](this.#connected.stream, request, this)
     } catch (error) {
       return this.onError(error as Error, 'closed')
     }
@@ -266,7 +266,7 @@ export class Exchange implements Receiver {
   }
 
   #endBody(): void {
-    const { downstream } = this.#visit
+    const { downstream } = this.#request
     // Node also ends the body of a stream that was reset. The task must not take that body for complete.
     if (downstream.carrier.destroyed || this.#isOver) return
     try {
@@ -279,7 +279,7 @@ export class Exchange implements Receiver {
 
   /** A stream may last for days. Neither a canary's verdict nor the end of a problem can wait for that. */
   #countEarly(status: number): void {
-    this.#visit.isCounted = true
+    this.#request.isCounted = true
     if (status < 500) this.#world.dialer.traffic.served(this.#forwarded.to.service)
     this.#world.dialer.canaries.answered(this.#connected?.task ?? '', { status })
   }
@@ -291,7 +291,7 @@ export class Exchange implements Receiver {
   }
 
   #awaitResponse(): void {
-    const { responseMs, isAnswered } = this.#visit
+    const { responseMs, isAnswered } = this.#request
     if (isAnswered || this.#isOver) return
     this.#uncount ??= this.#world.dialer.canaries.sent(this.#connected?.task ?? '')
     if (!responseMs) return
@@ -302,7 +302,7 @@ export class Exchange implements Receiver {
     if (this.#continueTimer === undefined) return
     clearTimeout(this.#continueTimer)
     this.#continueTimer = undefined
-    if (!this.#visit.isAnswered) this.#visit.downstream.inform(100, 'Continue', [])
+    if (!this.#request.isAnswered) this.#request.downstream.inform(100, 'Continue', [])
   }
 
   #resume(): void {
@@ -315,23 +315,23 @@ export class Exchange implements Receiver {
     const close = (): void => {
       this.#isOver = true
       this.#connected?.stream.destroy()
-      this.#visit.breakOff(503, 'the task is stopping')
+      this.#request.breakOff(503, 'the task is stopping')
     }
-    this.#passage.stream = { task: this.#visit.task ?? '', close }
+    this.#passage.stream = { task: this.#request.task ?? '', close }
   }
 
   #fail(status: keyof typeof failures, cause: string): void {
     const [counter, words] = failures[status]
-    const visit = this.#visit
+    const request = this.#request
     if (this.#isOver && status !== 504) return
     this.#isOver = true
     this.#connected?.stream.destroy()
-    if (visit.downstream.carrier.destroyed) return // the client has left, which is no failure of the service
+    if (request.downstream.carrier.destroyed) return // the client has left, which is no failure of the service
     this.#world.counters.add(counter)
-    visit.cause ??= cause
-    visit.isBrokenOff = visit.isAnswered
-    if (visit.isAnswered) visit.breakOff(status, words)
-    else visit.answer(status, { cause, body: `${words}\n`, headers: ['Connection', 'close'] })
+    request.cause ??= cause
+    request.isBrokenOff = request.isAnswered
+    if (request.isAnswered) request.breakOff(status, words)
+    else request.answer(status, { cause, body: `${words}\n`, headers: ['Connection', 'close'] })
   }
 
   #end(): void {

@@ -19,7 +19,7 @@ import { IdlePool } from './idle-pool.js'
 import { mayLeave, type Origin, readTarget, requestHeaders, type Target } from './messages.js'
 import { RateLimits } from './options/rate-limit.js'
 import { stepsOf } from './options/steps.js'
-import { headerOf, type Step, setHeader, Visit } from './request-context.js'
+import { headerOf, RequestContext, type Step, setHeader } from './request-context.js'
 import type { RequestTrace } from './request-trace.js'
 
 type Scheme = keyof HttpPorts
@@ -148,57 +148,57 @@ export class HttpRoutes implements ProxyPart {
     const target = readTarget(downstream.head)
     const entry = target && this.#index.find(target.host, target.path)
     const challenge = target && this.#challenges.get(target.host)
-    const visit = new Visit(downstream, target ?? noTarget, origin, this.#ended)
-    visit.service = entry?.to.service
+    const request = new RequestContext(downstream, target ?? noTarget, origin, this.#ended)
+    request.service = entry?.to.service
     counters.add('requests')
     if (target === undefined || mayLeave(entry?.path ?? '/', target.path)) {
       const cause = 'the host or path of the request is malformed'
       counters.add('malformed_requests')
-      visit.answer(400, { cause, body: `${cause}\n`, headers: ['Connection', 'close'] })
+      request.answer(400, { cause, body: `${cause}\n`, headers: ['Connection', 'close'] })
     } else if (challenge?.path === target.path) {
-      visit.answer(200, { cause: 'an ACME challenge', body: challenge.answer })
+      request.answer(200, { cause: 'an ACME challenge', body: challenge.answer })
     } else if (entry === undefined) {
       const cause = 'no route takes this host and path'
       counters.add('unrouted_requests')
       // The client has reused another host's connection. After 421 it connects anew, perhaps to another server (RFC 9110 §15.5.20).
       const isMisdirected = (origin.serverName ?? target.host) !== target.host && this.#index.ofHost(target.host).length === 0
-      visit.answer(isMisdirected ? 421 : 404, { cause, body: `${cause}\n` })
+      request.answer(isMisdirected ? 421 : 404, { cause, body: `${cause}\n` })
     } else if (origin.scheme === 'http' && this.#index.redirects(target.host, entry)) {
-      visit.answer(308, { cause: 'the route redirects to HTTPS', headers: ['Location', this.#secureUrl(target)] })
+      request.answer(308, { cause: 'the route redirects to HTTPS', headers: ['Location', this.#secureUrl(target)] })
     } else {
       const prefix = entry.stripPath && entry.path !== '/' ? entry.path : ''
-      visit.path = withoutPrefix(target.path, prefix) + target.query
-      visit.headers = requestHeaders(downstream.head, target, origin)
-      visit.headers.push('X-Request-Id', visit.id)
+      request.path = withoutPrefix(target.path, prefix) + target.query
+      request.headers = requestHeaders(downstream.head, target, origin)
+      request.headers.push('X-Request-Id', request.id)
       if (prefix !== '')
-        setHeader(visit.headers, 'X-Forwarded-Prefix', (headerOf(visit.headers, 'x-forwarded-prefix') ?? '') + prefix)
-      void this.#pass(visit, entry)
+        setHeader(request.headers, 'X-Forwarded-Prefix', (headerOf(request.headers, 'x-forwarded-prefix') ?? '') + prefix)
+      void this.#pass(request, entry)
     }
   }
 
-  async #pass(visit: Visit, entry: Entry): Promise<void> {
+  async #pass(request: RequestContext, entry: Entry): Promise<void> {
     try {
       for (const step of entry.steps) {
-        await step(visit)
-        if (visit.isAnswered || visit.isClosed) return
+        await step(request)
+        if (request.isAnswered || request.isClosed) return
       }
-      new Exchange(this.#exchanges, visit, entry).start()
+      new Exchange(this.#exchanges, request, entry).start()
     } catch (error) {
-      visit.answer(500, { cause: `an option of the route failed: ${messageOf(error)}`, body: 'the proxy failed\n' })
+      request.answer(500, { cause: `an option of the route failed: ${messageOf(error)}`, body: 'the proxy failed\n' })
     }
   }
 
   /** Called once for every request, at its end. */
-  readonly #ended = (visit: Visit): void => {
-    this.#trace.record(visit)
+  readonly #ended = (request: RequestContext): void => {
+    this.#trace.record(request)
     const { canaries, traffic } = this.#context.dialer
     // A redirect or a guard's refusal is no load on the service. A failure of the route's options is an error of the service.
-    if (visit.service === undefined || (!visit.isDialled && visit.status < 500)) return
-    if (!visit.isDialled) traffic.arrived(visit.service)
-    traffic.ended(visit.service, visit)
-    if (visit.task === undefined) return
-    traffic.ended(visit.task, visit)
-    if (!visit.isRefused && (!visit.isCounted || visit.isBrokenOff)) canaries.answered(visit.task, visit)
+    if (request.service === undefined || (!request.isDialled && request.status < 500)) return
+    if (!request.isDialled) traffic.arrived(request.service)
+    traffic.ended(request.service, request)
+    if (request.task === undefined) return
+    traffic.ended(request.task, request)
+    if (!request.isRefused && (!request.isCounted || request.isBrokenOff)) canaries.answered(request.task, request)
   }
 
   /** A client that named no port came through port 80, so it is sent to port 443 even if a router maps both to other ports. */

@@ -9,7 +9,7 @@ import { headerOf, type Origin, requestIdOf, type Target } from './messages.js'
 export { headerOf }
 
 /** An option of a route. Steps run in order before the request goes to a task, until one answers. A step that throws gives 500. */
-export type Step = (visit: Visit) => void | Promise<void>
+export type Step = (request: RequestContext) => void | Promise<void>
 
 /** A response before its head is sent. */
 export interface Answer {
@@ -43,7 +43,7 @@ export interface OwnAnswer {
   readonly headers?: readonly string[]
 }
 
-export class Visit implements Outcome {
+export class RequestContext implements Outcome {
   readonly downstream: Downstream
   /** The task and the client get it as `X-Request-Id`. */
   readonly id: string
@@ -86,7 +86,7 @@ export class Visit implements Outcome {
   #hooks: ((answer: Answer) => void)[] | undefined
   #through: Transform | undefined
 
-  constructor(downstream: Downstream, target: Target, client: Origin, ended: (visit: Visit) => void) {
+  constructor(downstream: Downstream, target: Target, client: Origin, ended: (request: RequestContext) => void) {
     this.downstream = downstream
     this.id = requestIdOf(downstream.head)
     this.isGrpc = downstream.head.httpVersion === '2' && isGrpc(downstream.head.headers['content-type'])

@@ -2,7 +2,7 @@
 import { qualifiedName } from '../../../../model/tenants/namespace.js'
 import type { ProxyContext } from '../context.js'
 import { accessRecord, quoted } from './access-line.js'
-import type { Visit } from './request-context.js'
+import type { RequestContext } from './request-context.js'
 
 /** Records of the access logs, by service id. */
 export type AccessRecords = ReadonlyMap<string, string>
@@ -37,12 +37,12 @@ export class RequestTrace {
     this.#store = store
   }
 
-  record(visit: Visit): void {
-    const { service, status, cause } = visit
+  record(request: RequestContext): void {
+    const { service, status, cause } = request
     if (service === undefined) return
-    this.#count(service, visit)
-    this.#hold(service, (this.#waiting.get(service) ?? '') + accessRecord(visit, Date.now()))
-    if (cause !== undefined && (status >= 500 || visit.isBrokenOff)) this.#warn(service, visit)
+    this.#count(service, request)
+    this.#hold(service, (this.#waiting.get(service) ?? '') + accessRecord(request, Date.now()))
+    if (cause !== undefined && (status >= 500 || request.isBrokenOff)) this.#warn(service, request)
   }
 
   /** Resolves when the peer has the records so far, or has turned out to be away. */
@@ -88,7 +88,7 @@ export class RequestTrace {
     }
   }
 
-  #count(service: string, { status, durationMs }: Visit): void {
+  #count(service: string, { status, durationMs }: RequestContext): void {
     let counts = this.#counts.get(service)
     if (counts === undefined) {
       counts = { byStatus: new Map(), buckets: boundsSeconds.map(() => 0), sumSeconds: 0 }
@@ -109,14 +109,14 @@ export class RequestTrace {
     this.#timer ??= setTimeout(() => void this.flush(), batchMs).unref()
   }
 
-  #warn(service: string, { id, task, status, cause = '', method, target, isBrokenOff }: Visit): void {
+  #warn(service: string, { id, task, status, cause = '', method, target, isBrokenOff }: RequestContext): void {
     const second = Math.floor(performance.now() / 1_000)
     if (this.#warned.second !== second) this.#warned = { second, count: 0 }
     if (++this.#warned.count > warningsPerSecond) return
-    const request = `request ${id}, ${method} ${quoted(target.host + target.path)}`
+    const subject = `request ${id}, ${method} ${quoted(target.host + target.path)}`
     const outcome = isBrokenOff ? 'broke off the response' : `answered ${status}`
     this.#context.warn(
-      `service ${this.#nameOf(service) ?? service}, task ${task ?? 'none'}: the proxy ${outcome} to ${request}: ${quoted(cause)}`,
+      `service ${this.#nameOf(service) ?? service}, task ${task ?? 'none'}: the proxy ${outcome} to ${subject}: ${quoted(cause)}`,
     )
   }
 

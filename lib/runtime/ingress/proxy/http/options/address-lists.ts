@@ -7,9 +7,9 @@ import type { Step } from '../request-context.js'
 export function addressLists({ allow, deny }: RouteOptions): Step | undefined {
   if (allow === undefined && deny === undefined) return undefined
   const [isAllowed, isDenied] = [allow && addressMatcher(allow), addressMatcher(deny ?? [])]
-  return (visit) => {
-    const address = visit.client.address.replace(/%.*/, '') // a link-local address names its interface
+  return (request) => {
+    const address = request.client.address.replace(/%.*/, '') // a link-local address names its interface
     if (isIP(address) === 0 || isDenied(address) || isAllowed?.(address) === false)
-      visit.answer(403, { cause: "the route's address lists refuse the client", body: 'this address may not use the route\n' })
+      request.answer(403, { cause: "the route's address lists refuse the client", body: 'this address may not use the route\n' })
   }
 }

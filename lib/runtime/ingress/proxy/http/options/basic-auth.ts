@@ -4,7 +4,7 @@ import { messageOf } from '../../../../../base/errors.js'
 import type { CatalogService } from '../../../../../model/traffic/catalog.js'
 import { readUsers, type Users } from '../../../../../model/traffic/htpasswd.js'
 import type { RouteOptions } from '../../../../../model/traffic/route-options.js'
-import { type Step, setHeader, type Visit } from '../request-context.js'
+import { type RequestContext, type Step, setHeader } from '../request-context.js'
 import { replaceHeader } from './headers.js'
 import { passwordChecks } from './password-checks.js'
 
@@ -23,7 +23,7 @@ export function basicAuth({ basicAuth: given }: RouteOptions, service: CatalogSe
   read.set(users, { hashes })
   // An unknown user's password is checked too, so that the time of the answer does not tell which users exist.
   const [decoy] = hashes.values()
-  if (decoy === undefined) return (visit) => unavailable(visit, `secret ${secret} has no user`)
+  if (decoy === undefined) return (request) => unavailable(request, `secret ${secret} has no user`)
   const [key, checks] = [randomBytes(32), new Map<string, Promise<boolean>>()]
 
   const verify = (credentials: Buffer, user: string, password: Buffer, client: string): Promise<boolean> | undefined => {
@@ -40,14 +40,14 @@ export function basicAuth({ basicAuth: given }: RouteOptions, service: CatalogSe
     return check
   }
 
-  return async (visit) => {
+  return async (request) => {
     const refuse = (cause: string): void =>
-      visit.answer(401, {
+      request.answer(401, {
         cause,
         body: 'a user name and a password are needed\n',
         headers: ['WWW-Authenticate', `Basic realm="${realm}", charset="UTF-8"`],
       })
-    const encoded = credentialsForm.exec(visit.header('authorization') ?? '')?.[1] ?? ''
+    const encoded = credentialsForm.exec(request.header('authorization') ?? '')?.[1] ?? ''
     const credentials = Buffer.from(encoded, 'base64')
     const colon = credentials.indexOf(':')
     if (colon < 0) return refuse('the request has no password')
@@ -55,23 +55,23 @@ export function basicAuth({ basicAuth: given }: RouteOptions, service: CatalogSe
       credentials,
       credentials.toString('utf8', 0, colon),
       credentials.subarray(colon + 1),
-      visit.client.address,
+      request.client.address,
     )
     if (check === undefined) {
       const cause = 'too many passwords wait for their check'
-      return visit.answer(429, { cause, body: `${cause}\n`, headers: ['Retry-After', '1'] })
+      return request.answer(429, { cause, body: `${cause}\n`, headers: ['Retry-After', '1'] })
     }
     try {
       if (!(await check)) return refuse('the user or the password is wrong')
     } catch (error) {
-      return unavailable(visit, messageOf(error))
+      return unavailable(request, messageOf(error))
     }
     // A second header of that name would reach the task unchecked.
-    setHeader(visit.headers, 'Authorization', removeHeader ? undefined : `Basic ${encoded}`)
-    if (userHeader !== undefined) replaceHeader(visit.headers, userHeader, [credentials.toString('latin1', 0, colon)])
+    setHeader(request.headers, 'Authorization', removeHeader ? undefined : `Basic ${encoded}`)
+    if (userHeader !== undefined) replaceHeader(request.headers, userHeader, [credentials.toString('latin1', 0, colon)])
   }
 }
 
-function unavailable(visit: Visit, why: string): void {
-  visit.answer(503, { cause: `basic auth failed: ${why}`, body: 'the password cannot be checked\n' })
+function unavailable(request: RequestContext, why: string): void {
+  request.answer(503, { cause: `basic auth failed: ${why}`, body: 'the password cannot be checked\n' })
 }

@@ -19,13 +19,13 @@ const outdated = ['Content-Length', 'Accept-Ranges', 'Content-MD5', 'Digest', 'C
 export function compress({ compress: given }: RouteOptions): Step | undefined {
   if (!given) return undefined
   const settings = given === true ? {} : given
-  return (visit) =>
-    visit.onAnswer((answer) => {
+  return (request) =>
+    request.onAnswer((answer) => {
       if (!isWorthwhile(answer, settings)) return
       const { headers } = answer
       addVary(headers, 'Accept-Encoding')
-      const coding = chooseCoding(visit.header('accept-encoding'))
-      if (coding === undefined || visit.method === 'HEAD') return
+      const coding = chooseCoding(request.header('accept-encoding'))
+      if (coding === undefined || request.method === 'HEAD') return
       for (const name of outdated) setHeader(headers, name, undefined)
       // A strong tag promises the same bytes, and would let a client resume with a range of the plain bytes (RFC 9110 §8.8.1).
       const tag = headerOf(headers, 'etag')

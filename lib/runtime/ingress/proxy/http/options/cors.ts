@@ -11,17 +11,17 @@ export function cors({ cors: given }: RouteOptions): Step | undefined {
     ...(names.length > 0 ? ['Access-Control-Allow-Headers', names.join(', ')] : []),
     ...(maxAgeMs === undefined ? [] : ['Access-Control-Max-Age', String(Math.floor(maxAgeMs / 1000))]),
   ]
-  return (visit) => {
-    const origin = visit.header('origin')
+  return (request) => {
+    const origin = request.header('origin')
     const allowed = origins.find((each) => each === origin) ?? origins.find((each) => each === '*')
-    visit.onAnswer(({ headers }) => {
+    request.onAnswer(({ headers }) => {
       addVary(headers, 'Origin')
       setHeader(headers, 'Access-Control-Allow-Origin', allowed)
       if (allowed === undefined) return
       if (credentials) setHeader(headers, 'Access-Control-Allow-Credentials', 'true')
       if (expose.length > 0) setHeader(headers, 'Access-Control-Expose-Headers', expose.join(', '))
     })
-    if (visit.method === 'OPTIONS' && origin !== undefined && visit.header('access-control-request-method') !== undefined)
-      visit.answer(200, { cause: 'a CORS preflight', headers: preflight })
+    if (request.method === 'OPTIONS' && origin !== undefined && request.header('access-control-request-method') !== undefined)
+      request.answer(200, { cause: 'a CORS preflight', headers: preflight })
   }
 }

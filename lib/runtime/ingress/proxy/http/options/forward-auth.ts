@@ -1,7 +1,7 @@
 /** Asks an authentication service about each request. Any answer other than 2xx goes to the client instead. */
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
-import { type IncomingMessage, type OutgoingHttpHeaders, type RequestOptions, request } from 'node:http'
+import { request as httpRequest, type IncomingMessage, type OutgoingHttpHeaders, type RequestOptions } from 'node:http'
 import type { Socket } from 'node:net'
 import { createSecureContext, rootCertificates, type SecureContext } from 'node:tls'
 import { readStreamAtMost } from '../../../../../base/async/read-stream.js'
@@ -12,7 +12,7 @@ import { type ForwardAuth, isOutside, type RouteOptions } from '../../../../../m
 import { type Catalog, namesOn, portByNumber } from '../../../../discovery/index.js'
 import { destinationAt } from '../../../destination.js'
 import type { ProxyContext } from '../../context.js'
-import type { Step, Visit } from '../request-context.js'
+import type { RequestContext, Step } from '../request-context.js'
 import { replaceHeader, valuesOf } from './headers.js'
 
 type World = Pick<ProxyContext, 'catalog' | 'dialer'>
@@ -38,43 +38,43 @@ let trusted: ReturnType<typeof extraTrust> | undefined
 export function forwardAuth({ forwardAuth: given }: RouteOptions, service: CatalogService, world: World): Step | undefined {
   if (given === undefined) return undefined
   const url = new URL(given.url)
-  return async (visit) => {
+  return async (request) => {
     const fail = (why: string): void =>
-      visit.answer(503, { cause: `forward auth failed: ${why}`, body: 'the request cannot be authorized now\n' })
-    if (visit.header(marker) !== undefined) return fail(`${url.host} leads to a route with forward auth; name the service`)
+      request.answer(503, { cause: `forward auth failed: ${why}`, body: 'the request cannot be authorized now\n' })
+    if (request.header(marker) !== undefined) return fail(`${url.host} leads to a route with forward auth; name the service`)
     for (const name of given.responseHeaders ?? [])
-      if (!ofProxy.test(name)) replaceHeader(visit.headers, name, ownValues(visit, name))
+      if (!ofProxy.test(name)) replaceHeader(request.headers, name, ownValues(request, name))
     const overdue = new AbortController()
     const abort = (): void => overdue.abort()
     const timer = setTimeout(abort, answerMs)
-    visit.downstream.sink.on('close', abort)
+    request.downstream.sink.on('close', abort)
     try {
-      const options = { headers: questionOf(visit, given, url) as unknown as OutgoingHttpHeaders, signal: overdue.signal }
+      const options = { headers: questionOf(request, given, url) as unknown as OutgoingHttpHeaders, signal: overdue.signal }
       const { status, headers, body } = isOutside(url)
         ? await askOutside(url, options, service)
         : await askService(url, options, service, world)
       if (status < 200 || status > 299)
-        return visit.answer(status, {
+        return request.answer(status, {
           cause: `forward auth answered ${status}`,
           headers: headersExcept(headers, framingHeader),
           body,
         })
-      for (const name of given.responseHeaders ?? []) replaceHeader(visit.headers, name, valuesOf(headers, name.toLowerCase()))
+      for (const name of given.responseHeaders ?? []) replaceHeader(request.headers, name, valuesOf(headers, name.toLowerCase()))
     } catch (error) {
       fail(overdue.signal.aborted ? `${url.host} did not answer within ${answerMs / 1000} s` : messageOf(error))
     } finally {
       clearTimeout(timer)
-      visit.downstream.sink.off('close', abort)
+      request.downstream.sink.off('close', abort)
     }
   }
 }
 
 /** A client must not name its own user to the authentication service. It may send credentials that the answer replaces. */
-function ownValues({ headers }: Visit, name: string): readonly string[] {
+function ownValues({ headers }: RequestContext, name: string): readonly string[] {
   return /^(?:authorization|cookie)$/i.test(name) ? valuesOf(headers, name.toLowerCase()) : []
 }
 
-function questionOf({ headers, method, target }: Visit, { requestHeaders }: ForwardAuth, url: URL): readonly string[] {
+function questionOf({ headers, method, target }: RequestContext, { requestHeaders }: ForwardAuth, url: URL): readonly string[] {
   const wanted = requestHeaders?.map((name) => name.toLowerCase())
   const question = headersExcept(headers, {
     test: (name) =>
@@ -111,7 +111,7 @@ async function askService(
   }
   const { stream } = await dialer.dial({ ...to, carries: 'http' }, client)
   try {
-    return await verdictOf(request(url, { ...options, createConnection: () => stream as Socket }))
+    return await verdictOf(httpRequest(url, { ...options, createConnection: () => stream as Socket }))
   } finally {
     stream.destroy()
   }
@@ -131,7 +131,7 @@ export function findService(catalog: Catalog, asker: CatalogService, name: strin
 
 async function askOutside(url: URL, options: RequestOptions, { namespace }: CatalogService): Promise<Verdict> {
   if (namespace !== undefined) throw new Error(`${url.host} is not a service of namespace ${namespace}`)
-  const [send, trust] = url.protocol === 'https:' ? [(await import('node:https')).request, await extraTrust()] : [request, {}]
+  const [send, trust] = url.protocol === 'https:' ? [(await import('node:https')).request, await extraTrust()] : [httpRequest, {}]
   const first = send(url, { ...options, ...trust })
   // The server may have closed the kept connection just now.
   return await verdictOf(first).catch((error: unknown) => {
@@ -152,7 +152,7 @@ function extraTrust(): Promise<{ readonly secureContext?: SecureContext }> {
   return trusted
 }
 
-async function verdictOf(outgoing: ReturnType<typeof request>): Promise<Verdict> {
+async function verdictOf(outgoing: ReturnType<typeof httpRequest>): Promise<Verdict> {
   // After the head, the response reports the errors.
   outgoing.on('error', () => undefined).end()
   outgoing.on('upgrade', (_answer, socket) => {

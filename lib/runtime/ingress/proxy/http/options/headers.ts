@@ -15,8 +15,8 @@ export function requestHeaders({ requestHeaders: given, basicAuth, forwardAuth }
 export function responseHeaders({ responseHeaders: given }: RouteOptions): Step | undefined {
   if (given === undefined) return undefined
   const changes = Object.entries(given)
-  return (visit) =>
-    visit.onAnswer(({ headers }) => {
+  return (request) =>
+    request.onAnswer(({ headers }) => {
       for (const [name, value] of changes) setHeader(headers, name, value === '' ? undefined : value)
     })
 }

@@ -22,16 +22,16 @@ export function otherSpellings(own: ResolvedRoute, all: readonly Guarded[]): Ste
     .map((each) => ({ ...each, prefix: loosePath(each.route.path) ?? '' }))
   if (others.length === 0) return undefined
   const ownPrefix = loosePath(own.path) ?? ''
-  return async (visit) => {
-    for (const name of pathHeaders) replaceHeader(visit.headers, name, [])
-    const [path, hosts] = [loosePath(visit.target.path), hostPatterns(visit.target.host)]
+  return async (request) => {
+    for (const name of pathHeaders) replaceHeader(request.headers, name, [])
+    const [path, hosts] = [loosePath(request.target.path), hostPatterns(request.target.host)]
     for (const { route, guards, prefix } of others) {
       // An open route below a guarded route is open on purpose.
       const mayMean = path === undefined || (prefix.length > ownPrefix.length && begins(path, prefix, route))
       if (!mayMean || !hosts.includes(route.host)) continue
       for (const guard of guards) {
-        await guard(visit)
-        if (visit.isAnswered || visit.isClosed) return
+        await guard(request)
+        if (request.isAnswered || request.isClosed) return
       }
     }
   }

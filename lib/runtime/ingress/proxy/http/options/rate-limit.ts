@@ -29,18 +29,18 @@ export class RateLimits {
     const key = keyOf(route, service)
     const buckets = this.#buckets.get(key) ?? new RateBuckets(resolveRateLimit(route.rateLimit))
     this.#buckets.set(key, buckets)
-    return (visit) => {
-      const waitMs = Math.ceil(buckets.take(clientOf(visit.client.address), performance.now()))
+    return (request) => {
+      const waitMs = Math.ceil(buckets.take(clientOf(request.client.address), performance.now()))
       if (waitMs === 0) return
       const seconds = Math.ceil(waitMs / 1000)
       this.#counters.add('limited_requests')
       // A hook, because the answer to a gRPC call leaves the given headers out.
-      visit.onAnswer(({ headers }) => {
+      request.onAnswer(({ headers }) => {
         headers.push('Retry-After', String(seconds))
-        if (visit.isGrpc) headers.push('grpc-retry-pushback-ms', String(waitMs))
+        if (request.isGrpc) headers.push('grpc-retry-pushback-ms', String(waitMs))
         if (route.cors !== undefined) headers.push('Access-Control-Expose-Headers', 'Retry-After')
       })
-      visit.answer(429, {
+      request.answer(429, {
         cause: "the client exceeds the route's rate limit",
         body: `too many requests; try again in ${seconds} s\n`,
       })

@@ -6,12 +6,12 @@ export function redirect({ redirectTo: to }: RouteOptions): Step | undefined {
   if (to === undefined) return undefined
   const base = to.includes('://') ? to.replace(/\/+$/, '') : undefined
   const hasPort = /:\d+$/.test(to)
-  return (visit) => {
-    const { authority, host } = visit.target
+  return (request) => {
+    const { authority, host } = request.target
     const port = /:\d+$/.exec(authority)?.[0] ?? ''
-    const origin = base ?? `${visit.client.scheme}://${to}${hasPort ? '' : port}`
+    const origin = base ?? `${request.client.scheme}://${to}${hasPort ? '' : port}`
     // A route for a wildcard may redirect to one of its own hosts, which it then serves.
-    if (origin.toLowerCase() === `${visit.client.scheme}://${host}${port}`) return
-    visit.answer(308, { cause: `the route redirects to ${to}`, headers: ['Location', origin + visit.path] })
+    if (origin.toLowerCase() === `${request.client.scheme}://${host}${port}`) return
+    request.answer(308, { cause: `the route redirects to ${to}`, headers: ['Location', origin + request.path] })
   }
 }

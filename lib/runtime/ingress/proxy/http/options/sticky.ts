@@ -25,19 +25,19 @@ export function sticky(
     httpOnly ? '; HttpOnly' : '',
     sameSite === undefined ? '' : `; SameSite=${sameSite.charAt(0).toUpperCase()}${sameSite.slice(1)}`,
   ].join('')
-  return (visit) => {
+  return (request) => {
     const tasks = tasksByDigest(catalog.ready(id))
     // A browser may hold several cookies of one name, for other paths and domains.
-    const preferred = (visit.header('cookie') ?? '')
+    const preferred = (request.header('cookie') ?? '')
       .split(';')
       .map((pair) => pair.trim())
       .flatMap((pair) => (pair.startsWith(`${name}=`) && tasks.get(pair.slice(name.length + 1))) || [])
       .at(0)
-    visit.preferredTask = preferred
-    if (engineIo.test(visit.target.query)) visit.balance = 'source'
-    visit.onAnswer(({ task, headers }) => {
+    request.preferredTask = preferred
+    if (engineIo.test(request.target.query)) request.balance = 'source'
+    request.onAnswer(({ task, headers }) => {
       if (task === undefined || task === preferred) return
-      const isSecure = secure ?? visit.client.scheme === 'https'
+      const isSecure = secure ?? request.client.scheme === 'https'
       headers.push('Set-Cookie', `${name}=${digestOf(task)}${attributes}${isSecure ? '; Secure' : ''}`)
     })
   }

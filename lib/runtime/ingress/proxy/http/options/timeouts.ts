@@ -4,8 +4,8 @@ import type { Step } from '../request-context.js'
 
 export function timeouts({ timeouts: given }: RouteOptions): Step | undefined {
   if (given === undefined) return undefined
-  return (visit) => {
-    visit.responseMs = given.responseMs
-    visit.silenceMs = given.idleMs
+  return (request) => {
+    request.responseMs = given.responseMs
+    request.silenceMs = given.idleMs
   }
 }

@@ -1,6 +1,6 @@
 /** The ways to send a request to a task. Each uses a connection for one request at a time, and stops when it is destroyed. */
 import type { Duplex, Writable } from 'node:stream'
-import type { Visit } from '../request-context.js'
+import type { RequestContext } from '../request-context.js'
 
 /**
  * `refused`: the task has certainly not handled the request. `closed`: the connection ended before a response. `unsupported`:
@@ -29,4 +29,4 @@ export interface Sending {
 }
 
 /** Returns undefined if the connection is closing, and nothing was sent. */
-export type Sender = (connection: Duplex, visit: Visit, receiver: Receiver) => Sending | undefined
+export type Sender = (connection: Duplex, request: RequestContext, receiver: Receiver) => Sending | undefined
