@@ -189,7 +189,7 @@ export class Manager<Offers extends Hooks = Hooks> {
     this.#firstElection.stop()
     this.survey.stop()
     this.control.audit.stop()
-    await Promise.all(this.#features.all.map((feature) => feature.stop?.()))
+    await Promise.all(this.#features.all.map(async (feature) => await feature.stop?.()))
     await this.#endLeadership()
     if (next === 'never') await leaveForGood(this.#world)
     else await giveUpVote(this.#world, this.#hasFailed ? undefined : this.#floor())

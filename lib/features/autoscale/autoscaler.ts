@@ -82,10 +82,10 @@ export class Autoscaler {
   /** The proxies hold new clients from their last answer on. Otherwise a client could still reach a task that then stops. */
   async #putToSleep(sleepy: readonly Service[]): Promise<void> {
     const held = await this.#idleOf(sleepy, 0)
-    const writes = (await this.#idleOf(held, sleepHoldMs)).map((service) => {
+    const writes = (await this.#idleOf(held, sleepHoldMs)).map(async (service) => {
       const followed = this.#followed.get(service.id)
       const reason = `asleep after ${downAfterMsOf(service) / 1_000} s without a request or a connection`
-      return followed && this.#write(followed, countOp(service, 0, reason))
+      if (followed !== undefined) await this.#write(followed, countOp(service, 0, reason))
     })
     await Promise.all(writes)
     const view = this.#world.store.view()
