@@ -1,5 +1,8 @@
 import t from 'tap'
+import { SkeinError } from '../../lib/base/errors.js'
+import { Engines } from '../../lib/control/manager/engines/engines.js'
 import { JoinServer } from '../../lib/control/manager/joining/join-server.js'
+import { Store } from '../../lib/protocol/store/store.js'
 import { eventually, pass, startCluster } from './support.js'
 
 t.test('a keeper that keeps throwing is listed until it succeeds, and the others work on', async (t) => {
@@ -20,3 +23,24 @@ t.test('a keeper that keeps throwing is listed until it succeeds, and the others
   await pass(30_000)
   await eventually('the problem ends', async () => (await listed()).length === 0)
 })
+
+for (const [title, error, expected] of [
+  ['a lasting bug in the work on volumes or disks is listed', new TypeError('broken'), ['keeper/disks', 'keeper/volumes']],
+  ["a failing engine is not a keeper's fault", new SkeinError('ERR_SKEIN_PRECONDITION', 'silent', { what: 'engine' }), []],
+] as const)
+  t.test(title, async (t) => {
+    const { nodes, ask } = Engines.prototype
+    t.teardown(() => void Object.assign(Engines.prototype, { nodes, ask }))
+    // No node of a virtual cluster has an engine, so the test names them all.
+    const { view } = Store.prototype
+    t.teardown(() => void Object.assign(Store.prototype, { view }))
+    Store.prototype.view = function () {
+      Engines.prototype.nodes = () => [...view.call(this).nodes()]
+      return view.call(this)
+    }
+    Engines.prototype.ask = () => Promise.reject(error)
+    const { client } = await startCluster(t, { managers: 1 })
+    await pass(90_000)
+    const ids = (await client.problems()).items.map(({ id }) => id)
+    t.same(ids.filter((id) => id.startsWith('keeper/')).sort(), expected)
+  })

@@ -1,5 +1,6 @@
 import { abortable } from '../../base/async/abort.js'
-import { messageOf } from '../../base/errors.js'
+import { isSkeinError, messageOf } from '../../base/errors.js'
+import { isOrdinary } from '../../control/manager/keepers/health.js'
 import { type KeeperLoop, type KeeperWorld, keeper, type Next, type Round } from '../../control/manager/keepers/keeper.js'
 import type { Proxies } from '../../control/manager/proxies.js'
 import { countOp, decideCount, type History, scalableOf, whyNoWaking } from '../../control/orchestrator/index.js'
@@ -70,10 +71,11 @@ export class Autoscaler {
       const load = { ...sums, requestsPerSecond: traffic.requestsPerSecond, silentNode }
       const { replicas, reason, obstacle, maySleep, history } = decideCount(scalable, load, followed.history, nowMs)
       Object.assign(followed, { history, maySleep })
+      const write = (op: Op): void => this.loop.spawn(followed, () => this.#write(followed, op))
       if (replicas !== scalable.count.replicas || obstacle?.text !== scalable.count.obstacle?.text)
-        void this.#write(followed, countOp(service, replicas, reason, obstacle))
+        write(countOp(service, replicas, reason, obstacle))
       else if (maySleep && hasOnlyJobs(scalable.autoscale, view.spec(service.id, service.specVersion)?.ports))
-        void this.#write(followed, countOp(service, 0, `asleep after ${downAfterMsOf(service) / 1_000} s without a job`))
+        write(countOp(service, 0, `asleep after ${downAfterMsOf(service) / 1_000} s without a job`))
       else if (maySleep && (nowMs >= followed.askAtMs || followed.askedVersion !== service.version)) sleepy.push(service)
     }
     if (sleepy.length > 0) this.loop.spawn('sleep', () => abortable(this.#putToSleep(sleepy), this.loop.signal, 'sleep'))
@@ -87,10 +89,12 @@ export class Autoscaler {
       const reason = `asleep after ${downAfterMsOf(service) / 1_000} s without a request or a connection`
       if (followed !== undefined) await this.#write(followed, countOp(service, 0, reason))
     })
-    await Promise.all(writes)
+    // After a failed write, the proxies must still release their clients.
+    await Promise.allSettled(writes)
     const view = this.#world.store.view()
     const awake = held.filter(({ id }) => view.service(id)?.autoscaled?.replicas !== 0)
     await this.#idleOf(awake, 0)
+    await Promise.all(writes)
   }
 
   /** Gossip is seconds old, and a connection that has opened since must not be cut. So every proxy is asked. */
@@ -119,9 +123,11 @@ export class Autoscaler {
     try {
       await store.submit([op], { by: 'leader', signal })
     } catch (error) {
+      if (!isOrdinary(error) && !isSkeinError(error, 'ERR_SKEIN_OVER_QUOTA')) throw error
       logger.debug({ error: messageOf(error) }, 'the count of a service could not be written')
+    } finally {
+      followed.isWriting = false
     }
-    followed.isWriting = false
   }
 }
 

@@ -1,5 +1,6 @@
 import type { ControlWorld } from '../../control/manager/api/world.js'
 import { type Engines, lookUpMs } from '../../control/manager/engines/engines.js'
+import { isOrdinary } from '../../control/manager/keepers/health.js'
 import { keeper, type Round } from '../../control/manager/keepers/keeper.js'
 import type { Keeper } from '../../control/manager/keepers/leadership.js'
 import { isPath, marksLevel, mountAround, sourceOf, unseenMark } from '../../model/data/volume.js'
@@ -52,7 +53,9 @@ export function volumeKeeper(world: ControlWorld): Keeper {
       const nodes = engines.nodes().filter((node) => nodeLevelOf(node) >= marksLevel)
       // A node that fails is asked again in the next round.
       const work = nodes.flatMap(({ id }) => [markData(engines, id, round), pruneSlots(engines, id, clean, round)])
-      const isDone = (await Promise.allSettled(work)).every((result) => result.status === 'fulfilled' && result.value)
+      const results = await Promise.allSettled(work)
+      for (const result of results) if (result.status === 'rejected' && !isOrdinary(result.reason)) throw result.reason
+      const isDone = results.every((result) => result.status === 'fulfilled' && result.value)
       return isDone ? undefined : { againMs: Math.min(pauseMaxMs, 2 * round.waitedMs) }
     },
   })

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { SkeinError } from '../../../lib/base/errors.js'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { Autoscaler } from '../../../lib/features/autoscale/autoscaler.js'
 import { noTraffic } from '../../../lib/model/tasks/usage.js'
@@ -38,4 +39,22 @@ for (const [name, answers, expected] of cases)
     await clock.advance(7_000)
     await keeper.stop()
     t.equal(steps.join(' '), expected)
+  })
+
+for (const [name, error, expected] of [
+  ['a count that can never be written is a lasting error', new TypeError('broken'), 'broken'],
+  ['a refusal by a quota is no fault', new SkeinError('ERR_SKEIN_OVER_QUOTA', 'full', {} as never), undefined],
+] as const)
+  t.test(name, async (t) => {
+    const [cluster, clock] = [new ScalingCluster({ min: 1, max: 5, requestsPerSecond: 10 }), new VirtualClock()]
+    const submit = t.captureFn(() => Promise.reject(error))
+    const store = { view: () => cluster.tables, time: { peek: () => cluster.nowMs }, onChange: () => () => undefined, submit }
+    const traffic = { ...noTraffic, requestsPerSecond: 100 }
+    const usage = { of: () => ({ traffic, unreportedNodes: 0, ageMs: 0 }), unreported: () => [] }
+    const keeper = new Autoscaler({ store: store as never, clock, logger: silentLogger, proxies: {} as never, usage }).loop
+    keeper.start()
+    await clock.advance(90_000)
+    await keeper.stop()
+    t.ok(submit.calls.length > 3)
+    t.equal(keeper.health.lastingError, expected)
   })

@@ -10,7 +10,7 @@ const pauseMaxMs = 30_000
 /** This many faults in a row are retried like ordinary errors. */
 const patientFaults = 2
 
-/** Follows a keeper's faults: those errors that neither a silent node, a lost quorum nor a concurrent write explains. */
+/** Follows a keeper's faults: those errors that neither a silent node, an engine, a lost quorum nor a concurrent write explains. */
 export class KeeperHealth {
   readonly name: string
   /** True after a success in this term, until the next fault. */
@@ -55,8 +55,9 @@ export class KeeperHealth {
   }
 }
 
-function isOrdinary(error: unknown): boolean {
-  if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION')) return error.detail.what === 'level'
+/** True for an error that is no fault. A keeper should rethrow any other, so that a lasting failure is listed. */
+export function isOrdinary(error: unknown): boolean {
+  if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION')) return error.detail.what === 'level' || error.detail.what === 'engine'
   return (
     retryClassOf(error) !== undefined ||
     isOneOf(error, ['ERR_SKEIN_ABORTED', 'ERR_SKEIN_VERSION_CONFLICT', 'ERR_SKEIN_CONF_CHANGE'])

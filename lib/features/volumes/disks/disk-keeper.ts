@@ -1,5 +1,6 @@
 import { messageOf } from '../../../base/errors.js'
 import type { Engines } from '../../../control/manager/engines/engines.js'
+import { isOrdinary } from '../../../control/manager/keepers/health.js'
 import { type KeeperLoop, type KeeperWorld, keeper, type Next, type Round } from '../../../control/manager/keepers/keeper.js'
 import { sourceOf } from '../../../model/data/volume.js'
 import { nodeLevelOf } from '../../../model/level.js'
@@ -88,6 +89,11 @@ export class DiskKeeper {
     const last = this.#visits.get(key)
     if (last?.state === state && clock.now() - last.atMs < everyMs) return
     const failed = (error: unknown): void => {
+      if (!isOrdinary(error)) {
+        // A round that skipped the chore would count as a success.
+        this.#visits.delete(key)
+        throw error
+      }
       logger.debug({ chore: key, error: messageOf(error) }, "a node's disk could not be checked")
       // The first question after a change must not be lost for a whole slow round.
       if (last?.state !== state) this.#visits.set(key, { atMs: clock.now() - everyMs + roundMs, state })
