@@ -11,7 +11,7 @@ import { invalid } from '../../model/validate.js'
 import type { SendOptions } from '../../protocol/contract/services.js'
 import { ignoreFile } from '../../runtime/files/folder.js'
 import { blobsClient } from './client.js'
-import { readUpload, reserveParcel, sendUpload, type Upload, withRemedy } from './upload.js'
+import { readUpload, reserveUpload, sendUpload, type Upload, withRemedy } from './upload.js'
 
 export const ignoreRemedy = `list what the task does not need in ${ignoreFile}`
 
@@ -68,7 +68,7 @@ export async function sendFilesOf(calls: Calls, given: ServiceSpec, o: SendOptio
   const { blobs } = blobsClient(calls)
   const { spec, uploads } = await readFilesOf(given, signal)
   for (const upload of uploads) {
-    const isStored = await reserveParcel(calls, upload, signal ? { signal } : {}).catch((error: unknown) => {
+    const isStored = await reserveUpload(calls, upload, signal ? { signal } : {}).catch((error: unknown) => {
       // A worker's key may confirm a service, and uploads nothing. The write refuses whatever else the caller may not do.
       if (isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')) return true
       throw error

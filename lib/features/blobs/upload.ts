@@ -69,12 +69,12 @@ export function withRemedy(error: unknown, remedy: string): unknown {
 }
 
 /** False if the upload has to be sent. Without a reservation, a stored upload could be collected before the write that names it. */
-export async function reserveParcel(calls: Calls, { digest, packedBytes }: Upload, call: Call): Promise<boolean> {
+export async function reserveUpload(calls: Calls, { digest, packedBytes }: Upload, call: Call): Promise<boolean> {
   if ((await blobsClient(calls).blobs.missing([digest], call)).length > 0) return false
   return (await calls.call('blobs.reserve', { blobs: [{ digest, sizeBytes: packedBytes }] }, call)).length === 0
 }
 
-/** Sends an upload through a temporary file. An upload that was cut off goes on where it was. */
+/** Sends an upload through a temporary file, and resumes it after an interruption. */
 export async function sendUpload(
   blobs: Cluster['blobs'],
   { folder, digest }: Upload,

@@ -38,7 +38,7 @@ export async function startLinks(peer: PeerState, gate: Gate): Promise<void> {
     agent: () => peer.agent,
     usage: ownUsage(peer),
     bulk: peer.bulk,
-    blobStore: () => peer.theShelf(),
+    blobStore: () => peer.theBlobStore(),
     manager: () => peer.manager,
     managers: () => peer.managerAddresses(),
     pool: () => peer.thePool(),

@@ -126,7 +126,7 @@ export class PeerState {
     return started(this.pool, 'links')
   }
 
-  theShelf(): BlobStore {
+  theBlobStore(): BlobStore {
     return started(this.blobStore, 'blobs')
   }
 

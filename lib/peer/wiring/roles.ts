@@ -66,7 +66,7 @@ export async function startRoles(peer: PeerState, holders: Holders, events: AppE
         bulk: peer.bulk,
         usage: usageSources(peer),
         askDial: (request) => answerDial(peer, request),
-        askBlobStore: blobStoreAsker(peer.id, peer.theShelf(), pool, peer.clock),
+        askBlobStore: blobStoreAsker(peer.id, peer.theBlobStore(), pool, peer.clock),
         askTask: taskAsker(peer.id, () => peer.agent, peer.thePool(), peer.clock),
         localLogs: (task, request, signal) => localLogs(peer, task, request, signal),
       })
@@ -110,8 +110,8 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
   })
   peer.finder = finder
   const registered = deferred()
-  const blobs = taskBlobs({ bulk: peer.bulk, clock: peer.clock }, caller, peer.id, peer.theShelf())
-  const scratchDir = (): Promise<string> => peer.theShelf().scratchDir()
+  const blobs = taskBlobs({ bulk: peer.bulk, clock: peer.clock }, caller, peer.id, peer.theBlobStore())
+  const scratchDir = (): Promise<string> => peer.theBlobStore().scratchDir()
   for (const { store } of peer.options.drivers)
     store?.connect({
       ...engineStoreHost(caller, peer.known().cluster, peer.id, () => peer.known().name),

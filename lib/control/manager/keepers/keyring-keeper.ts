@@ -6,11 +6,11 @@ import type { Keeper } from './leadership.js'
 const lookMs = 60_000
 
 /** Creates the first datagram keys and rotates them on schedule, or sooner after a node is removed. */
-export function keyringKeeper(world: KeeperWorld, desk: Pick<JoinServer, 'rotationDueInMs' | 'rotateKeyring'>): Keeper {
+export function keyringKeeper(world: KeeperWorld, join: Pick<JoinServer, 'rotationDueInMs' | 'rotateKeyring'>): Keeper {
   /** The deadline of the next rotation on the monotonic clock. Setting the wall clock back must not postpone a rotation. */
   let dueMs = Number.POSITIVE_INFINITY
   const rotate = async (): Promise<Next> => {
-    await desk.rotateKeyring()
+    await join.rotateKeyring()
     dueMs = Number.POSITIVE_INFINITY
     return { againMs: 0 }
   }
@@ -21,7 +21,7 @@ export function keyringKeeper(world: KeeperWorld, desk: Pick<JoinServer, 'rotati
     round({ view }) {
       if (view.cluster === undefined) return undefined
       const nowMs = world.clock.now()
-      dueMs = Math.min(dueMs, nowMs + desk.rotationDueInMs)
+      dueMs = Math.min(dueMs, nowMs + join.rotationDueInMs)
       return dueMs > nowMs ? { againMs: Math.min(dueMs - nowMs, lookMs) } : rotate()
     },
   })

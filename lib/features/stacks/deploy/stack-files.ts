@@ -13,7 +13,7 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack, StackPath } from '../../../model/stacks/loaded-stack.js'
 import type { PlannedFiles, StackEvent } from '../../../protocol/contract/stacks.js'
 import { ignoreRemedy, withCode } from '../../blobs/spec-files.js'
-import { readUpload, reserveParcel, sendUpload, type Upload, withRemedy } from '../../blobs/upload.js'
+import { readUpload, reserveUpload, sendUpload, type Upload, withRemedy } from '../../blobs/upload.js'
 import {
   groupsOf,
   isCopied,
@@ -56,7 +56,7 @@ export async function sendFiles(flow: Workflow<StackEvent>, uploads: StackFiles[
     remainingMs === undefined ? [] : AbortSignal.timeout(Math.min(remainingMs, 2 ** 31 - 1)),
   ].flat()
   for (const { service, upload } of uploads) {
-    if (await reserveParcel(flow.calls, upload, flow.call)) continue
+    if (await reserveUpload(flow.calls, upload, flow.call)) continue
     const onProgress = (doneBytes: number, sizeBytes: number): void =>
       flow.emit({ type: 'transfer', service, what: upload.folder.name, doneBytes, sizeBytes })
     await sendUpload(flow.cluster.blobs, upload, { signal: AbortSignal.any(signals), onProgress }).catch((error: unknown) => {

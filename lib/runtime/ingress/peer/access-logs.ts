@@ -10,7 +10,7 @@ const inMemory = { bytesMax: 1024 * 1024, filesMax: 2 }
 
 export class AccessLogs {
   readonly #dir: string | undefined
-  readonly #books = new Map<string, Promise<TaskLog>>()
+  readonly #logs = new Map<string, Promise<TaskLog>>()
 
   /** @param dir Undefined keeps the logs in memory. */
   constructor(dir: string | undefined) {
@@ -18,22 +18,22 @@ export class AccessLogs {
   }
 
   async append(records: AccessRecords): Promise<void> {
-    for (const [service, text] of records) await (await this.#bookOf(service)).appendRecords(Buffer.from(text))
+    for (const [service, text] of records) await (await this.#logOf(service)).appendRecords(Buffer.from(text))
   }
 
   async *read(service: string, options: LogOptions): AsyncGenerator<UnitLogLine> {
-    yield* (await this.#bookOf(service)).read(options)
+    yield* (await this.#logOf(service)).read(options)
   }
 
   /** Deletes the logs of all other services. Never rejects. */
   async keepOnly(isKept: (service: string) => boolean): Promise<void> {
     const stored = this.#dir === undefined ? [] : await readdir(this.#dir).catch(() => [])
-    for (const service of new Set([...this.#books.keys(), ...stored])) {
+    for (const service of new Set([...this.#logs.keys(), ...stored])) {
       if (isKept(service)) continue
-      const book = this.#books.get(service)
-      this.#books.delete(service)
+      const log = this.#logs.get(service)
+      this.#logs.delete(service)
       try {
-        await (await book)?.remove()
+        await (await log)?.remove()
         if (this.#dir !== undefined) await rm(join(this.#dir, service), { recursive: true, force: true })
       } catch {
         // The next call tries again.
@@ -42,13 +42,13 @@ export class AccessLogs {
   }
 
   async close(): Promise<void> {
-    await Promise.allSettled([...this.#books.values()].map(async (book) => await (await book).close()))
+    await Promise.allSettled([...this.#logs.values()].map(async (log) => await (await log).close()))
   }
 
-  #bookOf(service: string): Promise<TaskLog> {
-    const book = this.#books.get(service) ?? this.#open(service)
-    this.#books.set(service, book)
-    return book
+  #logOf(service: string): Promise<TaskLog> {
+    const log = this.#logs.get(service) ?? this.#open(service)
+    this.#logs.set(service, log)
+    return log
   }
 
   async #open(service: string): Promise<TaskLog> {

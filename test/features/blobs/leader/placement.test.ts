@@ -61,7 +61,7 @@ t.test('collection spares what is needed, what is being sent, and the layers of 
   t.strictSame(planBlobs(tables, 5).ops, [])
 })
 
-t.test('a shelf is corrected, but nothing is collected while a restore lacks a needed blob', async (t) => {
+t.test('a blob store is corrected, but nothing is collected while a restore lacks a needed blob', async (t) => {
   const blobs = { gone: { holders: ['a'] }, late: { holders: ['a'] }, found: {}, loose: { file: undefined, uploadAt: 'a' } }
   const blobStore = {
     listed: new Set(['found', 'loose.part', 'finishing', 'stray']),
