@@ -9,7 +9,7 @@ const root = fileURLToPath(new URL('../../', import.meta.url))
 const records =
   /^(Service|Progress|Remark|Stack|DesiredStack|RuntimeDriver|Assigned|LocalImage|Message|ConfChange|WalBatch|WalFiles|CredentialsState|Operation)$/
 /** Nor are specs, whose types also describe what the cluster stores and returns. */
-const files = /\/lib\/(model\/(?!dashboard-options)|raft\/core\/messages|security\/credentials)/
+const files = /\/lib\/(model\/(?!dashboard-options)|raft\/core\/messages|protocol\/security\/credentials)/
 
 t.test('every optional member of a public parameter accepts undefined under exactOptionalPropertyTypes', async (t) => {
   const { exports }: { exports: Record<string, { types?: string }> } = JSON.parse(readFileSync(`${root}package.json`, 'utf8'))
