@@ -116,15 +116,13 @@ export class Autoscaler {
 
   /** One command for each service, so that a refusal by a quota holds no other service back. */
   async #write(followed: Followed, op: Op): Promise<void> {
-    const { store, logger } = this.#world
-    const { signal } = this.loop
-    if (followed.isWriting || signal.aborted) return
+    if (followed.isWriting || this.loop.signal.aborted) return
     followed.isWriting = true
     try {
-      await store.submit([op], { by: 'leader', signal })
+      await this.loop.submit([op])
     } catch (error) {
       if (!isOrdinary(error) && !isSkeinError(error, 'ERR_SKEIN_OVER_QUOTA')) throw error
-      logger.debug({ error: messageOf(error) }, 'the count of a service could not be written')
+      this.#world.logger.debug({ error: messageOf(error) }, 'the count of a service could not be written')
     } finally {
       followed.isWriting = false
     }

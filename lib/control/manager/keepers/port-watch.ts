@@ -99,11 +99,10 @@ export class PortWatch {
   }
 
   async #write(ops: readonly Op[]): Promise<void> {
-    const [{ store, logger }, { signal }] = [this.#world, this.loop]
     try {
-      if (ops.length > 0 && !signal.aborted) await store.submit(ops, { by: 'leader', signal })
+      if (!this.loop.signal.aborted) await this.loop.submit(ops)
     } catch (error) {
-      logger.debug({ error: messageOf(error) }, 'the probe of a port could not be recorded; trying again')
+      this.#world.logger.debug({ error: messageOf(error) }, 'the probe of a port could not be recorded; trying again')
     }
   }
 
