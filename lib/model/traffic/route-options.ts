@@ -1,7 +1,7 @@
 /** The options of a route: what the proxy does with a request besides passing it on. Pure. */
 import { isIP } from 'node:net'
 
-/** Who may use a route, and what the proxy does to its requests and responses. */
+/** These options restrict access to a route, and let the proxy change its requests and responses. */
 export interface RouteOptions {
   /** Addresses and CIDR ranges of the only clients that are served. Others get status 403. Default: all. */
   readonly allow?: readonly string[]
