@@ -133,6 +133,8 @@ export interface ErrorDetail {
   ERR_SKEIN_TASKS_EXHAUSTED: { readonly task: unknown }
   /** The wait timed out because a task is not running or a process has not ended. The change is not undone. */
   ERR_SKEIN_NOT_CONVERGED: { readonly service: string; readonly running: number; readonly desired: number }
+  /** A server cannot be used, or a step on it has failed. `reason` is a word for programs, such as `changed-host-key`, `sudo`, `port` or `disk`. */
+  ERR_SKEIN_SERVER: { readonly target: string; readonly reason: string }
   /** A Raft configuration change would be unsafe or is already under way. */
   ERR_SKEIN_CONF_CHANGE: { readonly what: string }
   /** The error happened on the other end and has no code of its own. */

@@ -1,0 +1,151 @@
+/** Runs scripts as root on a server, through the system's `ssh` with its config, keys and known hosts. */
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { isIPv6 } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { codeOf, SkeinError } from '../../base/errors.js'
+import { commandText } from '../../base/text/command-text.js'
+
+/** How to reach servers. */
+export interface SshOptions {
+  /** A config file for ssh, in place of `~/.ssh/config`. */
+  readonly sshConfig?: string | undefined
+  /** Lets ssh ask on the terminal, about a new host key or a key's passphrase. Default false. */
+  readonly mayPrompt?: boolean | undefined
+  /** Ends the running scripts. */
+  readonly signal?: AbortSignal | undefined
+}
+
+/** A machine on which scripts run as root. */
+export interface Shell {
+  /** The target, as messages name it. */
+  readonly target: string
+  /**
+   * Runs the script with `sh -e`, and returns its stdout. `args` are its `$1` and so on. Secrets belong in `input`, its stdin.
+   * @throws {SkeinError} ERR_SKEIN_SERVER if the script fails, and what `sshFailure` returns
+   */
+  run(script: string, o?: { readonly args?: readonly string[]; readonly input?: string | Uint8Array }): Promise<string>
+}
+
+const targetForm = /^(?:ssh:\/\/)?(?:(\w[\w.@-]*)@)?(?:(?:(\w[\w.-]*)|\[([\w:.%]+)\])(?::(\d{1,5}))?|([\da-f]*:[\w:.%]+))$/i
+const targetLengthMax = 300
+/** A script prints this line first. Text before it comes from login files, and without it the script has not begun. */
+const begun = 'skein: the script has begun\n'
+/** The only text that the login shell reads. It means the same in sh, csh and fish. The script is the first line of stdin. */
+const starter = `sh -c 'read -r s; s=$(echo "$s" | base64 -d); [ "$(id -u)" = 0 ] && exec sh -ec "$s"; LC_ALL=C exec sudo -n sh -ec "$s"'`
+
+/**
+ * Reads `[user@]host[:port]`, with or without `ssh://`. The host may be an alias of ssh's config or an IPv6 address.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
+ */
+export function parseTarget(target: string): { user: string | undefined; host: string; port: number | undefined } {
+  const [, user, name, bracketed, digits, bare] = (target.length <= targetLengthMax && targetForm.exec(target)) || []
+  const [six, port] = [bracketed ?? bare, digits === undefined ? undefined : Number(digits)]
+  const host = six !== undefined && isIPv6(six) ? six : name
+  if (host !== undefined && port !== 0 && (port ?? 0) <= 65_535) return { user, host, port }
+  // A join string or a password in the wrong place must not be repeated.
+  const got = /:.*@/s.test(target) ? 'other text' : JSON.stringify(target.slice(0, 80))
+  const words = `target: expected user@host, user@host:port, user@[IPv6]:port or an alias of ssh's config, got ${got}`
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'target' })
+}
+
+/** The arguments of `ssh` up to the remote command. `more` are further options, and win over those set here. */
+export function sshArguments(target: string, o: SshOptions, more: readonly string[] = []): string[] {
+  const { user, host, port } = parseTarget(target)
+  const settings = ['RemoteCommand=none', 'LogLevel=ERROR', 'ConnectTimeout=20', 'ServerAliveInterval=15']
+  if (!o.mayPrompt) settings.push('BatchMode=yes')
+  return [
+    ...more,
+    ...(o.sshConfig === undefined ? [] : ['-F', o.sshConfig]),
+    ...(user === undefined ? [] : ['-l', user]),
+    ...(port === undefined ? [] : ['-p', String(port)]),
+    ...settings.flatMap((setting) => ['-o', setting]),
+    ...['-T', '-a', '-x', '--', host],
+  ]
+}
+
+/** Names the reason why ssh or sudo has failed, from its stderr. The code is ERR_SKEIN_UNREACHABLE if the server may merely be down. */
+export function sshFailure(target: string, stderr: string): SkeinError {
+  const said = stderr.trim().split(/\r?\n/).at(-1) ?? ''
+  const removal = /ssh-keygen -f .*/.exec(stderr)?.[0].trim() ?? 'ssh-keygen -R'
+  const reasons = [
+    [/ENOENT/, 'no-ssh', 'there is no ssh on the PATH; install the OpenSSH client'],
+    [/user config file|[Bb]ad configuration option|Bad owner or perm/, 'ssh-config', `ssh cannot use its config: ${said}`],
+    [
+      /IDENTIFICATION HAS CHANGED|host key for .* has changed/i,
+      'changed-host-key',
+      `its host key has changed. If you have reinstalled the server, forget the old key with ${removal}`,
+    ],
+    [/Host key verification failed/, 'unknown-host-key', 'its host key is not known; log in once with ssh, and check the key'],
+    [/Permission denied \(|Too many authentication/, 'refused-key', `it refuses the login; check the user and the key (${said})`],
+    [/sudo.*(password|authentication|terminal) is required/, 'sudo', 'sudo wants a password; log in as root, or allow NOPASSWD'],
+    [/sudo/, 'sudo', `the user cannot use sudo; log in as root, or allow NOPASSWD (${said})`],
+  ] as const
+  const [, reason, words] = reasons.find(([sign]) => sign.test(stderr)) ?? []
+  if (reason !== undefined) return serverError(target, reason, words)
+  return new SkeinError('ERR_SKEIN_UNREACHABLE', `${target} cannot be reached: ${said || 'ssh has ended'}`, { address: target })
+}
+
+export function serverError(target: string, reason: string, words: string | undefined): SkeinError<'ERR_SKEIN_SERVER'> {
+  return new SkeinError('ERR_SKEIN_SERVER', `${target}: ${words}`, { target, reason })
+}
+
+/**
+ * Logs in once, and runs all scripts over that connection: ufw's `limit` refuses a sixth login within 30 s.
+ * If the connection is lost, each later script logs in by itself.
+ * @throws {SkeinError} what `sshFailure` returns
+ */
+export async function openShell(target: string, o: SshOptions): Promise<Shell & AsyncDisposable> {
+  parseTarget(target)
+  // The path of a socket may have about 100 bytes, and ssh expands a % in it.
+  const folder = await mkdtemp(join(/^[\w/.-]{1,60}$/.test(tmpdir()) ? tmpdir() : '/tmp', 'skein-ssh-'))
+  const shared = ['-S', join(folder, 's'), '-o', 'ControlPersist=no', '-o', 'ClearAllForwardings=yes']
+  const ssh = (more: readonly string[], command: string) =>
+    spawn('ssh', [...sshArguments(target, o, [...shared, ...more]), command], { signal: o.signal })
+  // The connection ends with its stdin, and so with this process.
+  const master = ssh(['-M'], `echo ${begun.trim()}; cat`)
+  const ended = outcomeOf(master)
+  const close = async (): Promise<void> => {
+    master.kill()
+    await ended
+    await rm(folder, { recursive: true, force: true })
+  }
+  const isOpen = new Promise<undefined>((resolve) => master.stdout.once('data', () => resolve(undefined)))
+  const failed = await Promise.race([isOpen, ended])
+  if (failed === undefined)
+    return { ...shellOf(target, () => ssh(['-o', 'ControlMaster=no'], starter), o), [Symbol.asyncDispose]: close }
+  await close()
+  o.signal?.throwIfAborted()
+  throw sshFailure(target, failed.stderr)
+}
+
+/** This machine, for `server install`. */
+export function localShell(o: Pick<SshOptions, 'signal'>): Shell {
+  return shellOf('this machine', () => spawn('sh', ['-c', starter], { signal: o.signal }), o)
+}
+
+function shellOf(target: string, start: () => ChildProcessWithoutNullStreams, { signal }: Pick<SshOptions, 'signal'>): Shell {
+  const run: Shell['run'] = async (script, { args = [], input = '' } = {}) => {
+    const path = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/snap/bin'
+    const whole = `echo ${begun}export LC_ALL=C PATH=${path}; umask 022; cd /; set -- ${commandText(args)}\n${script}`
+    const child = start()
+    child.stdin.write(`${Buffer.from(whole).toString('base64')}\n`)
+    child.stdin.end(input)
+    const { code, stdout, stderr } = await outcomeOf(child)
+    signal?.throwIfAborted()
+    const at = stdout.indexOf(begun)
+    if (at < 0 || code === 255) throw sshFailure(target, at < 0 ? stderr : 'the connection was lost')
+    if (code === 0) return stdout.slice(at + begun.length)
+    throw serverError(target, 'script', stderr.trim().split('\n').slice(-15).join('\n') || `a command has exited with ${code}`)
+  }
+  return { target, run }
+}
+
+function outcomeOf(child: ChildProcessWithoutNullStreams): Promise<{ code: number | null; stdout: string; stderr: string }> {
+  const output = { stdout: '', stderr: '' }
+  for (const name of ['stdout', 'stderr'] as const) child[name].setEncoding('utf8').on('data', (text) => (output[name] += text))
+  child.stdin.on('error', () => undefined) // a script may end before it has read its input
+  child.on('error', (error) => (output.stderr += String(codeOf(error))))
+  return new Promise((resolve) => child.on('close', (code) => resolve({ code, ...output })))
+}
