@@ -13,6 +13,8 @@ export interface Context {
   /** An access key or a join string. */
   readonly connect: string
   readonly namespace?: string | undefined
+  /** The servers through which commands connect, and the absolute path of ssh's config if it is not the default. */
+  readonly ssh?: { readonly targets: readonly string[]; readonly config?: string | undefined } | undefined
 }
 
 export interface Contexts {
@@ -27,7 +29,12 @@ const nameForm = /^[A-Za-z0-9][\w.@-]{0,62}$/
 const fileSchema = v.looseObject({
   current: v.optional(v.string()),
   contexts: v.array(
-    v.looseObject({ name: v.string(), connect: v.string(), namespace: v.optional(v.pipe(v.string(), v.regex(namespaceForm))) }),
+    v.looseObject({
+      name: v.string(),
+      connect: v.string(),
+      namespace: v.optional(v.pipe(v.string(), v.regex(namespaceForm))),
+      ssh: v.optional(v.looseObject({ targets: v.array(v.string()), config: v.optional(v.string()) })),
+    }),
   ),
 })
 

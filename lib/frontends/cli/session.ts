@@ -114,6 +114,15 @@ export class Session implements AsyncDisposable {
       : (this.options.namespace ?? namespaceIn(this.world) ?? chosenContext(this.world, this.options)?.namespace)
   }
 
+  /** Connects with any key on the way that the context prescribes. The caller stops the client. */
+  async connect(url: string, o: Parameters<CliWorld['connect']>[1]): Promise<Cluster & AsyncDisposable> {
+    const ssh = chosenContext(this.world, this.options)?.ssh
+    if (ssh === undefined) return await this.world.connect(url, o)
+    const { connectThroughSsh } = await import('../servers/tunnel.js')
+    const [{ targets, config: sshConfig }, mayPrompt] = [ssh, this.world.isTyped]
+    return await connectThroughSsh({ connect: url, targets, sshConfig, mayPrompt, signal: o.signal })
+  }
+
   async #connect(o: { readonly discover?: boolean }): Promise<Cluster & AsyncDisposable> {
     const context = chosenContext(this.world, this.options)
     if (context?.isImplied && existsSync(join(dataDir(this.world, {}), controlFile)))
@@ -128,9 +137,9 @@ export class Session implements AsyncDisposable {
     this.signal.addEventListener('abort', giveUp, { once: true })
     if (this.signal.aborted) giveUp()
     try {
-      return await this.world.connect(url, { ...o, ...renewal, signal: connecting.signal })
+      return await this.connect(url, { ...o, ...renewal, signal: connecting.signal })
     } catch (error) {
-      const hint = dir === undefined ? privateAddressHint(url) : undefined
+      const hint = dir === undefined && context?.ssh === undefined ? privateAddressHint(url) : undefined
       const isUnanswered = isSkeinError(error, 'ERR_SKEIN_UNREACHABLE') || isSkeinError(this.signal.reason, 'ERR_SKEIN_TIMEOUT')
       if (hint !== undefined && isUnanswered && this.output.options.format === 'table') this.output.say(hint)
       if (dir === undefined || !isSkeinError(error, 'ERR_SKEIN_UNREACHABLE')) throw error

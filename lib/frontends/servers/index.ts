@@ -5,3 +5,4 @@
  * @module
  */
 export type { SshOptions } from './ssh.js'
+export { connectThroughSsh, type TunnelOptions } from './tunnel.js'

@@ -39,7 +39,8 @@ export class WsTransport implements Transport {
     this.#options = { clock, upgradeTimeoutMs, upgradesMax }
   }
 
-  async dial(address: string, credentials: Credentials, signal: AbortSignal): Promise<Connection> {
+  /** @param over A stream that already leads to the address, in place of a new TCP connection. */
+  async dial(address: string, credentials: Credentials, signal: AbortSignal, over?: Duplex): Promise<Connection> {
     const { host, port } = parseAddress(address)
     const target = formatHostPort({ host, port })
     const zone = foreignZone(host)
@@ -57,7 +58,8 @@ export class WsTransport implements Transport {
         // The link handshake verifies the certificate. Node would refuse with a TLS alert that gives no reason.
         rejectUnauthorized: false,
       }
-      const tls = connectNamed(options, credentials.serverName)
+      const { serverName: servername } = credentials
+      const tls = over === undefined ? connectNamed(options, servername) : connect({ ...options, socket: over, servername })
       // Compression is off: frames are small or already dense, and compression needs much memory per socket.
       // The URL is a placeholder, as the socket has the real address. Some addresses (IPv6 zones, numeric names) are invalid in
       // URLs and would throw here, leaving the socket without an error handler.

@@ -33,7 +33,12 @@ export const nowhere = 'none'
  */
 export async function openPool(listen: string, role: NodeRole, host: LinkHost, given: LinkOptions): Promise<LinkPool> {
   const options = { lastingCalls: new Set([trustCall]), ...given }
-  if (listen !== nowhere) return await LinkPool.listen(host, { ...options, listen })
+  if (listen !== nowhere)
+    return await LinkPool.listen(host, { ...options, listen }).catch((error: Error) => {
+      // `[::]` means both families, which on a kernel without IPv6 leaves IPv4.
+      if (!listen.startsWith('[::]:') || (error.cause as NodeJS.ErrnoException | undefined)?.code !== 'EAFNOSUPPORT') throw error
+      return LinkPool.listen(host, { ...options, listen: listen.replace('[::]', '0.0.0.0') })
+    })
   if (role === 'worker') return LinkPool.client(host, options)
   const words = `listen: the others dial a manager; give it an address to listen on, or join with a worker's token`
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'listen', got: listen })

@@ -19,6 +19,8 @@ export interface StartupWatchWorld {
   isManager(): boolean
   /** The last known managers, including this peer if it is one. */
   managers(): readonly ManagerAddress[]
+  /** Called whenever a wait is logged. */
+  readonly onLongWait?: (() => void) | undefined
 }
 
 /** Delay before a wait is first logged: enough for an election or two, yet short for a watching user. */
@@ -154,6 +156,7 @@ export class StartupWatch {
         { waitedSeconds, ...(why !== undefined && { why }) },
         `still waiting: ${what}${why === undefined ? '' : `; ${why}`}`,
       )
+      this.#world.onLongWait?.()
       cancel = clock.after(nextWordMs, say)
     }
     cancel = clock.after(firstWordMs, say)

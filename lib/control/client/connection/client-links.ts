@@ -47,11 +47,14 @@ export interface ClientNetwork {
   readonly clock: Clock
   /** Default: WebSocket. */
   readonly transport?: Transport
+  /** Added to the timeout of each dial, for a transport that must log in first. */
+  readonly loginMs?: number
 }
 
 /** Manages a client's links to the addresses in its URL. */
 export class ClientLinks implements ManagersInReach {
   readonly #clock: Clock
+  readonly #loginMs: number
   #url: string
   readonly #reread: (() => Promise<string>) | undefined
   #target: Target
@@ -68,7 +71,8 @@ export class ClientLinks implements ManagersInReach {
   #ended: unknown
 
   /** @throws {SkeinError} ERR_SKEIN_BAD_JOIN_STRING */
-  constructor({ clock, transport }: ClientNetwork, url: string, reread?: () => Promise<string>) {
+  constructor({ clock, transport, loginMs = 0 }: ClientNetwork, url: string, reread?: () => Promise<string>) {
+    this.#loginMs = loginMs
     this.#clock = clock
     this.#url = url
     this.#reread = reread
@@ -204,7 +208,8 @@ export class ClientLinks implements ManagersInReach {
     return ['operator', 'key'].includes(this.#target.credentials.role)
   }
 
-  async #dialOne(address: string, how: Dial): Promise<Link> {
+  async #dialOne(address: string, given: Dial): Promise<Link> {
+    const how = { ...given, deadlineMs: given.deadlineMs + this.#loginMs }
     const { token, credentials } = this.#target
     if (token !== undefined && !isFresh(credentials, this.#clock)) await this.#certify(token, address, how)
     return await this.#pool.dial(address, how)

@@ -1,3 +1,4 @@
+import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
 import { isAccessString, parseAccessString } from '../../../protocol/security/access-key.js'
@@ -5,7 +6,7 @@ import { parseJoinString } from '../../../protocol/security/join-token.js'
 import { type Act, formatOption } from '../command.js'
 import { type Context, checkContextName, findContext, readContexts, writeContexts } from '../contexts.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import { namespaceName } from '../flags.js'
+import { gathered, namespaceName } from '../flags.js'
 import type { Column } from '../print/print.js'
 import type { Session } from '../session.js'
 
@@ -16,6 +17,13 @@ interface Shown {
   readonly kind: string
   readonly addresses: readonly string[]
   readonly namespace: string | undefined
+  readonly ssh?: Context['ssh']
+}
+
+interface AddFlags {
+  readonly force?: boolean
+  readonly ssh?: readonly string[]
+  readonly sshConfig?: string
 }
 
 export function addContextCommands(program: Command, act: Act): void {
@@ -24,6 +32,8 @@ export function addContextCommands(program: Command, act: Act): void {
   command('add <name> [key]', 'remember an access key or join string; without it as an argument, read it from stdin')
     .option('--connect <url>', 'the key, as a flag')
     .option('--namespace <name>', 'the namespace in which commands act', namespaceName)
+    .option('--ssh <user@host>', 'connect through ssh to this server; may be repeated', gathered)
+    .option('--ssh-config <file>', "ssh's config for these servers, in place of ~/.ssh/config")
     .option('--force', 'replace a context of this name')
     .action(act(add))
   command('use [name]', 'let commands ask this cluster from now on')
@@ -33,17 +43,13 @@ export function addContextCommands(program: Command, act: Act): void {
   command('rm <name...>', 'forget contexts; their keys stay valid').action(act(remove))
 }
 
-async function add(
-  session: Session,
-  name: string,
-  given: string | undefined,
-  flags: { readonly force?: boolean },
-): Promise<ExitCode> {
+async function add(session: Session, name: string, given: string | undefined, flags: AddFlags): Promise<ExitCode> {
   const { world, options, output } = session
   world.setTitle('skein context add')
   checkContextName(name)
+  const ssh = await sshOf(world.cwd, flags)
   const connect = (given === '-' ? undefined : given) ?? options.connect ?? (await keyOfStdin(session))
-  const added: Context = { name, connect: connect.trim(), namespace: options.namespace }
+  const added: Context = { name, connect: connect.trim(), namespace: options.namespace, ssh }
   const facts = factsOf(added.connect)
   const all = readContexts(world)
   const others = all.contexts.filter((each) => each.name !== name)
@@ -53,9 +59,22 @@ async function add(
       name,
     })
   const file = await writeContexts(world, { ...all, contexts: [...others, added] })
-  output.value({ name, ...facts, namespace: added.namespace, file }, `context ${name} is stored in ${file}`, name)
+  output.value(
+    { name, ...facts, namespace: added.namespace, ...(ssh && { ssh }), file },
+    `context ${name} is stored in ${file}`,
+    name,
+  )
   if (all.current !== name) output.say(`\`skein context use ${name}\` selects it, and --context ${name} does so for one command`)
   return exitCodes.done
+}
+
+async function sshOf(cwd: string, { ssh: targets, sshConfig }: AddFlags): Promise<Context['ssh']> {
+  if (targets === undefined && sshConfig === undefined) return undefined
+  if (targets === undefined)
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', '--ssh-config needs --ssh user@host', { option: 'ssh-config' })
+  const { parseTarget } = await import('../../servers/ssh.js')
+  for (const target of targets) parseTarget(target)
+  return { targets: [...new Set(targets)], ...(sshConfig !== undefined && { config: resolve(cwd, sshConfig) }) }
 }
 
 async function keyOfStdin({ world, output }: Session): Promise<string> {
@@ -82,13 +101,19 @@ async function use({ world, output }: Session, name: string | undefined, flags: 
 async function list({ world, output }: Session): Promise<ExitCode> {
   const { contexts, current } = readContexts(world)
   const items = contexts
-    .map(({ name, connect, namespace }) => ({ name, current: name === current, ...factsOrDamage(connect), namespace }))
+    .map(({ name, connect, namespace, ssh }) => ({
+      name,
+      current: name === current,
+      ...factsOrDamage(connect),
+      namespace,
+      ...(ssh && { ssh }),
+    }))
     .sort((a, b) => (a.name < b.name ? -1 : 1))
   const columns: readonly Column<Shown>[] = [
     { head: 'NAME', text: ({ name, current }) => (current ? `${name} *` : name) },
     { head: 'KIND', text: ({ kind }) => kind },
     { head: 'NAMESPACE', text: ({ namespace = '' }) => namespace },
-    { head: 'ADDRESSES', text: ({ addresses }) => addresses.join(',') },
+    { head: 'ADDRESSES', text: ({ addresses, ssh }) => (ssh ? `ssh ${ssh.targets.join(',')}` : addresses.join(',')) },
   ]
   output.list({ items, version: 0, stale: false }, columns, ({ name }) => name)
   return exitCodes.done

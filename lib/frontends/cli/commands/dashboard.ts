@@ -50,7 +50,7 @@ async function serve(session: Session, flags: Flags): Promise<ExitCode> {
     namespace: session.namespace === allNamespaces ? undefined : session.namespace,
     clock: world.clock,
     ...options,
-    connect: (url, o) => world.connect(url, o),
+    connect: (url, o) => session.connect(url, o),
     isReadOnly: flags.readOnly,
     onLinkSpent: () => printLink('next link'),
   })

@@ -16,6 +16,7 @@ import { addKubernetesFlags, type KubernetesFlags, kubernetesOptions } from '../
 import { deservesRestart, noRestartHelps } from '../restart.js'
 import { wordsOf } from '../service-spec/setting.js'
 import { dataDir, passphraseIn } from '../session.js'
+import { readyNotifier } from '../systemd.js'
 import type { CliSignal, CliWorld, PeerHandle } from '../world.js'
 
 interface UpOptions extends EngineFlags, KubernetesFlags {
@@ -109,11 +110,15 @@ async function up(world: CliWorld, options: UpOptions): Promise<number> {
   })
   try {
     const dir = dataDir(world, options)
-    const peer = await world.createPeer({
+    const notifyReady = readyNotifier(world)
+    const all = {
       ...peerOptions(world, options, dir, starting.signal),
       ...((await kubernetesOptions(options)) ?? (await engineOptions(world, options, dir))),
-    })
+    }
+    // A boot must not wait for a quorum, because the other managers may be away for long.
+    const peer = await world.createPeer(all, notifyReady)
     if (!options.kubernetes) await rememberEngine(world, options, dir)
+    notifyReady()
     await sayReady(world, peer, dir, format, options.invite ?? false)
     if (peer.role === 'manager') void keepJournal(world, peer, ended.signal)
     const first = await Promise.race([told.promise, peer.ended.then((error) => ({ error }))])
