@@ -22,6 +22,7 @@ const entries = {
   'express-session': 'lib/frontends/adapters/express-session.ts',
   'fastify-session': 'lib/frontends/adapters/fastify-session.ts',
   'express-rate-limit': 'lib/frontends/adapters/express-rate-limit.ts',
+  servers: 'lib/frontends/servers/index.ts',
   sim: 'lib/lab/sim/index.ts',
   testing: 'lib/lab/testing/index.ts',
   cli: 'lib/frontends/cli/main.ts',

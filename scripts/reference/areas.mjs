@@ -43,6 +43,7 @@ export const titles = {
   'skein/express-session': 'A store for express-session',
   'skein/fastify-session': 'A store for @fastify/session',
   'skein/express-rate-limit': 'A store for express-rate-limit',
+  'skein/servers': 'Installing skein on servers through ssh',
   'skein/sim': 'Simulations and the checker of histories',
   'skein/testing': 'Test suites for your own implementations',
 }

@@ -27,6 +27,7 @@ import { addNodeCommands } from './commands/node.js'
 import { addQueueCommands } from './commands/queue.js'
 import { addRaftCommands } from './commands/raft.js'
 import { addSecurityCommands } from './commands/security.js'
+import { addServerCommands } from './commands/server.js'
 import { addJobCommands } from './commands/services/job.js'
 import { addRolloutCommands } from './commands/services/rollout.js'
 import { addServiceCommands } from './commands/services/service.js'
@@ -44,6 +45,7 @@ export function addAllCommands(program: Command, world: CliWorld, finish: (code:
   addLabCommand(program, world, finish)
   addUpCommand(program, world, finish)
   addDownCommand(program, act)
+  addServerCommands(program, act)
   addClusterCommands(program, act)
   addLevelCommands(program, act)
   addDoctorCommand(program, act)

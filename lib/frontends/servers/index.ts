@@ -4,5 +4,14 @@
  * May import: all lower layers. Must never know: terminals, flags, the file of contexts. No peer loads it.
  * @module
  */
+
+export { type AddOptions, addServers } from './add.js'
+export type { InstallOptions } from './carry-out.js'
+export type { ChangeOptions, ServerChange, ServerContext, ServerPlan } from './fleet.js'
+export { type InstallServerOptions, installServer } from './install-here.js'
+export { type ListedServer, listServers } from './list.js'
+export type { NodeOptions } from './node-source.js'
+export { type RemoveOptions, removeServers } from './remove.js'
+export type { ServerSettings } from './settings.js'
 export type { SshOptions } from './ssh.js'
 export { connectThroughSsh, type TunnelOptions } from './tunnel.js'

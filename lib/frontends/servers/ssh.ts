@@ -4,6 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { isIPv6 } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { Readable } from 'node:stream'
 import { codeOf, SkeinError } from '../../base/errors.js'
 import { commandText } from '../../base/text/command-text.js'
 
@@ -21,12 +22,16 @@ export interface SshOptions {
 export interface Shell {
   /** The target, as messages name it. */
   readonly target: string
+  /** The server's address at which ssh has arrived. */
+  readonly arrival?: string | undefined
   /**
    * Runs the script with `sh -e`, and returns its stdout. `args` are its `$1` and so on. Secrets belong in `input`, its stdin.
    * @throws {SkeinError} ERR_SKEIN_SERVER if the script fails, and what `sshFailure` returns
    */
-  run(script: string, o?: { readonly args?: readonly string[]; readonly input?: string | Uint8Array }): Promise<string>
+  run(script: string, o?: { readonly args?: readonly string[]; readonly input?: Input }): Promise<string>
 }
+
+type Input = string | Uint8Array | AsyncIterable<Uint8Array>
 
 const targetForm = /^(?:ssh:\/\/)?(?:(\w[\w.@-]*)@)?(?:(?:(\w[\w.-]*)|\[([\w:.%]+)\])(?::(\d{1,5}))?|([\da-f]*:[\w:.%]+))$/i
 const targetLengthMax = 300
@@ -104,20 +109,25 @@ export async function openShell(target: string, o: SshOptions): Promise<Shell & 
   const ssh = (more: readonly string[], command: string) =>
     spawn('ssh', [...sshArguments(target, o, [...shared, ...more]), command], { signal: o.signal })
   // The connection ends with its stdin, and so with this process.
-  const master = ssh(['-M'], `echo ${begun.trim()}; cat`)
+  const master = ssh(['-M'], `sh -c 'echo "arrived $SSH_CONNECTION"; exec cat'`)
   const ended = outcomeOf(master)
   const close = async (): Promise<void> => {
     master.kill()
     await ended
     await rm(folder, { recursive: true, force: true })
   }
-  const isOpen = new Promise<undefined>((resolve) => master.stdout.once('data', () => resolve(undefined)))
-  const failed = await Promise.race([isOpen, ended])
-  if (failed === undefined)
-    return { ...shellOf(target, () => ssh(['-o', 'ControlMaster=no'], starter), o), [Symbol.asyncDispose]: close }
+  const arrival = await new Promise<string | undefined>((resolve) => {
+    master.stdout.on(
+      'data',
+      (text: string) => text.includes('arrived ') && resolve(/arrived \S+ \d+ (\S+)/.exec(text)?.[1] ?? ''),
+    )
+    void ended.then(() => resolve(undefined))
+  })
+  const start = () => ssh(['-o', 'ControlMaster=no'], starter)
+  if (arrival !== undefined) return { ...shellOf(target, start, o), arrival, [Symbol.asyncDispose]: close }
   await close()
   o.signal?.throwIfAborted()
-  throw sshFailure(target, failed.stderr)
+  throw sshFailure(target, (await ended).stderr)
 }
 
 /** This machine, for `server install`. */
@@ -131,9 +141,12 @@ function shellOf(target: string, start: () => ChildProcessWithoutNullStreams, { 
     const whole = `echo ${begun}export LC_ALL=C PATH=${path}; umask 022; cd /; set -- ${commandText(args)}\n${script}`
     const child = start()
     child.stdin.write(`${Buffer.from(whole).toString('base64')}\n`)
-    child.stdin.end(input)
+    const source = Readable.from(typeof input === 'string' || input instanceof Uint8Array ? [input] : input)
+    source.on('error', () => child.kill()).pipe(child.stdin)
     const { code, stdout, stderr } = await outcomeOf(child)
+    source.destroy()
     signal?.throwIfAborted()
+    if (source.errored) throw source.errored
     const at = stdout.indexOf(begun)
     if (at < 0 || code === 255) throw sshFailure(target, at < 0 ? stderr : 'the connection was lost')
     if (code === 0) return stdout.slice(at + begun.length)

@@ -9,7 +9,14 @@ import { type Connection, parseAddress, type Transport, WsTransport } from '../.
 import { connectOver } from '../../peer/client/connect.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Client } from '../../protocol/contract/cluster.js'
-import { type Credentials, isAccessString, parseAccessString, parseJoinString } from '../../protocol/security/index.js'
+import {
+  type Credentials,
+  isAccessString,
+  isKeyString,
+  parseAccessString,
+  parseJoinString,
+  parseKeyString,
+} from '../../protocol/security/index.js'
 import { parseTarget, type SshOptions, serverError, sshArguments, sshFailure } from './ssh.js'
 
 /** The options of `connectThroughSsh`. The signal stops the client. */
@@ -39,7 +46,9 @@ const entriesMax = 7
 export async function connectThroughSsh({ connect, targets, signal, ...ssh }: TunnelOptions): Promise<Client> {
   if (targets.length === 0) throw invalidOption('targets', 'targets: expected at least one server', targets)
   for (const target of targets) parseTarget(target)
-  const { addresses } = isAccessString(connect) ? parseAccessString(connect) : parseJoinString(connect)
+  const { addresses } = (isKeyString(connect) ? parseKeyString : isAccessString(connect) ? parseAccessString : parseJoinString)(
+    connect,
+  )
   const transport = new SshTransport(targets, addresses, ssh)
   // Each address that the client knows stands for a target. The key's own names may resolve only on the servers.
   const url = `${connect.slice(0, connect.lastIndexOf('@'))}@${transport.entries.join(',')}`

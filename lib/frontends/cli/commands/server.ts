@@ -1,0 +1,240 @@
+import { resolve } from 'node:path'
+import { type Command, Option } from 'commander'
+import { invalidOption } from '../../../protocol/contract/call-options.js'
+import type { ChangeOptions, ListedServer, ServerChange, ServerContext, ServerPlan, ServerSettings } from '../../servers/index.js'
+import { sharedFlags } from '../../servers/shared-flags.js'
+import { type Act, formatOption } from '../command.js'
+import { type Context, checkContextName, chosenContext, readContexts, writeContexts } from '../contexts.js'
+import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { gathered, pair, timeout } from '../flags.js'
+import type { Column } from '../print/print.js'
+import type { Session } from '../session.js'
+
+export interface ServerFlags {
+  readonly sshConfig?: string
+  readonly newContext?: string
+  readonly yes?: boolean
+  readonly plan?: boolean
+}
+
+interface InstallFlags extends ServerFlags {
+  readonly node?: string
+  readonly env?: readonly string[]
+  readonly unset?: readonly string[]
+}
+
+const servers = () => import('../../servers/index.js')
+
+export function addServerCommands(program: Command, act: Act): void {
+  const server = program.command('server').description('install skein on Linux servers through ssh, and manage them')
+  const up = program.commands.find((command) => command.name() === 'up') as Command
+  const add = remote(server, 'add [target...]', 'install skein on user@host, and join the cluster of the context or found one')
+    .option(
+      '--new-context <name>',
+      'found or adopt another cluster than that of the context in use, and store it under this name',
+    )
+    .option('--advertise <target=address>', 'where the other servers dial that one; may be repeated', pair)
+    .option('--no-firewall', 'add no rules to ufw')
+  withSettings(withPlan(add), up).action(act(addAll))
+  remote(server, 'ls', 'list the servers with their nodes').option('-q, --quiet', 'print only targets').action(act(list))
+  withPlan(remote(server, 'rm <server...>', 'take servers out of the cluster, and uninstall skein; their data stays'))
+    .option('--purge', "also delete the peer's directory, its settings, and the cluster's volumes there")
+    .option('--force', 'forget a server that does not answer; allow bound data on it, or on the last servers')
+    .action(act(remove))
+  const local = server
+    .command('install')
+    .description("do one server's part on this machine, without asking; for cloud-init and Ansible")
+    .option('--found', 'found a new cluster')
+    .option('--join-stdin', 'read the join string from stdin (or env SKEIN_JOIN)')
+    .option('--name <name>', "the node's name (default: the host's)")
+    .option('--advertise <address>', 'where the other servers dial this one')
+    .addOption(formatOption())
+  withSettings(withPlan(local), up).action(act(install))
+}
+
+/** A command that reaches the servers of a context. */
+export function remote(server: Command, usage: string, words: string): Command {
+  return server
+    .command(usage)
+    .description(words)
+    .option('--context <name>', 'the cluster, as skein context ls lists it (env SKEIN_CONTEXT)')
+    .option('--ssh-config <file>', "ssh's config (default: that of the context, or ~/.ssh/config)")
+    .option('--timeout <duration>', 'give up after, as 10m', timeout)
+    .addOption(formatOption())
+}
+
+export function withPlan(command: Command): Command {
+  return command.option('-y, --yes', 'do not ask').option('--plan', 'show the plan, and change nothing')
+}
+
+export function withNode(command: Command): Command {
+  return command
+    .option('--node <file>', "an archive of Node for Linux, or its program (default: the server's own, or a download)")
+    .option('--node-mirror <url>', 'download Node from there, in place of https://nodejs.org/dist')
+    .option('--node-sha256 <sum>', 'the sum of that file or download, in place of the pinned one')
+}
+
+/** Each flag is checked as `skein up` checks it, and travels as text. */
+function withSettings(command: Command, up: Command): Command {
+  withNode(command).optionsGroup('Settings, which reach every server:')
+  for (const name of sharedFlags) {
+    const { flags, description, parseArg, required } = up.options.find(({ long }) => long === `--${name}`) as Option
+    const option = new Option(
+      flags,
+      name === 'acme-email' ? "order certificates with this contact (default: from Let's Encrypt)" : description,
+    )
+    const check = (text: string, before: string | readonly string[] = []) => {
+      parseArg?.(text, undefined)
+      return description.includes('repeated') ? [before, text].flat() : text
+    }
+    command.addOption(required ? option.argParser(check) : option)
+  }
+  return command
+    .option('--env <name>', 'give the peers this variable of your shell; may be repeated', gathered)
+    .option('--unset <name>', 'remove a setting or a variable, as acme-directory; may be repeated', gathered)
+}
+
+function settingsOf({ world }: Session, flags: InstallFlags): ServerSettings {
+  const given = (name: string) => Reflect.get(flags, new Option(`--${name}`).attributeName())
+  const unset = (flags.unset ?? []).map((name) => [name.replace(/^--/, ''), null] as const)
+  const isFlag = ([name]: readonly [string, null]) => /^[a-z][a-z-]*$/.test(name)
+  const names = [
+    ...(flags.env ?? []),
+    ...(given('acme-eab-kid') && world.env.SKEIN_ACME_EAB_HMAC_KEY ? ['SKEIN_ACME_EAB_HMAC_KEY'] : []),
+  ]
+  if (names.some((name) => world.env[name] === undefined))
+    throw invalidOption('env', 'env: expected the name of a variable that is set in this shell, without its value', undefined)
+  return {
+    flags: Object.fromEntries([
+      ...unset.filter(isFlag),
+      ...sharedFlags.flatMap((name) => (given(name) === undefined ? [] : [[name, given(name)]])),
+    ]),
+    env: Object.fromEntries([...unset.filter((each) => !isFlag(each)), ...names.map((name) => [name, world.env[name]])]),
+  }
+}
+
+/** The context, the question and the progress of a command. Changes of the context are stored. */
+export function serverOptions(
+  session: Session,
+  flags: ServerFlags,
+): ChangeOptions & { readonly context: ServerContext | undefined } {
+  const { world, options, output, signal } = session
+  const { contexts } = readContexts(world)
+  const newName = flags.newContext === undefined ? undefined : checkContextName(flags.newContext)
+  const stored = newName === undefined ? chosenContext(world, options) : contexts.find(({ name }) => name === newName)
+  const direct =
+    stored === undefined && newName === undefined ? (options.connect ?? (world.env.SKEIN_CONNECT || undefined)) : undefined
+  // Otherwise a variable that was meant for other commands would found a second cluster.
+  if (
+    stored === undefined &&
+    (newName ?? direct) === undefined &&
+    (options.dir ?? world.env.SKEIN_DIR ?? world.env.SKEIN_CONNECT) !== undefined
+  )
+    throw invalidOption('context', 'context: unset SKEIN_DIR and SKEIN_CONNECT, or give --context or --new-context', undefined)
+  const sshConfig = flags.sshConfig === undefined ? stored?.ssh?.config : resolve(world.cwd, flags.sshConfig)
+  const free = ['servers', ...contexts.map((_, at) => `servers-${at + 2}`)].find(
+    (each) => !contexts.some(({ name }) => name === each),
+  )
+  const name = stored?.name ?? newName ?? free ?? ''
+  const connect = stored?.connect ?? direct
+  const store = async ({ connect, targets }: ServerContext): Promise<void> => {
+    const all = readContexts(world)
+    const before = all.contexts.find((each) => each.name === name)
+    const after: Context = { ...before, name, connect, ssh: targets.length === 0 ? undefined : { targets, config: sshConfig } }
+    if (JSON.stringify(before) === JSON.stringify(after)) return
+    const others = all.contexts.filter((each) => each !== before)
+    const current = connect === '' && all.current === name ? undefined : before === undefined ? name : all.current
+    await writeContexts(world, { ...all, current, contexts: connect === '' ? others : [...others, after] })
+    if (before === undefined || connect === '')
+      output.say(`context ${name} is ${connect === '' ? 'removed' : 'stored, and in use'}`)
+  }
+  const where = ({ summary }: ServerPlan) =>
+    stored
+      ? ` (context ${name})`
+      : /^(?:join|leave|end|uninstall)/.test(summary)
+        ? ''
+        : `, and put the new context ${name} in use`
+  return {
+    context: connect === undefined ? undefined : { connect, targets: stored?.ssh?.targets ?? [] },
+    sshConfig,
+    mayPrompt: world.isTyped,
+    signal,
+    confirm: (plan) => confirm(session, { ...plan, summary: plan.summary + where(plan) }, flags, connect === undefined),
+    onProgress: (text) => output.say(text),
+    onContext: direct === undefined ? store : undefined,
+  }
+}
+
+async function confirm(
+  { world, output }: Session,
+  plan: ServerPlan,
+  flags: ServerFlags,
+  changesContext = false,
+): Promise<boolean> {
+  const isEmpty = plan.servers.length === 0 && !changesContext
+  const steps = plan.servers.flatMap(({ target, steps }) => [`  ${target}`, ...steps.map((step) => `    ${step}`)])
+  output.say([isEmpty ? 'nothing changes' : `plan: ${plan.summary}`, ...steps, ...plan.notes.map((note) => `  note: ${note}`)])
+  if (flags.plan || flags.yes || isEmpty) return !flags.plan
+  if (!world.isTyped) throw invalidOption('yes', 'there is no terminal to ask on; add --yes; nothing was changed', undefined)
+  world.stderr.write('Go on? [y/N] ')
+  return /^y(?:es)?$/i.test(new TextDecoder().decode(await world.readStdin({ line: true })).trim())
+}
+
+/** Prints the outcome, without the context's key. */
+export function report(
+  { output }: Session,
+  { plan, isApplied, warnings }: ServerChange,
+  flags: ServerFlags,
+  done: string,
+): ExitCode {
+  for (const text of warnings) output.say({ sign: '○', tone: 'waiting', text })
+  const isChanged = isApplied && plan.servers.length > 0
+  output.value(
+    { plan, isApplied, isChanged, warnings },
+    isApplied ? { sign: '✔', tone: 'good', text: done } : 'nothing was changed',
+    [],
+  )
+  return isApplied || flags.plan ? exitCodes.done : exitCodes.failed
+}
+
+function installOptions(session: Session, flags: InstallFlags) {
+  return { ...flags, node: flags.node && resolve(session.world.cwd, flags.node), settings: settingsOf(session, flags) }
+}
+
+async function addAll(session: Session, targets: readonly string[], flags: InstallFlags): Promise<ExitCode> {
+  const options = serverOptions(session, flags)
+  // A repeated command may name its own context again, but no other cluster's.
+  if (flags.newContext !== undefined && options.context?.targets.some((target) => targets.includes(target)) === false)
+    throw invalidOption('new-context', `new-context: ${flags.newContext} exists already; --context joins its cluster`, undefined)
+  const change = await (await servers()).addServers({ ...installOptions(session, flags), ...options, targets })
+  return report(session, change, flags, 'the servers are ready; skein deploy runs your stack on them')
+}
+
+async function install(session: Session, flags: InstallFlags & { readonly joinStdin?: boolean }): Promise<ExitCode> {
+  const { world, output, signal } = session
+  const change = await (await servers()).installServer({
+    ...installOptions(session, flags),
+    join: flags.joinStdin ? new TextDecoder().decode(await world.readStdin({ line: true })).trim() : world.env.SKEIN_JOIN,
+    signal,
+    confirm: (plan) => confirm(session, plan, { ...flags, yes: true }),
+    onProgress: (text) => output.say(text),
+  })
+  return report(session, change, flags, 'the peer runs; sudo skein status asks it')
+}
+
+async function remove(session: Session, targets: readonly string[], flags: ServerFlags): Promise<ExitCode> {
+  const change = await (await servers()).removeServers({ ...flags, ...serverOptions(session, flags), targets })
+  return report(session, change, flags, `removed ${targets.join(', ')}`)
+}
+
+async function list(session: Session, flags: ServerFlags): Promise<ExitCode> {
+  const { context, ...options } = serverOptions(session, flags)
+  if (context === undefined)
+    throw invalidOption('context', 'context: none is in use; skein server add user@host makes one', undefined)
+  const items = await (await servers()).listServers({ ...options, context })
+  const columns = (['target', 'name', 'role', 'state', 'unit', 'version', 'address', 'why'] as const).map(
+    (field): Column<ListedServer> => ({ head: field.toUpperCase(), text: (server) => server[field] ?? '?' }),
+  )
+  session.output.list({ items, version: 0, stale: false }, columns, ({ target, name }) => target ?? name ?? '')
+  return exitCodes.done
+}

@@ -1,0 +1,225 @@
+/** `server add`: inspects, plans, and then founds or joins. */
+import { hostname } from 'node:os'
+import { isSkeinError, messageOf } from '../../base/errors.js'
+import { formatHostPort } from '../../base/host-port.js'
+import { makeId } from '../../base/ids.js'
+import { systemRandom } from '../../base/system.js'
+import { invalidOption } from '../../protocol/contract/call-options.js'
+import type { Client, Cluster } from '../../protocol/contract/cluster.js'
+import { bringSoftware, configure, type InstallOptions, prepare } from './carry-out.js'
+import { addRules, checkVisitors, undialled } from './firewall.js'
+import {
+  changeRole,
+  connectTo,
+  openServers,
+  refuse,
+  type ServerChange,
+  type ServerContext,
+  until,
+  withManagers,
+} from './fleet.js'
+import type { Server } from './inspect.js'
+import type { Build } from './parcel.js'
+import { planServers, type Situation, type Work } from './plan.js'
+import { type Shell, serverError } from './ssh.js'
+
+/** The options of `addServers`. */
+export interface AddOptions extends InstallOptions {
+  /** The servers, as `user@host` or an alias of ssh's config. The user is root, or may use sudo without a password. */
+  readonly targets: readonly string[]
+  /** The cluster to join. Without it, the targets' own cluster is adopted, or else the first target founds one. */
+  readonly context?: ServerContext | undefined
+  /** By target, the address at which other servers dial it, with or without a port. */
+  readonly advertise?: Readonly<Record<string, string>> | undefined
+  /** Whether to add rules to an active ufw. Default true. */
+  readonly firewall?: boolean | undefined
+  /** @internal */
+  readonly founding?: Founding | undefined
+}
+
+/** Founds the cluster in another way than from nothing. @internal */
+export interface Founding {
+  /** Replaces the plan's summary. */
+  readonly summary: string
+  /** Fills the first server's directory, unless its peer runs already. `skein` is on the PATH, and the directory is the user skein's. */
+  prepare(
+    shell: Shell,
+    node: { readonly dir: string; readonly name: string; readonly address: string | undefined },
+  ): Promise<void>
+  /** Runs after all servers have joined. */
+  finish(cluster: Cluster): Promise<void>
+}
+
+type Job = Server & { readonly work: Work }
+
+/**
+ * Installs skein on the targets, and makes them nodes of one cluster. A second call changes nothing, or goes on after an
+ * interruption. Store the returned context: it holds an admin's key.
+ * @example
+ * import { addServers, connectThroughSsh } from 'skein/servers'
+ *
+ * const { context } = await addServers({ targets: ['admin@h1', 'admin@h2', 'admin@h3'], onProgress: console.log })
+ * if (context !== undefined) await (await connectThroughSsh(context)).stop()
+ * @throws ERR_SKEIN_SERVER, ERR_SKEIN_UNREACHABLE, ERR_SKEIN_INVALID_OPTION
+ */
+export async function addServers(o: AddOptions): Promise<ServerChange & { readonly context: ServerContext | undefined }> {
+  const { targets, advertise = {}, firewall = true } = o
+  if (targets.length === 0 && !o.context?.targets.length)
+    throw invalidOption('targets', 'targets: expected at least one server', targets)
+  const stray = Object.keys(advertise).find((target) => !targets.includes(target))
+  if (stray !== undefined) throw invalidOption('advertise', `advertise: ${stray} is not among the targets`, stray)
+  const { build, situation } = await prepare(
+    o,
+    Object.fromEntries(Object.entries(advertise).map(([target, address]) => [target, { address }])),
+  )
+  await using opened = await openServers([...targets, ...(o.context?.targets ?? [])], o)
+  refuse(targets.flatMap((target) => opened.failures.get(target) ?? []))
+  const distinct = opened.servers.filter(
+    ({ facts }, at, all) => all.findIndex((each) => each.facts.machine === facts.machine) === at,
+  )
+  const cluster = await findCluster(distinct, o)
+  // A server of the context that was emptied or removed is only added when it is named.
+  const isListed = ({ facts }: Server) =>
+    facts.identity?.cluster === cluster?.id && (cluster?.nodes?.some(({ id }) => id === facts.identity?.node) ?? true)
+  const servers = distinct.filter((server) => targets.includes(server.facts.target) || isListed(server))
+  const { works, problems, notes } = planServers({ ...situation, servers: servers.map(({ facts }) => facts), cluster, firewall })
+  const jobs = servers.map((server, at) => ({ ...server, work: works[at] as Work }))
+  const absent = [...opened.failures.values()]
+  refuse(problems.map(({ target, reason, text }) => serverError(target, reason, text)))
+  if (works.some(({ start }) => start === 'restart')) refuse(absent) // they would keep the old settings
+  refuse(await dialEachOther(jobs, ({ rules }) => rules.length === 0))
+  const unknown = cluster?.nodes?.filter(({ id }) => !servers.some(({ facts }) => facts.identity?.node === id)) ?? []
+  const skipped = unknown.map(
+    ({ name, state }) => `node ${name} (${state}) is not among the servers that answer, and stays as it is`,
+  )
+  const use = `${o.context === undefined ? 'adopt' : 'join'} the cluster ${cluster?.id}`
+  const plan = {
+    summary: o.founding?.summary ?? (cluster === undefined ? 'found a new cluster' : use),
+    servers: works.filter(({ steps }) => steps.length > 0).map(({ facts: { target }, steps }) => ({ target, steps })),
+    notes: [...notes, ...absent.map(messageOf), ...skipped],
+  }
+  if ((await o.confirm?.(plan)) === false) return { plan, isApplied: false, warnings: [], context: o.context }
+  const kept = (target: string) => opened.failures.has(target) || servers.some(({ facts }) => facts.target === target)
+  const known = [...new Set([...(o.context?.targets ?? []), ...targets])].filter(kept)
+  return { plan, isApplied: true, ...(await carryOut(jobs, known, build, o)) }
+}
+
+/** The cluster that the servers join, or undefined if they found one. */
+async function findCluster(servers: readonly Server[], o: AddOptions): Promise<Situation['cluster']> {
+  const members = servers.filter(({ facts }) => facts.identity?.cluster && (o.context?.targets.includes(facts.target) ?? true))
+  const managers = members.filter(({ facts }) => facts.identity?.role === 'manager')
+  const running = managers.find(({ facts }) => facts.unit?.isActive)
+  const { identity, target = '', dir } = (running ?? managers[0] ?? members[0])?.facts ?? {}
+  if (o.context === undefined && identity === undefined) return undefined
+  const words = `${dir} belongs to a worker of the cluster ${identity?.cluster}. To adopt that cluster, also name a manager. To leave it, run skein server rm --purge`
+  if (o.context === undefined && managers.length === 0) refuse([serverError(target, 'other-cluster', words)])
+  // Stopped managers are started by the plan.
+  if (running === undefined && managers.length > 0) return { id: identity?.cluster, nodes: undefined }
+  await using client = await connectTo(o.context ?? (await borrowKey(running as Server, o)), o)
+  const [{ cluster: id }, { items, stale }] = await Promise.all([client.clusterStatus(), client.nodes.list()])
+  await client.invite('worker', { deadlineMs: 10_000 }).catch((error: unknown) => {
+    if (isSkeinError(error, 'ERR_SKEIN_FORBIDDEN') || managers.every(({ facts }) => facts.unit?.isActive)) refuse([error])
+  })
+  return { id, nodes: stale ? undefined : items }
+}
+
+/** The short-lived key with which commands on a manager reach its peer. */
+async function borrowKey({ shell, facts: { target, dir } }: Server, o: AddOptions): Promise<ServerContext> {
+  const read = () => shell.run('cat "$1/control.json" 2>/dev/null || true', { args: [dir] })
+  return {
+    connect: await until(target, 'its peer has written control.json', o, async () => /"url": *"([^"]+)"/.exec(await read())?.[1]),
+    targets: [target],
+  }
+}
+
+/** Each new server dials the managers and the other new servers, and is dialled by all. `isDue` picks the destinations. */
+async function dialEachOther(jobs: readonly Job[], isDue: (work: Work) => boolean): Promise<unknown[]> {
+  const isNew = ({ start }: Work) => start === 'found' || start === 'join'
+  const dial = async ({ shell, work: from }: Job) => {
+    const isNeeded = (to: Work) => isNew(to) || (isNew(from) && to.facts.identity?.role === 'manager')
+    const addresses = jobs.flatMap(({ work }) => (work !== from && isDue(work) && isNeeded(work) && work.address) || [])
+    const remedy = 'open that port for TCP and UDP in the firewalls, or name another address with --advertise'
+    return (await undialled(shell, addresses)).map((address) =>
+      serverError(shell.target, 'firewall', `it cannot dial ${address}; ${remedy}`),
+    )
+  }
+  return (await Promise.all(jobs.map(dial))).flat()
+}
+
+async function carryOut(jobs: readonly Job[], targets: readonly string[], build: Build, o: AddOptions) {
+  const starting = (...starts: Work['start'][]) => jobs.filter(({ work }) => starts.includes(work.start))
+  const say = ({ facts }: Job, text: string) => o.onProgress?.(`${facts.target}: ${text}`)
+  await onEach(jobs, (job) => (job.work.rules.length > 0 ? addRules(job.shell, job.work.rules) : undefined))
+  const [blocked] = await dialEachOther(jobs, ({ rules }) => rules.length > 0)
+  if (blocked !== undefined) throw blocked
+  await onEach(jobs, (job) => bringSoftware(job, job.work, build, o))
+  await onEach(starting('found', 'resume', undefined), async (job) => {
+    const { facts, name, address, start } = job.work
+    const fill = async () => o.founding?.prepare(job.shell, { dir: facts.dir, name, address: address && formatHostPort(address) })
+    await configure(job, job.work, job === jobs[0] && start !== undefined ? { fill } : {})
+    if (start !== undefined) say(job, start === 'found' ? 'has founded the cluster' : 'its peer runs')
+  })
+  const manager = jobs.find(
+    ({ work, facts }) => work.start === 'found' || (work.start !== 'join' && facts.identity?.role === 'manager'),
+  )
+  let context = { connect: o.context?.connect ?? (await createKey(manager as Job, o)), targets }
+  await o.onContext?.(context)
+  await using client = await connectTo(o.context?.targets.length === 0 ? o.context : context, o)
+  const isReady = async ({ work }: Job) =>
+    (await client.nodes.list()).items.some(({ name, state }) => name === work.name && state === 'ready')
+  for (const job of starting('restart')) {
+    await until(job.facts.target, 'the other managers can spare it', o, async () => {
+      const { quorum } = await client.clusterStatus()
+      return job.facts.identity?.role !== 'manager' || quorum.voters < 3 || quorum.mayLose > 0
+    })
+    await configure(job, job.work)
+    await until(job.facts.target, 'its node is ready again', o, () => isReady(job))
+    say(job, 'has restarted with its new settings')
+  }
+  await onEach(starting('join'), async (job) => {
+    await configure(job, job.work, {
+      join: await until(job.facts.target, 'the cluster has a leader', o, () => client.invite('worker')),
+    })
+    say(job, 'has joined')
+  })
+  await onEach(starting('found', 'join', 'resume'), (job) => until(job.facts.target, 'its node is ready', o, () => isReady(job)))
+  for (const job of jobs.filter(({ work }) => work.isPromoted)) {
+    await changeRole(client, job.facts.target, job.work.name, 'promote', o)
+    say(job, 'is a manager')
+  }
+  const { items } = await client.nodes.list()
+  // An interrupted run may have left a promotion in progress.
+  for (const { name } of items.filter(({ becoming }) => becoming === 'manager'))
+    await changeRole(client, name, name, 'promote', o)
+  context = { connect: withManagers(context.connect, items), targets }
+  await o.onContext?.(context)
+  await o.founding?.finish(client)
+  return { context, warnings: await warningsOf(jobs, client, o) }
+}
+
+/** Unlike `Promise.all`, leaves no step running after a failure. */
+async function onEach(jobs: readonly Job[], step: (job: Job) => Promise<unknown> | undefined): Promise<void> {
+  for (const outcome of await Promise.allSettled(jobs.map(step))) if (outcome.status === 'rejected') throw outcome.reason
+}
+
+/** The key's secret is made on this machine. A key of the same name may be another laptop's, so it stays. */
+async function createKey(manager: Job, o: AddOptions): Promise<string> {
+  await using client = await connectTo(await borrowKey(manager, o), o)
+  const name = () =>
+    `${
+      hostname()
+        .replace(/[^a-z\d.-]/gi, '')
+        .slice(0, 40) || 'laptop'
+    }-${makeId(systemRandom).slice(0, 4)}`
+  return (
+    await until(manager.facts.target, 'the cluster has a leader', o, () => client.access.create({ name: name(), role: 'admin' }))
+  ).key
+}
+
+async function warningsOf(jobs: readonly Job[], client: Client, o: AddOptions): Promise<string[]> {
+  const visitors = jobs.map(({ facts, work }) => checkVisitors(facts.target, work.webPorts, o))
+  const findings = (await client.doctor()).findings.filter(
+    ({ check, state }) => state !== 'fine' && (check === 'addresses' || check === 'datagrams'),
+  )
+  return [...findings.map(({ text, remedy }) => (remedy ? `${text}: ${remedy}` : text)), ...(await Promise.all(visitors)).flat()]
+}

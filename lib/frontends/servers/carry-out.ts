@@ -1,0 +1,89 @@
+/** Carries out one server's part of a plan. */
+import { access, constants } from 'node:fs/promises'
+import { messageOf } from '../../base/errors.js'
+import { invalidOption } from '../../protocol/contract/call-options.js'
+import type { ChangeOptions } from './fleet.js'
+import type { Server } from './inspect.js'
+import { adopt, installDocker, prepareDirectory, restart, switchTo, upload, uploadAcme, writeFiles } from './install.js'
+import type { NodeOptions } from './node-source.js'
+import { type Build, packSkein } from './parcel.js'
+import type { Situation, Work } from './plan.js'
+import { checkSettings, type ServerSettings } from './settings.js'
+import { changeEnv, paths } from './unit.js'
+
+/** The options of `addServers` and `installServer`. */
+export interface InstallOptions extends ChangeOptions, NodeOptions {
+  /** They reach every server of the cluster, and those that are added later. */
+  readonly settings?: ServerSettings | undefined
+}
+
+/** Checks the options, and packs this skein. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export async function prepare(o: InstallOptions, chosen: Situation['chosen']) {
+  const { settings = {}, node, nodeMirror, nodeSha256 } = o
+  const expect = (option: string, got: string | undefined, form: RegExp, words: string): void => {
+    if (got !== undefined && !form.test(got)) throw invalidOption(option, `${option}: expected ${words}`, got)
+  }
+  checkSettings(settings)
+  expect('node-mirror', nodeMirror, /^https?:\/\/[^\s@]+$/, 'an http or https URL without a login')
+  expect('node-sha256', nodeSha256, /^[\da-f]{64}$/, '64 hexadecimal digits')
+  for (const { name, address } of Object.values(chosen)) {
+    expect('name', name, /^[a-z\d][\w.-]{0,59}$/i, 'up to 60 letters, digits, -, _ and .')
+    expect(
+      'advertise',
+      address,
+      /^(?:[\da-f:.]+|(?:\w[\w.-]*|\[[\da-f:.]+\](?=:))(?::[1-9]\d{0,4})?)$/i,
+      'an address, or address:port',
+    )
+  }
+  if (node !== undefined)
+    await access(node, constants.R_OK).catch((error) => Promise.reject(invalidOption('node', `node: ${messageOf(error)}`, node)))
+  const build = packSkein()
+  const names = { skein: build.skein.name, acme: build.acme?.name, acmeCommand: build.acmeCommand }
+  return { build, situation: { build: names, settings, chosen, node, nodeMirror, nodeSha256 } }
+}
+
+/** Brings Docker, Node and skein. No peer is affected yet. */
+export async function bringSoftware(server: Server, work: Work, build: Build, o: InstallOptions): Promise<void> {
+  const { target } = server.facts
+  if (work.needsDocker) {
+    o.onProgress?.(`${target}: installing Docker`)
+    await installDocker(server)
+  }
+  if (work.adoptAs !== undefined) await adopt(server, work.adoptAs)
+  if (work.folder === build.skein.name) await upload(server, build, o)
+  if (work.needsAcme && build.acme !== undefined) await uploadAcme(server, build.acme)
+  if (work.folder !== server.facts.current) o.onProgress?.(`${target}: has skein ${work.folder}`)
+}
+
+/**
+ * Writes the server's files, and starts its peer if the plan says so. If a running peer refuses its new files, it gets the old
+ * ones back.
+ * @param first For the first start: the join string, or a step that fills the directory of a founder.
+ */
+export async function configure(
+  server: Server,
+  work: Work,
+  first: { join?: string; fill?(): Promise<void> } = {},
+): Promise<void> {
+  const { shell, facts } = server
+  const { start, folder, files } = work
+  const isFirst = start === 'found' || start === 'join'
+  if (isFirst || facts.unit === undefined) await prepareDirectory(server, work.asideAs)
+  const firstStart = { [paths.firstStart]: changeEnv('', { SKEIN_JOIN: first.join ?? null }) }
+  const marks = start === 'restart' ? { [paths.dueRestart]: '' } : start === 'join' && firstStart
+  if (marks) await writeFiles(shell, marks)
+  if (folder !== facts.current || Object.keys(files).length > 0) await switchTo(server, folder, files)
+  await first.fill?.()
+  if (start === 'found') await writeFiles(shell, firstStart)
+  if (start === undefined && facts.unit?.isEnabled === false)
+    await shell.run('systemctl enable -q "$1"', { args: [facts.unit.name] })
+  try {
+    if (start !== undefined) await restart(server)
+  } catch (error) {
+    if (start !== 'restart') throw error
+    const old = Object.keys(files).flatMap((path) => (path === paths.command ? [] : [[path, facts.files[path] ?? '']]))
+    await switchTo(server, work.adoptAs ?? facts.current ?? folder, Object.fromEntries(old))
+    await restart(server)
+    throw Object.assign(error as Error, { message: `${messageOf(error)}\nit runs as before again` })
+  }
+}

@@ -1,0 +1,70 @@
+/** The rules of ufw that a peer needs, and connection attempts that find other firewalls. */
+import { execFile } from 'node:child_process'
+import { connect } from 'node:net'
+import { promisify } from 'node:util'
+import { formatHostPort, type HostPort } from '../../base/host-port.js'
+import { type Shell, type SshOptions, sshArguments } from './ssh.js'
+
+/** A firewall that drops packets costs this wait. A lost packet is sent again after 1 s and after 3 s. */
+const dialSeconds = 5
+
+/**
+ * The rules that ufw lacks, as its arguments. They only allow, so they never close ssh. A port that the user has a rule for is
+ * left to that rule.
+ */
+export function missingRules(
+  present: readonly string[],
+  webPorts: readonly number[],
+  port: number,
+  sources: readonly string[],
+): string[] {
+  const mention = (word: number | string) => present.filter((rule) => rule.split(/[ ,]|\/(?=tcp|udp)/).includes(String(word)))
+  const isOpen = mention(port).some((rule) => /^ufw allow \d+(?: |$)/.test(rule))
+  const closed = sources.filter(
+    (source) => !isOpen && !mention(source).some((rule) => mention(port).includes(rule) && !rule.includes(' proto ')),
+  )
+  return [
+    ...webPorts.filter((each) => each !== 0 && mention(each).length === 0).map((each) => `allow ${each}/tcp`),
+    ...(port === 0 ? [] : closed).map((source) => `allow from ${source} to any port ${port}`),
+  ]
+}
+
+export async function addRules(shell: Shell, rules: readonly string[]): Promise<void> {
+  await shell.run('set -f; for rule; do ufw $rule comment skein; done', { args: rules })
+}
+
+/** Deletes the rules that skein has added: all of them, or those for these sources. */
+export async function deleteRules(shell: Shell, present: readonly string[], sources?: readonly string[]): Promise<void> {
+  const own = present.flatMap((rule) => /^ufw (allow .*) comment 'skein'$/.exec(rule)?.[1] ?? [])
+  const args = own.filter((rule) => sources?.some((source) => rule.includes(` ${source} `)) ?? true)
+  if (args.length > 0) await shell.run('set -f; for rule; do ufw delete $rule; done', { args })
+}
+
+/** The addresses that the server cannot dial. A refusal counts as an answer, because no peer may listen there yet. */
+export async function undialled(shell: Shell, addresses: readonly HostPort[]): Promise<string[]> {
+  const script = `while [ $# -gt 0 ]; do
+      { said=$(timeout ${dialSeconds} bash -c ': <"/dev/tcp/$0/$1"' "$1" "$2" 2>&1) || case $said in *refused*) ;; *) echo "$3"; esac; } &
+      shift 3
+    done; wait`
+  const args = addresses.flatMap((each) => [each.host, String(each.port), formatHostPort(each)])
+  return args.length === 0 ? [] : (await shell.run(script, { args })).split('\n').filter(Boolean)
+}
+
+/** Dials the server's ports from this machine, and returns a warning unless all answer. */
+export async function checkVisitors(target: string, ports: readonly number[], o: SshOptions): Promise<string[]> {
+  const { stdout } = await promisify(execFile)('ssh', sshArguments(target, o, ['-G']))
+  if (/^proxy(?:jump|command) /m.test(stdout))
+    return [`${target}: its ports were not dialled from here, because ssh uses a proxy`]
+  const host = /^hostname (.*)$/m.exec(stdout)?.[1] ?? ''
+  const dial = (port: number) =>
+    new Promise<number[]>((resolve) => {
+      const socket = connect({ host, port, timeout: dialSeconds * 1_000 })
+      const end = (isOpen: boolean): void => resolve(socket.destroy() && isOpen ? [] : [port])
+      socket.on('connect', () => end(true)).on('timeout', () => end(false))
+      socket.on('error', ({ code }: NodeJS.ErrnoException) => end(code === 'ECONNREFUSED'))
+    })
+  const closed = (await Promise.all(ports.filter((port) => port !== 0).map(dial))).flat().join(' and ')
+  return closed === ''
+    ? []
+    : [`${target}: port ${closed} cannot be dialled from here; open it in the firewall of the host and of its provider`]
+}

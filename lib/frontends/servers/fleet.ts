@@ -1,0 +1,151 @@
+/** Reaches the servers of a cluster, and the cluster through them. */
+import { limited } from '../../base/async/limited.js'
+import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
+import { parseHostPort } from '../../base/host-port.js'
+import { pause } from '../../base/pause.js'
+import { retryClassOf } from '../../base/retry.js'
+import { systemClock } from '../../base/system.js'
+import { connect } from '../../peer/client/connect.js'
+import { invalidOption } from '../../protocol/contract/call-options.js'
+import type { Client } from '../../protocol/contract/cluster.js'
+import type { Node } from '../../protocol/contract/nodes.js'
+import { formatAccessString, isAccessString, parseAccessString } from '../../protocol/security/access-key.js'
+import { inspect, type Server } from './inspect.js'
+import { openShell, parseTarget, type SshOptions, serverError } from './ssh.js'
+import { connectThroughSsh } from './tunnel.js'
+
+/** What a machine must remember to reach a cluster again. It holds a secret. */
+export interface ServerContext {
+  /** An admin's access key, or a manager's join string. */
+  readonly connect: string
+  /** The servers, as `user@host`. Without any, the cluster is dialled directly. */
+  readonly targets: readonly string[]
+}
+
+/** What a call will change. */
+export interface ServerPlan {
+  /** What happens to the cluster. */
+  readonly summary: string
+  /** The servers that change, each with its steps. */
+  readonly servers: readonly { readonly target: string; readonly steps: readonly string[] }[]
+  /** What the user should know before agreeing. */
+  readonly notes: readonly string[]
+}
+
+/** The options of every call that changes servers. */
+export interface ChangeOptions extends SshOptions {
+  /** Sees the plan before anything changes, and returns whether to go on. Default: go on. */
+  readonly confirm?: ((plan: ServerPlan) => boolean | Promise<boolean>) | undefined
+  /** Called with a line for each step that is done. */
+  readonly onProgress?: ((text: string) => void) | undefined
+  /** Called whenever the context has changed, so that an interrupted call can go on. No targets are left after the last server. */
+  readonly onContext?: ((context: ServerContext) => void | Promise<void>) | undefined
+}
+
+/** The outcome of a call that changes servers. */
+export interface ServerChange {
+  /** What was shown to `confirm`. */
+  readonly plan: ServerPlan
+  /** False if `confirm` has declined. */
+  readonly isApplied: boolean
+  /** What is still wrong, or could not be checked. */
+  readonly warnings: readonly string[]
+}
+
+/** Each server costs two ssh processes. */
+const targetsMax = 200
+/** For a node to join, vote or leave. A manager's first snapshot may be large. */
+const patienceMs = 180_000
+
+/** Logs in to each target and inspects it. A target that fails is in `failures`. */
+export async function openServers(targets: readonly string[], o: SshOptions) {
+  if (targets.length > targetsMax) throw invalidOption('targets', `targets: expected at most ${targetsMax}`, targets.length)
+  for (const target of targets) parseTarget(target)
+  const opened: AsyncDisposable[] = []
+  const failures = new Map<string, unknown>()
+  // Only one ssh can ask on the terminal, so each first tries without questions.
+  const [prompting, inTurn] = [limited(1), limited(16)]
+  const open = async (target: string): Promise<Server> => {
+    const shell = await openShell(target, { ...o, mayPrompt: false }).catch((error: unknown) => {
+      const mayAsk =
+        o.mayPrompt && isSkeinError(error, 'ERR_SKEIN_SERVER') && /refused-key|unknown-host/.test(error.detail.reason)
+      return mayAsk ? prompting(() => openShell(target, o)) : Promise.reject(error)
+    })
+    opened.push(shell)
+    return { shell, facts: await inspect(shell) }
+  }
+  const all = [...new Set(targets)].map((target) => inTurn(() => open(target)).catch((error) => void failures.set(target, error)))
+  const servers = (await Promise.all(all)).filter((server) => server !== undefined)
+  const close = async () => void (await Promise.all(opened.map((shell) => shell[Symbol.asyncDispose]())))
+  if (o.signal?.aborted) await close()
+  o.signal?.throwIfAborted()
+  return { servers, failures, [Symbol.asyncDispose]: close }
+}
+
+/** Throws one error that names all of them. It has the code of the first. */
+export function refuse(errors: readonly unknown[]): void {
+  const [first] = errors
+  if (errors.length > 0 && !(first instanceof SkeinError)) throw first
+  if (first instanceof SkeinError)
+    throw new SkeinError(first.code, [...errors.map(messageOf), 'nothing was changed'].join('\n'), first.detail)
+}
+
+export function connectTo(
+  { connect: url, targets }: ServerContext,
+  { sshConfig, mayPrompt, signal }: SshOptions,
+): Promise<Client> {
+  return targets.length === 0
+    ? connect(url, { signal })
+    : connectThroughSsh({ connect: url, targets, sshConfig, mayPrompt, signal })
+}
+
+/** A key that names the present managers still works when the first ones are gone. */
+export function withManagers(url: string, nodes: readonly Node[]): string {
+  const addresses = nodes.filter(({ role }) => role === 'manager').map(({ address }) => address)
+  return isAccessString(url) && addresses.length > 0 ? formatAccessString({ ...parseAccessString(url), addresses }) : url
+}
+
+/** The node of a server that cannot be asked, by its name, its host's name or its address. */
+export function guessNode(target: string, nodes: readonly Node[]): Node | undefined {
+  const { host } = parseTarget(target)
+  const found = nodes.filter(({ description, address }) => [description?.hostname, parseHostPort(address)?.host].includes(host))
+  return nodes.find(({ name }) => name === host) ?? (found.length === 1 ? found[0] : undefined)
+}
+
+/** Repeats the check until it gives a value, also across an election. @throws {SkeinError} ERR_SKEIN_SERVER */
+export async function until<T>(
+  target: string,
+  what: string,
+  o: SshOptions,
+  check: () => Promise<T | false | undefined>,
+): Promise<T> {
+  let why = ''
+  for (const endMs = systemClock.now() + patienceMs; systemClock.now() < endMs; await pause(systemClock, 200, o.signal)) {
+    o.signal?.throwIfAborted()
+    const value = await check().catch((error: unknown) => {
+      if (retryClassOf(error) === undefined) throw error
+      why = ` (${messageOf(error)})`
+    })
+    if (value) return value
+  }
+  throw serverError(
+    target,
+    'timeout',
+    `waited ${patienceMs / 1_000} s in vain until ${what}${why}; see skein doctor, and run this command again`,
+  )
+}
+
+/** Changes the node's role, and waits until it votes or has left Raft. */
+export async function changeRole(
+  { nodes }: Client,
+  target: string,
+  node: string,
+  verb: 'promote' | 'demote',
+  o: SshOptions,
+): Promise<void> {
+  await until(target, `the cluster accepts to ${verb} it`, o, () => nodes[verb](node))
+  await until(target, `its role has changed`, o, async () => {
+    const { becoming, raft } = await nodes.get(node)
+    return becoming === undefined && (verb === 'promote' ? raft === 'voter' || raft === 'leader' : raft === undefined)
+  })
+}

@@ -1,0 +1,203 @@
+/** Finds out what a server has. It changes nothing. */
+import * as v from 'valibot'
+import { commandText } from '../../base/text/command-text.js'
+import { flagValue } from './settings.js'
+import { type Shell, serverError } from './ssh.js'
+import { expand, ownMark, paths, readEnv, readUnit, type UnitText } from './unit.js'
+
+export interface Server {
+  readonly shell: Shell
+  readonly facts: Facts
+}
+
+export interface Facts {
+  readonly target: string
+  /** The same for two targets that lead to one machine. */
+  readonly machine: string
+  readonly hostname: string
+  /** As `uname -sm` prints it. */
+  readonly platform: string
+  /** Whether it is Debian, Ubuntu, or derived from them. */
+  readonly isDebian: boolean
+  readonly hasSystemd: boolean
+  readonly hasGlibc: boolean
+  /** `foreign`: the engine's socket is not open to the group `docker`, as with a snap. */
+  readonly docker: 'running' | 'stopped' | 'missing' | 'foreign'
+  /** The address at which ssh has arrived, and the sources of the default routes. The best for other servers is the first. */
+  readonly addresses: readonly string[]
+  /** The source of the default route, which a peer advertises by itself. */
+  readonly routedAddress: string | undefined
+  readonly listeners: readonly { readonly protocol: string; readonly port: number; readonly program: string }[]
+  readonly freeBytes: { readonly versions: number; readonly dir: number }
+  /** The rules of an active ufw, as the commands that add them. */
+  readonly ufw: readonly string[] | undefined
+  /** The programs of Node that can be copied. */
+  readonly nodes: readonly { readonly version: string; readonly path: string }[]
+  /** The folders in /opt/skein, and the one that `current` leads to. */
+  readonly folders: readonly string[]
+  readonly current: string | undefined
+  /** The name of the installed parcel of acme-client. */
+  readonly acme: string | undefined
+  /** By path, the files that skein writes. A missing file is empty. */
+  readonly files: Readonly<Record<string, string>>
+  readonly isRestartDue: boolean
+  readonly dir: string
+  readonly unit: Unit | undefined
+  /** Set once a peer has begun to join or found a cluster here. `cluster` is empty until it has joined. */
+  readonly identity: v.InferOutput<typeof identitySchema> | undefined
+}
+
+export interface Unit extends UnitText {
+  readonly name: string
+  /** Whether skein has written the unit, and no drop-in replaces its command. */
+  readonly isOwn: boolean
+  readonly isActive: boolean
+  readonly isEnabled: boolean
+  /** The flags and the environment as the peer receives them. */
+  readonly expanded: { readonly flags: readonly string[]; readonly env: UnitText['env'] }
+  /** The package that the unit runs, if npm has installed it. */
+  readonly manual: { readonly root: string; readonly version: string; readonly node: string } | undefined
+}
+
+const identitySchema = v.object({
+  cluster: v.string(),
+  node: v.string(),
+  name: v.string(),
+  role: v.string(),
+  address: v.string(),
+})
+
+/** A copy of a distribution's Node would break with the next upgrade of libnode. */
+const describeNode = `process.config.variables.node_shared ? '' : process.versions.node + ' ' + process.execPath`
+
+const hostQuestions = {
+  machine: 'cat /etc/machine-id /proc/sys/kernel/random/boot_id; uname -n',
+  hostname: 'uname -n',
+  platform: 'uname -sm',
+  os: '. /etc/os-release; echo $ID $ID_LIKE',
+  systemd: '[ -d /run/systemd/system ] && echo yes',
+  glibc: 'getconf GNU_LIBC_VERSION',
+  docker: 'stat -Lc %G /var/run/docker.sock; command -v dockerd',
+  dockerState: 'systemctl is-active docker',
+  routes: 'ip route get 192.0.2.1; ip route get 2001:db8::1',
+  listeners: 'ss -Hlntup',
+  ufw: `ufw status | grep -qx 'Status: active' && ufw show added`,
+  nodes: `for node in node ${paths.versions}/current/bin/node; do $node -p "${describeNode}"; done`,
+  folders: `ls ${paths.versions}`,
+  current: `basename "$(readlink -e ${paths.versions}/current)"`,
+  acme: `basename "$(readlink -e ${paths.versions}/node_modules/acme-client)"`,
+  dueRestart: `ls ${paths.dueRestart}`,
+  units: `cd /etc/systemd/system; grep -lE 'skein.* up( |$)' *.service *.service.d/*.conf | sed 's|\\.d/.*||' | sort -u |
+    while read -r unit; do echo "@unit $unit $(systemctl is-active "$unit") $(systemctl is-enabled "$unit")"; systemctl cat "$unit"; done`,
+}
+
+/** @throws {SkeinError} ERR_SKEIN_SERVER, ERR_SKEIN_UNREACHABLE */
+export async function inspect(shell: Shell): Promise<Facts> {
+  const { target } = shell
+  const host = await ask(shell, hostQuestions)
+  const hostname = host.hostname.trim()
+  const found = chooseUnit(target, host.units)
+  const name = found?.name ?? 'skein.service'
+  const envFiles = [...new Set(found?.envFiles.filter((path) => path !== paths.firstStart))]
+  const files = await ask(
+    shell,
+    Object.fromEntries(
+      [paths.command, paths.env, paths.unit(name), paths.dropIn(name), ...envFiles].map((path) => [
+        path,
+        commandText(['cat', path]),
+      ]),
+    ),
+  )
+  const env = { ...found?.env, ...readEnv(envFiles.map((path) => files[path]).join('\n')) }
+  const flags = expand(found?.flags ?? [], hostname, env)
+  const dir = flagValue(flags, 'dir') ?? env.SKEIN_DIR ?? (found === undefined ? paths.dir : '')
+  if (!dir.startsWith('/')) throw serverError(target, 'unit', `${name} names no absolute directory; add --dir to its ExecStart`)
+  const peer = await ask(shell, {
+    identity: commandText(['cat', `${dir}/identity.json`]),
+    free: `for path in ${commandText([paths.versions, dir])}; do until [ -e "$path" ]; do path=$(dirname "$path"); done; stat -fc '%a %S' "$path"; done`,
+    manual: found === undefined || host.current.trim() !== '' ? '' : manualQuestion(found.program, env.PATH),
+  })
+  const [root = '', version = '', node] = linesOf(peer.manual)
+  const [versions = 0, ofDir = 0] = linesOf(peer.free).map((line) => line.split(' ').reduce((all, each) => all * Number(each), 1))
+  const routed = [...host.routes.matchAll(/ src (?!fe80:)(\S+)/g)].map(([, address = '']) => address)
+  const arrival = /^(?!127\.)[\d.]+$/.test(shell.arrival ?? '') ? [shell.arrival ?? ''] : []
+  const isOwn = files[paths.unit(name)]?.startsWith(ownMark) === true && found?.startFile === paths.unit(name)
+  return {
+    target,
+    machine: host.machine,
+    hostname,
+    platform: host.platform.trim(),
+    isDebian: /\b(?:debian|ubuntu)\b/.test(host.os),
+    hasSystemd: host.systemd !== '',
+    hasGlibc: host.glibc !== '',
+    docker: dockerState(host.docker, host.dockerState.trim()),
+    addresses: [...new Set([...arrival, ...routed])],
+    routedAddress: routed[0],
+    listeners: linesOf(host.listeners).map((line) => {
+      const [protocol = '', , , , local = ''] = line.split(/\s+/)
+      return { protocol, port: Number(local.split(':').at(-1)), program: /"([^"]+)"/.exec(line)?.[1] ?? 'another program' }
+    }),
+    freeBytes: { versions, dir: ofDir },
+    ufw: host.ufw === '' ? undefined : linesOf(host.ufw).filter((line) => line.startsWith('ufw ')),
+    nodes: [...host.nodes.matchAll(/^([\d.]+) (.+)$/gm)].map(([, version = '', path = '']) => ({ version, path })),
+    folders: linesOf(host.folders).filter((folder) => /^\d/.test(folder)),
+    current: linesOf(host.current)[0],
+    acme: linesOf(host.acme)[0]?.slice(1),
+    files,
+    isRestartDue: host.dueRestart !== '',
+    dir,
+    unit: found && {
+      ...found,
+      isOwn,
+      expanded: { flags, env },
+      manual: node === undefined ? undefined : { root, version, node },
+    },
+    identity: readIdentity(target, dir, peer.identity),
+  }
+}
+
+/** Runs each command, and returns its stdout. A command that fails gives what it has printed. */
+async function ask<Name extends string>(shell: Shell, questions: Record<Name, string>): Promise<Record<Name, string>> {
+  const script = Object.values(questions).map((command) => `(${command || ':'}\n) </dev/null 2>/dev/null; printf '\\0'`)
+  const answers = (await shell.run(`set +e\n${script.join('\n')}`)).split('\0')
+  return Object.fromEntries(Object.keys(questions).map((name, at) => [name, answers[at] ?? ''])) as Record<Name, string>
+}
+
+function linesOf(text: string): string[] {
+  return text.split('\n').filter((line) => line !== '')
+}
+
+/** Among several units that run a peer, the one that is in use. */
+function chooseUnit(target: string, text: string) {
+  const all = text.split(/^@unit /m).flatMap((part) => {
+    const [name = '', active, enabled] = part.slice(0, part.indexOf('\n')).split(' ')
+    const unit = readUnit(part)
+    return unit === undefined ? [] : { ...unit, name, isActive: active === 'active', isEnabled: enabled === 'enabled' }
+  })
+  const used = all.length > 1 ? all.filter(({ isActive, isEnabled }) => isActive || isEnabled) : all
+  if (all.length < 2 || used.length === 1) return used[0]
+  throw serverError(target, 'unit', `several units run a peer: ${all.map(({ name }) => name).join(', ')}; enable exactly one`)
+}
+
+/** Prints the package's folder, its version and its Node. */
+function manualQuestion(program: readonly string[], path: string | undefined): string {
+  const node = program.find((word) => word.endsWith('/node')) ?? 'node'
+  return `set -e; set -- ${commandText([program.at(-1) ?? '', node, path ?? ''])}; PATH=$3\${3:+:}$PATH
+    cli=$(readlink -e "$(command -v "$1" || echo "$1")"); root=\${cli%/dist/npm/cli.js}; [ "$root" != "$cli" ]; echo "$root"
+    "$2" -p 'require(process.argv[1]).version + "\\n" + process.execPath' "$root/package.json"`
+}
+
+function dockerState(found: string, state: string): Facts['docker'] {
+  const [first] = linesOf(found)
+  if (first === undefined) return 'missing'
+  if (!first.startsWith('/') && first !== 'docker') return 'foreign'
+  return first === 'docker' && state === 'active' ? 'running' : 'stopped'
+}
+
+function readIdentity(target: string, dir: string, text: string): Facts['identity'] {
+  try {
+    return text === '' ? undefined : v.parse(identitySchema, JSON.parse(text))
+  } catch {
+    throw serverError(target, 'directory', `${dir}/identity.json is damaged; restore it, or move the directory away`)
+  }
+}

@@ -1,0 +1,75 @@
+/** `server install`: one machine's part of `server add`, for cloud-init and Ansible. */
+import { connect } from '../../peer/client/connect.js'
+import { invalidOption } from '../../protocol/contract/call-options.js'
+import { parseJoinString } from '../../protocol/security/join-token.js'
+import { bringSoftware, configure, type InstallOptions, prepare } from './carry-out.js'
+import { refuse, type ServerChange } from './fleet.js'
+import { inspect } from './inspect.js'
+import { planServers, type Work } from './plan.js'
+import { localShell, serverError } from './ssh.js'
+
+/** The options of `installServer`. A machine without a peer needs either `found` or `join`. */
+export interface InstallServerOptions extends InstallOptions {
+  /** Founds a new cluster. */
+  readonly found?: boolean | undefined
+  /** The join string of a manager or a worker. */
+  readonly join?: string | undefined
+  /** Default: the host's name. */
+  readonly name?: string | undefined
+  /** The address at which other servers dial this one, with or without a port. */
+  readonly advertise?: string | undefined
+}
+
+/**
+ * Installs this skein on this machine as a unit of systemd, and returns once the peer runs. A machine that has a peer gets this
+ * version and the settings. Needs root, or sudo without a password.
+ * @throws ERR_SKEIN_SERVER, ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_BAD_JOIN_STRING
+ */
+export async function installServer(o: InstallServerOptions): Promise<ServerChange> {
+  const { found = false, join } = o
+  if (join !== undefined) parseJoinString(join)
+  const shell = localShell(o)
+  const { build, situation } = await prepare(o, { [shell.target]: { name: o.name, address: o.advertise } })
+  const facts = await inspect(shell)
+  const isMember = Boolean(facts.identity?.cluster)
+  if (found ? join !== undefined : join === undefined && !isMember)
+    throw invalidOption('join', 'join: give either --found, or a join string with --join-stdin or SKEIN_JOIN', undefined)
+  const id = isMember && join !== undefined ? await clusterOf(join, o) : undefined
+  const cluster = found && !isMember ? undefined : { id, nodes: undefined }
+  // The Node that runs this command may be on nobody's PATH.
+  const nodes =
+    facts.nodes.length > 0 || (process.config.variables as { node_shared?: boolean }).node_shared
+      ? facts.nodes
+      : [{ version: process.versions.node, path: process.execPath }]
+  const server = { shell, facts: { ...facts, nodes } }
+  const { works, problems, notes } = planServers({
+    ...situation,
+    servers: [server.facts],
+    cluster,
+    firewall: false,
+    switchesVersion: true,
+  })
+  refuse(problems.map(({ target, reason, text }) => serverError(target, reason, text)))
+  const work = works[0] as Work
+  const summary = isMember ? `keep the node ${work.name}` : `${found ? 'found a new' : 'join the'} cluster`
+  const plan = { summary, servers: work.steps.length > 0 ? [{ target: shell.target, steps: work.steps }] : [], notes }
+  if ((await o.confirm?.(plan)) === false) return { plan, isApplied: false, warnings: [] }
+  await bringSoftware(server, work, build, o)
+  await configure(server, work, join === undefined ? {} : { join: join.trim() })
+  const ports = `${work.address?.port} (TCP and UDP) from the other servers, and ${work.webPorts.filter(Boolean).join(' and ')} from anywhere`
+  return {
+    plan,
+    isApplied: true,
+    warnings: facts.ufw && !isMember ? [`ufw is active, and was not changed; allow port ${ports}`] : [],
+  }
+}
+
+/** Undefined if the cluster does not answer, or no longer accepts the string. A member does not need it. */
+async function clusterOf(join: string, { signal }: InstallOptions): Promise<string | undefined> {
+  try {
+    await using client = await connect(join, { signal })
+    return (await client.clusterStatus()).cluster
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,152 @@
+/** The steps that change one server. Each may be interrupted, and may be repeated. */
+import { createReadStream } from 'node:fs'
+import { commandText } from '../../base/text/command-text.js'
+import { clusterLabel } from '../../model/data/volume.js'
+import type { Facts, Server } from './inspect.js'
+import { type NodeOptions, nodeSource, oldestNode } from './node-source.js'
+import type { Build, Parcel } from './parcel.js'
+import { type Shell, serverError } from './ssh.js'
+import { paths, type UnitSetup, unitFiles } from './unit.js'
+
+const part = `${paths.versions}/.part`
+/** The script of an interrupted run may still be at work. */
+const locked = 'exec 9>/run/skein.lock; flock 9'
+/** A folder gets its name only when it is complete and on the disk. */
+const inPart = `${locked}; mkdir -p ${part}; cd ${part}`
+const finishPart = `chmod -R u=rwX,go=rX .; sync -f .; cd /; [ -e "$1" ] || mv ${part} "$1"; rm -rf ${part}; sync -f "$1"`
+
+export async function installDocker({ shell }: Server): Promise<void> {
+  await shell.run(`${locked}; export DEBIAN_FRONTEND=noninteractive NEEDRESTART_MODE=l
+    # Output goes to a file, so that a lost connection does not stop dpkg halfway.
+    trap '[ $? = 0 ] || { echo "Docker could not be installed:"; tail -n 8 /var/log/skein-docker.log; } >&2' EXIT
+    { if ! command -v dockerd || dpkg-query -Wf '\${Status}' docker.io | grep -E 'unpacked|half'; then
+        dpkg --configure -a || true
+        # On a new server, cloud-init or the daily upgrade may hold apt's locks.
+        for try in $(seq 60); do apt-get update 2>&1 | tee /dev/stderr | grep -q 'Could not get lock' || break; sleep 5; done
+        apt-get install -y -o DPkg::Lock::Timeout=300 --install-recommends docker.io
+      fi
+      systemctl enable --now docker
+    } </dev/null >>/var/log/skein-docker.log 2>&1`)
+}
+
+/** Puts this skein and a Node beside the other versions, unless they are there. The peer is not affected. */
+export async function upload({ shell, facts }: Server, { skein }: Build, o: NodeOptions): Promise<void> {
+  if (facts.folders.includes(skein.name)) return
+  const { type, from, sha256 } = nodeSource(facts, o)
+  const fetch = {
+    file: 'cat >node.file',
+    copy: 'cp "$1" node.file',
+    download: `if command -v curl; then curl -fsSL --connect-timeout 20 --speed-time 60 --speed-limit 1000 -o node.file -- "$1"
+      else /usr/lib/apt/apt-helper download-file "$1" node.file; fi || fail "cannot be downloaded; bring one with --node FILE"`,
+  }[type]
+  const script = `${locked}; rm -rf ${part}; mkdir -p ${part}/bin; cd ${part}
+    from=$1; fail() { echo "Node from $from $1" >&2; rm -rf ${part}; exit 1; }
+    ${fetch}
+    [ -z "$2" ] || echo "$2  node.file" | sha256sum -c --status || fail "does not have the SHA-256 $2"
+    if [ "$(head -c 4 node.file | tail -c 3)" = ELF ]; then mv node.file bin/node
+    else tar -xOf node.file --wildcards '*bin/node' >bin/node || fail 'is neither the program nor an archive with bin/node'; fi
+    rm -f node.file; chmod 755 bin/node
+    version=$(bin/node -p process.versions.node) || fail "does not run on $(uname -sm)"
+    printf '%s\\n' ${oldestNode} "$version" | sort -CV || fail "is $version, and skein needs ${oldestNode}"`
+  await shell.run(script, { args: [from, sha256], input: type === 'file' ? createReadStream(from) : '' })
+  const check = `bin/node --input-type=module -e "await import('classic-level'); await import('./dist/npm/index.js')"`
+  await unpack(shell, skein, `${paths.versions}/${skein.name}`, check)
+}
+
+/** Every version finds the package there, so an upgrade from a laptop without it cannot lose it. */
+export async function uploadAcme({ shell }: Server, acme: Parcel): Promise<void> {
+  const modules = `${paths.versions}/node_modules`
+  await shell.run(`${locked}; rm -rf ${part}; mkdir -p ${modules}`)
+  await unpack(shell, acme, `${modules}/.${acme.name}`, ':')
+  await link(shell, `.${acme.name}`, `${modules}/acme-client`)
+}
+
+async function unpack(shell: Shell, parcel: Parcel, folder: string, check: string): Promise<void> {
+  const script = `${inPart}; { tar -xzm --no-same-owner && ${check}; } || { rm -rf ${part}; exit 1; }; ${finishPart}`
+  await shell.run(script, { args: [folder], input: parcel.archive() })
+}
+
+async function link(shell: Shell, to: string, path: string): Promise<void> {
+  await shell.run('ln -sfn "$1" "$2.new"; mv -T "$2.new" "$2"; sync -f "$2"', { args: [to, path] })
+}
+
+/** Copies the package that npm has installed, with its neighbours and its Node. An upgrade can then switch back to it. */
+export async function adopt({ shell, facts }: Server, folder: string): Promise<void> {
+  const { root = '', node = '' } = facts.unit?.manual ?? {}
+  const script = `${locked}; rm -rf ${part}; mkdir -p ${part}/bin ${part}/dist ${part}/node_modules; cd ${part}
+    cp "$2/package.json" .; cp -r "$2/dist/npm" dist; cp "$3" bin/node
+    for from in "$2/node_modules" "$(dirname "$2")"; do for package in "$from"/*; do
+      case $package in */node_modules/npm | */node_modules/corepack | "$2") ;;
+        */node_modules/*) [ -e "node_modules/\${package##*/}" ] || [ ! -e "$package" ] || cp -rH "$package" node_modules; esac
+    done; done
+    bin/node --input-type=module -e "await import('classic-level')"; ${finishPart}`
+  await shell.run(script, { args: [`${paths.versions}/${folder}`, root, node] })
+}
+
+/** The unit that the server has, for the version in this folder. */
+export function setupOf({ unit, dir }: Facts, folder: string): UnitSetup {
+  return { name: unit?.name ?? 'skein.service', dir, flags: unit?.flags ?? [], adopted: unit?.isOwn ? undefined : unit, folder }
+}
+
+/** Makes an uploaded version the one that the next start runs, and fits the unit to it. */
+export async function switchTo(
+  { shell, facts }: Server,
+  folder: string,
+  files = unitFiles(setupOf(facts, folder)),
+): Promise<void> {
+  await link(shell, folder, `${paths.versions}/current`)
+  await writeFiles(shell, files)
+}
+
+/** Replaces the files in their order, each at once. Their texts travel on stdin, because they may hold secrets. */
+export async function writeFiles(shell: Shell, files: Readonly<Record<string, string>>): Promise<void> {
+  const modeOf = (path: string) => (path === paths.command ? 755 : path.startsWith('/etc/skein.') ? 600 : 644)
+  const lines = Object.entries(files).map(([path, text]) => `${modeOf(path)} x${Buffer.from(text).toString('base64')} ${path}\n`)
+  const script = `${locked}; while read -r mode text path; do
+      mkdir -p "\${path%/*}"; (umask 077; echo "\${text#x}" | base64 -d >"$path.new"); chmod "$mode" "$path.new"
+      sync "$path.new"; mv -T "$path.new" "$path"; sync "\${path%/*}"
+    done; systemctl daemon-reload`
+  await shell.run(script, { input: lines.join('') })
+}
+
+/** Creates the user and its directory. The directory of a node that was removed is moved to `asideAs` first. */
+export async function prepareDirectory({ shell, facts }: Server, asideAs: string | undefined): Promise<void> {
+  const script = `if [ -n "$2" ]; then systemctl stop "$3" 2>/dev/null || true; mv -T "$1" "$2"; fi
+    getent group skein >/dev/null || groupadd --system skein
+    id skein >/dev/null 2>&1 || useradd --system --gid skein --home-dir "$1" --shell /usr/sbin/nologin skein
+    [ -e "$1" ] || install -d -m 700 -o skein -g skein "$1"`
+  await shell.run(script, { args: [facts.dir, asideAs ?? '', setupOf(facts, '').name] })
+}
+
+/** Starts or restarts the peer, and returns once it is ready. @throws {SkeinError} ERR_SKEIN_SERVER with the peer's last lines */
+export async function restart({ shell, facts }: Server): Promise<void> {
+  const script = `systemctl enable -q "$1"; since=$(date +%s)
+    if systemctl restart "$1" 2>/dev/null; then rm -f ${paths.dueRestart}
+    else echo failed; journalctl --sync || true; journalctl -q -u "$1" --since "@$since" -n 12 -o cat || true; fi`
+  const { name } = setupOf(facts, '')
+  const said = (await shell.run(script, { args: [name] })).trim().replace(/^failed/, ':')
+  if (said !== '') throw serverError(shell.target, 'start', `the peer does not start (journalctl -u ${name})${said}`)
+}
+
+/** Stops the peer with its containers and its proxy, for good. */
+export async function stop({ shell, facts: { unit, dir, identity } }: Server): Promise<void> {
+  if (unit === undefined) return
+  // `down` comes first, so that a peer with --keep-tasks stops its containers in order.
+  const down = identity === undefined ? ':' : commandText(['skein', 'down', '--dir', dir])
+  await shell.run(`systemctl disable -q "$1"; ${down} || true; systemctl stop "$1"; ${down}`, { args: [unit.name] })
+}
+
+/** Removes what skein has installed, except Docker. `purge` also deletes the directory, the settings and the cluster's volumes. */
+export async function uninstall({ shell, facts }: Server, { purge }: { readonly purge: boolean }): Promise<void> {
+  const unit = paths.unit(setupOf(facts, '').name)
+  const data = `if [ -n "$3" ] && command -v docker >/dev/null; then
+      docker volume ls -q --filter "label=${clusterLabel}=$3" | xargs -r docker volume rm
+    fi
+    # The directory may be a mount point. Its identity goes last, so that a second run still knows the cluster.
+    if [ -d "$2" ]; then find "$2/" -xdev -mindepth 1 ! -path "$2/identity.json" -delete; rm -f "$2/identity.json"; rmdir "$2" || true; fi
+    rm -rf "$2".removed-* ${paths.env}; userdel skein 2>/dev/null || true`
+  const script = `${locked}; ${purge ? data : ':'}
+    rm -rf "$1" "$1.d" ${paths.firstStart} ${paths.dueRestart}; systemctl daemon-reload; systemctl reset-failed "\${1##*/}" 2>/dev/null || true
+    if grep -qs 'Written by skein' ${paths.command}; then rm ${paths.command}; fi; rm -rf ${paths.versions}`
+  await shell.run(script, { args: [unit, facts.dir, facts.identity?.cluster ?? ''] })
+}

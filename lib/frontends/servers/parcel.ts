@@ -1,0 +1,87 @@
+/** Packs this process's own skein for a server, with its dependencies from wherever npm has put them. */
+import { createHash } from 'node:crypto'
+import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { dirname, join, posix } from 'node:path'
+import { gzipSync } from 'node:zlib'
+import { SkeinError } from '../../base/errors.js'
+import { archiveEnd, headerOf, paddingOf } from '../../runtime/files/tar.js'
+
+export interface Parcel {
+  /** The version and a digest of the files, such as `0.6.0-1f3a9c07d2`. */
+  readonly name: string
+  /** A tar archive, with gzip. */
+  archive(): Uint8Array
+}
+
+export interface Build {
+  readonly skein: Parcel
+  /** Undefined if acme-client is not installed beside skein. */
+  readonly acme: Parcel | undefined
+  /** The command that installs acme-client where this skein finds it. */
+  readonly acmeCommand: string
+}
+
+/** Sources, maps and types, and native code that was built for another system. The digest is then the same on every laptop. */
+const unneeded =
+  /\.(?:map|[cm]?ts|cc|h)$|^build\/(?:Release|Debug|Makefile|.*\.(?:mk|gypi|Makefile)$)|^prebuilds\/(?!linux-(?:x64|arm64))|(?:^|\/)\./
+
+/** @throws {SkeinError} ERR_SKEIN_MODULE_MISSING */
+export function packSkein(root = dirname(createRequire(import.meta.url).resolve('skein/package.json'))): Build {
+  const acme = findPackage(root, 'acme-client')
+  const isGlobal = /[\\/](?:lib|npm)[\\/]node_modules[\\/]skein$/.test(root)
+  return {
+    skein: pack(root, ['package.json', 'dist/npm']),
+    acme: acme === undefined ? undefined : pack(acme, ['']),
+    acmeCommand: `npm install ${isGlobal ? '--global ' : ''}acme-client`,
+  }
+}
+
+function pack(root: string, parts: readonly string[]): Parcel {
+  const files = new Map<string, Buffer>()
+  const add = (from: string, path: string, place: string): void => {
+    const source = join(from, path)
+    if (unneeded.test(path) || path === 'node_modules') return
+    if (!statSync(source).isDirectory()) files.set(posix.join(place, path), readFileSync(source))
+    else for (const name of readdirSync(source).sort()) add(from, posix.join(path, name), place)
+  }
+  for (const [place, from] of layOut(root)) for (const part of place === '.' ? parts : ['']) add(from, part, place)
+  const blocks = [...files].flatMap(([path, bytes]) => {
+    const entry = { path: Buffer.from(path).toString('latin1'), mode: 0o644, sizeBytes: bytes.length, modifiedMs: 0 }
+    return [headerOf({ ...entry, type: 'file' }), bytes, paddingOf(bytes.length)]
+  })
+  const tar = Buffer.concat([...blocks, archiveEnd])
+  let archive: Uint8Array | undefined
+  const name = `${manifestOf(root).version}-${createHash('sha256').update(tar).digest('hex').slice(0, 10)}`
+  return { name, archive: () => (archive ??= gzipSync(tar)) }
+}
+
+/** By its place in the parcel, the folder of each package. Optional dependencies stay behind, because they hold native code. */
+function layOut(root: string): ReadonlyMap<string, string> {
+  const places = new Map([['.', root]])
+  for (const [place, from] of places)
+    for (const name of Object.keys(manifestOf(from).dependencies ?? {})) {
+      if (name in (manifestOf(from).optionalDependencies ?? {})) continue
+      const found = findPackage(from, name)
+      const words = `${name}, which ${from} needs, is not installed; install skein again`
+      if (found === undefined) throw new SkeinError('ERR_SKEIN_MODULE_MISSING', words, { module: name })
+      const within = (folder: string) => posix.join(folder, 'node_modules', name)
+      let nearest = place
+      while (nearest !== '.' && !places.has(within(nearest))) nearest = posix.dirname(nearest)
+      const visible = places.get(within(nearest))
+      if (visible === undefined) places.set(within('.'), found)
+      else if (manifestOf(visible).version !== manifestOf(found).version) places.set(within(place), found)
+    }
+  return places
+}
+
+/** Searches as `import` does, but also finds a package that does not export its package.json. */
+function findPackage(from: string, name: string): string | undefined {
+  const candidate = join(from, 'node_modules', name)
+  if (existsSync(join(candidate, 'package.json'))) return realpathSync(candidate)
+  return dirname(from) === from ? undefined : findPackage(dirname(from), name)
+}
+
+function manifestOf(folder: string): { version: string; dependencies?: object; optionalDependencies?: object } {
+  return JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
+}

@@ -1,0 +1,186 @@
+/** Reads a peer's systemd unit, and writes the files that start the peer. Pure. @see systemd.syntax(7), systemd.exec(5) */
+import { commandText } from '../../base/text/command-text.js'
+
+export const paths = {
+  /** Holds a folder for each version, the link `current`, and `node_modules/acme-client` for all of them. */
+  versions: '/opt/skein',
+  command: '/usr/local/bin/skein',
+  dir: '/var/lib/skein',
+  env: '/etc/skein.env',
+  /** Exists until the first start has succeeded. It holds the join string, or nothing on a founder. */
+  firstStart: '/etc/skein.join',
+  /** Exists while the peer runs with older settings than its files have. */
+  dueRestart: '/run/skein.restart',
+  unit: (name: string) => `/etc/systemd/system/${name}`,
+  dropIn: (name: string) => `/etc/systemd/system/${name}.d/zz-skein.conf`,
+} as const
+
+/** What a unit and its drop-ins say. */
+export interface UnitText {
+  /** The words of `ExecStart` up to `up`. */
+  readonly program: readonly string[]
+  /** The words after `up`. Specifiers and variables are not expanded, so a literal % or $ is doubled. */
+  readonly flags: readonly string[]
+  /** The file whose `ExecStart` counts. */
+  readonly startFile: string
+  readonly env: Readonly<Record<string, string>>
+  readonly envFiles: readonly string[]
+}
+
+/** A peer's unit as skein wants it. */
+export interface UnitSetup {
+  readonly name: string
+  readonly dir: string
+  readonly flags: readonly string[]
+  /** The user's own unit, if there is one. It stays, and gets a drop-in. */
+  readonly adopted: UnitText | undefined
+  /** The name of the folder that `current` leads to. It begins with the version. */
+  readonly folder: string
+}
+
+export const ownMark = '# Written by skein server add.'
+const escapes: Readonly<Record<string, string>> = { n: '\n', t: '\t', r: '\r', s: ' ' }
+
+/** Reads the output of `systemctl cat`. Returns undefined unless the unit runs `skein up`. */
+export function readUnit(text: string): UnitText | undefined {
+  const unit = { start: [] as string[], startFile: '', env: [] as string[], envFiles: [] as string[] }
+  let file = ''
+  for (const line of text
+    .replace(/^[ \t]*[#;](?! \/).*\n/gm, '')
+    .replaceAll('\\\n', ' ')
+    .split('\n')) {
+    file = /^# (\/\S+\.(?:service|conf))$/.exec(line)?.[1] ?? file
+    const [, key, value = ''] = /^\s*(\w+)\s*=\s*(.*)/s.exec(line.trimEnd()) ?? []
+    if (key === 'ExecStart') [unit.start, unit.startFile] = [splitWords(value), file]
+    if (key === 'Environment') unit.env = value === '' ? [] : [...unit.env, ...splitWords(value)]
+    if (key === 'EnvironmentFile') unit.envFiles = value === '' ? [] : [...unit.envFiles, value.replace(/^-/, '')]
+  }
+  const { start, startFile, envFiles } = unit
+  const at = start.findIndex((word, index) => word === 'up' && /skein(?:\/.*cli\.js)?$/.test(start[index - 1] ?? ''))
+  const env = Object.fromEntries(unit.env.map((pair) => pair.split(/=(.*)/s, 2)))
+  return at < 0 ? undefined : { program: start.slice(0, at), flags: start.slice(at + 1), startFile, env, envFiles }
+}
+
+function splitWords(line: string): string[] {
+  const words = line.match(/(?:"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|\\.|[^ \t"'\\])+/gs) ?? []
+  const unescaped = (text: string) => text.replace(/\\(.)/gs, (_, letter) => escapes[letter] ?? letter)
+  const part = /"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|(\\.)/gs
+  return words.map((word) => word.replace(part, (_, double, single, bare) => unescaped(double ?? single ?? bare)))
+}
+
+function joinWords(words: readonly string[]): string {
+  return words.map((word) => (/^[\w@%+=:,./[\]-]+$/.test(word) ? word : `"${word.replace(/["\\]/g, '\\$&')}"`)).join(' ')
+}
+
+/** The word that systemd expands to this text. */
+export function literal(text: string): string {
+  return text.replace(/[%$]/g, '$&$&')
+}
+
+/** The words that the peer receives. Only the specifiers that make sense in its flags are known. */
+export function expand(words: readonly string[], hostname: string, env: UnitText['env']): string[] {
+  const known: UnitText['env'] = { '%%': '%', $$: '$', '%H': hostname, '%l': hostname.replace(/\..*/, ''), '%S': '/var/lib' }
+  return words.flatMap((word) =>
+    /^\$\w+$/.test(word)
+      ? splitWords(env[word.slice(1)] ?? '')
+      : word.replace(/%.|\$\$|\$\{(\w+)\}/g, (all, name) => (name === undefined ? (known[all] ?? all) : (env[name] ?? ''))),
+  )
+}
+
+/** Reads an environment file. Like systemd, it ignores a line that begins with `export`. */
+export function readEnv(text: string): Record<string, string> {
+  const lines = text.matchAll(/^[ \t]*(\w+)[ \t]*=[ \t]*(?:"((?:[^"\\]|\\.)*)"|'([^']*)'|([^\n]*))/gm)
+  const pairs = [...lines].map(([, name, double, single, bare = '']) => [
+    name,
+    double?.replace(/\\(["\\`$])/g, '$1') ?? single ?? bare.trim().replace(/\\(.)/g, '$1'),
+  ])
+  return Object.fromEntries(pairs)
+}
+
+/** Sets variables in an environment file, or removes those that are null. All other lines stay. */
+export function changeEnv(text: string, changes: Readonly<Record<string, string | null>>): string {
+  const present = readEnv(text)
+  const changed = Object.entries(changes).filter(([name, value]) => (present[name] ?? null) !== value)
+  if (changed.length === 0) return text
+  const kept = text.split('\n').filter((line) => line !== '' && !changed.some(([name]) => line.split('=')[0]?.trim() === name))
+  const added = changed.flatMap(([name, value]) => (value === null ? [] : `${name}="${value.replace(/["\\`$]/g, '\\$&')}"`))
+  return [...kept, ...added, ''].join('\n')
+}
+
+/** By path, the `skein` command, and the unit or its drop-in. */
+export function unitFiles(setup: UnitSetup): Record<string, string> {
+  const { name, adopted } = setup
+  const unit = adopted ? { [paths.dropIn(name)]: dropInText(setup, adopted) } : { [paths.unit(name)]: unitText(setup) }
+  return { [paths.command]: commandScript(setup.dir), ...unit }
+}
+
+function commandScript(dir: string): string {
+  return `#!/bin/sh
+${ownMark}
+# The link is resolved once, so a running peer keeps loading its own version.
+version=$(readlink -f ${paths.versions}/current)
+# A command asks this server's peer, unless another peer or a context is chosen.
+case $1 in up | restore | demo | server | context) ;; *)
+  if [ -z "\${SKEIN_DIR+1}\${SKEIN_CONNECT+1}\${SKEIN_CONTEXT+1}" ] && [ ! -e .skein ] &&
+    ! grep -qs '"current"' "\${XDG_CONFIG_HOME:-$HOME/.config}/skein/contexts.json"; then
+    export SKEIN_DIR=${commandText([dir])}
+  fi
+esac
+PATH=$PATH:$version/bin exec "$version/bin/node" "$version/dist/npm/cli.js" "$@"
+`
+}
+
+function serviceLines({ folder }: UnitSetup): string {
+  // Releases before 0.6.0 never report that they are ready.
+  const notify = /^0\.[1-5]\./.test(folder) ? '' : 'Type=notify\nNotifyAccess=all\nTimeoutStartSec=300\n'
+  return `${notify}# A task that runs out of memory ends alone.
+OOMPolicy=continue
+EnvironmentFile=-${paths.env}
+EnvironmentFile=-${paths.firstStart}
+ExecStartPost=+/bin/rm -f ${paths.firstStart}`
+}
+
+function dropInText(setup: UnitSetup, { program, flags, startFile, env }: UnitText): string {
+  // The manual's units find skein's command on the PATH. Their own line stays in force until a setting changes.
+  const isKept =
+    program.join(' ') === '/usr/bin/env skein' && env.PATH === undefined && joinWords(flags) === joinWords(setup.flags)
+  const start = `ExecStart=\nExecStart=${paths.command} up ${joinWords(setup.flags)}\n`
+  return `${ownMark}\n[Service]\n${serviceLines(setup)}\n${isKept && startFile !== paths.dropIn(setup.name) ? '' : start}`
+}
+
+function unitText(setup: UnitSetup): string {
+  const dir = joinWords([literal(setup.dir)])
+  return `${ownMark} Changes of the flags in ExecStart are kept. For other changes, use systemctl edit.
+[Unit]
+Description=skein peer
+# The peer outlives a restart of the engine.
+Wants=network-online.target docker.service
+After=network-online.target docker.service
+# The other servers may be away for any time.
+StartLimitIntervalSec=0
+
+[Service]
+User=skein
+SupplementaryGroups=docker
+# For the names of services, and for ports below 1024. Tasks inherit neither.
+AmbientCapabilities=CAP_NET_ADMIN CAP_NET_BIND_SERVICE
+StateDirectory=skein
+StateDirectoryMode=0700
+${serviceLines(setup)}
+# A server that has lost its directory must not found a second cluster.
+ExecStartPre=/bin/sh -c '[ -e "$$0/identity.json" ] || [ -e ${paths.firstStart} ] || [ -n "$$SKEIN_JOIN" ] || { echo "$$0 holds no peer; run skein server add again, or skein restore"; exit 1; }' ${dir}
+ExecStart=${paths.command} up ${joinWords(setup.flags)}
+# Removes self-fencing containers after a crash that has also ended the peer's helper.
+ExecStopPost=-${paths.command} fence --dir ${dir}
+Restart=on-failure
+RestartSec=2
+# Wrong flags, and failures that no restart mends.
+RestartPreventExitStatus=2 78
+# With --keep-tasks the proxy outlives the peer, so only the peer is signalled.
+KillMode=process
+TimeoutStopSec=90
+
+[Install]
+WantedBy=multi-user.target
+`
+}
