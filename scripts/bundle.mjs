@@ -165,8 +165,16 @@ const withoutComments = {
       tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
     }
     onLoad({ filter: /\.ts$/, namespace: 'file' }, async ({ path }) => {
-      if (!bare.has(path)) bare.set(path, await transform(readFileSync(path), { ...options, sourcefile: basename(path) }))
+      if (!bare.has(path))
+        bare.set(path, await transform(explainingImports(readFileSync(path, 'utf8')), { ...options, sourcefile: basename(path) }))
       return { contents: bare.get(path).code, loader: 'js' }
     })
   },
+}
+
+/** Makes an `import()` of a file that an upgrade has removed ask for a restart. The lines keep their numbers. */
+function explainingImports(source) {
+  const changed = source.replace(/(?<!typeof )\bimport\('\.[^']+\.js'\)(?!\.[A-Z])/g, '$&.catch(explainFailedImport)')
+  const explainer = JSON.stringify(join(import.meta.dirname, '..', 'lib', 'base', 'installation.ts'))
+  return changed === source ? source : `${changed}\nimport { explainFailedImport } from ${explainer}`
 }

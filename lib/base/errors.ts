@@ -135,6 +135,8 @@ export interface ErrorDetail {
   ERR_SKEIN_NOT_CONVERGED: { readonly service: string; readonly running: number; readonly desired: number }
   /** A server cannot be used, or a step on it has failed. `reason` is a word for programs, such as `changed-host-key`, `sudo`, `port` or `disk`. */
   ERR_SKEIN_SERVER: { readonly target: string; readonly reason: string }
+  /** skein's files were replaced, as by `npm install`, while the process ran. Its tasks go on. Restart it. */
+  ERR_SKEIN_REPLACED: Record<string, never>
   /** A Raft configuration change would be unsafe or is already under way. */
   ERR_SKEIN_CONF_CHANGE: { readonly what: string }
   /** The error happened on the other end and has no code of its own. */

@@ -22,6 +22,7 @@ import type { ApiWorld } from './client/namespace-apis.js'
 import { ClusterMembers } from './cluster-members.js'
 import { OwnDirectory } from './directory/data-directory.js'
 import { warnOfNodemon } from './directory/nodemon.js'
+import { whyNotAsRoot } from './directory/owner.js'
 import { isModule, loadDrivers } from './driver-module.js'
 import { EventSources } from './event-sources.js'
 import { applyRestartOptions } from './joining/restart-options.js'
@@ -314,6 +315,8 @@ class RunningPeer extends ClusterMembers implements Peer {
   async #openDirectory(): Promise<void> {
     const { dir, logger } = this.#state.options
     if (dir !== undefined) await warnOfNodemon(dir, logger)
+    const why = dir && (await whyNotAsRoot(dir))
+    if (why) logger.warn({ dir }, why)
     this.#state.directory = await OwnDirectory.open(dir, this.#state.chores, (error) => void this.#fail(error))
   }
 

@@ -6,6 +6,7 @@
  * a demotion saves the identity before the keys. Raft data is deleted only after the identity says worker.
  */
 
+import { isReplaced, replacedError } from '../base/installation.js'
 import type { Logger } from '../base/logger.js'
 import type { LinkPool } from '../overlay/transport/index.js'
 import type { RenewAnswer } from '../protocol/contract/peers/join.js'
@@ -74,6 +75,7 @@ export class RoleChange {
     const { self, logger, fail } = this.#world
     const { role, raftId } = self()
     if (answer.role === role && answer.raftId === raftId) return await this.#show(keys, answer)
+    if (role === 'worker' && isReplaced()) throw replacedError('this peer') // the manager's code is gone
     logger.info({ role, raftId, next: answer.role, nextRaftId: answer.raftId }, 'this node gets another role')
     try {
       if (role === 'manager') await this.#standDown()

@@ -125,6 +125,14 @@ export function* findHosts(facts: Facts, troubled: ReadonlyMap<string, Found>): 
         isLive: true,
       }
     }
+    if (load?.isReplaced)
+      yield {
+        ...about('files'),
+        title: `The peer of ${name} needs a restart`,
+        detail: "skein's files were replaced while it ran; its tasks go on, but new tasks and some commands may fail there",
+        remedy: `restart the peer on ${name}, once skein doctor ${name} allows it`,
+        isLive: true,
+      }
     // A node whose neighbours are all silent cannot tell them from a firewall.
     if (load?.datagrams === false && troubled.size === 0)
       yield {
@@ -159,6 +167,7 @@ export function endOfHost(facts: Facts, subject: string): Answer {
     if (check === 'log' && role !== 'manager') return closed(`${name} is no longer a manager`)
     if (check === 'clocks' && id === facts.self) return closed(`${name} leads now, so the other clocks are compared with its own`)
     const [load, measure] = [facts.load(id), (hostMeasures as Record<string, HostMeasure>)[check]]
+    if (check === 'files' && load && !load.isReplaced) return recovered
     if (check === 'datagrams' && load && load.datagrams === undefined) return closed(`${name} no longer uses datagrams`)
     // A router lets datagrams in for a while after the node has sent some, so the figure comes and goes.
     if (check === 'datagrams' && facts.dialOf(id)?.fault !== undefined) return unknown(`${name} still cannot be dialled`)

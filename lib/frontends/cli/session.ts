@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { deferred } from '../../base/async/deferred.js'
 import { timerMaxMs } from '../../base/clock.js'
-import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
+import { codeOf, isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { allNamespaces, namespaceForm, namespaceWords } from '../../model/tenants/namespace.js'
 import type { Call } from '../../protocol/contract/call.js'
 import { deadlineMsMax } from '../../protocol/contract/call.js'
@@ -31,6 +31,8 @@ export interface SharedOptions {
 
 /** A running peer writes its address and the credentials to reach it into this file. */
 const controlFile = 'control.json'
+/** The directory of the shipped units, and of `skein server`. */
+const installedDir = '/var/lib/skein'
 /** Calls enforce the time limit themselves, with better errors. The session aborts this much later, as a fallback. */
 const timeoutGraceMs = 500
 /** How long aborted work may take to report its outcome. */
@@ -144,7 +146,7 @@ export class Session implements AsyncDisposable {
       if (hint !== undefined && isUnanswered && this.output.options.format === 'table') this.output.say(hint)
       if (dir === undefined || !isSkeinError(error, 'ERR_SKEIN_UNREACHABLE')) throw error
       // A killed peer leaves its control file behind.
-      const words = `${error.message}; the peer of ${dir} does not run any more, it seems: start it again with \`skein up --dir ${dir}\` (if it runs with --listen none, its managers do not answer)`
+      const words = `${error.message}; the peer of ${dir} does not run any more, it seems: start it again with ${dir === installedDir ? 'systemctl' : `\`skein up --dir ${dir}\``} (if it runs with --listen none, its managers do not answer)`
       throw new SkeinError(error.code, words, error.detail, { cause: error })
     } finally {
       this.signal.removeEventListener('abort', giveUp)
@@ -224,9 +226,9 @@ async function controlUrl(world: CliWorld, options: SharedOptions): Promise<{ re
   try {
     text = await readFile(file, 'utf8')
   } catch (error) {
-    const missing = error instanceof Error && 'code' in error && error.code === 'ENOENT'
+    const missing = codeOf(error) === 'ENOENT'
     const why = missing ? 'no peer runs there, or a passphrase keeps its key off the disk' : messageOf(error)
-    const remedy = 'start one with `skein up`, or name a cluster with --connect skein://TOKEN@host:port, SKEIN_CONNECT or --dir'
+    const remedy = `${localRemedy(dir, error)}, or name a cluster with --connect skein://TOKEN@host:port, SKEIN_CONNECT or --dir`
     throw new SkeinError(
       'ERR_SKEIN_INVALID_OPTION',
       `no cluster to talk to: ${file}: ${why}; ${remedy}`,
@@ -238,6 +240,14 @@ async function controlUrl(world: CliWorld, options: SharedOptions): Promise<{ re
   if (url !== undefined) return { url, dir }
   const words = `${file}: expected {"url": "skein://…"}; start the peer of this directory again, or use --connect`
   throw new SkeinError('ERR_SKEIN_CORRUPT', words, { file })
+}
+
+/** Beside an installed peer, `skein up` would found a second cluster. sudo drops SKEIN_DIR, so the advice names the flag. */
+function localRemedy(dir: string, error: unknown): string {
+  if (codeOf(error) === 'EACCES') return `it belongs to another user, so run sudo skein … --dir ${dir}`
+  if (!existsSync(installedDir)) return 'start one with `skein up`'
+  if (dir === installedDir) return 'start the installed peer with sudo systemctl start and the name of its unit'
+  return `ask the peer that is installed on this machine with sudo skein … --dir ${installedDir}`
 }
 
 function urlIn(text: string): string | undefined {

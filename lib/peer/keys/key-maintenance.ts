@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto'
 import type { Clock } from '../../base/clock.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
+import { isReplaced } from '../../base/installation.js'
 import type { Logger } from '../../base/logger.js'
 import type { Random } from '../../base/random.js'
 import { askManagers } from '../../control/client/connection/ask-managers.js'
@@ -154,6 +155,8 @@ export class KeyWork {
     const isCalled = called.includes(node) && own.credentials.role !== 'manager'
     if (isCalled && address === '')
       logger.warn({ node }, 'this node is promoted, but only dials out: it becomes a manager when it is started with an address')
+    else if (isCalled && isReplaced())
+      logger.warn({ node }, "this node is promoted, but skein's files were replaced: it becomes a manager when it is restarted")
     else if (isCalled || (demoted.includes(node) && own.credentials.role === 'manager')) this.renew()
     if (demoted.length === 0) return
     this.#cancelGoodbye ??= clock.after(goodbyeMs, () => {

@@ -201,7 +201,7 @@ export class PeerGossip implements AsyncDisposable {
   loadOf(node: string): ReportedLoad | undefined {
     const said = freshLoad(this.#load.get(node, ''), this.#loadAges.ageMs(node, this.#o.clock.now()))
     if (said === undefined) return undefined
-    const { cpu, memoryFreeBytes, lagMs, diskFreeBytes, syncMs, datagrams, certificateEndsMs, closedPorts } = said
+    const { cpu, memoryFreeBytes, lagMs, diskFreeBytes, syncMs, datagrams, certificateEndsMs, closedPorts, isReplaced } = said
     const clockAheadMs = this.#clocks.aheadMs(node)
     return {
       cpu,
@@ -212,6 +212,7 @@ export class PeerGossip implements AsyncDisposable {
       ...(datagrams !== undefined && { datagrams }),
       ...(certificateEndsMs !== undefined && { certificateEnds: new Date(certificateEndsMs) }),
       ...(closedPorts && { closedPorts }),
+      ...(isReplaced && { isReplaced }),
       ...(clockAheadMs !== undefined && { clockAheadMs }),
     }
   }

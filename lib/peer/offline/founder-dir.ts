@@ -14,6 +14,7 @@ import { KeyStore, keyFile, type StoredKeys, sealSecret } from '../../protocol/s
 import { AppliedNote } from '../../protocol/store/applied-note.js'
 import type { Tables } from '../../protocol/store/index.js'
 import { ignoreInGit } from '../directory/git-ignore.js'
+import { forOwner } from '../directory/owner.js'
 import { openStateDir, type StoredIdentity, stateDirAt, unusable, writeIdentity } from '../directory/state-dir.js'
 import { planPeer } from '../joining/startup-plan.js'
 
@@ -61,7 +62,7 @@ const notOurs = new Set(['lost+found', '.gitignore'])
 export async function refuseUsed(dir: string): Promise<void> {
   const names = await namesIn(dir)
   if (names.length === 0) return
-  if (names.includes('db')) await refuseRunning(dir)
+  if (names.includes('db')) await forOwner(dir, () => refuseRunning(dir))
   const shown = names.slice(0, 3).join(', ')
   const words = `dir ${dir}: it is not empty (${shown}${names.length > 3 ? ', …' : ''}); restore into a new directory. Nothing in it was changed`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'directory is not empty' })
@@ -71,7 +72,11 @@ export async function refuseUsed(dir: string): Promise<void> {
  * Writes the keys first and the identity last, so that a peer refuses a directory left incomplete by a crash.
  * @throws {SkeinError} as `refuseUsed`, and ERR_SKEIN_STORAGE
  */
-export async function writeFounder(
+export function writeFounder(...given: Parameters<typeof writeFiles>): Promise<void> {
+  return forOwner(given[0], () => writeFiles(...given))
+}
+
+async function writeFiles(
   path: string,
   founder: PlannedFounder,
   tables: Tables,

@@ -1,4 +1,5 @@
 /** Inspects the Raft log of a stopped peer. Changes nothing under `raft/`. */
+
 import { access } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
@@ -7,6 +8,7 @@ import { isSealed, LogSealing, type RecordSealing } from '../../protocol/securit
 import type { Op } from '../../protocol/store/command.js'
 import { decodeCommand } from '../../protocol/store/index.js'
 import { type Damage, inspectLog, type LogItem, type LogReport, listLog, lockDir, lockName } from '../../raft/wal/index.js'
+import { forOwner } from '../directory/owner.js'
 import { readIdentity, stateDirAt } from '../directory/state-dir.js'
 import { dirSealing } from './dir-sealing.js'
 
@@ -83,7 +85,11 @@ export interface StoppedDir {
  * Runs `work` under two locks. The database's lock keeps peers out; the log's lock keeps standalone skein/raft out.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION (no log there), ERR_SKEIN_DIR_IN_USE, and what `work` throws
  */
-export async function whileStopped<T>(path: string, work: (stopped: StoppedDir) => Promise<T>): Promise<T> {
+export function whileStopped<T>(path: string, work: (stopped: StoppedDir) => Promise<T>): Promise<T> {
+  return forOwner(path, () => whileLocked(path, work))
+}
+
+async function whileLocked<T>(path: string, work: (stopped: StoppedDir) => Promise<T>): Promise<T> {
   const raftDir = await raftDirOf(path)
   const db = await unlessInUse(path, join(path, 'db'), LevelStorage.open)
   try {

@@ -1,10 +1,12 @@
 /** Sets, changes or removes the passphrase on a stopped peer's keys. */
+
 import { access } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { LevelStorage } from '../../base/storage/index.js'
 import { KeyStore } from '../../protocol/security/index.js'
 import { removeControlFile } from '../directory/control-file-location.js'
+import { forOwner } from '../directory/owner.js'
 
 /**
  * Seals the directory's keys, so that a peer needs the passphrase to start. Pass `old` to change the passphrase.
@@ -16,14 +18,14 @@ export async function lockPeerDir(dir: string, passphrase: string, old?: string)
     const words = `the keys in ${dir} are locked already; \`skein lock --change\` gives them another passphrase`
     throw new SkeinError('ERR_SKEIN_LOCKED', words, { dir, tried: false })
   }
-  await reseal(dir, old, passphrase)
+  await forOwner(dir, () => reseal(dir, old, passphrase))
 }
 
 /** Takes the passphrase off. @throws {SkeinError} as `lockPeerDir`; ERR_SKEIN_PRECONDITION when there is none */
 export async function unlockPeerDir(dir: string, passphrase: string): Promise<void> {
   if (!(await new KeyStore(dir).isLocked()))
     throw new SkeinError('ERR_SKEIN_PRECONDITION', `the keys in ${dir} are not locked`, { what: 'lock' })
-  await reseal(dir, passphrase, undefined)
+  await forOwner(dir, () => reseal(dir, passphrase, undefined))
 }
 
 async function reseal(dir: string, old: string | undefined, next: string | undefined): Promise<void> {

@@ -2,6 +2,7 @@
 
 import { join } from 'node:path'
 import { deferred } from '../../base/async/deferred.js'
+import { isReplaced } from '../../base/installation.js'
 import { systemRandom } from '../../base/system.js'
 import { taskBlobs } from '../../features/blobs/index.js'
 import type { ControlCaller } from '../../protocol/contract/control.js'
@@ -158,7 +159,7 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
   })
   gossip.meterLoad(peer.agent, () => {
     const closedPorts = peer.ingress?.closedPorts()
-    return { ...health.sample(), ...(closedPorts && { closedPorts }) }
+    return { ...health.sample(), ...(closedPorts && { closedPorts }), ...(isReplaced() && { isReplaced: true }) }
   })
   startMeter(peer, peer.agent)
   // The agent fails if the node was removed or its disk failed. That fails the start, or stops a running peer.

@@ -75,6 +75,7 @@ export interface NodeLoad {
 /** A node's load as the managers have it. @internal */
 export interface ReportedLoad extends NodeLoad {
   readonly closedPorts?: readonly ClosedPort[]
+  readonly isReplaced?: boolean
 }
 
 /** `cluster.nodes`: lists the peers, and changes their availability, labels and roles. */

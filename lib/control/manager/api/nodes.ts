@@ -1,6 +1,7 @@
 /** The verbs about nodes. */
 
 import { SkeinError } from '../../../base/errors.js'
+import { replacedError } from '../../../base/installation.js'
 import { levelOf } from '../../../model/level.js'
 import type { Node, nodeVerbs } from '../../../protocol/contract/nodes.js'
 import { findNode } from '../../../protocol/store/index.js'
@@ -71,6 +72,7 @@ export function nodeHandlers(world: ControlWorld, { submit, once }: Writer): Han
     'nodes.role': async ({ ref, role }, context) => {
       const record = findNode(view(), ref)
       if ((record.becoming ?? record.role) === role) return shown(record.id, context)
+      if (role === 'manager' && world.load(record.id)?.isReplaced) throw replacedError(`the peer of ${record.name}`)
       if (role === 'worker') world.checkDemotable(record)
       else checkPromotable(record, levelOf(view().cluster))
       await (role === 'worker' ? checkOthersLinked(survey, view(), record) : checkDiallable(survey, record))

@@ -5,6 +5,7 @@ import type { Logger } from '../../../base/logger.js'
 import { debugLogger, logLine } from '../../../base/loggers.js'
 import { visible } from '../../../base/text/visible.js'
 import { allNamespaces } from '../../../model/tenants/namespace.js'
+import { whyNotAsRoot } from '../../../peer/directory/owner.js'
 import type { PeerOptions } from '../../../peer/options.js'
 import { allOptions } from '../command.js'
 import { addEngineFlags, type EngineFlags, engineOptions, rememberEngine } from '../engine-flags.js'
@@ -110,6 +111,8 @@ async function up(world: CliWorld, options: UpOptions): Promise<number> {
   })
   try {
     const dir = dataDir(world, options)
+    const notAsRoot = await whyNotAsRoot(dir)
+    if (notAsRoot !== undefined) throw new SkeinError('ERR_SKEIN_DIR_UNUSABLE', notAsRoot, { dir })
     const notifyReady = readyNotifier(world)
     const all = {
       ...peerOptions(world, options, dir, starting.signal),

@@ -44,6 +44,8 @@ export interface OwnHealth {
   readonly certificateEndsMs?: number
   /** Absent if they are not known, as before release 0.6.0. */
   readonly closedPorts?: readonly ClosedPort[]
+  /** True if skein's files were replaced since the peer started. */
+  readonly isReplaced?: boolean
 }
 
 /** A node's load and health. Each node has one row, with the key ''. */
@@ -92,6 +94,7 @@ export const readLoadRow = object({
   datagrams: optional(boolean),
   certificateEndsMs: optional(moment),
   closedPorts: optional(refine(array(closedPort), (ports) => ports.slice(0, closedPortsMax))),
+  isReplaced: optional(boolean),
   wallMs: optional(moment),
 }) as Reader<LoadRow>
 

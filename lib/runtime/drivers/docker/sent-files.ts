@@ -154,7 +154,10 @@ export class SentFiles {
         volume.inTurn(() => (isReadable ? work({ engine, container, at, signal }) : this.#opened(use, work, signal))),
       report: (isData) => this.#report(task, { type: 'checked', copy, isData }),
     }
-    void import('./copy-watch.js').then(({ watchCopy }) => watchCopy(copyToWatch, signal))
+    void import('./copy-watch.js').then(
+      ({ watchCopy }) => watchCopy(copyToWatch, signal),
+      (error: unknown) => this.#parts.logger.warn({ why: messageOf(error) }, 'sent files are not watched for data'),
+    )
   }
 
   #register(task: Assigned, image: string): readonly Use[] {

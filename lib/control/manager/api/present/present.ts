@@ -194,7 +194,7 @@ export function reservationsOf(view: View, node: string, counts = (_service: str
 /** The reasons for closed ports would not fit into a list of thousands of nodes. */
 function presentLoad(load: ReportedLoad | undefined): ReportedLoad | undefined {
   if (load === undefined) return undefined
-  const { closedPorts: _, ...figures } = load
+  const { closedPorts: _, isReplaced: __, ...figures } = load
   return figures
 }
 

@@ -1,0 +1,31 @@
+/** Detects that a package manager has replaced skein's files under this process, which loads many of them only at first use. */
+import { statSync } from 'node:fs'
+import { codeOf, SkeinError } from './errors.js'
+
+const loaded = stampOfThisFile()
+
+export function isReplaced(): boolean {
+  return stampOfThisFile() !== loaded
+}
+
+export function replacedError(who = 'this process', cause?: unknown): SkeinError<'ERR_SKEIN_REPLACED'> {
+  const words = `skein's files were replaced while ${who} ran, so it cannot load more of its code; restart it`
+  return new SkeinError('ERR_SKEIN_REPLACED', words, {}, { cause })
+}
+
+/** The package's bundles pass the failure of every `import()` of their own files through this function. @public */
+export function explainFailedImport(error: unknown): never {
+  throw ['ERR_MODULE_NOT_FOUND', 'ENOENT'].includes(String(codeOf(error))) && isReplaced()
+    ? replacedError(undefined, error)
+    : error
+}
+
+/** A new file may get the old one's inode, and npm gives all files one time of modification. A hard link changes the ctime. */
+function stampOfThisFile(): string {
+  try {
+    const { ino, birthtimeMs, size } = statSync(new URL(import.meta.url))
+    return `${ino} ${birthtimeMs} ${size}`
+  } catch {
+    return '' // the file is gone, or an app's CommonJS bundle has no `import.meta.url`
+  }
+}
