@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { type Command, Option } from 'commander'
 import { deferred } from '../../../base/async/deferred.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
@@ -118,11 +119,13 @@ async function up(world: CliWorld, options: UpOptions): Promise<number> {
       ...peerOptions(world, options, dir, starting.signal),
       ...((await kubernetesOptions(options)) ?? (await engineOptions(world, options, dir))),
     }
+    const isFounding = all.join === undefined && !existsSync(`${dir}/identity.json`)
     // A boot must not wait for a quorum, because the other managers may be away for long.
     const peer = await world.createPeer(all, notifyReady)
     if (!options.kubernetes) await rememberEngine(world, options, dir)
     notifyReady()
     await sayReady(world, peer, dir, format, options.invite ?? false)
+    if (isFounding && format === 'text') world.stdout.write('  it has founded this cluster, because it had no join string\n')
     if (peer.role === 'manager') void keepJournal(world, peer, ended.signal)
     const first = await Promise.race([told.promise, peer.ended.then((error) => ({ error }))])
     if (typeof first === 'object') {

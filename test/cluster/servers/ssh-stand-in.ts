@@ -1,0 +1,26 @@
+/**
+ * Stands in for `ssh -W`. The file of `-F` maps each host to the port of its peer, to `silent`, or to what ssh says as it fails.
+ * Each run leaves a file with its process id beside that file.
+ */
+import { readFileSync, writeFileSync } from 'node:fs'
+import { connect } from 'node:net'
+
+const after = (flag: string): string => process.argv[process.argv.indexOf(flag) + 1] ?? ''
+const [config, host] = [after('-F'), after('--')]
+writeFileSync(`${config}.${host}.${process.pid}`, '')
+const answer: number | string = JSON.parse(readFileSync(config, 'utf8'))[host]
+
+function fail(words: string): never {
+  process.stderr.write(`${words}\n`)
+  process.exit(255)
+}
+
+if (answer === 'silent') process.stdin.resume()
+else if (typeof answer === 'string') fail(answer)
+else {
+  const [address, port] = after('-W').split(':')
+  const socket = connect(address === '127.0.0.1' ? answer : Number(port), '127.0.0.1')
+  socket.on('error', () => fail('channel 0: open failed: connect failed: Connection refused\nstdio forwarding failed'))
+  process.stdin.pipe(socket).pipe(process.stdout)
+  socket.on('close', () => process.exit())
+}
