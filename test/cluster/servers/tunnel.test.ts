@@ -55,7 +55,7 @@ t.test('a watch goes on through another server when its own is lost', async (t) 
   await using client = await connectThroughSsh({ connect, targets: ['h1', 'h2'], sshConfig })
   const keys: string[] = []
   const stopping = new AbortController()
-  const { version } = await client.kv.list('')
+  const { version } = await client.nodes.list()
   const watching = (async () => {
     for await (const change of client.watch({ kinds: ['kv'], since: version, signal: stopping.signal }))
       keys.push(JSON.stringify(change))
