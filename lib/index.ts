@@ -7,8 +7,10 @@
 
 export { type ErrorCode, type ErrorDetail, isSkeinError, type Logger, SkeinError } from './base/index.js'
 export { writeBackup } from './features/backup/backup-file.js'
+export { listBackups, verifyBackup } from './features/backup/stored-runs.js'
 export type { DashboardOptions } from './model/dashboard-options.js'
 export type { BindMount, FilesMount, Mount, TmpfsMount, VolumeMount } from './model/data/mount.js'
+export type { Retention, S3Access } from './model/data/off-site.js'
 export type { RestoreLeg, TransferKind, TransferPhase } from './model/data/transfer.js'
 export type { VolumeBackup } from './model/data/volume-backup.js'
 export type { Autoscale, AutoscaleMetric, AutoscaleQueue, ScalingObstacle } from './model/spec/autoscale.js'
@@ -115,6 +117,20 @@ export type {
   Registries,
   Registry,
 } from './protocol/contract/data/images.js'
+export type {
+  BackupEvent,
+  BackupPlan,
+  BackupRun,
+  BackupSchedule,
+  BackupScheduleSpec,
+  BackupStatus,
+  Backups,
+  BackupTarget,
+  LeftOut,
+  RunSource,
+  SealedTarget,
+  StoredRun,
+} from './protocol/contract/data/off-site.js'
 export type {
   Config,
   ConfigSpec,

@@ -172,7 +172,13 @@ tests:
     input_series:
       - { series: 'skein_volume_copy_overdue{instance="a", volume="rows"}', values: 1x30 }
       - { series: 'skein_volume_copy_overdue{instance="a", volume="fresh"}', values: 0x30 }
+      - { series: 'skein_backup_failing{instance="a"}', values: 1x30 }
     alert_rule_test:
+      - eval_time: 20m
+        alertname: SkeinBackupFailing
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations: { summary: "The scheduled off-site backup is not working. See `skein status`." }
       - eval_time: 20m
         alertname: SkeinCopyOverdue
         exp_alerts:

@@ -114,6 +114,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The copy of volume {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.volume }} is overdue. See `skein status`."
+      - alert: SkeinBackupFailing
+        expr: max without (instance) (skein_backup_failing) == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The scheduled off-site backup is not working. See `skein status`."
       - alert: SkeinCertificateProblem
         expr: max without (instance) (skein_route_certificate_ok) == 0
         for: 15m

@@ -42,8 +42,9 @@ const required = {
   debug: 'export default',
 }
 
-/** Packages that install 3.3 MB, of which skein uses a tenth. No public type may refer to them: a schema needs `@internal`. */
+/** Packages that install 3.4 MB, of which skein uses a tenth. No public type may refer to them: a schema needs `@internal`. */
 const bundled = {
+  aws4fetch: { module: 'dist/aws4fetch.esm.mjs', licence: 'LICENSE' },
   valibot: { module: 'dist/index.mjs', licence: 'LICENSE.md' },
   yaml: { module: 'browser/index.js', licence: 'LICENSE' },
 }

@@ -195,6 +195,7 @@ t.test('the command line and the dashboard reach a running cluster only through 
   const alsoAllowed = [
     'peer/client/connect.ts',
     'features/backup/backup-file.ts',
+    'features/backup/stored-runs.ts',
     'peer/peer.ts',
     'peer/options.ts',
     'peer/directory/control-file-location.ts',

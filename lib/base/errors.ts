@@ -61,7 +61,7 @@ export interface ErrorDetail {
   ERR_SKEIN_OTHER_CLUSTER: { readonly ours: string; readonly theirs: string }
   /** A file under the data directory is damaged before its tail, or a backup was truncated or modified; the message names file, offset and remedy. */
   ERR_SKEIN_CORRUPT: { readonly file: string; readonly offset?: number }
-  /** Writing or syncing to disk failed; the peer stops because it cannot guarantee durability. */
+  /** A disk, or the target of a backup, has failed or refused. If it is a peer's own disk, the peer stops because it cannot guarantee durability. */
   ERR_SKEIN_STORAGE: { readonly file: string; readonly syscall?: string }
   /** The join token was refused by the cluster; `part` is what is wrong with it: revoked, role or secret. */
   ERR_SKEIN_BAD_JOIN_SECRET: { readonly address?: string; readonly part?: 'revoked' | 'role' | 'secret' }

@@ -14,6 +14,12 @@ export const exemptions: Readonly<Record<string, readonly Verb[]>> = {
     'webhook.test',
     'webhook.remove',
   ],
+  'They say where backups go, or record one. A run reads a service as `copy` and `export` do.': [
+    'backups.schedule',
+    'backups.resume',
+    'backups.unschedule',
+    'backups.report',
+  ],
   'They store images and files, which reach a service only through a deploy.': [
     'blobs.reserve',
     'blobs.write',

@@ -71,7 +71,7 @@ function notWritten(file: string, cause: unknown): SkeinError {
   return new SkeinError('ERR_SKEIN_STORAGE', words, { file, ...(syscall !== undefined && { syscall }) }, { cause })
 }
 
-async function syncDirectory(path: string): Promise<void> {
+export async function syncDirectory(path: string): Promise<void> {
   let handle: FileHandle | undefined
   try {
     handle = await open(path, 'r')

@@ -1,18 +1,39 @@
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { isDisconnect } from '../../base/retry.js'
-import type { Calls } from '../../control/client/calls.js'
+import type { ClientWorld } from '../../control/client/calls.js'
 import { refuseNonFlags } from '../../control/client/workflow.js'
-import { refuseUnknown } from '../../protocol/contract/call-options.js'
+import type { Call } from '../../protocol/contract/call.js'
+import { refuseUnknown, withoutRequestId } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { ControlCaller } from '../../protocol/contract/control.js'
 import type { BackupOptions } from '../../protocol/contract/data/backup.js'
+import type { BackupSchedule } from '../../protocol/contract/data/off-site.js'
 import { keyFromPassphrase } from '../../protocol/security/index.js'
 
 /** Attempts before the first byte. Managers stop one after another in a rolling upgrade, which must not fail a backup. */
 const triesMax = 5
 
-export function backupClient({ caller }: Calls): Pick<Cluster, 'backup'> {
-  return { backup: (o) => backup(caller, o) }
+/** The leader asks the target, which it tries for some time. */
+const targetWithinMs = 120_000
+
+export function backupClient(world: ClientWorld): Pick<Cluster, 'backup' | 'backups'> {
+  const { caller, call } = world
+  const loaded = () => import('./off-site/calls.js')
+  const patient = (o: Call | undefined): Call => ({ ...o, deadlineMs: o?.deadlineMs ?? targetWithinMs })
+  const schedule = async (o: Call | undefined) =>
+    (await call('backups.status', {}, withoutRequestId(o))).schedule as BackupSchedule
+  return {
+    backup: (o) => backup(caller, o),
+    backups: {
+      run: async (target, o) => (await loaded()).run(world, target, o),
+      plan: async (o) => (await loaded()).shownPlan(await call('backups.plan', {}, o)),
+      schedule: async (spec, o) => (await loaded()).schedule(world, spec, patient(o)).then(() => schedule(o)),
+      resume: (o) => call('backups.resume', {}, patient(o)).then(() => schedule(o)),
+      unschedule: async (o) => void (await call('backups.unschedule', {}, o)),
+      list: (o) => call('backups.list', {}, patient(o)),
+      status: (o) => call('backups.status', {}, o),
+    },
+  }
 }
 
 /** The key is derived here, so the manager never sees the passphrase. */

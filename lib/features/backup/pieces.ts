@@ -37,6 +37,10 @@ export class PieceWriter {
   }
 }
 
+export function isLastPiece(piece: Uint8Array): boolean {
+  return piece[frameBytes] === endFlag
+}
+
 export class PieceReader {
   readonly #key: Uint8Array
   readonly #head: string

@@ -90,6 +90,8 @@ const fates: Readonly<Record<RowKind, Step | 'follows' | 'engines' | 'cluster'>>
   webhook: 'cluster',
   hostCheck: 'cluster',
   disk: 'cluster',
+  backupSchedule: 'cluster',
+  backupHistory: 'cluster',
 }
 
 /** Empty when only volumes can be left. `wait`: tasks are still stopping. */

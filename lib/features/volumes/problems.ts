@@ -4,6 +4,7 @@ import { type Answer, closed, recovered, unknown } from '../../control/manager/p
 import { type Facts, type Found, joined, nodeProblemId } from '../../control/manager/problem-facts.js'
 import { overdueCopies, type Schedule, schedulesOf } from '../../control/orchestrator/volumes/schedules.js'
 import { endsOf } from '../../control/orchestrator/volumes/work.js'
+import { isRunCopy } from '../../model/data/copy-volume.js'
 import { ageText, coversNames, isActive, sharesName, type Transfer } from '../../model/data/transfer.js'
 import { dataWords, shellName } from '../../model/data/volume.js'
 import { listOf } from '../../model/nodes/host-measures.js'
@@ -29,7 +30,8 @@ export const volumeProblems = {
 }
 
 function* findTransfers(facts: Facts): Generator<Found> {
-  const transfers = [...facts.view.transfers()]
+  // A backup reports its own failures, and its copy replaces no scheduled one.
+  const transfers = [...facts.view.transfers()].filter((each) => !isRunCopy(each))
   const schedules = schedulesOf(facts.view)
   const explained = new Set<string>()
   for (const transfer of transfers) {
@@ -103,7 +105,7 @@ function ofTransfer({ view, nowMs }: Facts, transfer: Transfer, schedules: reado
 }
 
 function newestTransfer({ view }: Facts, name: string, kind: string): Transfer | undefined {
-  const all = [...view.transfers()].filter((each) => each.kind === kind && each.names.includes(name))
+  const all = [...view.transfers()].filter((each) => each.kind === kind && each.names.includes(name) && !isRunCopy(each))
   return all.sort((a, b) => a.startedAtMs - b.startedAtMs).at(-1)
 }
 

@@ -18,3 +18,10 @@ export function noteVolumeOf(id: string): string {
 export function holdsCopy(volume: string): boolean {
   return volume.startsWith(copyPrefix)
 }
+
+/** Begins the id of a copy that an off-site run reads. Such a copy counts towards no quota, and lasts as long as its reader. */
+export const runCopyPrefix = 'backup-'
+
+export function isRunCopy({ id }: { readonly id: string }): boolean {
+  return id.startsWith(runCopyPrefix)
+}

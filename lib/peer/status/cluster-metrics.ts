@@ -9,7 +9,7 @@ import type { RouteCertificate } from '../../protocol/contract/routes.js'
 import type { Service } from '../../protocol/contract/service-state.js'
 import type { View } from '../../protocol/store/view.js'
 import type { Metrics } from '../types.js'
-import { queueMetrics, volumeMetrics, workloadMetrics } from './workload-metrics.js'
+import { backupMetrics, queueMetrics, volumeMetrics, workloadMetrics } from './workload-metrics.js'
 
 /** Well below the 10 s after which Prometheus gives a scrape up. */
 const call = { deadlineMs: 2_000 }
@@ -29,6 +29,7 @@ export async function leaderMetrics(cluster: Cluster, manager: FullManager, cloc
     ...clusterMetrics(view, services, manager.offers.routeCertificates()),
     ...workloadMetrics({ view, wallMs: clock.wallMs(), services, nodes, usage, problems, restartsOf }),
     ...volumeMetrics(view, clock.wallMs()),
+    ...backupMetrics(view, clock.wallMs()),
     ...queueMetrics(queues?.items ?? []),
   }
 }

@@ -1,6 +1,7 @@
 /** The series of services, jobs, duties, queues, volumes and nodes. docs/reference/metrics.md describes each. Pure. */
 
 import { figuresOfData } from '../../control/orchestrator/volumes/figures.js'
+import { backupStatus } from '../../features/backup/leader/status.js'
 import type { Labels, MetricValues, Sample } from '../../features/web/monitoring/prometheus.js'
 import { failedRuns } from '../../model/apps/failed-runs.js'
 import { nameKey } from '../../model/apps/lease.js'
@@ -96,6 +97,14 @@ export function volumeMetrics(view: View, wallMs: number): MetricValues {
       skein_volume_copy_overdue: ({ isCopyOverdue = false }) => isCopyOverdue,
     },
   )
+}
+
+export function backupMetrics(view: View, wallMs: number): MetricValues {
+  return seriesOf([backupStatus(view, wallMs)], () => ({}), {
+    skein_backup_age_seconds: ({ lastGood }) => lastGood && Math.max(0, wallMs - lastGood.startedAt.getTime()) / 1_000,
+    skein_backup_size_bytes: ({ lastGood }) => lastGood?.sizeBytes,
+    skein_backup_failing: ({ schedule }) => schedule && !['waiting', 'running'].includes(schedule.state),
+  })
 }
 
 export function queueMetrics(queues: readonly QueueStatus[]): MetricValues {

@@ -26,8 +26,8 @@ export const methods: ReadonlyMap<string, Method & { readonly level?: number }> 
 ])
 
 function methodFor(verb: AnyVerb): Method & { readonly level: number } {
-  const { access, keyRole, lane, level } = traitsOf(verb)
-  return { scopes: { ...accesses[access], ...(keyRole !== 'none' && { key: 'any' }) }, lane, level }
+  const { access, keyRole, lane, level, isBulk } = traitsOf(verb)
+  return { scopes: { ...accesses[access], ...(keyRole !== 'none' && { key: 'any' }) }, lane, level, ...(isBulk && { isBulk }) }
 }
 
 export function laneOf(method: string): CallLane {

@@ -17,6 +17,7 @@ import type { Call } from './call.js'
 import { type BackupOptions, backupVerbs } from './data/backup.js'
 import { type Blobs, blobVerbs } from './data/blobs.js'
 import { type Images, imageVerbs, type Registries } from './data/images.js'
+import { type Backups, offSiteVerbs } from './data/off-site.js'
 import { type Configs, payloadVerbs, type Secrets } from './data/payloads.js'
 import { storedImageVerbs } from './data/stored-images.js'
 import { transferVerbs } from './data/transfers.js'
@@ -167,6 +168,8 @@ export interface Cluster extends Topics, Coordination {
    * await pipeline(cluster.backup({ passphrase: 'a long passphrase' }), process.stdout)
    */
   backup(o: BackupOptions): AsyncIterable<Uint8Array>
+  /** Off-site backups with all bound volumes, and their schedule. See docs/guides/backup.md. */
+  readonly backups: Backups
 }
 
 /** What `connect` gives: a `Cluster` to work with, over a link of its own. */
@@ -181,6 +184,7 @@ export const verbs = {
   ...auditVerbs,
   ...authorityVerbs,
   ...backupVerbs,
+  ...offSiteVerbs,
   ...blobVerbs,
   ...eventVerbs,
   ...imageVerbs,

@@ -34,6 +34,8 @@ interface Common<Schema, Params, Result> {
   readonly lane?: CallLane
   /** An app may make any number of these calls at once, so the excess waits in the caller's `CallQueue`. */
   readonly isQueued?: true
+  /** A stream of the data of volumes, which gets a larger window. */
+  readonly isBulk?: true
   /** A parameter whose value no error may repeat. */
   readonly hidden?: keyof Params & string
 }

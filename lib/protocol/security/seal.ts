@@ -15,9 +15,17 @@ export function makeSealKey(): Uint8Array {
 
 /** Nonce, ciphertext, tag. Random nonces: at most 2^32 seals per key (NIST SP 800-38D §8.3), far beyond what a cluster seals. */
 export function seal(key: Uint8Array, purpose: string, plain: Uint8Array): Uint8Array {
+  const { add, end } = sealer(key, purpose)
+  add(plain)
+  return Buffer.concat(end())
+}
+
+/** Seals a value that arrives in parts. The parts that `end` returns, joined, are what `seal` returns. */
+export function sealer(key: Uint8Array, purpose: string): { add(plain: Uint8Array): void; end(): readonly Uint8Array[] } {
   const nonce = randomBytes(nonceBytes)
   const cipher = createCipheriv(algorithm, key, nonce).setAAD(Buffer.from(purpose))
-  return Buffer.concat([nonce, cipher.update(plain), cipher.final(), cipher.getAuthTag()])
+  const parts = [nonce]
+  return { add: (plain) => void parts.push(cipher.update(plain)), end: () => [...parts, cipher.final(), cipher.getAuthTag()] }
 }
 
 /** @throws {SkeinError} ERR_SKEIN_CORRUPT: damaged, sealed for something else, or with another key */

@@ -1,4 +1,5 @@
 /** Decides when spare copies may go. The leader's keeper deletes those that are dropped. Pure. */
+import { isRunCopy } from '../../../model/data/copy-volume.js'
 import type { Spare } from '../../../model/data/transfer.js'
 import type { Op } from '../../../protocol/store/command.js'
 import {
@@ -26,7 +27,7 @@ function planSpare(view: View, spare: Spare, nowMs: number): PlanStep {
   // A copy is found again by its node's name. Other data on a host that joins again is not known to be the same.
   const isLost = kind === 'copy' || kind === 'upload' ? isDropped && !nodeOfSpare(view, spare) : view.node(node) === undefined
   if (isLost) return only({ op: 'spare.forget', id })
-  if (isDropped || isInUse(view, spare)) return nothing
+  if (isDropped || isInUse(view, spare) || isRunCopy(spare)) return nothing
   // After a restore that was given up midway, the undo copy is the only whole state of the data.
   if (spare.isUndo && names.some((name) => view.volume(name)?.awaits === 'restore')) return nothing
   if (expiresAtMs !== undefined)

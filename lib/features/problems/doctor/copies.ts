@@ -51,14 +51,24 @@ export function findCopies(cluster: { checkBlobs(o: Call): Promise<BlobReport> }
   })
 }
 
-async function checked(find: () => Promise<readonly Finding[]>): Promise<readonly Finding[]> {
+export function findUnsaved(backups: Pick<Cluster['backups'], 'status'>, call: Call): Promise<readonly Finding[]> {
+  return checked(async () => {
+    const { schedule, unsaved = [] } = await backups.status(call)
+    const more = unsaved.length > failuresMax ? ` and ${unsaved.length - failuresMax} more` : ''
+    const remedy = schedule ? 'see skein backups schedule' : 'set one up with skein backups schedule URL'
+    const text = `no off-site backup holds ${unsaved.slice(0, failuresMax).join(', ')}${more}`
+    return unsaved.length === 0 ? [] : [{ ...warning(text, remedy), check: 'backups' }]
+  }, 'backups')
+}
+
+async function checked(find: () => Promise<readonly Finding[]>, check: Finding['check'] = 'copies'): Promise<readonly Finding[]> {
   try {
     return await find()
   } catch (error) {
     if (isSkeinError(error, 'ERR_SKEIN_ABORTED')) throw error
     // Earlier releases store no blobs, and a worker may not ask about other namespaces.
     if (isOneOf(error, ['ERR_SKEIN_UNKNOWN_METHOD', 'ERR_SKEIN_FORBIDDEN'])) return []
-    return [{ ...warning(`not checked: ${messageOf(error)}`, 'ask again'), unknown: true }]
+    return [{ ...warning(`not checked: ${messageOf(error)}`, 'ask again'), check, unknown: true }]
   }
 }
 

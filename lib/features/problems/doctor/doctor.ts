@@ -12,7 +12,7 @@ import { headOf, invalidOption } from '../../../protocol/contract/call-options.j
 import type { Cluster } from '../../../protocol/contract/cluster.js'
 import type { Diagnosis, DoctorOptions, Finding } from '../../../protocol/contract/insight/doctor.js'
 import type { HostReport, Node } from '../../../protocol/contract/nodes.js'
-import { findCopies, findFailedCopies, findOverdueCopies } from './copies.js'
+import { findCopies, findFailedCopies, findOverdueCopies, findUnsaved } from './copies.js'
 import type { Facts } from './findings.js'
 import { findHosts } from './hosts.js'
 import { findSafety } from './safety.js'
@@ -63,6 +63,7 @@ async function findAll(flow: Workflow, everywhere: Everywhere, ref: string | und
           findCopies({ checkBlobs: (o) => calls.call('blobs.check', {}, o) }, call),
           findFailedCopies(everywhere, call),
           findOverdueCopies(everywhere, call),
+          findUnsaved({ status: (o) => calls.call('backups.status', {}, o) }, call),
         ])
       ).flat()
   // Ask for the status last. It never waits, and counts the managers that are reachable by now.

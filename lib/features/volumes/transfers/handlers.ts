@@ -1,6 +1,5 @@
 /** The verbs that move, copy, export and restore the data of volumes. */
 
-import { randomUUID } from 'node:crypto'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
@@ -40,10 +39,10 @@ import { frameOf } from '../../../runtime/files/mirror/changes.js'
 import { presentSpares } from '../disks/present-spares.js'
 import { bindingNamed } from '../handlers.js'
 import { faultOfData, movePlan, refusal, returnPlan, sameNamespace, senderOf } from './begin.js'
+import { exportFrames } from './export.js'
 import { bytesLeftIn, placesOf } from './places.js'
 import { restorePlan } from './restore-plan.js'
-import { damageOf } from './safeguards.js'
-import { destinationOf, seenPlaces } from './seen-data.js'
+import { destinationOf } from './seen-data.js'
 
 const askWithinMs = 30_000
 const never = new AbortController().signal
@@ -206,29 +205,7 @@ export function transferHandlers(
       const spare = copy === undefined ? undefined : copyNamed(view(), context, name, copy)
       const older = spare && passedOver(world.store, name, copy, spare)
       if (older !== undefined) throw refusal(`${older}; name it with --copy`)
-      const node = spare === undefined ? senderOf(view(), name).id : (nodeOfSpare(view(), spare)?.id ?? spare.node)
-      const [source, earlier] = [sourceOf(name), writingRestoresOf(view(), name)]
-      const place = spare === undefined ? { source } : placesOf(spare)[spare.sources.indexOf(source)]
-      const fault = spare === undefined ? await faultOfData(world, [name], node, false) : undefined
-      if (place === undefined || fault !== undefined)
-        throw refusal(fault ?? `the ${dataWords(name)} lies in another directory of the copy; export that`)
-      const damage = spare && (await damageOf(world, spare, [place], context.signal))
-      if (damage !== undefined && copy === 'newest') throw refusal(`${damage}; to export what is left, name it with --copy`)
-      if (damage !== undefined) yield frameOf({ type: 'warning', text: damage })
-      const [id, stillness] = [randomUUID(), spare === undefined && !live ? 'stopped' : 'running'] as const
-      const { places, warnings } = await seenPlaces(world, { node, names: [name] }, [place], context.signal)
-      for (const text of warnings) yield frameOf({ type: 'warning', text })
-      try {
-        const offer = await engines.ask(node, 'offerPass', { id, places, pass: 0, stillness }, askWithinMs)
-        for await (const frames of bulk.read(offer, { pass: 0, have }, context.signal ?? never)) {
-          // The archive must not get its checksum if it holds parts of two states.
-          if (spare === undefined && writingRestoresOf(view(), name).some((each) => !earlier.includes(each)))
-            throw refusal(`the ${dataWords(name)} was restored during its export; repeat the export`)
-          yield frames
-        }
-      } finally {
-        await engines.ask(node, 'endData', { id }, askWithinMs).catch(() => undefined) // the node ends an idle session by itself
-      }
+      yield* exportFrames(world, { name, spare, live, have, mustBeIntact: copy === 'newest' }, context.signal ?? never)
     },
     'volumes.upload': async ({ name: given, to, force }, context) => {
       const name = bindingNamed(view(), context, given)
@@ -303,12 +280,6 @@ function passedOver(store: ControlWorld['store'], name: string, asked: string | 
   if (newest.id === found.id) return undefined
   const away = `the newest copy of the ${dataWords(name)}, ${newest.id}, cannot be reached on ${newest.nodeName}`
   return `${away}; the older copy ${found.id} is ${ageText(store.time.now() - found.atMs)} old`
-}
-
-/** The ids of the restores that may have written the data. */
-function writingRestoresOf(view: View, name: string): readonly string[] {
-  const restores = [...view.transfers()].filter(({ kind, names }) => kind === 'restore' && names.includes(name))
-  return restores.flatMap((each) => (isActive(each) && view.volume(name)?.awaits !== 'restore' ? [] : each.id))
 }
 
 /** The bindings in a restore's copy that it leaves alone. */

@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto'
 import type { ControlWorld } from '../../../control/manager/api/world.js'
 import { tasksToPrepare } from '../../../control/orchestrator/volumes/schedules.js'
 import { followersOf } from '../../../control/orchestrator/volumes/targets.js'
+import { isRunCopy } from '../../../model/data/copy-volume.js'
 import { isMidway, saysDiskIsFull } from '../../../model/data/restore.js'
 import type { Transfer } from '../../../model/data/transfer.js'
 import { dataWords, isPath, unseenMark } from '../../../model/data/volume.js'
@@ -99,7 +100,8 @@ export async function runPass(
     : seen
   const offer = await engines.ask(from.node, 'offerPass', { id, pass, places: sent.places, stillness }, askWithinMs, signal)
   if (offer.node !== from.node) throw new PermanentError(`${from.nodeName} offers another node's data`)
-  const bytesMax = kind === 'copy' ? bytesLeftIn(store.view(), namespace, copiesDisplacedBy(store.view(), transfer)) : undefined
+  const isCounted = kind === 'copy' && !isRunCopy(transfer)
+  const bytesMax = isCounted ? bytesLeftIn(store.view(), namespace, copiesDisplacedBy(store.view(), transfer)) : undefined
   const seals = phase === 'syncing' && transfer.keep !== undefined
   await engines.ask(
     to.node,

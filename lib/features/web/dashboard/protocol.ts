@@ -235,6 +235,8 @@ export interface Reads {
   readonly taskUsage: readonly UsageRow[]
   /** The largest first. Empty if the session may not list volumes. */
   readonly volumes: readonly VolumeRow[]
+  /** The schedule's state, and the start of the last good run. Empty if there is neither. */
+  readonly backup: { readonly state?: string; readonly goodAtMs?: number }
 }
 
 export interface VolumeRow {

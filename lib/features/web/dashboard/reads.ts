@@ -91,6 +91,15 @@ const readers: { readonly [Name in keyof Reads]: (request: Request) => Promise<R
       return []
     }
   },
+  async backup({ cluster, signal }) {
+    try {
+      const { schedule, lastGood } = await cluster.backups.status({ signal })
+      return { ...(schedule && { state: schedule.state }), ...(lastGood && { goodAtMs: lastGood.startedAt.getTime() }) }
+    } catch (error) {
+      if (!isOneOf(error, [...ofOlderCluster, 'ERR_SKEIN_FORBIDDEN'])) throw error
+      return {}
+    }
+  },
   async taskUsage({ cluster, ref, query, signal }) {
     try {
       return (await cluster.usage.tasks({ [query.get('of') === 'node' ? 'node' : 'service']: ref }, { signal })).items.map(

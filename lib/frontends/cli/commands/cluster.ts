@@ -6,6 +6,7 @@ import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Status } from '../../../protocol/contract/status.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { backupLines } from '../print/backup-lines.js'
 import { problemLines } from '../print/problem-lines.js'
 import { notesOn } from '../print/service-notes.js'
 import type { Session } from '../session.js'
@@ -24,9 +25,10 @@ async function status(session: Session): Promise<ExitCode> {
   const answer = await (await session.cluster()).clusterStatus(session.call)
   if (answer.stale) session.output.sayStale()
   const isForPeople = session.output.options.format === 'table' && !session.output.options.quiet
-  const [services, list] = await Promise.all([
+  const [services, list, backups] = await Promise.all([
     isForPeople && !answer.stale && (answer.level ?? 1) >= 5 ? serviceLines(session) : [],
     isForPeople || session.output.options.format !== 'table' ? problemsOf(session, answer) : 'not asked',
+    (answer.level ?? 1) >= 6 ? backupsOf(session) : undefined,
   ])
   const isKnown = typeof list !== 'string'
   const lines = isKnown ? problemLines(list, session.world.clock.wallMs()) : [`problems not known: ${list}`]
@@ -35,7 +37,9 @@ async function status(session: Session): Promise<ExitCode> {
     ...(list.omitted > 0 && { problemsOmitted: list.omitted }),
     ...(list.unchecked && { problemsUnchecked: list.unchecked }),
   }
-  session.output.value({ ...answer, ...problems }, [...statusText(answer), ...services, ...lines], answer.cluster)
+  const backup = backups === undefined ? [] : backupLines(backups, session.world.clock.wallMs())
+  const whole = { ...answer, ...problems, ...(backup.length > 0 && { backups }) }
+  session.output.value(whole, [...statusText(answer), ...backup, ...services, ...lines], answer.cluster)
   return exitCodes.done
 }
 
@@ -55,6 +59,11 @@ async function problemsOf(session: Session, { quorum }: Status): Promise<Problem
 
 /** The status is asked for when things go wrong, so a slow or refused list must not cost its answer. */
 const servicesWithinMs = 1_000
+
+async function backupsOf(session: Session) {
+  const { backups } = await session.cluster()
+  return await backups.status({ signal: session.signal, deadlineMs: servicesWithinMs }).catch(() => undefined)
+}
 
 async function serviceLines(session: Session): Promise<readonly string[]> {
   const { services } = await session.cluster()

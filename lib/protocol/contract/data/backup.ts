@@ -17,14 +17,13 @@ export interface BackupOptions {
 const bytesOf = (length: number) => v.pipe(bytes, v.length(length, `expected ${length} bytes`))
 
 /** @internal */
+export const backupKey = { salt: bytesOf(passphraseSaltBytes), key: bytesOf(sealKeyBytes) }
+
+/** @internal */
 export const backupVerbs = {
   /** The chunks of the backup file, encrypted with this key. */
   backup: verb({
-    params: v.strictObject({
-      salt: bytesOf(passphraseSaltBytes),
-      key: bytesOf(sealKeyBytes),
-      images: v.exactOptional(v.literal(true)),
-    }),
+    params: v.strictObject({ ...backupKey, images: v.exactOptional(v.literal(true)) }),
     result: returns<Uint8Array>(),
     effect: 'stream',
     servedBy: 'manager',

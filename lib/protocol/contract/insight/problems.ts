@@ -24,6 +24,7 @@ export interface Problem {
     | 'certificate'
     | 'volume'
     | 'copies'
+    | 'backup'
     | 'host'
     | 'releases'
     | 'webhook'

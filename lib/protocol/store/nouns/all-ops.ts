@@ -1,6 +1,7 @@
 /** Every file of operations, one a line. `protocol/store/command` derives the type `Op` and the codec of the log from this list. */
 export { accessKeyOps } from './access-key/ops.js'
 export { auditOps } from './audit/ops.js'
+export { backupOps } from './backup/ops.js'
 export { blobOps } from './blob/ops.js'
 export { clusterOps } from './cluster/ops.js'
 export { diskOps } from './disk/ops.js'

@@ -1,6 +1,7 @@
 /** Every noun, one a line. The types `Row` and `View`, the tables, snapshots and backups are derived from this list. */
 export { accessKeys } from './access-key/rows.js'
 export { auditTrail } from './audit/rows.js'
+export { backups } from './backup/rows.js'
 export { blobs } from './blob/rows.js'
 export { cluster } from './cluster/rows.js'
 export { counters } from './counters/rows.js'

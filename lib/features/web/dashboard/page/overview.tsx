@@ -1,12 +1,15 @@
 /** The first page: what is wrong, the main figures, and every service and node. */
 
+import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
 import type { StatusRow, Tone } from '../protocol.js'
 import { Nodes } from './nodes.js'
+import { Age } from './parts.js'
 import { Problems } from './problems.js'
 import { Services } from './services.js'
 import { useSite } from './site.js'
 import { Timeline } from './timeline.js'
+import { useRead } from './use-cluster.js'
 import { Volumes } from './volumes.js'
 
 export function Overview({ status }: { status: StatusRow | undefined }) {
@@ -66,7 +69,23 @@ function Figures({ leader, term, reachable, voters, mayLose, why, unknown }: Sta
         note="steady"
         isOld={isOld}
       />
+      <Backup isOld={isOld} />
     </div>
+  )
+}
+
+function Backup({ isOld }: { isOld: boolean }) {
+  const { answer: { state, goodAtMs } = {} } = useRead('backup', 'all', { everyMs: 10_000 })
+  if (state === undefined && goodAtMs === undefined) return null
+  const isOnTime = state === 'waiting' || state === 'running'
+  return (
+    <Figure
+      name="Backup"
+      tone={isOnTime && goodAtMs !== undefined ? 'ok' : 'warn'}
+      value={goodAtMs === undefined ? 'none' : <Age sinceMs={goodAtMs} />}
+      note={state === 'waiting' ? 'on schedule' : (state ?? 'not scheduled')}
+      isOld={isOld}
+    />
   )
 }
 
@@ -74,7 +93,19 @@ function share(good: number, all: number): { tone: Tone; value: string } {
   return { tone: good === all ? 'ok' : 'warn', value: `${good} / ${all}` }
 }
 
-function Figure({ name, tone, value, note, isOld }: { name: string; tone: Tone; value: string; note: string; isOld: boolean }) {
+function Figure({
+  name,
+  tone,
+  value,
+  note,
+  isOld,
+}: {
+  name: string
+  tone: Tone
+  value: ComponentChildren
+  note: string
+  isOld: boolean
+}) {
   return (
     <div class={`panel row ${isOld ? 'off' : tone}`}>
       <h2>{name}</h2>

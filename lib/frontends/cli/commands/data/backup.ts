@@ -12,16 +12,19 @@ import { refuseTerminal, writeBytes } from '../../print/byte-output.js'
 import { printable } from '../../print/print.js'
 import { dataDir, passphraseIn, type Session } from '../../session.js'
 import type { CliWorld } from '../../world.js'
+import { addOffSiteCommands, backUpTo, targetWords } from './backups.js'
 
 export function addBackupCommands(program: Command, act: Act): void {
   const passphrase = 'the passphrase is SKEIN_PASSPHRASE, or the first line of stdin'
   addSharedOptions(
     program
       .command('backup')
-      .description(`write the cluster as it is now to one sealed file; ${passphrase}`)
-      .argument('<file>', 'where to, or - for stdout; a backup that is there already stays until the new one is complete')
-      .option('--images', 'also hold the images that the cluster stores itself'),
+      .description(`write the cluster as it is now to one sealed file, or with its volumes to a URL; ${passphrase}`)
+      .argument('[file]', 'where to, or - for stdout; a backup that is there already stays until the new one is complete')
+      .option('--images', 'also hold the images that the cluster stores itself')
+      .option('--to <url>', `write one run with images and all bound volumes to ${targetWords}`),
   ).action(act(backup))
+  addOffSiteCommands(program, act)
   program
     .command('restore')
     .description(`found a new cluster from a backup: makes the directory of its first manager; ${passphrase}`)
@@ -32,7 +35,13 @@ export function addBackupCommands(program: Command, act: Act): void {
     .action(act(restore))
 }
 
-async function backup(session: Session, given: string, { images }: { readonly images?: true }): Promise<ExitCode> {
+async function backup(
+  session: Session,
+  given: string | undefined,
+  { images, to }: { readonly images?: true; readonly to?: string },
+): Promise<ExitCode> {
+  if (to !== undefined && given === undefined) return await backUpTo(session, to)
+  if (to !== undefined || given === undefined) throw invalidOption('file', 'give either a file or --to URL', undefined)
   if (given === '-') refuseTerminal(session.world, 'backup')
   const passphrase = await passphraseOf(session)
   const pieces = (await session.cluster()).backup({ passphrase, signal: session.signal, ...(images && { images }) })

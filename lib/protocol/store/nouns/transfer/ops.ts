@@ -2,6 +2,7 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, boolean, natural, number, object, oneOf, optional, record, string } from '../../../../base/wire/decode.js'
+import { isRunCopy } from '../../../../model/data/copy-volume.js'
 import { firstLegOf, safeguardsLevel } from '../../../../model/data/restore.js'
 import { isActive, overlaps, type Transfer, type TransferPlan } from '../../../../model/data/transfer.js'
 import { dataWords, isPath, sourceOf } from '../../../../model/data/volume.js'
@@ -213,7 +214,7 @@ export function checkPlan(view: View, plan: TransferPlan): void {
       ? names.every((each) => homeOf(view, each)?.node === from.node)
       : spare !== undefined && !spare.isDropped && !spare.isOpen
   if (!isThere || view.transfer(id) !== undefined || view.node(to.node) === undefined) throw superseded(id)
-  if (kind === 'copy') {
+  if (kind === 'copy' && !isRunCopy(plan)) {
     const namespace = namespaceOfData(view, name)
     const more = 1 - copiesDisplacedBy(view, plan).length
     refuseOverQuota(view, inNamespace(namespace)?.namespace, 'volumeCopies', {

@@ -1,5 +1,6 @@
 /** Finds the data that belongs together, the tasks that use it, and the transfers that concern it. Pure. */
 
+import { isRunCopy } from '../../../../model/data/copy-volume.js'
 import { legIdOf } from '../../../../model/data/restore.js'
 import {
   coversNames,
@@ -186,7 +187,9 @@ export function standsFor(
 
 /** What counts towards a namespace's quotas. */
 export function sparesIn(view: View, namespace: string | undefined): readonly Spare[] {
-  return [...view.spares()].filter((spare) => spare.namespace === namespace && !spare.isDropped && !spare.isUndo)
+  return [...view.spares()].filter(
+    (spare) => spare.namespace === namespace && !spare.isDropped && !spare.isUndo && !isRunCopy(spare),
+  )
 }
 
 /** A restore or a return needs the spare copy. */

@@ -1,0 +1,103 @@
+/** The verbs of off-site backups. */
+import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
+import type { FeatureWorld } from '../../../control/manager/feature-list.js'
+import { cronFault, timezoneFault } from '../../../model/apps/cron.js'
+import { levelOf } from '../../../model/level.js'
+import { invalidOption } from '../../../model/options.js'
+import type { Service } from '../../../model/spec/service.js'
+import type { Task } from '../../../model/tasks/task.js'
+import type { offSiteVerbs, RunPlan } from '../../../protocol/contract/data/off-site.js'
+import { hasRole, isOperator } from '../../../protocol/contract/principal.js'
+import { levelReached } from '../../../protocol/store/level-reached.js'
+import { noSchedule } from '../../../protocol/store/nouns/backup/ops.js'
+import { listWithinMs } from '../../volumes/handlers.js'
+import { shownRun } from '../off-site/layout.js'
+import { idOfTarget, isDirectory, resolveTarget } from '../off-site/open-target.js'
+import { listRuns } from '../off-site/read-run.js'
+import { describeBindings, leftOutMounts, pausedTasks, savedBindings } from './plan.js'
+import type { RunData } from './run-data.js'
+import { backupStatus, unsavedData } from './status.js'
+import { guardedTarget, markerOf, markTarget, sealTarget, targetOf, unsealTarget } from './stored-target.js'
+
+export function offSiteHandlers(world: FeatureWorld, data: RunData): Handlers<keyof typeof offSiteVerbs> {
+  const [{ store, clock }, { submit, once }] = [world, world.writer]
+  const atLevel = ({ signal }: Pick<CallContext, 'signal'>) =>
+    levelReached(store, [{ op: 'backups.record', history: {} }], clock, { signal })
+  const scheduled = () => {
+    const schedule = store.view().backupSchedule()
+    if (schedule === undefined) throw noSchedule()
+    return { schedule, stored: unsealTarget(world, schedule) }
+  }
+  return {
+    'backups.plan': (_, context) => atLevel(context).then(() => planRun(world)),
+    async *'backups.data'({ name, mustCopy }, { signal }) {
+      await atLevel({ ...(signal && { signal }) })
+      yield* data.read(name, mustCopy, signal)
+    },
+    'backups.report': ({ name: run, saved, ...facts }, context) =>
+      once(context, async () => {
+        const isNewest = facts.atMs > (store.view().backupHistory().good?.atMs ?? 0)
+        if (isNewest) await submit([{ op: 'backups.record', history: { good: { run, ...facts }, saved } }], context)
+      }),
+    'backups.schedule': ({ cron, timezone, keep, salt, key, ...given }, context) =>
+      once(context, async () => {
+        for (const [option, fault] of Object.entries({ cron: cronFault(cron), timezone: timezoneFault(timezone) }))
+          if (fault !== undefined) throw invalidOption(option, `${option}: ${fault}`, undefined)
+        await atLevel(context)
+        const place = resolveTarget(given, {})
+        const marker = await markTarget(world, targetOf(world, place), context.signal)
+        const [was, target, updatedAtMs] = [store.view().backupSchedule(), idOfTarget(place), clock.wallMs()]
+        // An app may set its schedule at each start. A run that it has missed is still due then.
+        const isSame = was?.target === target && was.cron === cron && was.timezone === timezone && !was.isPaused
+        const [sealed, sinceMs] = [sealTarget(world, { ...place, salt, key, marker }), isSame ? was.sinceMs : updatedAtMs]
+        await submit(
+          [{ op: 'backups.schedule', schedule: { sealed, target, cron, timezone, keep, sinceMs, updatedAtMs } }],
+          context,
+        )
+      }),
+    'backups.resume': (_, context) =>
+      once(context, async () => {
+        const { schedule, stored } = scheduled()
+        const { id: _, isPaused, ...settings } = schedule
+        if (!isPaused) return
+        await markTarget(world, guardedTarget(world, stored), context.signal)
+        const [sinceMs, updatedAtMs] = [clock.wallMs(), clock.wallMs()]
+        await submit([{ op: 'backups.schedule', schedule: { ...settings, sinceMs, updatedAtMs } }], context)
+      }),
+    'backups.unschedule': (_, context) => once(context, () => submit([{ op: 'backups.unschedule' }], context)),
+    'backups.list': async (_, { signal }) => (await listRuns(guardedTarget(world, scheduled().stored), signal)).map(shownRun),
+    'backups.status': async (_, { principal }) => {
+      const view = store.view()
+      const { schedule, ...status } = backupStatus(view, clock.wallMs())
+      if (!isOperator(principal) || !hasRole(principal, 'clusterAdmin')) return { ...status, ...(schedule && { schedule }) }
+      const { ended, verified } = view.backupHistory()
+      const failure = ended?.failure || verified?.failure
+      const shown = schedule && { url: scheduled().stored.url, ...schedule, ...(failure && { failure }) }
+      return { ...status, ...(shown && { schedule: shown }), unsaved: unsavedData(view) }
+    },
+    'backups.marker': async ({ url }, { signal }) => (isDirectory(url) ? await markerOf(targetOf(world, { url }), signal) : ''),
+  }
+}
+
+async function planRun({ store, engines, clock, cluster }: FeatureWorld): Promise<RunPlan> {
+  const hasSome = ({ imageVolumesVersion }: Service): boolean => imageVolumesVersion !== undefined
+  const asked = [...store.view().services()].some(hasSome) ? engines.nodes() : []
+  const answers = await engines.askAll(asked, 'listSlotVolumes', {}, listWithinMs)
+  const view = store.view()
+  const imagePaths = (service: Service): readonly string[] => {
+    const paths = answers.flatMap(({ answer }) => answer.flatMap((each) => (each.service === service.id && each.path) || []))
+    const isUnasked = ({ node }: Task) => node !== undefined && !answers.some((each) => each.node.id === node)
+    return paths.length === 0 && hasSome(service) && [...view.tasksOfService(service.id)].some(isUnasked) ? ['/…'] : paths
+  }
+  const names = savedBindings(view)
+  return {
+    cluster,
+    origin: view.cluster?.restoredFrom?.at(-1) ?? cluster,
+    level: levelOf(view.cluster),
+    wallMs: Math.floor(clock.wallMs()),
+    bindings: describeBindings(view, names),
+    withoutData: [...view.volumes()].flatMap(({ name, node }) => (node === undefined || names.includes(name) ? [] : name)),
+    pauses: pausedTasks(view, names),
+    leftOut: leftOutMounts(view, imagePaths),
+  }
+}

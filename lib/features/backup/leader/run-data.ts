@@ -1,0 +1,144 @@
+/** Streams one state of a group of volumes. The leader holds the temporary copy, so the copy goes even if its reader is killed. */
+import { messageOf, SkeinError } from '../../../base/errors.js'
+import { makeId } from '../../../base/ids.js'
+import { pause } from '../../../base/pause.js'
+import { systemRandom } from '../../../base/system.js'
+import type { FeatureWorld } from '../../../control/manager/feature-list.js'
+import { type KeeperLoop, keeper } from '../../../control/manager/keepers/keeper.js'
+import { copyPlan, copyTargetFor } from '../../../control/orchestrator/volumes/plan-copies.js'
+import { isRunCopy, runCopyPrefix } from '../../../model/data/copy-volume.js'
+import { saysDiskIsFull } from '../../../model/data/restore.js'
+import { isActive, type Spare, sharesName, type Transfer } from '../../../model/data/transfer.js'
+import type { Node } from '../../../model/nodes/node.js'
+import { isTerminal, taskId } from '../../../model/tasks/task.js'
+import { withoutScopes } from '../../../model/tenants/scope.js'
+import type { GroupItem } from '../../../protocol/contract/data/off-site.js'
+import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { activeTransferOf, groupOf } from '../../../protocol/store/nouns/transfer/queries.js'
+import { homeOf } from '../../../protocol/store/nouns/volume/queries.js'
+import { changesIn } from '../../../runtime/files/mirror/changes.js'
+import { refusal, senderOf } from '../../volumes/transfers/begin.js'
+import { exportFrames } from '../../volumes/transfers/export.js'
+import { throwIfAborted } from '../off-site/target.js'
+import { describeBindings, isSaved, writersOf } from './plan.js'
+
+const pollMs = 100
+/** A move or a restore that makes no progress for this long fails the volume. A move may wait for weeks behind a canary. */
+const stuckMs = 600_000
+
+export class RunData {
+  readonly #world: FeatureWorld & { readonly bulk: Bulk }
+  /** The ids of the copies that have a reader. */
+  readonly #held = new Set<string>()
+  #loop: KeeperLoop | undefined
+
+  constructor(world: FeatureWorld & { readonly bulk: Bulk }) {
+    this.#world = world
+  }
+
+  /** Discards the copies without a reader. The readers of an earlier leader's copies have all ended. */
+  readonly keeper = (): KeeperLoop => {
+    const isLeft = (each: Transfer | Spare): boolean => isRunCopy(each) && !this.#held.has(each.id)
+    const end = (each: Transfer): Op =>
+      isActive(each)
+        ? { op: 'transfer.abandon', id: each.id, as: 'cancelled', reason: 'its backup has ended' }
+        : { op: 'transfer.forget', id: each.id }
+    this.#loop = keeper(this.#world, {
+      name: 'backup copies',
+      subscribe: (wake) => [this.#world.store.onWrite(['transfer', 'spare'], wake)],
+      round({ view, submit }) {
+        const spares = [...view.spares()].filter((each) => isLeft(each) && !each.isDropped)
+        const drops = spares.map(({ id, kind }): Op => ({ op: 'spare.drop', id, kind }))
+        return submit([...[...view.transfers()].filter(isLeft).map(end), ...drops])
+      },
+    })
+    return this.#loop
+  }
+
+  /** @throws {SkeinError} ERR_SKEIN_BUSY or ERR_SKEIN_NOT_LEADER if another attempt may succeed, ERR_SKEIN_NOT_FOUND (kind `binding`) */
+  async *read(name: string, mustCopy: boolean, stop: AbortSignal | undefined): AsyncGenerator<GroupItem> {
+    const { store, leading, term, notLeader } = this.#world
+    if (!leading()) throw notLeader()
+    const [signal, ids] = [AbortSignal.any([term(), stop ?? []].flat()), [] as string[]]
+    try {
+      const names = await this.#settledGroup(name, signal)
+      const bindings = describeBindings(store.view(), names)
+      yield { type: 'group', bindings }
+      const from = senderOf(store.view(), name)
+      const isIdle = !mustCopy && writersOf(store.view(), names).every(({ observed }) => isTerminal(observed))
+      const before = new Set(this.#changersOf(names))
+      const copy = isIdle ? undefined : await this.#copy(names, from, ids, signal)
+      for (const { binding } of bindings.filter(({ heldBy }) => heldBy === undefined)) {
+        const omissions = [...(copy?.omissions ?? [])]
+        try {
+          for await (const change of changesIn(exportFrames(this.#world, { name: binding, spare: copy?.spare }, signal))) {
+            if (change.type === 'data') yield { type: 'data', bytes: change.bytes }
+            else if (change.type === 'warning') omissions.push(change.text)
+          }
+        } catch (error) {
+          throw isIdle || !(error instanceof SkeinError) ? again(withoutScopes(messageOf(error))) : error
+        }
+        yield { type: 'archived', binding, omissions }
+      }
+      if (isIdle && this.#changersOf(names).some((id) => !before.has(id))) throw again('the data has changed while it was read')
+      yield { type: 'end' }
+    } catch (error) {
+      throw signal.aborted ? notLeader() : error
+    } finally {
+      for (const id of ids) this.#held.delete(id)
+      this.#loop?.wake()
+    }
+  }
+
+  /** Waits for the group's other transfers, such as a scheduled copy that began at the same time. */
+  async #settledGroup(name: string, signal: AbortSignal): Promise<readonly string[]> {
+    const { store, clock } = this.#world
+    for (let last = { progress: '', atMs: 0 }; ; await pause(clock, 5 * pollMs, signal)) {
+      throwIfAborted(signal)
+      const view = store.view()
+      if (!isSaved(view, name)) throw new SkeinError('ERR_SKEIN_NOT_FOUND', 'the data is gone', { kind: 'binding', ref: name })
+      const node = view.node(homeOf(view, name)?.node ?? '')
+      if (node !== undefined && node.state !== 'ready' && node.state !== 'down') throw again(`${node.name} is ${node.state}`)
+      const names = groupOf(view, [name], node?.id ?? '').filter((each) => isSaved(view, each))
+      const other = node?.state === 'ready' ? activeTransferOf(view, names) : undefined
+      if (other === undefined) return names
+      const progress = `${other.id} ${other.phase} ${other.copiedBytes}`
+      if (progress !== last.progress || other.kind === 'copy') last = { progress, atMs: clock.now() }
+      if (clock.now() - last.atMs > stuckMs) throw refusal(`its ${other.kind} makes no progress: ${other.reason}`)
+    }
+  }
+
+  /** The ids of the tasks and transfers that may have written the data. */
+  #changersOf(names: readonly string[]): readonly string[] {
+    const view = this.#world.store.view()
+    const transfers = [...view.transfers()].filter((each) => each.kind !== 'copy' && sharesName(each, { names }))
+    return [...writersOf(view, names).map(taskId), ...transfers.map(({ id }) => id)]
+  }
+
+  /** The copy lies on the data's own node, or on another node if that disk is too full. */
+  async #copy(names: readonly string[], from: Node, ids: string[], signal: AbortSignal) {
+    const { store, clock } = this.#world
+    let reason = ''
+    for (const to of [from, copyTargetFor(store.view(), undefined, from) ?? []].flat()) {
+      const id = runCopyPrefix + makeId(systemRandom)
+      const { keep: _, ...plan } = copyPlan(store.view(), id, names, from, to, undefined)
+      ids.push(id)
+      this.#held.add(id)
+      await store.submit([{ op: 'transfer.begin', ...plan }], { by: 'leader', signal }).catch((error: unknown) => {
+        throw again(messageOf(error))
+      })
+      while (!signal.aborted && isActive(store.view().transfer(id) ?? { phase: 'cancelled' })) await pause(clock, pollMs, signal)
+      const [transfer, spare] = [store.view().transfer(id), store.view().spare(id)]
+      if (spare !== undefined && !spare.isDropped) return { spare, omissions: transfer?.omissions }
+      if (transfer?.phase !== 'failed') throw again('its copy was cancelled')
+      reason = transfer.reason
+      if (!saysDiskIsFull(reason)) break
+    }
+    throw refusal(`its copy has failed: ${reason}`)
+  }
+}
+
+function again(why: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_BUSY', why, { limit: 'backup' })
+}

@@ -1,0 +1,168 @@
+/** Runs the schedule on the leader. Between runs it looks at the target, verifies, and removes old runs. */
+import { isSkeinError, messageOf } from '../../../base/errors.js'
+import type { FeatureWorld } from '../../../control/manager/feature-list.js'
+import { type KeeperLoop, keeper } from '../../../control/manager/keepers/keeper.js'
+import { type BackupHistory, nextRunMs, type ScheduleRecord } from '../../../model/data/off-site.js'
+import type { ListedRun } from '../off-site/layout.js'
+import { completeRun } from '../off-site/manifest.js'
+import { listRuns, verifyRun } from '../off-site/read-run.js'
+import { expiredRuns, removeRun } from '../off-site/retention.js'
+import { type Target, throwIfAborted } from '../off-site/target.js'
+import { checksumOf, writeRun } from '../off-site/write-run.js'
+import { guardedTarget, type StoredTarget, unsealTarget } from './stored-target.js'
+
+/** The leader lists the target this often, and so notices a run that was deleted or has failed a verification. */
+const lookEveryMs = 3_600_000
+const verifyEveryMs = 7 * 86_400_000
+/** The wall clock may be set, or the host suspended, during a longer sleep. */
+const sleepMaxMs = 60_000
+/** A failure is stored in the log, and may name many volumes. */
+const failureCharsMax = 2_000
+
+export function scheduleKeeper(world: FeatureWorld): KeeperLoop {
+  const { store, clock } = world
+  let lookAtMs = clock.now() + sleepMaxMs
+  return keeper(world, {
+    name: 'backups',
+    subscribe: (wake) => [store.onWrite(['backupSchedule'], wake)],
+    async round({ view, signal }) {
+      const schedule = view.backupSchedule()
+      if (schedule === undefined || schedule.isPaused) return undefined
+      const untilRunMs = nextRunMs(schedule, view.backupHistory()) - clock.wallMs()
+      const waitMs = Math.min(untilRunMs, lookAtMs - clock.now(), sleepMaxMs)
+      if (waitMs > 0) return { againMs: waitMs }
+      const replaced = new AbortController()
+      const unwatch = store.onWrite(['backupSchedule'], () => {
+        if (store.view().backupSchedule()?.target !== schedule.target) replaced.abort()
+      })
+      try {
+        const turn = new Turn(world, schedule, AbortSignal.any([signal, replaced.signal]))
+        await turn.look({ mayPrune: untilRunMs <= 0 && (await turn.run()) })
+        lookAtMs = clock.now() + lookEveryMs
+      } catch (error) {
+        if (!replaced.signal.aborted) throw error
+      } finally {
+        unwatch()
+      }
+      return { againMs: 0 }
+    },
+  })
+}
+
+/** One run or look. Faults of the target are recorded, so only a failure to record is thrown. */
+class Turn {
+  readonly #world: FeatureWorld
+  readonly #schedule: ScheduleRecord
+  readonly #signal: AbortSignal
+  readonly #stored: StoredTarget
+  readonly #target: Target
+
+  constructor(world: FeatureWorld, schedule: ScheduleRecord, signal: AbortSignal) {
+    this.#world = world
+    this.#schedule = schedule
+    this.#signal = signal
+    this.#stored = unsealTarget(world, schedule)
+    this.#target = guardedTarget(world, this.#stored)
+  }
+
+  /** Resolves with true if the run is complete. */
+  async run(): Promise<boolean> {
+    const [{ clock, logger, control }, { salt, key }, target, signal] = [this.#world, this.#stored, this.#target, this.#signal]
+    const { running: cut, ended } = this.#history
+    const begin = async (running: string): Promise<void> => {
+      // An earlier leader's run may take the room that this run needs.
+      const isLeft = cut && (await listRuns(target, signal)).some(({ name, state }) => name === cut && state === 'unfinished')
+      if (isLeft) await removeRun(target, cut, signal).catch(() => undefined) // it is cleared later, as an abandoned run
+      await this.#record({ running })
+    }
+    try {
+      const { manifest, sizeBytes } = await writeRun({ caller: control(), clock, target, key: { salt, key }, signal, begin })
+      const [{ name: run, leftOut, warnings }, atMs] = [completeRun(manifest, sizeBytes), clock.wallMs()]
+      logger.info({ run, sizeBytes }, 'a scheduled backup is complete')
+      if (leftOut.length + warnings.length > 0) logger.warn({ run, leftOut, warnings }, 'the backup leaves data out')
+      await this.#record({
+        running: '',
+        ended: { atMs, failure: '', failures: 0 },
+        succeeded: { run, atMs },
+        good: { run, target: this.#schedule.target, atMs: manifest.startedAtMs, sizeBytes },
+        saved: manifest.volumes.map(checksumOf),
+      })
+      return true
+    } catch (error) {
+      const failure = this.#failureOf(error)
+      logger.warn({ why: failure }, 'a scheduled backup has failed')
+      await this.#record({ running: '', ended: { atMs: clock.wallMs(), failure, failures: (ended?.failures ?? 0) + 1 } })
+      return false
+    }
+  }
+
+  /** Complete runs go only after a new complete run, and only after the verification that is due. */
+  async look({ mayPrune }: { readonly mayPrune: boolean }): Promise<void> {
+    const { clock, cluster } = this.#world
+    const list = () => listRuns(this.#target, this.#signal).catch(() => undefined) // the next run reports a fault
+    await this.#verify()
+    const runs = await list()
+    if (runs === undefined) return
+    await this.#judge(runs.filter((run) => run.cluster === cluster))
+    const isSound = mayPrune && !this.#history.verified?.failure
+    const expired = expiredRuns(runs, { ...this.#schedule, cluster, wallMs: clock.wallMs() })
+    let failure = ''
+    try {
+      for (const { name, state } of expired)
+        if (isSound || state !== 'complete') await removeRun(this.#target, name, this.#signal)
+    } catch (error) {
+      failure = this.#failureOf(error)
+    }
+    if (failure || (isSound && this.#history.pruned?.failure)) await this.#record({ pruned: { atMs: clock.wallMs(), failure } })
+  }
+
+  /** After a failure, each new run is verified until one is intact. */
+  async #verify(): Promise<void> {
+    const [{ succeeded, verified }, { clock }] = [this.#history, this.#world]
+    if (succeeded === undefined) return
+    const isRetried = verified?.failure && (verified.atMs < succeeded.atMs || this.#history.good?.run === succeeded.run)
+    if (verified !== undefined && !isRetried && clock.wallMs() < verified.atMs + verifyEveryMs) return
+    try {
+      await verifyRun(this.#target, { key: this.#stored, run: succeeded.run, signal: this.#signal })
+    } catch (error) {
+      // The schedule has a new key or target, and its next run is verified.
+      if (isSkeinError(error, 'ERR_SKEIN_LOCKED') || isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return
+      return await this.#record({ verified: { failure: this.#failureOf(error), atMs: clock.wallMs() } })
+    }
+    await this.#record({ verified: { failure: '', atMs: clock.wallMs() } })
+  }
+
+  /** Lets the last good run follow what the target has. */
+  async #judge(own: readonly ListedRun[]): Promise<void> {
+    const [{ good, verified }, { target }] = [this.#history, this.#schedule]
+    const newest = own.find(({ state }) => state === 'complete')
+    const [run, atMs] = [newest?.name ?? '', newest?.startedAt.getTime() ?? 0]
+    const isLost = good?.target === target && run < good.run
+    if (!isLost && atMs <= (good?.atMs ?? 0)) return
+    const how = own.some(({ name, state }) => name === good?.run && state === 'damaged')
+      ? 'is damaged'
+      : 'is gone from the target'
+    const failure = verified?.failure || `the run ${good?.run} ${how}`
+    await this.#record({
+      good: { run, target, atMs, sizeBytes: newest?.sizeBytes ?? 0 },
+      ...(isLost && { verified: { atMs: this.#world.clock.wallMs(), failure } }),
+    })
+  }
+
+  get #history(): BackupHistory {
+    return this.#world.store.view().backupHistory()
+  }
+
+  async #record(history: BackupHistory): Promise<void> {
+    throwIfAborted(this.#signal)
+    const op = { op: 'backups.record', target: this.#schedule.target, history } as const
+    await this.#world.store.submit([op], { by: 'leader', signal: this.#signal })
+  }
+
+  /** Viewers and the webhook read these words, so they do not name the target. */
+  #failureOf(error: unknown): string {
+    throwIfAborted(this.#signal)
+    const { url } = this.#target
+    return messageOf(error).replaceAll(`${url}/`, '').replaceAll(url, 'the target').slice(0, failureCharsMax).toWellFormed()
+  }
+}

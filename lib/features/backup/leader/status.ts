@@ -1,0 +1,79 @@
+/** What the tables say of off-site backups: their status and their problems. Pure. */
+import { type Answer, closed, recovered, unknown } from '../../../control/manager/problem-answer.js'
+import { type Facts, type Found, joined } from '../../../control/manager/problem-facts.js'
+import { isOverdue, nextRunMs } from '../../../model/data/off-site.js'
+import { ageText } from '../../../model/data/transfer.js'
+import { qualifiedName } from '../../../model/tenants/namespace.js'
+import type { BackupStatus } from '../../../protocol/contract/data/off-site.js'
+import type { View } from '../../../protocol/store/view.js'
+import { labelOf } from '../off-site/manifest.js'
+import { checksumOf } from '../off-site/write-run.js'
+import { describeBindings, leftOutMounts, savedBindings } from './plan.js'
+
+export const backupProblems = { finders: [findProblems], endings: { backup: endOfProblem } }
+
+/** The part that every viewer may read. */
+export function backupStatus(view: View, wallMs: number): BackupStatus {
+  const [record, history] = [view.backupSchedule(), view.backupHistory()]
+  const { good, running, ended, verified } = history
+  const lastGood = good?.run && { name: good.run, startedAt: new Date(good.atMs), sizeBytes: good.sizeBytes }
+  const status = { ...(lastGood && { lastGood }), stale: false }
+  if (record === undefined) return status
+  const [{ cron, timezone, keep, isPaused }, nextMs] = [record, nextRunMs(record, history)]
+  const usual = isOverdue(record, history, wallMs) ? 'overdue' : running ? 'running' : 'waiting'
+  const times = {
+    ...(!running && Number.isFinite(nextMs) && { nextAt: new Date(Math.max(nextMs, wallMs)) }),
+    ...(verified?.failure === '' && { verifiedAt: new Date(verified.atMs) }),
+  }
+  return {
+    ...status,
+    schedule: {
+      cron,
+      timezone,
+      keep,
+      state: isPaused ? 'paused' : ended?.failure || verified?.failure ? 'failed' : usual,
+      ...times,
+    },
+  }
+}
+
+/** Names the data that the last good run lacks. Services can be deployed again, so they alone do not count as data. */
+export function unsavedData(view: View): readonly string[] {
+  const { good, saved } = view.backupHistory()
+  const known = new Set(good?.run ? saved : [])
+  const names = savedBindings(view).filter((binding) => !known.has(checksumOf({ binding })) && !view.volume(binding)?.isUnchanged)
+  const tables = { secrets: view.secrets(), keys: view.keys(''), queues: view.queues.all() }
+  const stored = Object.entries(good?.run ? {} : tables).filter(([, rows]) => !rows[Symbol.iterator]().next().done)
+  return [
+    ...describeBindings(view, names).map(labelOf),
+    ...stored.map(([name]) => `the cluster's ${name}`),
+    ...leftOutMounts(view, () => []).map((each) => `${each.mount} of ${qualifiedName(each, each.service)}`),
+  ]
+}
+
+function* findProblems({ view, wallMs }: Facts): Generator<Found> {
+  const [schedule, history] = [view.backupSchedule(), view.backupHistory()]
+  if (schedule === undefined) return
+  const { good, running, ended, verified, pruned } = history
+  const age = good?.run ? `the last good run is ${ageText(wallMs - good.atMs)} old` : 'there is no good run'
+  const problem = (subject: string, title: string, why: string, remedy: string): Found => {
+    return { id: `backup/${subject}`, kind: 'backup', severity: 'warning', title, detail: joined(why, age), remedy }
+  }
+  if (schedule.isPaused) {
+    const remedy = 'run skein backups resume, unless this cluster is a rehearsal'
+    yield problem('paused', 'The backup schedule is paused', 'this cluster was restored from a backup', remedy)
+  } else if (ended?.failure)
+    yield problem('run', 'The scheduled backup has failed', ended.failure, 'mend that; the leader tries again by itself')
+  else if (isOverdue(schedule, history, wallMs))
+    yield problem('run', 'The scheduled backup is overdue', running ? 'a run is under way' : '', "see the leader's log")
+  if (verified?.failure)
+    yield problem('verify', 'A backup has failed its check', verified.failure, 'check the target; the next run is verified again')
+  if (pruned?.failure) yield problem('prune', 'Old backups cannot be removed', pruned.failure, 'let the key delete objects there')
+}
+
+/** A new schedule hides an overdue run, but only a complete run is evidence. */
+function endOfProblem({ view, nowMs, wallMs }: Facts, subject: string, sinceMs: number): Answer {
+  if (view.backupSchedule() === undefined) return closed('the schedule was removed')
+  const { atMs = 0 } = view.backupHistory().succeeded ?? {}
+  return subject !== 'run' || wallMs - atMs <= nowMs - sinceMs ? recovered : unknown('no run has succeeded since')
+}

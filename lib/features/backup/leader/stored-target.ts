@@ -1,0 +1,71 @@
+/** The sealed part of the schedule, and the marker by which managers know that they see the same directory. */
+import { randomUUID } from 'node:crypto'
+import { toBytes } from '../../../base/bytes.js'
+import { messageOf, SkeinError } from '../../../base/errors.js'
+import { decode, encode } from '../../../base/wire/codec.js'
+import type { FeatureWorld } from '../../../control/manager/feature-list.js'
+import { type ScheduleRecord, scheduleId } from '../../../model/data/off-site.js'
+import { headOf } from '../../../protocol/contract/call-options.js'
+import type { BackupTarget } from '../../../protocol/contract/data/off-site.js'
+import type { PassphraseKey } from '../../../protocol/security/index.js'
+import { markerKey, runsFolder } from '../off-site/layout.js'
+import { isDirectory, openTarget } from '../off-site/open-target.js'
+import { type Target, targetFault } from '../off-site/target.js'
+
+export interface StoredTarget extends BackupTarget, PassphraseKey {
+  readonly marker: string
+}
+
+export function sealTarget({ sealSecret }: FeatureWorld, stored: StoredTarget): Uint8Array {
+  return sealSecret(scheduleId, encode(stored))
+}
+
+export function unsealTarget({ openSecret }: FeatureWorld, schedule: ScheduleRecord): StoredTarget {
+  return decode(openSecret(schedule), 1024 * 1024) as StoredTarget
+}
+
+/** A manager's own environment adds nothing, so that every leader reaches the same target. */
+export function targetOf({ clock }: FeatureWorld, given: BackupTarget): Target {
+  return openTarget(given, clock, {})
+}
+
+/** A directory's marker is checked before each write and each listing, so nothing lands on the disk below a missing mount. */
+export function guardedTarget(world: FeatureWorld, stored: StoredTarget): Target {
+  const target = targetOf(world, stored)
+  if (!isDirectory(stored.url)) return target
+  const check = async (signal: AbortSignal | undefined): Promise<void> => {
+    if ((await markerOf(target, signal)) === stored.marker) return
+    const why = `${world.status().name} does not see the schedule's ${markerKey} there; mount the directory on every manager`
+    throw targetFault(target.url, why)
+  }
+  return {
+    ...target,
+    put: (key, parts, signal) => check(signal).then(() => target.put(key, parts, signal)),
+    list: (prefix, signal) => check(signal).then(() => target.list(prefix, signal)),
+  }
+}
+
+export async function markerOf(target: Target, signal: AbortSignal | undefined): Promise<string> {
+  return Buffer.from((await target.get(markerKey, signal))?.subarray(0, 100) ?? []).toString()
+}
+
+/**
+ * Proves that the leader can write and list, and that every manager sees the same directory. Resolves with the marker.
+ * @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_PRECONDITION
+ */
+export async function markTarget(world: FeatureWorld, target: Target, signal: AbortSignal | undefined): Promise<string> {
+  const marker = (await markerOf(target, signal)) || `${randomUUID()}\n`
+  await target.put(markerKey, [toBytes(marker)], signal)
+  await target.list(runsFolder, signal)
+  const { url } = target
+  for (const id of isDirectory(url) ? world.managers().filter((each) => each !== world.node) : []) {
+    const why = await world.forward(id, 'backups.marker', { url }, headOf('backups.schedule', { signal })).then(
+      (seen) => (seen === marker ? undefined : 'does not see the same directory; mount it there, or use an s3: URL'),
+      (error: unknown) => `cannot confirm that it sees the directory: ${messageOf(error)}`,
+    )
+    if (why === undefined) continue
+    const words = `${url}: any manager may come to lead, and ${world.store.view().node(id)?.name ?? id} ${why}`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'marker' })
+  }
+  return marker
+}

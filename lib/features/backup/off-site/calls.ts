@@ -1,0 +1,56 @@
+/** The members of `cluster.backups` that do work in the caller's process. Loaded on first use. */
+import { timerMaxMs } from '../../../base/clock.js'
+import { messageOf, SkeinError } from '../../../base/errors.js'
+import { withoutUndefined } from '../../../base/filled.js'
+import type { ClientWorld } from '../../../control/client/calls.js'
+import { Workflow } from '../../../control/client/workflow.js'
+import { defaultTimezone } from '../../../model/apps/cron.js'
+import { scheduleDefaults } from '../../../model/data/off-site.js'
+import type { Call } from '../../../protocol/contract/call.js'
+import { refuseUnknown, signalOf } from '../../../protocol/contract/call-options.js'
+import type { BackupEvent, BackupRun, BackupScheduleSpec, SealedTarget } from '../../../protocol/contract/data/off-site.js'
+import type { LongCall } from '../../../protocol/contract/waiting.js'
+import { keyFromPassphrase } from '../../../protocol/security/index.js'
+import { completeRun } from './manifest.js'
+import { idOfTarget, openTarget, resolveTarget } from './open-target.js'
+import { checksumOf, writeRun } from './write-run.js'
+
+export { shownRun } from './layout.js'
+export { listRuns, verifyRun } from './read-run.js'
+export { shownPlan } from './write-run.js'
+export { openTarget }
+
+export async function run(world: ClientWorld, given: SealedTarget, o?: LongCall<BackupEvent>): Promise<BackupRun> {
+  const flow = new Workflow<BackupEvent>(world, 'backups.run', o as LongCall<unknown>)
+  refuseUnknown(flow.name, given, ['url', 's3', 'passphrase'])
+  const [{ caller, clock, call }, place, late] = [world, resolveTarget(given), new AbortController()]
+  const key = await keyFromPassphrase(given.passphrase)
+  const signal = AbortSignal.any([late.signal, o?.signal ?? [], caller.stopping ?? []].flat())
+  const cancel = flow.remainingMs && clock.after(Math.min(flow.remainingMs, timerMaxMs), () => late.abort())
+  try {
+    const target = openTarget(place, clock)
+    const { manifest, sizeBytes } = await writeRun({ caller, clock, target, key, signal, emit: (event) => flow.emit(event) })
+    const run = completeRun(manifest, sizeBytes)
+    const report = { name: run.name, target: idOfTarget(place), atMs: manifest.startedAtMs, sizeBytes }
+    return await call('backups.report', { ...report, saved: manifest.volumes.map(checksumOf) }, signalOf(o)).then(
+      () => run,
+      (error) => ({ ...run, warnings: [...run.warnings, `the cluster has not recorded this run: ${messageOf(error)}`] }),
+    )
+  } catch (cause) {
+    if (!late.signal.aborted) throw cause
+    const detail = { what: flow.name, timeoutMs: o?.deadlineMs ?? 0 }
+    throw new SkeinError('ERR_SKEIN_TIMEOUT', `${flow.name}: the time ran out before the run was complete`, detail, { cause })
+  } finally {
+    if (cancel) cancel()
+  }
+}
+
+export async function schedule({ call }: ClientWorld, spec: BackupScheduleSpec, o: Call): Promise<void> {
+  refuseUnknown('backups.schedule', spec, ['url', 's3', 'passphrase', 'cron', 'timezone', 'keep'])
+  const target = resolveTarget(spec)
+  refuseUnknown('backups.schedule: keep', spec.keep, Object.keys(scheduleDefaults.keep))
+  const { cron = scheduleDefaults.cron, timezone = defaultTimezone } = spec
+  const keep = { ...scheduleDefaults.keep, ...withoutUndefined({ ...spec.keep }) }
+  const s3 = withoutUndefined({ ...target.s3 })
+  await call('backups.schedule', { url: target.url, s3, ...(await keyFromPassphrase(spec.passphrase)), cron, timezone, keep }, o)
+}

@@ -1,0 +1,84 @@
+/** A directory as a target. Only the last part of its path is ever created, so most missing mounts are noticed. */
+import { randomBytes } from 'node:crypto'
+import { mkdir, open, readdir, readFile, rename, rm, rmdir, stat, writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { abortable } from '../../../base/async/abort.js'
+import { limited } from '../../../base/async/limited.js'
+import { codeOf, isSkeinError } from '../../../base/errors.js'
+import { syncDirectory } from '../backup-file.js'
+import { fullWords, objectBytesMax, type StoredObject, type Target, targetFault, throwIfAborted } from './target.js'
+
+/** By directory. A network mount that hangs must not take all four of Node's threads for files, which the Raft log needs too. */
+const queues = new Map<string, ReturnType<typeof limited>>()
+
+export function fileTarget(url: string, root: string): Target {
+  const inTurn = queues.get(root) ?? limited(2)
+  queues.set(root, inTurn)
+  const run = async <T>(signal: AbortSignal | undefined, act: () => Promise<T>): Promise<T> => {
+    const work = inTurn(() => Promise.resolve(throwIfAborted(signal)).then(act))
+    try {
+      return await (signal === undefined ? work : abortable(work, signal, 'backup'))
+    } catch (error) {
+      throw isSkeinError(error, 'ERR_SKEIN_ABORTED') ? error : targetFault(url, whyOf(codeOf(error)), error)
+    }
+  }
+  return {
+    url,
+    put: (key, parts, signal) => run(signal, () => write(root, key, parts)),
+    get: (key, signal) => run(signal, () => read(join(root, key)).catch(unless('ENOENT'))),
+    list: (prefix, signal) => run(signal, () => stat(root).then(() => list(root, prefix))),
+    delete: (key, signal) =>
+      run(signal, async () => {
+        await rm(join(root, key), { force: true })
+        await rmdir(dirname(join(root, key))).catch(() => undefined) // the folder has other objects
+      }),
+  }
+}
+
+async function write(root: string, key: string, parts: readonly Uint8Array[]): Promise<void> {
+  let file = root
+  for (const name of key.split('/')) {
+    await mkdir(file, 0o700).then(() => syncDirectory(dirname(file)), unless('EEXIST'))
+    file = join(file, name)
+  }
+  const temporary = `${file}.${randomBytes(4).toString('hex')}.part`
+  try {
+    const handle = await open(temporary, 'wx', 0o600)
+    await writeFile(handle, parts)
+      .then(() => handle.sync())
+      .finally(() => handle.close())
+    await rename(temporary, file)
+  } catch (error) {
+    await rm(temporary, { force: true }).catch(() => undefined) // report the first error
+    throw error
+  }
+  await syncDirectory(dirname(file))
+}
+
+/** A file that is too large reads as empty, and so fails its check. */
+async function read(file: string): Promise<Uint8Array> {
+  return (await stat(file)).size > objectBytesMax ? new Uint8Array() : await readFile(file)
+}
+
+/** Another process may delete files meanwhile. */
+async function list(root: string, prefix: string): Promise<StoredObject[]> {
+  const found: StoredObject[] = []
+  for (const name of (await readdir(join(root, prefix)).catch(unless('ENOENT'))) ?? []) {
+    const [key, facts] = [prefix + name, await stat(join(root, prefix, name)).catch(unless('ENOENT'))]
+    if (facts?.isFile()) found.push({ key, sizeBytes: facts.size, modifiedAtMs: facts.mtimeMs })
+    else if (facts?.isDirectory()) for (const each of await list(root, `${key}/`)) found.push(each)
+  }
+  return found
+}
+
+function unless(code: string): (error: unknown) => undefined {
+  return (error) => {
+    if (codeOf(error) !== code) throw error
+  }
+}
+
+function whyOf(code: unknown): string {
+  if (code === 'ENOSPC' || code === 'EDQUOT') return `${fullWords} (${code})`
+  if (code === 'ENOENT' || code === 'ENOTDIR') return 'there is no such directory; create it, or mount it'
+  return `the directory cannot be used (${String(code)}); check its mount, and that this user may read and write there`
+}

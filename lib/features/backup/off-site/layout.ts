@@ -1,0 +1,62 @@
+/** The names of runs and their objects, and what a listing tells of them. See docs/reference/backup-format.md. Pure. */
+import type { StoredRun } from '../../../protocol/contract/data/off-site.js'
+import type { StoredObject } from './target.js'
+
+export interface ListedRun extends StoredRun {
+  /** By their names within the run. */
+  readonly objects: ReadonlyMap<string, StoredObject>
+  /** The name of its manifest. */
+  readonly manifest: string | undefined
+}
+
+export const runsFolder = 'runs/'
+export const markerKey = 'skein-marker'
+export const headName = 'head'
+/** An empty object that a failed verification leaves. */
+export const damagedName = 'damaged'
+
+const keyForm = /^runs\/((\d{4})(\d\d)(\d\dT\d\d)(\d\d)(\d\d\.\d{3}Z)-([0-9a-z]{12})-[0-9a-f]{6})\/([^/]+)$/
+const manifestForm = /^manifest-(\d+)(-incomplete)?$/
+
+export function runName(startedAtMs: number, cluster: string, random: string): string {
+  return `${new Date(startedAtMs).toISOString().replace(/[-:]/g, '')}-${cluster}-${random}`
+}
+
+export function keyOf(run: string, name: string): string {
+  return `${runsFolder}${run}/${name}`
+}
+
+export function objectName(number: number): string {
+  return String(number).padStart(8, '0')
+}
+
+/** The name has the number of data objects, so that a listing shows a loss without the passphrase. */
+export function manifestName(objects: number, lacking: number): string {
+  return `manifest-${objects}${lacking > 0 ? '-incomplete' : ''}`
+}
+
+/** Newest first. Other keys are ignored. */
+export function runsIn(objects: readonly StoredObject[]): readonly ListedRun[] {
+  const runs = new Map<string, { cluster: string; startedAt: Date; objects: Map<string, StoredObject> }>()
+  for (const object of objects) {
+    const [, run = '', year, month, hour, minute, second, cluster = '', name = ''] = keyForm.exec(object.key) ?? []
+    const startedAt = new Date(`${year}-${month}-${hour}:${minute}:${second}`)
+    if (Number.isNaN(startedAt.getTime())) continue
+    if (!runs.has(run)) runs.set(run, { cluster, startedAt, objects: new Map() })
+    runs.get(run)?.objects.set(name, object)
+  }
+  return [...runs]
+    .sort(([a], [b]) => (a < b ? 1 : -1))
+    .map(([name, run]) => {
+      const names = [...run.objects.keys()]
+      const [manifest, count, isIncomplete] = names.map((each) => manifestForm.exec(each)).find(Boolean) ?? []
+      const isWhole = names.filter((each) => /^\d+$/.test(each)).length >= Number(count) && names.includes(headName)
+      const finished = !isWhole || names.includes(damagedName) ? 'damaged' : 'complete'
+      const sizeBytes = [...run.objects.values()].reduce((sum, each) => sum + each.sizeBytes, 0)
+      return { name, ...run, sizeBytes, manifest, state: !manifest ? 'unfinished' : isIncomplete ? 'incomplete' : finished }
+    })
+}
+
+export function shownRun({ objects: _, manifest: __, ...run }: ListedRun): StoredRun {
+  return run
+}

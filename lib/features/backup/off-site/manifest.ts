@@ -1,0 +1,97 @@
+/** A run's head and manifest. See docs/reference/backup-format.md. Pure. */
+import { crc32 } from 'node:zlib'
+import { SkeinError } from '../../../base/errors.js'
+import { releaseLevel } from '../../../base/version.js'
+import { array, natural, object, oneOf, optional, type Read, string } from '../../../base/wire/decode.js'
+import { type InNamespace, qualifiedName } from '../../../model/tenants/namespace.js'
+import type { BackupRun } from '../../../protocol/contract/data/off-site.js'
+import { ofNewerRelease } from '../faults.js'
+import { objectName } from './layout.js'
+
+const format = 1
+/** A failed upload repeats this much. Smaller objects cost more requests and longer listings. */
+export const objectBytes = 16 * 1024 * 1024
+/** A seal adds a nonce and a tag. */
+export const sealBytes = 28
+
+const readHead = object({ run: string, release: string, level: natural, origin: string, salt: string, check: string })
+/** The numbers of its objects follow each other. */
+const stream = object({ first: natural, count: natural, sizeBytes: natural })
+const named = { namespace: optional(string), name: string }
+const volume = object({
+  ...named,
+  binding: string,
+  kind: oneOf('volume', 'directory', 'sent-folder'),
+  nodeName: string,
+  services: array(string),
+  group: natural,
+  sizeBytes: natural,
+  omissions: array(string),
+  archive: optional(stream),
+  heldBy: optional(string),
+})
+export const readManifest = object({
+  run: string,
+  cluster: string,
+  release: string,
+  level: natural,
+  startedAtMs: natural,
+  endedAtMs: natural,
+  state: stream,
+  volumes: array(volume),
+  withoutData: array(string),
+  missing: array(object({ ...named, binding: string, why: string })),
+  leftOut: array(object({ namespace: optional(string), service: string, mount: string, why: string, cure: string })),
+  warnings: array(string),
+})
+
+export type RunHead = Read<typeof readHead>
+export type Stream = Read<typeof stream>
+export type RunVolume = Read<typeof volume>
+export type Manifest = Read<typeof readManifest>
+
+export function headLine(head: RunHead): string {
+  const facts = JSON.stringify(head)
+  return `skein run ${format} ${checksum(facts)} ${facts}\n`
+}
+
+/** Undefined if the line is damaged. @throws {SkeinError} ERR_SKEIN_PRECONDITION (of a newer release) */
+export function headIn(line: string, place: string): RunHead | undefined {
+  if (Number(/^skein run (\d{1,9}) /.exec(line)?.[1]) > format) throw ofNewerRelease(place, undefined)
+  const [, crc, facts = ''] = /^skein run 1 ([0-9a-f]{8}) (\{.*\})\n$/.exec(line) ?? []
+  let head: RunHead | undefined
+  try {
+    if (crc === checksum(facts)) head = readHead(JSON.parse(facts), 'head')
+  } catch {
+    return undefined // the caller names the object
+  }
+  if (head !== undefined && head.level > releaseLevel) throw ofNewerRelease(place, head.release)
+  return head
+}
+
+export function objectsOf({ first, count }: Stream): readonly string[] {
+  return Array.from({ length: count }, (_, at) => objectName(first + at))
+}
+
+export function streamsOf({ state, volumes }: Manifest): readonly Stream[] {
+  return [state, ...volumes.flatMap(({ archive }) => archive ?? [])]
+}
+
+export function labelOf(data: InNamespace & { readonly name: string }): string {
+  return qualifiedName(data, data.name)
+}
+
+/** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the run lacks a volume */
+export function completeRun(manifest: Manifest, sizeBytes: number): BackupRun {
+  const { run: name, cluster, startedAtMs, volumes, missing, leftOut } = manifest
+  const warnings = [...new Set([...manifest.warnings, ...volumes.flatMap(({ omissions }) => omissions)])]
+  if (missing.length === 0)
+    return { name, cluster, startedAt: new Date(startedAtMs), sizeBytes, volumes: volumes.map(labelOf), leftOut, warnings }
+  const lacks = missing.map((each) => `${labelOf(each)} (${each.why})`).join(', ')
+  const words = `the run ${name} is incomplete: it lacks ${lacks}; mend that, and back up again`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'incomplete run' })
+}
+
+function checksum(text: string): string {
+  return crc32(text).toString(16).padStart(8, '0')
+}

@@ -1,0 +1,62 @@
+/** Reads a target's URL. Opening a target does no I/O. */
+import { createHash } from 'node:crypto'
+import { resolve } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import type { Clock } from '../../../base/clock.js'
+import { type S3Access, s3From } from '../../../model/data/off-site.js'
+import { invalidOption, refuseUnknown } from '../../../model/options.js'
+import type { BackupTarget } from '../../../protocol/contract/data/off-site.js'
+import { fileTarget } from './file-target.js'
+import { s3Target } from './s3-target.js'
+import type { Target } from './target.js'
+
+type Env = Readonly<Record<string, string | undefined>>
+
+/** S3 allows keys of 1,024 bytes, and a run's own part takes less than 100. */
+const prefixBytesMax = 900
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export function openTarget(given: BackupTarget, clock: Clock, env: Env = process.env): Target {
+  const { url, s3 } = resolveTarget(given, env)
+  if (isDirectory(url)) return fileTarget(url, resolve(fileURLToPath(url)))
+  const [bucket = '', ...prefix] = url.slice('s3://'.length).split('/')
+  return s3Target({ url, bucket, prefix: prefix.map((part) => `${part}/`).join(''), ...s3 }, clock)
+}
+
+export function isDirectory(url: string): boolean {
+  return url.startsWith('file:')
+}
+
+/** Checks a target, and fills in the environment. No error repeats the URL, which may hold a password by mistake. */
+export function resolveTarget(given: BackupTarget, env: Env = process.env): { readonly url: string; readonly s3: S3Access } {
+  const refuse = (option: string, words: string) => invalidOption(option, `${option}: ${words}`, undefined)
+  const url = typeof given?.url === 'string' ? given.url.replace(/(?<=[^/])\/+$/, '') : ''
+  if (/^file:\/\/\/[^?#]*$/.test(url) && isPath(url)) return { url, s3: {} }
+  const [, prefix] = /^s3:\/\/[a-z0-9][-\w.]{1,254}((?:\/[^/\p{Cc}\p{Cs}]+)*)$/iu.exec(url) ?? []
+  if (prefix === undefined || /\/\.\.?(?:\/|$)/.test(prefix) || Buffer.byteLength(prefix) > prefixBytesMax)
+    throw refuse('url', `expected s3://bucket/prefix with a prefix of at most ${prefixBytesMax} bytes, or file:///path`)
+  refuseUnknown('s3', given.s3, ['accessKeyId', 'secretAccessKey', 'sessionToken', 'region', 'endpoint'])
+  const s3 = s3From(env, given.s3)
+  const { accessKeyId, secretAccessKey, sessionToken = 'none', region = 'none', endpoint = 'https://none' } = s3
+  if (accessKeyId === undefined || secretAccessKey === undefined)
+    throw refuse('s3', 'set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; skein looks for credentials nowhere else')
+  if (![accessKeyId, sessionToken].every((text) => /^[!-~]+$/.test(text)))
+    throw refuse('s3', 'AWS_ACCESS_KEY_ID or AWS_SESSION_TOKEN holds a space or a line break; remove it')
+  if (!/^[-\w]{1,64}$/.test(region)) throw refuse('s3.region', 'expected a name like eu-central-1 (env AWS_REGION)')
+  if (!/^https?:\/\/[^@?#\s]+$/.test(endpoint) || !URL.canParse(endpoint))
+    throw refuse('s3.endpoint', 'expected http://HOST or https://HOST, without a user or a query (env AWS_ENDPOINT_URL)')
+  return { url, s3 }
+}
+
+/** Equal for the same place with other credentials. */
+export function idOfTarget({ url, s3 }: BackupTarget): string {
+  return createHash('sha256').update(`${url} ${s3?.endpoint}`).digest('hex').slice(0, 16)
+}
+
+function isPath(url: string): boolean {
+  try {
+    return !fileURLToPath(url).includes('\0')
+  } catch {
+    return false // the caller says what is expected
+  }
+}

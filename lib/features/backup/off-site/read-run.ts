@@ -1,0 +1,207 @@
+/** Lists, opens and verifies runs. It needs no cluster. */
+import { assert } from '../../../base/assert.js'
+import { isSkeinError, SkeinError } from '../../../base/errors.js'
+import type { BackupRun, RunSource, StoredRun } from '../../../protocol/contract/data/off-site.js'
+import { keyFromPassphrase, type PassphraseKey, unseal } from '../../../protocol/security/index.js'
+import { otherPassphrase } from '../faults.js'
+import { damagedName, headName, keyOf, type ListedRun, runsFolder, runsIn, shownRun } from './layout.js'
+import {
+  completeRun,
+  headIn,
+  labelOf,
+  type Manifest,
+  objectBytes,
+  objectsOf,
+  type RunVolume,
+  readManifest,
+  type Stream,
+  sealBytes,
+  streamsOf,
+} from './manifest.js'
+import type { StoredObject, Target } from './target.js'
+
+export interface OpenRun {
+  readonly name: string
+  readonly manifest: Manifest
+  /** Also opens the state. */
+  readonly key: PassphraseKey
+  /** The newer runs of its cluster that lack a volume. */
+  readonly passedOver: readonly StoredRun[]
+  /** An ordinary backup file with images. Like `volume`, it yields only authenticated bytes, and throws ERR_SKEIN_CORRUPT. */
+  state(signal?: AbortSignal): AsyncIterable<Uint8Array>
+  /** A tar archive. */
+  volume(volume: RunVolume, signal?: AbortSignal): AsyncIterable<Uint8Array>
+}
+
+/** The leader has a key in place of the passphrase. */
+type Opener = Pick<RunSource, 'run' | 'signal'> & ({ readonly passphrase: string } | { readonly key: PassphraseKey })
+
+/** Readers get pieces of this size, so that they can yield to the event loop. */
+const pieceBytes = 1024 * 1024
+/** The downloads that run while an object is consumed. */
+const aheadMax = 2
+
+export async function listRuns(target: Target, signal?: AbortSignal): Promise<readonly ListedRun[]> {
+  return runsIn(await target.list(runsFolder, signal))
+}
+
+export async function objectsIn(target: Target, run: string, signal: AbortSignal): Promise<ReadonlyMap<string, StoredObject>> {
+  return runsIn(await target.list(keyOf(run, ''), signal))[0]?.objects ?? new Map()
+}
+
+/**
+ * Opens the named run, or else the newest that holds all volumes. It never falls back to an older run by itself.
+ * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_LOCKED, ERR_SKEIN_CORRUPT, ERR_SKEIN_PRECONDITION
+ */
+export async function openRun(target: Target, o: Opener): Promise<OpenRun> {
+  const runs = await listRuns(target, o.signal)
+  const { run, keyed } = await choose(target, runs, o)
+  const opened = await open(target, runs, run, keyed, o)
+  if (o.run === undefined && run.state === 'damaged')
+    throw damaged(target, run, damagedName, 'shows that a verification has failed')
+  return opened
+}
+
+/** Reads every byte of a run. It marks a damaged run on the target, so that the schedule does not count on that run. */
+export async function verifyRun(target: Target, o: Opener): Promise<BackupRun> {
+  const runs = await listRuns(target, o.signal)
+  const { run, keyed } = await choose(target, runs, o)
+  const mark = keyOf(run.name, damagedName)
+  try {
+    const { manifest, state, volume } = await open(target, runs, run, keyed, o)
+    for await (const _ of state(o.signal));
+    for (const each of manifest.volumes) if (each.archive) for await (const _ of volume(each, o.signal));
+    if (run.objects.has(damagedName)) await target.delete(mark, o.signal)
+    return completeRun(manifest, run.sizeBytes)
+  } catch (error) {
+    // A key that may only read cannot leave the mark.
+    if (isSkeinError(error, 'ERR_SKEIN_CORRUPT')) await target.put(mark, [], o.signal).catch(() => undefined)
+    throw error
+  }
+}
+
+type Keyed = { readonly head: string; readonly key: PassphraseKey }
+
+/** Several clusters may share a prefix. The passphrase may tell them apart, and a restored cluster succeeds its origin. */
+async function choose(target: Target, runs: readonly ListedRun[], o: Opener): Promise<{ run: ListedRun; keyed?: Keyed }> {
+  const isWanted = ({ name, state, manifest }: ListedRun) =>
+    manifest !== undefined && (o.run === undefined ? state !== 'incomplete' : name === o.run)
+  const newest = runs.filter(isWanted).filter((run, at, all) => all.findIndex(({ cluster }) => cluster === run.cluster) === at)
+  const [first] = newest
+  if (first === undefined) {
+    const other = runs.find(({ name }) => name === (o.run ?? name))
+    const lack = other?.manifest
+      ? 'lacks a volume; name it with --run to use the rest'
+      : 'has no manifest, so it was never finished'
+    const why = other === undefined ? 'check the URL with `skein backups ls`' : `${other.name} ${lack}`
+    const words = `${target.url}: there is no complete run${o.run === undefined ? '' : ` ${o.run}`}; ${why}`
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'run', ref: o.run ?? 'newest' })
+  }
+  if (newest.length === 1) return { run: first }
+  const [origins, found] = [new Set<string>(), [] as { run: ListedRun; keyed: Keyed }[]]
+  for (const run of newest) {
+    const head = await headOf(target, run, o).catch((error: unknown) => {
+      if (found.length === 0 || !isSkeinError(error, 'ERR_SKEIN_CORRUPT')) throw error
+    })
+    if (head === undefined || origins.has(head.origin)) continue
+    origins.add(head.origin)
+    const keyed = await unlock(head, o)
+    if (keyed !== undefined) found.push({ run, keyed })
+  }
+  if (found.length <= 1) return found[0] ?? { run: first }
+  const candidates = found.map(({ run }) => run.name)
+  const words = `${target.url} holds the runs of several clusters; name one with --run: ${candidates.join(', ')}`
+  throw new SkeinError('ERR_SKEIN_AMBIGUOUS', words, { kind: 'run', ref: 'newest', candidates })
+}
+
+async function headOf(target: Target, run: ListedRun, { signal }: Opener) {
+  const bytes = await target.get(keyOf(run.name, headName), signal)
+  const line = Buffer.from(bytes ?? []).toString()
+  const head = headIn(line, `${target.url}/${keyOf(run.name, headName)}`)
+  if (head?.run !== run.name) throw damaged(target, run, headName, bytes ? changed : 'is missing')
+  return { ...head, line }
+}
+
+async function unlock({ run, salt, check, line }: Awaited<ReturnType<typeof headOf>>, o: Opener): Promise<Keyed | undefined> {
+  const key = 'key' in o ? o.key : await keyFromPassphrase(o.passphrase, Buffer.from(salt, 'base64'))
+  return unsealed(key, run, Buffer.from(check, 'base64')) && { head: line, key }
+}
+
+async function open(
+  target: Target,
+  runs: readonly ListedRun[],
+  run: ListedRun,
+  given: Keyed | undefined,
+  o: Opener,
+): Promise<OpenRun> {
+  const keyed = given ?? (await unlock(await headOf(target, run, o), o))
+  if (keyed === undefined) throw otherPassphrase(`${target.url}/${keyOf(run.name, '')}`)
+  const read = async (name: string, part: string, signal: AbortSignal | undefined): Promise<Uint8Array> => {
+    const sealed = await target.get(keyOf(run.name, name), signal)
+    const plain = sealed && unsealed(keyed.key, keyed.head + name, sealed)
+    if (plain === undefined) throw damaged(target, run, name, `${part}${sealed ? changed : 'is missing'}`)
+    return plain
+  }
+  const manifest = readManifest(JSON.parse(Buffer.from(await read(run.manifest ?? '', '', o.signal)).toString()), 'manifest')
+  const partOf = (stream: Stream): string => {
+    const volume = manifest.volumes.find(({ archive }) => archive === stream)
+    return `(a part of ${volume ? labelOf(volume) : "the cluster's state"}) `
+  }
+  // The listing shows most losses before a restore has begun. All objects of a stream but its last have one size.
+  for (const stream of streamsOf(manifest)) {
+    for (const [at, name] of objectsOf(stream).entries()) {
+      const sizeBytes = run.objects.get(name)?.sizeBytes
+      if (sizeBytes !== sealBytes + Math.min(objectBytes, stream.sizeBytes - at * objectBytes))
+        throw damaged(target, run, name, partOf(stream) + (sizeBytes === undefined ? 'is missing' : changed))
+    }
+  }
+  const bytesOf = (stream: Stream, signal?: AbortSignal) =>
+    readAhead(objectsOf(stream), (name, over) => read(name, partOf(stream), over), signal)
+  const newer = runs.slice(0, runs.indexOf(run))
+  return {
+    name: run.name,
+    manifest,
+    key: keyed.key,
+    passedOver: newer.filter(({ cluster, state }) => cluster === run.cluster && state === 'incomplete').map(shownRun),
+    state: (signal) => bytesOf(manifest.state, signal),
+    volume({ archive, heldBy, name }, signal) {
+      assert(archive !== undefined, `${name} is read from the archive of ${heldBy}`)
+      return bytesOf(archive, signal)
+    },
+  }
+}
+
+async function* readAhead(
+  names: readonly string[],
+  read: (name: string, signal: AbortSignal) => Promise<Uint8Array>,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<Uint8Array> {
+  const [left, ahead] = [new AbortController(), [] as Promise<Uint8Array>[]]
+  const over = signal === undefined ? left.signal : AbortSignal.any([signal, left.signal])
+  try {
+    for (const at of names.keys()) {
+      for (const name of names.slice(at + ahead.length, at + aheadMax + 1)) ahead.push(read(name, over))
+      for (const each of ahead) each.catch(() => undefined) // the error is thrown in its turn
+      const plain = await (ahead.shift() as Promise<Uint8Array>)
+      for (let from = 0; from < plain.length; from += pieceBytes) yield plain.subarray(from, from + pieceBytes)
+    }
+  } finally {
+    left.abort()
+  }
+}
+
+function unsealed({ key }: PassphraseKey, purpose: string, sealed: Uint8Array): Uint8Array | undefined {
+  try {
+    return unseal(key, purpose, sealed)
+  } catch {
+    return undefined // the caller names the object
+  }
+}
+
+const changed = 'was changed, or replaced by another object'
+
+function damaged({ url }: Target, run: ListedRun, name: string, how: string): SkeinError {
+  const file = `${url}/${keyOf(run.name, name)}`
+  const words = `${file} ${how}, so this run is damaged; choose another of \`skein backups ls\` with --run`
+  return new SkeinError('ERR_SKEIN_CORRUPT', words, { file })
+}

@@ -1,0 +1,65 @@
+/** Decides which runs go, and removes them. */
+import { offsetMs } from '../../../model/apps/cron-gap.js'
+import type { Retention } from '../../../model/data/off-site.js'
+import type { ListedRun } from './layout.js'
+import { objectsIn } from './read-run.js'
+import type { Target } from './target.js'
+
+export interface Policy {
+  readonly cluster: string
+  readonly keep: Retention
+  readonly timezone: string
+  readonly wallMs: number
+}
+
+/** A writer puts its head again this often, also while it waits for a copy. */
+export const heartbeatMs = 300_000
+/** A run without a manifest is abandoned after this silence. It spans many heartbeats, so a slow writer keeps its run. */
+export const abandonedMs = 3_600_000
+const dayMs = 86_400_000
+
+/**
+ * The cluster's runs that are no longer needed. Time alone pushes out no complete run; only newer complete runs do. Pure.
+ * @param all Newest first.
+ */
+export function expiredRuns(all: readonly ListedRun[], policy: Policy): readonly ListedRun[] {
+  const { cluster, keep, wallMs } = policy
+  // A run from a clock that was far ahead must not pass for the newest.
+  const own = all.filter((run) => run.cluster === cluster && run.startedAt.getTime() <= wallMs)
+  const having = (...states: readonly ListedRun['state'][]) => own.filter(({ state }) => states.includes(state))
+  const [newest] = having('complete')
+  // Silence must show on both clocks, because either may be wrong.
+  const nowMs = Math.min(
+    wallMs,
+    all.reduce((last, run) => Math.max(last, writtenAtMs(run)), 0),
+  )
+  const kept = new Set([
+    ...keptOf(having('complete'), policy),
+    // A damaged run takes no other run's place. Most of its volumes may still be good.
+    ...keptOf(having('complete', 'damaged'), policy),
+    ...having('incomplete')
+      .filter(({ name }) => name > (newest?.name ?? ''))
+      .slice(0, keep.last),
+    ...having('unfinished').filter((run) => nowMs - writtenAtMs(run) < abandonedMs),
+  ])
+  return own.filter((run) => !kept.has(run))
+}
+
+/** The manifest goes first, so that a run that is half removed never looks complete. */
+export async function removeRun(target: Target, run: string, signal: AbortSignal): Promise<void> {
+  const objects = [...(await objectsIn(target, run, signal))]
+  const isManifest = ([name]: (typeof objects)[number]): number => Number(name.startsWith('manifest'))
+  for (const [, { key }] of objects.sort((a, b) => isManifest(b) - isManifest(a))) await target.delete(key, signal)
+}
+
+function keptOf(runs: readonly ListedRun[], { keep, timezone }: Policy): readonly ListedRun[] {
+  const days = runs.map(({ startedAt }) => Math.floor((startedAt.getTime() + offsetMs(timezone, startedAt.getTime())) / dayMs))
+  // Day 0 was a Thursday.
+  const weeks = days.map((day) => Math.floor((day + 3) / 7))
+  const newestOf = (periods: readonly number[]) => runs.filter((_, at) => periods[at] !== periods[at - 1])
+  return [...runs.slice(0, keep.last), ...newestOf(days).slice(0, keep.daily), ...newestOf(weeks).slice(0, keep.weekly)]
+}
+
+function writtenAtMs({ objects }: ListedRun): number {
+  return [...objects.values()].reduce((last, { modifiedAtMs }) => Math.max(last, modifiedAtMs), 0)
+}

@@ -1,0 +1,63 @@
+/** Reads the lists and errors of S3. Source: Amazon S3 API Reference, "ListObjectsV2" and "Error responses". Pure. */
+import type { IncomingHttpHeaders } from 'node:http'
+import { fullWords, type StoredObject } from './target.js'
+
+export interface Answer {
+  readonly status: number
+  readonly headers: IncomingHttpHeaders
+  readonly body: Buffer
+}
+
+const entities: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" }
+const fullCodes = /Quota|StorageFull|InsufficientStorage|cap_exceeded/i
+const remedies: readonly (readonly [codes: RegExp, words: string])[] = [
+  [fullCodes, fullWords],
+  [/NoSuchBucket/, 'the bucket does not exist; create it, or correct the URL'],
+  [/InvalidAccessKeyId|SignatureDoesNotMatch/, 'the key is wrong; check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY'],
+  [/Token/, 'the session token is wrong or has expired; a schedule needs a lasting key'],
+  [/RequestTimeTooSkewed/, "this machine's clock differs from the server's; set it"],
+  [/Redirect|AuthorizationHeaderMalformed|^30/, 'the bucket is elsewhere; check AWS_REGION and AWS_ENDPOINT_URL'],
+  [/InvalidObjectState/, 'the run is in an archive class; restore its objects there first'],
+  [/^40[13]/, 'access is denied; check the key, and that it may list, get, put and delete there'],
+  [/^404/, 'the bucket was not found; check the URL and AWS_ENDPOINT_URL'],
+  [/^5|^429/, 'the server is busy or failing; try again later'],
+]
+
+/** The text of the first element with this name, or an empty text. */
+export function textIn(xml: Buffer | string, name: string): string {
+  const text = new RegExp(`<${name}>([^<]*)</${name}>`).exec(xml.toString())?.[1] ?? ''
+  return text.replace(/&(?:#(\d{1,6}|x[0-9a-fA-F]{1,5})|(amp|lt|gt|quot|apos));/g, (all, code?: string, word = '') =>
+    code === undefined ? (entities[word] ?? all) : String.fromCodePoint(Number(`0${code}`)),
+  )
+}
+
+/** Undefined unless the body is a whole page. S3 may send broken XML with status 200, and a short list would hide runs. */
+export function pageIn(body: Buffer): { readonly objects: readonly StoredObject[]; readonly next?: string } | undefined {
+  const xml = body.toString()
+  const objects = xml
+    .split('<Contents>')
+    .slice(1)
+    .map((each) => ({
+      key: textIn(each, 'Key'),
+      sizeBytes: Number(textIn(each, 'Size')),
+      modifiedAtMs: Date.parse(textIn(each, 'LastModified')),
+    }))
+  const isWhole = objects.every(({ sizeBytes, modifiedAtMs }) => Number.isSafeInteger(sizeBytes + modifiedAtMs))
+  if (!isWhole || !xml.trimEnd().endsWith('</ListBucketResult>')) return undefined
+  if (textIn(xml, 'IsTruncated') !== 'true') return { objects }
+  const next = textIn(xml, 'NextContinuationToken').toWellFormed()
+  return next === '' ? undefined : { objects, next }
+}
+
+/** True if the same request may succeed later. A new bucket answers 307 until its name has spread. */
+export function isPassing(status: number, code: string): boolean {
+  if (fullCodes.test(code)) return false
+  return [307, 408, 429, 500, 502, 503, 504].includes(status) || /^(?:RequestTimeout|OperationAborted|IncompleteBody)$/.test(code)
+}
+
+/** The server's own message is left out, because it may name the bucket or the key. */
+export function refusalIn(status: number, code: string): string {
+  const answer = `${status} ${code}`.trim()
+  const words = status === 507 ? fullWords : remedies.find(([codes]) => codes.test(answer))?.[1]
+  return `${words ?? "the server has refused the request; see the server's log"} (${answer})`
+}

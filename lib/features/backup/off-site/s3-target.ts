@@ -1,0 +1,141 @@
+/** A bucket as a target. aws4fetch signs, and Node's own client sends, because `fetch` copies bodies and has no timeout for stalls. */
+import { createHash } from 'node:crypto'
+import type { IncomingMessage } from 'node:http'
+import { AwsV4Signer } from 'aws4fetch'
+import { backoffMs } from '../../../base/backoff.js'
+import type { Clock } from '../../../base/clock.js'
+import { codeOf } from '../../../base/errors.js'
+import { pause } from '../../../base/pause.js'
+import { systemRandom } from '../../../base/system.js'
+import type { S3Access } from '../../../model/data/off-site.js'
+import { type Answer, isPassing, pageIn, refusalIn, textIn } from './s3-answers.js'
+import { objectBytesMax, type StoredObject, type Target, targetFault, throwIfAborted } from './target.js'
+
+export interface Bucket extends S3Access {
+  readonly url: string
+  readonly bucket: string
+  /** Empty, or ends with a slash. */
+  readonly prefix: string
+}
+
+interface Request {
+  readonly method: 'GET' | 'PUT' | 'DELETE'
+  /** Escaped, and relative to the bucket. */
+  readonly path: string
+  readonly parts?: readonly Uint8Array[]
+  readonly signal: AbortSignal | undefined
+}
+
+/** The pauses between the attempts add up to about 40 s, which outlasts a server's restart. A stall is a time without any byte. */
+const usualLimits = { attempts: 10, firstMs: 200, maxMs: 15_000, stallMs: 30_000 }
+/** An endpoint that has never answered is probably mistyped. */
+const firstAttempts = 3
+
+export function s3Target(place: Bucket, clock: Clock, limits = usualLimits): Target {
+  const { url, bucket, prefix, endpoint, accessKeyId = '', secretAccessKey = '', sessionToken } = place
+  /** What the server's answers have taught. */
+  const known = { region: place.region ?? 'us-east-1', skewMs: 0, needsDigest: false, hasAnswered: false }
+
+  async function send({ method, path, parts = [], signal }: Request): Promise<Answer> {
+    const { region, skewMs, needsDigest } = known
+    const digest = needsDigest && parts.reduce((hash, part) => hash.update(part), createHash('md5')).digest('base64')
+    const signed = await new AwsV4Signer({
+      ...{ method, service: 's3', region, accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) },
+      url: `${bucketUrl(bucket, region, endpoint)}/${path}`,
+      headers: digest && method === 'PUT' ? { 'content-md5': digest } : {},
+      datetime: new Date(clock.wallMs() + skewMs).toISOString().replace(/[-:]|\.\d+/g, ''),
+    }).sign()
+    const length = method === 'PUT' && { 'content-length': parts.reduce((sum, part) => sum + part.length, 0) }
+    const headers = { ...Object.fromEntries(signed.headers), ...length }
+    const { request } = await (signed.url.protocol === 'https:' ? import('node:https') : import('node:http'))
+    const sent = request(signed.url, { method, headers, agent: false, timeout: limits.stallMs, ...(signal && { signal }) })
+    return await new Promise<Answer>((resolve, reject) => {
+      sent.on('timeout', () => reject(Object.assign(new Error('the connection has stalled'), { code: 'ETIMEDOUT' })))
+      sent.on('error', reject).on('response', (response) => void answerOf(response).then(resolve, reject))
+      for (const part of parts) sent.write(part)
+      sent.end()
+    }).finally(() => sent.destroy())
+  }
+
+  /** True if the refusal says how to mend the request. Requests that were sent together all learn the same. */
+  function learnFrom({ headers, body }: Answer, code: string, attempt: number): boolean {
+    const region = String(headers['x-amz-bucket-region'] ?? textIn(body, 'Region'))
+    const serverMs = Date.parse(textIn(body, 'ServerTime') || (headers.date ?? ''))
+    if (code === 'RequestTimeTooSkewed' && serverMs > 0) known.skewMs = serverMs - clock.wallMs()
+    else if (/^[-\w]{1,64}$/.test(region) && region !== known.region) known.region = region
+    // A bucket with Object Lock demands a digest.
+    else if (/content-md5/i.test(textIn(body, 'Message'))) known.needsDigest = true
+    else return false
+    return attempt < 4
+  }
+
+  /** Resolves with undefined for a missing key. `read` returns undefined for a body that is cut off. */
+  async function ask<T>(request: Request, read: (body: Buffer) => T | undefined): Promise<T | undefined> {
+    for (let attempt = 1; ; attempt++) {
+      const answer = await send(request).catch((cause: unknown) => ({ cause }))
+      throwIfAborted(request.signal)
+      let why = 'the server has sent an incomplete list; check that AWS_ENDPOINT_URL names an S3 server'
+      if ('cause' in answer) {
+        why = `the connection to the server has failed (${String(codeOf(answer.cause))}); check the network and AWS_ENDPOINT_URL`
+        if (!known.hasAnswered && attempt >= firstAttempts) throw targetFault(url, why, answer.cause)
+      } else {
+        known.hasAnswered = true
+        const value = answer.status < 300 ? read(answer.body) : undefined
+        if (value !== undefined) return value
+        const code = /^\w{1,64}$/.exec(textIn(answer.body, 'Code'))?.[0] ?? ''
+        if (answer.status === 404 && code === 'NoSuchKey' && request.method !== 'PUT') return undefined
+        if (answer.status >= 300) why = refusalIn(answer.status, code)
+        if (answer.status >= 300 && !isPassing(answer.status, code)) {
+          if (learnFrom(answer, code, attempt)) continue
+          throw targetFault(url, why, new Error(textIn(answer.body, 'Message')))
+        }
+      }
+      if (attempt >= limits.attempts) throw targetFault(url, `after ${attempt} attempts, ${why}`)
+      await pause(clock, backoffMs(attempt - 1, limits, systemRandom), request.signal)
+    }
+  }
+
+  const pathOf = (key: string): string => (prefix + key).split('/').map(escaped).join('/')
+  return {
+    url,
+    put: async (key, parts, signal) => void (await ask({ method: 'PUT', path: pathOf(key), parts, signal }, () => true)),
+    get: (key, signal) => ask({ method: 'GET', path: pathOf(key), signal }, (body) => body),
+    delete: async (key, signal) => void (await ask({ method: 'DELETE', path: pathOf(key), signal }, () => true)),
+    async list(folder, signal) {
+      const [found, tokens] = [[] as StoredObject[], new Set<string>()]
+      for (let token: string | undefined = ''; token !== undefined; ) {
+        if (tokens.has(token)) throw targetFault(url, 'the server repeats a page of its list; check its log')
+        tokens.add(token)
+        const path: string = `?list-type=2&prefix=${escaped(prefix + folder)}${token && `&continuation-token=${escaped(token)}`}`
+        const page: ReturnType<typeof pageIn> = await ask({ method: 'GET', path, signal }, pageIn)
+        for (const each of page?.objects ?? []) found.push({ ...each, key: each.key.slice(prefix.length) })
+        token = page?.next
+      }
+      return found
+    },
+  }
+}
+
+/** Amazon's certificate covers a bucket in the host name only if the bucket's name has no dot. */
+export function bucketUrl(bucket: string, region: string, endpoint: string | undefined): string {
+  if (endpoint !== undefined) return `${endpoint.replace(/\/+$/, '')}/${bucket}`
+  const host = `s3.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`
+  return /^[-a-z0-9]+$/.test(bucket) ? `https://${bucket}.${host}` : `https://${host}/${bucket}`
+}
+
+/** As the signature escapes it. */
+function escaped(text: string): string {
+  return encodeURIComponent(text).replace(/[!'()*]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`)
+}
+
+/** A body that is too large reads as empty, and so fails its check. */
+async function answerOf(response: IncomingMessage): Promise<Answer> {
+  const [chunks, { statusCode: status = 0, headers }] = [[] as Buffer[], response]
+  let sizeBytes = 0
+  for await (const chunk of response as AsyncIterable<Buffer>) {
+    sizeBytes += chunk.length
+    if (sizeBytes > objectBytesMax) return { status, headers, body: Buffer.alloc(0) }
+    chunks.push(chunk)
+  }
+  return { status, headers, body: Buffer.concat(chunks) }
+}

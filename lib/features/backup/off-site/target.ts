@@ -1,0 +1,35 @@
+/** What a run needs of its storage. */
+import { SkeinError } from '../../../base/errors.js'
+
+export interface StoredObject {
+  readonly key: string
+  readonly sizeBytes: number
+  /** By the target's clock. */
+  readonly modifiedAtMs: number
+}
+
+/** Keys are relative to the URL. Each method throws ERR_SKEIN_STORAGE or ERR_SKEIN_ABORTED. */
+export interface Target {
+  /** Without credentials. Errors name the target only by this text, so that it can be taken out for other readers. */
+  readonly url: string
+  /** An object appears whole or not at all. */
+  put(key: string, parts: readonly Uint8Array[], signal?: AbortSignal): Promise<void>
+  get(key: string, signal?: AbortSignal): Promise<Uint8Array | undefined>
+  /** @param prefix Ends with a slash. */
+  list(prefix: string, signal?: AbortSignal): Promise<readonly StoredObject[]>
+  /** A missing object is no error. */
+  delete(key: string, signal?: AbortSignal): Promise<void>
+}
+
+/** No run has a larger object. A reader stops here, so that a foreign object cannot fill its memory. */
+export const objectBytesMax = 64 * 1024 * 1024
+
+export const fullWords = 'the target is full; free some space there, or keep fewer runs'
+
+export function targetFault(place: string, why: string, cause?: unknown): SkeinError {
+  return new SkeinError('ERR_SKEIN_STORAGE', `${place}: ${why}`, { file: place }, { cause })
+}
+
+export function throwIfAborted(signal: AbortSignal | undefined): void {
+  if (signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', 'backup: aborted', { what: 'backup' }, { cause: signal.reason })
+}

@@ -1,0 +1,194 @@
+/** Writes one run. A client does this for `backups.run`, and the leader for its schedule. */
+import { randomBytes } from 'node:crypto'
+import { crc32 } from 'node:zlib'
+import { toBytes } from '../../../base/bytes.js'
+import type { Clock } from '../../../base/clock.js'
+import { isOneOf, isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
+import { pause } from '../../../base/pause.js'
+import { retry, retryClassOf } from '../../../base/retry.js'
+import { releaseVersion } from '../../../base/version.js'
+import { inNamespace } from '../../../model/tenants/namespace.js'
+import { headOf } from '../../../protocol/contract/call-options.js'
+import type { ControlCaller } from '../../../protocol/contract/control.js'
+import type { BackupEvent, BackupPlan, RunBinding, RunPlan } from '../../../protocol/contract/data/off-site.js'
+import { type PassphraseKey, seal } from '../../../protocol/security/index.js'
+import { isLastPiece } from '../pieces.js'
+import { headName, keyOf, manifestName, runName } from './layout.js'
+import { headLine, labelOf, type Manifest, objectsOf, type RunVolume, type Stream, streamsOf } from './manifest.js'
+import { ObjectWriter } from './object-writer.js'
+import { objectsIn } from './read-run.js'
+import { heartbeatMs, removeRun } from './retention.js'
+import { type Target, targetFault, throwIfAborted } from './target.js'
+
+export interface RunWorld {
+  readonly caller: ControlCaller
+  readonly clock: Clock
+  readonly target: Target
+  readonly key: PassphraseKey
+  readonly signal: AbortSignal
+  emit?(event: BackupEvent): void
+  /** Called before the first object is written. */
+  begin?(run: string): Promise<void>
+}
+
+/** The pauses before a stream is read again. Together they outlast an election, and the return of the nodes to the new leader. */
+const retriesMs = [500, 2_000, 5_000, 10_000, 20_000]
+/** A failed run deletes its objects for this long. The schedule clears what is left. */
+const cleanUpMs = 30_000
+
+/** Resolves once the manifest is written, also if a volume is missing. After any other failure the run's objects are deleted. */
+export async function writeRun(world: RunWorld): Promise<{ readonly manifest: Manifest; readonly sizeBytes: number }> {
+  const { clock, target, key } = world
+  const plan = await planOf(world)
+  world.emit?.({ type: 'plan', ...shownPlan(plan) })
+  const run = runName(plan.wallMs, plan.cluster, randomBytes(3).toString('hex'))
+  const [salt = '', check = ''] = [key.salt, seal(key.key, run, new Uint8Array())].map((bytes) =>
+    Buffer.from(bytes).toString('base64'),
+  )
+  const head = headLine({ run, release: releaseVersion, level: plan.level, origin: plan.origin, salt, check })
+  const over = new AbortController()
+  const signal = AbortSignal.any([world.signal, over.signal])
+  const putHead = () => target.put(keyOf(run, headName), [toBytes(head)], signal)
+  await world.begin?.(run)
+  await putHead()
+  const writer = new ObjectWriter({ target, run, head, key: key.key, signal })
+  const stopHeartbeat = clock.every(heartbeatMs, () => void putHead().catch(() => undefined)) // the uploads report a fault
+  try {
+    // A job that ends between the state and its volume then runs again. In the other order, its work would be lost.
+    const state = await repeated(world, writer, () => saveState(world, writer))
+    world.emit?.({ type: 'saved', sizeBytes: state.sizeBytes })
+    const data = await saveVolumes(world, writer, plan)
+    const { cluster, level, wallMs: startedAtMs } = plan
+    const manifest = { run, cluster, release: releaseVersion, level, startedAtMs, endedAtMs: clock.wallMs(), state, ...data }
+    await writer.settle()
+    if (writer.failure !== undefined) throw writer.failure
+    return { manifest, sizeBytes: await finish(world, head, manifest) }
+  } catch (error) {
+    over.abort()
+    await writer.settle()
+    const late = new AbortController()
+    const cancel = clock.after(world.signal.aborted ? 500 : cleanUpMs, () => late.abort())
+    await removeRun(target, run, late.signal).then(cancel, cancel)
+    throw error
+  } finally {
+    stopHeartbeat()
+    over.abort()
+  }
+}
+
+export function planOf({ caller, signal }: Pick<RunWorld, 'caller' | 'signal'>): Promise<RunPlan> {
+  return caller.call('backups.plan', {}, headOf('backups.run', { signal, deadlineMs: 60_000 }))
+}
+
+export function shownPlan({ bindings, pauses, leftOut }: RunPlan): BackupPlan {
+  return { volumes: bindings.map(labelOf), pauses, leftOut }
+}
+
+/** Stands for a binding in the cluster's record of a run. */
+export function checksumOf({ binding }: Pick<RunBinding, 'binding'>): number {
+  return crc32(binding)
+}
+
+function repeated<T>({ clock, signal }: RunWorld, writer: ObjectWriter, read: (attempt: number) => Promise<T>): Promise<T> {
+  let attempts = 0
+  const attempt = () => {
+    writer.begin()
+    return read(attempts++)
+  }
+  return retry(attempt, async (error, retries) => {
+    const pauseMs = retriesMs[retries]
+    throwIfAborted(signal)
+    if (pauseMs === undefined || retryClassOf(error) === undefined) throw error
+    await pause(clock, pauseMs, signal)
+  })
+}
+
+async function saveState({ caller, key, signal }: RunWorld, writer: ObjectWriter): Promise<Stream> {
+  let last: Uint8Array | undefined
+  for await (last of caller.stream('backup', { ...key, images: true }, signal)) await writer.write(last)
+  if (last === undefined || !isLastPiece(last)) throw cutOff()
+  return await writer.end()
+}
+
+async function saveVolumes(world: RunWorld, writer: ObjectWriter, first: RunPlan) {
+  // The state was read between the two plans, so together they name its bindings.
+  const { bindings, withoutData: empty, leftOut } = await repeated(world, writer, () => planOf(world))
+  const [saved, missing] = [new Map<string, RunVolume>(), new Map<string, Manifest['missing'][number]>()]
+  const [withoutData, warnings] = [new Set([...first.withoutData, ...empty]), [] as string[]]
+  const all = new Map([...first.bindings, ...bindings].map((each) => [each.binding, each]))
+  for (const [group, data] of [...all.values()].entries()) {
+    const { binding, namespace, name } = data
+    if (saved.has(binding) || missing.has(binding)) continue
+    const members = [data]
+    try {
+      const read = (attempt: number) => saveGroup(world, writer, { name: binding, mustCopy: attempt > 0 }, members)
+      for (const volume of await repeated(world, writer, read)) saved.set(volume.binding, { ...volume, group })
+    } catch (error) {
+      throwIfAborted(world.signal)
+      if (writer.failure !== undefined || isOneOf(error, ['ERR_SKEIN_BAD_ACCESS_KEY', 'ERR_SKEIN_FORBIDDEN'])) throw error
+      if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') && error.detail.kind === 'binding') {
+        withoutData.add(binding)
+        warnings.push(`${labelOf({ ...inNamespace(namespace), name })} was removed during the run`)
+      } else
+        for (const each of members)
+          missing.set(each.binding, {
+            binding: each.binding,
+            ...inNamespace(each.namespace),
+            name: each.name,
+            why: messageOf(error),
+          })
+    }
+  }
+  return {
+    volumes: [...saved.values()],
+    withoutData: [...withoutData].filter((binding) => !saved.has(binding) && !missing.has(binding)),
+    missing: [...missing.values()].filter(({ binding }) => !saved.has(binding)),
+    leftOut,
+    warnings,
+  }
+}
+
+/** @param members Gets the group's bindings, which all share a failure. */
+async function saveGroup(
+  { caller, signal, emit }: RunWorld,
+  writer: ObjectWriter,
+  params: { readonly name: string; readonly mustCopy: boolean },
+  members: RunBinding[],
+): Promise<readonly Omit<RunVolume, 'group'>[]> {
+  const archives = new Map<string, Pick<RunVolume, 'archive' | 'sizeBytes' | 'omissions'>>()
+  for await (const item of caller.stream('backups.data', params, signal)) {
+    if (item.type === 'group') members.splice(0, members.length, ...item.bindings)
+    else if (item.type === 'data') await writer.write(item.bytes)
+    else if (item.type === 'archived') {
+      const archive = await writer.end()
+      archives.set(item.binding, { archive, sizeBytes: archive.sizeBytes, omissions: item.omissions })
+    } else {
+      const volumes = members.map((each) => ({ ...each, sizeBytes: 0, omissions: [], ...archives.get(each.binding) }))
+      for (const each of volumes) emit?.({ type: 'saved', volume: labelOf(each), sizeBytes: each.sizeBytes })
+      return volumes
+    }
+  }
+  throw cutOff()
+}
+
+/** Deletes the objects of streams that were given up, and writes the manifest if all others are there. Resolves with the run's size. */
+async function finish({ target, key, signal }: RunWorld, head: string, manifest: Manifest): Promise<number> {
+  const { run, missing } = manifest
+  const needed = new Set([headName, ...streamsOf(manifest).flatMap(objectsOf)])
+  const objects = await objectsIn(target, run, signal)
+  const lost = [...needed].find((name) => !objects.has(name))
+  if (lost !== undefined)
+    throw targetFault(target.url, `${keyOf(run, lost)} has vanished during the run; check the mount, and what else deletes there`)
+  const name = manifestName(needed.size - 1, missing.length)
+  const sealed = seal(key.key, head + name, toBytes(JSON.stringify(manifest)))
+  let sizeBytes = sealed.length
+  for (const [each, object] of objects)
+    if (needed.has(each)) sizeBytes += object.sizeBytes
+    else await target.delete(object.key, signal).catch(() => undefined) // a key that may not delete still makes backups
+  await target.put(keyOf(run, name), [sealed], signal)
+  return sizeBytes
+}
+
+function cutOff(): SkeinError {
+  return new SkeinError('ERR_SKEIN_STOPPED', 'the manager stopped sending before the end', { what: 'backup' })
+}

@@ -1,0 +1,33 @@
+/** The public functions that read a target without a cluster. The code behind them is loaded on first use. */
+import { systemClock } from '../../base/system.js'
+import { refuseUnknown } from '../../model/options.js'
+import type { BackupRun, BackupTarget, RunSource, StoredRun } from '../../protocol/contract/data/off-site.js'
+
+/**
+ * Lists the runs of all clusters on a target, newest first. It needs no passphrase.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_STORAGE
+ * @example
+ * import { listBackups } from 'skein'
+ *
+ * const [newest] = await listBackups({ url: 's3://backups/shop' })
+ */
+export async function listBackups(source: BackupTarget & Pick<RunSource, 'signal'>): Promise<readonly StoredRun[]> {
+  refuseUnknown('listBackups', source, ['url', 's3', 'signal'], ['passphrase'])
+  const { listRuns, openTarget, shownRun } = await import('./off-site/calls.js')
+  return (await listRuns(openTarget(source, systemClock), source.signal)).map(shownRun)
+}
+
+/**
+ * Reads a run back and checks every byte. A damaged run is marked on the target, and then no longer counts as good.
+ * @throws {SkeinError} ERR_SKEIN_CORRUPT (`detail.file` names the object), ERR_SKEIN_LOCKED (another passphrase),
+ * ERR_SKEIN_PRECONDITION (it lacks a volume), ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_STORAGE
+ * @example
+ * import { verifyBackup } from 'skein'
+ *
+ * const { leftOut } = await verifyBackup({ url: 's3://backups/shop', passphrase: 'a long passphrase' })
+ */
+export async function verifyBackup(source: RunSource): Promise<BackupRun> {
+  refuseUnknown('verifyBackup', source, ['url', 's3', 'passphrase', 'run', 'signal'])
+  const { openTarget, verifyRun } = await import('./off-site/calls.js')
+  return await verifyRun(openTarget(source, systemClock), source)
+}

@@ -1,0 +1,60 @@
+/** Reads bound data, or its part of a copy, from its node as a tar archive. */
+import { randomUUID } from 'node:crypto'
+import { isActive, type Spare } from '../../../model/data/transfer.js'
+import { dataWords, sourceOf } from '../../../model/data/volume.js'
+import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
+import { nodeOfSpare } from '../../../protocol/store/nouns/transfer/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import { frameOf } from '../../../runtime/files/mirror/changes.js'
+import { faultOfData, refusal, senderOf, type World } from './begin.js'
+import { placesOf } from './places.js'
+import { damageOf } from './safeguards.js'
+import { seenPlaces } from './seen-data.js'
+
+interface Export {
+  readonly name: string
+  readonly spare: Spare | undefined
+  readonly live?: boolean
+  readonly have?: Uint8Array
+  /** Refuses a copy that fails its check, instead of warning. */
+  readonly mustBeIntact?: boolean
+}
+
+const askWithinMs = 30_000
+
+export async function* exportFrames(
+  world: World & { readonly bulk: Bulk },
+  { name, spare, live, have = new Uint8Array(), mustBeIntact }: Export,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array> {
+  const [{ engines, bulk }, view] = [world, () => world.store.view()]
+  const node = spare === undefined ? senderOf(view(), name).id : (nodeOfSpare(view(), spare)?.id ?? spare.node)
+  const [source, earlier] = [sourceOf(name), writingRestoresOf(view(), name)]
+  const place = spare === undefined ? { source } : placesOf(spare)[spare.sources.indexOf(source)]
+  const fault = spare === undefined ? await faultOfData(world, [name], node, false) : undefined
+  if (place === undefined || fault !== undefined)
+    throw refusal(fault ?? `the ${dataWords(name)} lies in another directory of the copy; export that`)
+  const damage = spare && (await damageOf(world, spare, [place], signal))
+  if (damage !== undefined && mustBeIntact) throw refusal(`${damage}; to export what is left, name it with --copy`)
+  if (damage !== undefined) yield frameOf({ type: 'warning', text: damage })
+  const [id, stillness] = [randomUUID(), spare === undefined && !live ? 'stopped' : 'running'] as const
+  const { places, warnings } = await seenPlaces(world, { node, names: [name] }, [place], signal)
+  for (const text of warnings) yield frameOf({ type: 'warning', text })
+  try {
+    const offer = await engines.ask(node, 'offerPass', { id, places, pass: 0, stillness }, askWithinMs)
+    for await (const frames of bulk.read(offer, { pass: 0, have }, signal)) {
+      // The archive must not get its checksum if it holds parts of two states.
+      if (spare === undefined && writingRestoresOf(view(), name).some((each) => !earlier.includes(each)))
+        throw refusal(`the ${dataWords(name)} was restored during its export; repeat the export`)
+      yield frames
+    }
+  } finally {
+    await engines.ask(node, 'endData', { id }, askWithinMs).catch(() => undefined) // the node ends an idle session by itself
+  }
+}
+
+/** The ids of the restores that may have written the data. */
+function writingRestoresOf(view: View, name: string): readonly string[] {
+  const restores = [...view.transfers()].filter(({ kind, names }) => kind === 'restore' && names.includes(name))
+  return restores.flatMap((each) => (isActive(each) && view.volume(name)?.awaits !== 'restore' ? [] : each.id))
+}

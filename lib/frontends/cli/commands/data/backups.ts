@@ -1,0 +1,158 @@
+import type { Command } from 'commander'
+import { memory } from '../../../../base/text/size-text.js'
+import { listBackups, verifyBackup } from '../../../../features/backup/stored-runs.js'
+import { s3From, scheduleDefaults } from '../../../../model/data/off-site.js'
+import { invalidOption } from '../../../../model/options.js'
+import { qualifiedName } from '../../../../model/tenants/namespace.js'
+import type { BackupPlan, BackupRun, BackupTarget, LeftOut, StoredRun } from '../../../../protocol/contract/data/off-site.js'
+import { type Act, addSharedOptions, formatOption } from '../../command.js'
+import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { count } from '../../flags.js'
+import { passphraseOf } from '../../passphrase.js'
+import { backupLines } from '../../print/backup-lines.js'
+import { age, type Column } from '../../print/print.js'
+import type { Session } from '../../session.js'
+
+interface ScheduleFlags {
+  readonly cron?: string
+  readonly timezone?: string
+  readonly keepLast?: number
+  readonly keepDaily?: number
+  readonly keepWeekly?: number
+}
+
+export const targetWords = 's3://bucket/prefix, with the AWS_* variables, or file:///path'
+
+export function addOffSiteCommands(program: Command, act: Act): void {
+  const backups = program.command('backups').description('encrypted runs outside the cluster, with all bound volumes')
+  const add = (usage: string, words: string): Command => addSharedOptions(backups.command(usage).description(words))
+  const { cron, keep } = scheduleDefaults
+  add('schedule', 'let the leader write runs; the passphrase is SKEIN_PASSPHRASE, or the first line of stdin')
+    .argument('[url]', `${targetWords}; without it, the schedule is shown`)
+    .option('--cron <expression>', `when runs begin (default "${cron}")`)
+    .option('--timezone <zone>', 'of the times, days and weeks (default UTC)')
+    .option('--keep-last <count>', `the newest runs that stay (default ${keep.last})`, count)
+    .option('--keep-daily <count>', `the days of which one run stays (default ${keep.daily})`, count)
+    .option('--keep-weekly <count>', `the weeks of which one run stays (default ${keep.weekly})`, count)
+    .action(act(schedule))
+  add('resume', 'start the schedule of a restored cluster').action(act(resume))
+  add('unschedule', 'remove the schedule and its credentials; the runs stay').action(act(unschedule))
+  add('ls', 'the runs on a target, newest first')
+    .argument('[url]', "needs no cluster; without it, the leader lists the schedule's target")
+    .action(act(list))
+  backups
+    .command('verify')
+    .description('read a run back and check every byte, without a cluster; needs the passphrase')
+    .argument('<url>', targetWords)
+    .option('--run <name>', 'as skein backups ls shows it (default: the newest that holds all volumes)')
+    .addOption(formatOption())
+    .action(act(verify))
+}
+
+export async function backUpTo(session: Session, url: string): Promise<ExitCode> {
+  const { output, signal } = session
+  const target = { ...targetOf(session, url), passphrase: await passphraseOf(session) }
+  let named: readonly string[] = []
+  const run = await (await session.cluster()).backups.run(target, {
+    signal,
+    onProgress(event) {
+      if (event.type === 'saved') return output.say(`saved ${event.volume ?? "the cluster's state"}: ${memory(event.sizeBytes)}`)
+      named = planLines(event)
+      output.say(named)
+    },
+  })
+  for (const line of lackLines(run)) if (!named.includes(line)) output.say(line)
+  output.value(run, `✔ ${runText(run)}. Keep the passphrase somewhere else: nothing opens the run without it`, run.name)
+  return exitCodes.done
+}
+
+async function schedule(session: Session, url: string | undefined, flags: ScheduleFlags): Promise<ExitCode> {
+  const { cron, timezone, keepLast: last, keepDaily: daily, keepWeekly: weekly } = flags
+  if (url === undefined) {
+    if ((cron ?? timezone ?? last ?? daily ?? weekly) === undefined) return await show(session)
+    throw invalidOption('url', 'url: a schedule is replaced as a whole, so give its URL too', undefined)
+  }
+  const spec = {
+    ...targetOf(session, url),
+    passphrase: await passphraseOf(session),
+    cron,
+    timezone,
+    keep: { last, daily, weekly },
+  }
+  const { backups } = await session.cluster()
+  const plan = await backups.plan(session.call)
+  await backups.schedule(spec, session.call)
+  session.output.say(planLines(plan))
+  return await show(session)
+}
+
+async function resume(session: Session): Promise<ExitCode> {
+  await (await session.cluster()).backups.resume(session.call)
+  return await show(session)
+}
+
+async function show(session: Session): Promise<ExitCode> {
+  const status = await (await session.cluster()).backups.status(session.call)
+  if (status.stale) session.output.sayStale()
+  const { url, cron, timezone, keep, failure, verifiedAt } = status.schedule ?? {}
+  const rows = [
+    url && `target   ${url}`,
+    keep && `runs     at ${cron} (${timezone}); keeps ${keep.last} last, ${keep.daily} daily, ${keep.weekly} weekly`,
+    ...backupLines(status, session.world.clock.wallMs()),
+    verifiedAt && `verified ${verifiedAt.toISOString()}`,
+    failure && `failure  ${failure}`,
+  ].flatMap((row) => row || [])
+  session.output.value(status, rows.length > 0 ? rows : 'no backup is scheduled', url ?? [])
+  return exitCodes.done
+}
+
+async function unschedule(session: Session): Promise<ExitCode> {
+  await (await session.cluster()).backups.unschedule(session.call)
+  session.output.value({ removed: ['schedule'] }, 'the schedule is removed; its runs stay on the target', [])
+  return exitCodes.done
+}
+
+async function list(session: Session, url: string | undefined): Promise<ExitCode> {
+  const { output, signal, call } = session
+  const nowMs = session.world.clock.wallMs()
+  const backups = url === undefined ? (await session.cluster()).backups : undefined
+  if (backups !== undefined) for (const line of backupLines(await backups.status(call), nowMs)) output.say(line)
+  const items = await (backups?.list(call) ?? listBackups({ ...targetOf(session, url ?? ''), signal }))
+  const columns: readonly Column<StoredRun>[] = [
+    { head: 'RUN', text: ({ name }) => name },
+    { head: 'AGE', text: ({ startedAt }) => age(startedAt, nowMs) },
+    { head: 'SIZE', text: ({ sizeBytes }) => memory(sizeBytes) },
+    { head: 'STATE', text: ({ state }) => state, tone: ({ state }) => (state === 'complete' ? 'good' : 'bad') },
+  ]
+  output.list({ items, version: 0, stale: false }, columns, ({ name }) => name)
+  return exitCodes.done
+}
+
+async function verify(session: Session, url: string, flags: { readonly run?: string }): Promise<ExitCode> {
+  const { output, signal } = session
+  const run = await verifyBackup({ ...targetOf(session, url), passphrase: await passphraseOf(session), run: flags.run, signal })
+  for (const line of lackLines(run)) output.say(line)
+  output.value(run, `✔ ${runText(run)}; every byte is as it was written`, run.name)
+  return exitCodes.done
+}
+
+function targetOf({ world }: Session, url: string): BackupTarget {
+  return { url, s3: s3From(world.env) }
+}
+
+function planLines({ pauses, leftOut }: BackupPlan): readonly string[] {
+  const paused = pauses.length === 0 ? 'no task pauses' : `these tasks pause briefly for their copies: ${pauses.join(', ')}`
+  return [paused, ...leftOut.map(leftOutLine)]
+}
+
+function lackLines({ leftOut, warnings }: BackupRun): readonly string[] {
+  return [...leftOut.map(leftOutLine), ...warnings.map((text) => `warning: ${text}`)]
+}
+
+function leftOutLine(each: LeftOut): string {
+  return `left out: ${each.mount} of ${qualifiedName(each, each.service)}, because ${each.why}; ${each.cure}`
+}
+
+function runText({ name, volumes, sizeBytes }: BackupRun): string {
+  return `run ${name}: the state and ${volumes.length} volume${volumes.length === 1 ? '' : 's'}, ${memory(sizeBytes)}`
+}

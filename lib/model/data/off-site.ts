@@ -1,0 +1,101 @@
+/** The schedule of off-site backups, and what the cluster remembers of their runs. Times are on the wall clock. Pure. */
+import { nextCronMs } from '../apps/cron.js'
+
+/** How to reach an S3 server. A field that is left out comes from its environment variable. */
+export interface S3Access {
+  /** Default: `AWS_ACCESS_KEY_ID`. If it is given, the secret and the token must be given too. */
+  readonly accessKeyId?: string | undefined
+  /** Default: `AWS_SECRET_ACCESS_KEY`. */
+  readonly secretAccessKey?: string | undefined
+  /** For temporary credentials. Default: `AWS_SESSION_TOKEN`. */
+  readonly sessionToken?: string | undefined
+  /** Default: `AWS_REGION`, `AWS_DEFAULT_REGION`, or `us-east-1`. */
+  readonly region?: string | undefined
+  /** The server's URL. Default: `AWS_ENDPOINT_URL_S3`, `AWS_ENDPOINT_URL`, or Amazon's. */
+  readonly endpoint?: string | undefined
+}
+
+/** The complete runs that a schedule keeps. A run stays if any rule keeps it. */
+export interface Retention {
+  /** The newest runs, at least 1. Default 3. */
+  readonly last: number
+  /** The newest run of each of the latest days that have one. Default 7. */
+  readonly daily: number
+  /** The newest run of each of the latest weeks that have one. A week begins on Monday. Default 4. */
+  readonly weekly: number
+}
+
+export interface ScheduleRecord {
+  readonly id: string
+  /** The target, its credentials, and the key of the runs. */
+  readonly sealed: Uint8Array
+  /** Tells targets apart without naming them. */
+  readonly target: string
+  readonly cron: string
+  readonly timezone: string
+  readonly keep: Retention
+  /** Since when these times apply to this target. */
+  readonly sinceMs: number
+  readonly updatedAtMs: number
+  readonly isPaused: boolean
+}
+
+/** Each field is replaced as a whole. An empty `failure` means success. */
+export interface BackupHistory {
+  /** The newest complete run that is not known to be damaged. An empty `run` means that the last one is gone. */
+  readonly good?: { readonly run: string; readonly target: string; readonly atMs: number; readonly sizeBytes: number }
+  /** The checksums of the bindings' names in the last complete run. */
+  readonly saved?: readonly number[]
+  /** The scheduled run that has begun and not ended. Empty if there is none. */
+  readonly running?: string
+  /** The end of the last scheduled run, and the number of failures in a row. */
+  readonly ended?: { readonly atMs: number; readonly failure: string; readonly failures: number }
+  /** The end of the last scheduled run that was complete. */
+  readonly succeeded?: { readonly run: string; readonly atMs: number }
+  readonly verified?: { readonly atMs: number; readonly failure: string }
+  readonly pruned?: { readonly atMs: number; readonly failure: string }
+}
+
+export const scheduleId = 'backup schedule'
+export const scheduleDefaults = { cron: '0 3 * * *', keep: { last: 3, daily: 7, weekly: 4 } } as const
+
+/** The pauses after the first failures in a row. Each attempt pauses tasks, so later attempts keep to the schedule. */
+const retriesMs = [60_000, 300_000, 1_500_000]
+/** A run may begin this late, as after an election. */
+const lateMs = 60_000
+/** A verification may hold a run up for this long. */
+const heldMs = 3_600_000
+
+/** An empty variable counts as unset. */
+export function s3From(env: Readonly<Record<string, string | undefined>>, given: S3Access = {}): S3Access {
+  const keys = given.accessKeyId === undefined ? env : {}
+  return {
+    accessKeyId: given.accessKeyId || keys.AWS_ACCESS_KEY_ID || undefined,
+    secretAccessKey: given.secretAccessKey || keys.AWS_SECRET_ACCESS_KEY || undefined,
+    sessionToken: given.sessionToken || keys.AWS_SESSION_TOKEN || undefined,
+    region: given.region || env.AWS_REGION || env.AWS_DEFAULT_REGION || undefined,
+    endpoint: given.endpoint || env.AWS_ENDPOINT_URL_S3 || env.AWS_ENDPOINT_URL || undefined,
+  }
+}
+
+/** When the next run begins. A time that passed without a leader is made up once. Infinity while the schedule is paused. */
+export function nextRunMs(schedule: ScheduleRecord, { running, ended }: BackupHistory): number {
+  const dueMs = timeAfter(schedule, ended?.atMs ?? 0)
+  if (schedule.isPaused) return dueMs
+  if (running) return 0
+  if (!ended?.failure) return dueMs
+  // The operator may just have mended the credentials.
+  if (schedule.updatedAtMs > ended.atMs) return 0
+  return Math.min(dueMs, ended.atMs + (retriesMs[ended.failures - 1] ?? Number.POSITIVE_INFINITY))
+}
+
+/** True if a scheduled time has passed without a complete run. A run that is under way has until the next time. */
+export function isOverdue(schedule: ScheduleRecord, { running, succeeded }: BackupHistory, wallMs: number): boolean {
+  const dueMs = timeAfter(schedule, succeeded?.atMs ?? 0)
+  if (wallMs < dueMs + lateMs) return false
+  return wallMs >= lateMs + Math.min(timeAfter(schedule, dueMs), running ? Number.POSITIVE_INFINITY : dueMs + heldMs)
+}
+
+function timeAfter({ cron, timezone, sinceMs, isPaused }: ScheduleRecord, lastMs: number): number {
+  return (isPaused ? undefined : nextCronMs(cron, timezone, Math.max(sinceMs, lastMs))) ?? Number.POSITIVE_INFINITY
+}

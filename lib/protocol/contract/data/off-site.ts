@@ -1,0 +1,241 @@
+/** Backups that leave the cluster. See docs/guides/backup.md. */
+
+import * as v from 'valibot'
+import type { Retention, S3Access } from '../../../model/data/off-site.js'
+import type { Call } from '../call.js'
+import { returns, verb } from '../define.js'
+import { count, nothing, shortText } from '../schemas.js'
+import type { LongCall } from '../waiting.js'
+import { backupKey } from './backup.js'
+
+/** Where runs are stored. */
+export interface BackupTarget {
+  /** `s3://bucket/prefix` or `file:///path`. */
+  readonly url: string
+  /** For an `s3:` URL. Credentials are never looked up in files or from a metadata service. */
+  readonly s3?: S3Access | undefined
+}
+
+/** A target, and the passphrase that encrypts its runs. */
+export interface SealedTarget extends BackupTarget {
+  /** Must not be empty. It never leaves this process, and nothing opens a run without it. */
+  readonly passphrase: string
+}
+
+/** Names a run that is to be read. */
+export interface RunSource extends SealedTarget {
+  /** The run's name. Default: the newest run that holds all volumes. */
+  readonly run?: string | undefined
+  /** Stops the reading with ERR_SKEIN_ABORTED. */
+  readonly signal?: AbortSignal | undefined
+}
+
+/** A run, as the names and sizes of its objects show it. */
+export interface StoredRun {
+  /** Unique on its target, and sorts by time. */
+  readonly name: string
+  /** The id of the cluster that wrote it. */
+  readonly cluster: string
+  /** The run holds every write that was acknowledged before this time. */
+  readonly startedAt: Date
+  /** The room that it takes on the target. */
+  readonly sizeBytes: number
+  /** `incomplete`: it lacks a volume. `unfinished`: it has no manifest. `damaged`: an object is gone, or a verification has failed. */
+  readonly state: 'complete' | 'incomplete' | 'unfinished' | 'damaged'
+}
+
+/** A writable mount whose data no run holds. */
+export interface LeftOut {
+  /** Absent in `default`. */
+  readonly namespace?: string
+  /** The service's name. */
+  readonly service: string
+  /** The path in the container. */
+  readonly mount: string
+  /** What kind of mount it is. */
+  readonly why: string
+  /** How to get its data backed up. */
+  readonly cure: string
+}
+
+/** What a run would do now. Volumes and services of a namespace are named `namespace/name`. */
+export interface BackupPlan {
+  /** The bound volumes and directories that it saves. */
+  readonly volumes: readonly string[]
+  /** The tasks that pause for the last pass of their copy, such as `db.1`. */
+  readonly pauses: readonly string[]
+  /** The writable mounts that it does not save. */
+  readonly leftOut: readonly LeftOut[]
+}
+
+/** What a complete run holds. */
+export interface BackupRun extends Omit<StoredRun, 'state'>, Omit<BackupPlan, 'pauses'> {
+  /** What the volumes' archives leave out, such as ACLs, and the volumes that were removed during the run. */
+  readonly warnings: readonly string[]
+}
+
+/** What `backups.run` reports. The `plan` comes before any task pauses. */
+export type BackupEvent =
+  | ({ readonly type: 'plan' } & BackupPlan)
+  /** `volume` is absent for the cluster's state. */
+  | { readonly type: 'saved'; readonly volume?: string; readonly sizeBytes: number }
+
+/** When the leader writes runs, and which it keeps. */
+export interface BackupScheduleSpec extends SealedTarget {
+  /** Five fields like `30 3 * * *`, six with seconds first, or a name like `@daily`. Default `0 3 * * *`. */
+  readonly cron?: string | undefined
+  /** The time zone of `cron`, and of the days and weeks of `keep`. Default 'UTC'. */
+  readonly timezone?: string | undefined
+  /** The runs that stay. Only this cluster's runs are ever removed. */
+  readonly keep?: { readonly [Rule in keyof Retention]?: number | undefined } | undefined
+}
+
+/** The cluster's schedule. It never shows credentials. */
+export interface BackupSchedule {
+  /** The target. Only the cluster's admin sees it. */
+  readonly url?: string
+  /** When runs begin. */
+  readonly cron: string
+  /** The time zone of `cron`. */
+  readonly timezone: string
+  /** The runs that stay. */
+  readonly keep: Retention
+  /** `paused`: it was restored from a backup, and waits for `resume`. `failed`: the last run, or its check, has failed. */
+  readonly state: 'waiting' | 'running' | 'overdue' | 'failed' | 'paused'
+  /** When the next run begins. Absent during a run, and while the schedule is paused. */
+  readonly nextAt?: Date
+  /** Why the last run has failed. Only the cluster's admin sees it. */
+  readonly failure?: string
+  /** When the leader last read a run back and found it intact. */
+  readonly verifiedAt?: Date
+}
+
+/** What the cluster knows of its off-site backups. */
+export interface BackupStatus {
+  /** Absent if there is none. */
+  readonly schedule?: BackupSchedule
+  /** The newest complete run, scheduled or not, that is not known to be damaged. */
+  readonly lastGood?: Pick<StoredRun, 'name' | 'startedAt' | 'sizeBytes'>
+  /** Names the data that this run lacks. Only the cluster's admin sees it. */
+  readonly unsaved?: readonly string[]
+  /** True if the manager that answered has no quorum. */
+  readonly stale: boolean
+}
+
+/** `cluster.backups`: encrypted runs with the state and all bound volumes. Only `status` is open to others than the cluster's admin. */
+export interface Backups {
+  /**
+   * Writes one run from this process, and removes no other.
+   * @throws ERR_SKEIN_STORAGE (the target failed), ERR_SKEIN_PRECONDITION (the run lacks a volume, or the level is below 6)
+   * @example
+   * await cluster.backups.run({ url: 's3://backups/shop', passphrase: 'a long passphrase' })
+   */
+  run(target: SealedTarget, o?: LongCall<BackupEvent>): Promise<BackupRun>
+  /** Says what a run would save, pause and leave out. */
+  plan(o?: Call): Promise<BackupPlan>
+  /**
+   * Sets or replaces the schedule, after the leader has written to the target. The cluster stores the credentials and a key that is
+   * derived from the passphrase.
+   * @throws ERR_SKEIN_STORAGE, ERR_SKEIN_PRECONDITION (a manager does not see the same directory)
+   */
+  schedule(spec: BackupScheduleSpec, o?: Call): Promise<BackupSchedule>
+  /** Starts a schedule that a restore has paused. It never removes the old cluster's runs. @throws ERR_SKEIN_NOT_FOUND, and as `schedule` */
+  resume(o?: Call): Promise<BackupSchedule>
+  /** Removes the schedule with its credentials. The runs stay. @throws ERR_SKEIN_NOT_FOUND */
+  unschedule(o?: Call): Promise<void>
+  /** Has the leader list the runs on the schedule's target, newest first. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_STORAGE */
+  list(o?: Call): Promise<readonly StoredRun[]>
+  /** The schedule and the last good run. */
+  status(o?: Call): Promise<BackupStatus>
+}
+
+/** A binding, as a run's manifest describes it. @internal */
+export interface RunBinding {
+  /** The name in the tables. */
+  readonly binding: string
+  readonly namespace?: string
+  /** The name within its namespace. */
+  readonly name: string
+  readonly kind: 'volume' | 'directory' | 'sent-folder'
+  readonly nodeName: string
+  readonly services: readonly string[]
+  /** The binding whose archive holds this data too: the same path or an outer directory, on the same node. */
+  readonly heldBy?: string
+}
+
+/** @internal */
+export interface RunPlan extends Omit<BackupPlan, 'volumes'> {
+  readonly cluster: string
+  /** The id of the first cluster in the line of restores. */
+  readonly origin: string
+  readonly level: number
+  readonly wallMs: number
+  readonly bindings: readonly RunBinding[]
+  readonly withoutData: readonly string[]
+}
+
+/** A `group` comes first. Its archives follow in order, each closed by an `archived`. @internal */
+export type GroupItem =
+  | { readonly type: 'group'; readonly bindings: readonly RunBinding[] }
+  | { readonly type: 'data'; readonly bytes: Uint8Array }
+  | { readonly type: 'archived'; readonly binding: string; readonly omissions: readonly string[] }
+  | { readonly type: 'end' }
+
+/** These messages repeat no value. */
+const secret = v.optional(v.pipe(v.string('expected a text'), v.maxLength(8_192, 'expected at most 8,192 characters')))
+const url = v.pipe(v.string(), v.maxLength(4_400))
+const kept = v.pipe(count, v.maxValue(10_000))
+const ofAdmin = { access: 'operators', keyRole: 'clusterAdmin', level: 6 } as const
+const reads = { ...ofAdmin, params: nothing, effect: 'read', stale: 'refused' } as const
+const writes = { ...ofAdmin, result: returns<null>(), effect: 'write' } as const
+
+/** @internal */
+export const offSiteVerbs = {
+  'backups.plan': verb({ ...reads, result: returns<RunPlan>() }),
+  /** One state of the binding's data, and of the data that belongs with it. With `mustCopy`, also idle data is copied first. */
+  'backups.data': verb({
+    ...ofAdmin,
+    params: v.strictObject({ name: url, mustCopy: v.boolean() }),
+    result: returns<GroupItem>(),
+    effect: 'stream',
+    servedBy: 'leader',
+    isBulk: true,
+    audit: 'always',
+  }),
+  /** Records a complete run that a client has written. */
+  'backups.report': verb({
+    ...writes,
+    params: v.strictObject({ name: shortText, target: shortText, atMs: count, sizeBytes: count, saved: v.array(count) }),
+  }),
+  'backups.schedule': verb({
+    ...writes,
+    params: v.strictObject({
+      url,
+      s3: v.strictObject({
+        accessKeyId: secret,
+        secretAccessKey: secret,
+        sessionToken: secret,
+        region: secret,
+        endpoint: secret,
+      }),
+      ...backupKey,
+      cron: v.string(),
+      timezone: v.string(),
+      keep: v.strictObject({ last: v.pipe(kept, v.minValue(1)), daily: kept, weekly: kept }),
+    }),
+    hidden: 'key',
+  }),
+  'backups.resume': verb({ ...writes, params: nothing }),
+  'backups.unschedule': verb({ ...writes, params: nothing }),
+  'backups.list': verb({ ...reads, result: returns<readonly StoredRun[]>() }),
+  'backups.status': verb({ ...reads, result: returns<BackupStatus>(), stale: 'marked', access: 'everybody', keyRole: 'viewer' }),
+  /** The marker that this manager sees in a directory. Empty if it sees none. */
+  'backups.marker': verb({
+    ...reads,
+    params: v.strictObject({ url }),
+    result: returns<string>(),
+    stale: 'always',
+    access: 'managers',
+    keyRole: 'none',
+  }),
+}
