@@ -7,6 +7,7 @@ import { systemRandom } from '../../base/system.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Client, Cluster } from '../../protocol/contract/cluster.js'
 import { bringSoftware, configure, type InstallOptions, prepare } from './carry-out.js'
+import { isMember, type Situation } from './draft.js'
 import { addRules, checkVisitors, undialled } from './firewall.js'
 import {
   changeRole,
@@ -20,7 +21,7 @@ import {
 } from './fleet.js'
 import type { Server } from './inspect.js'
 import type { Build } from './parcel.js'
-import { planServers, type Situation, type Work } from './plan.js'
+import { isManager, planServers, type Work } from './plan.js'
 import { type Shell, serverError } from './ssh.js'
 
 /** The options of `addServers`. */
@@ -79,13 +80,17 @@ export async function addServers(o: AddOptions): Promise<ServerChange & { readon
   )
   const cluster = await findCluster(distinct, o)
   // A server of the context that was emptied or removed is only added when it is named.
-  const isListed = ({ facts }: Server) =>
-    facts.identity?.cluster === cluster?.id && (cluster?.nodes?.some(({ id }) => id === facts.identity?.node) ?? true)
+  const isListed = ({ facts }: Server) => facts.identity?.cluster === cluster?.id && isMember(facts, cluster)
   const servers = distinct.filter((server) => targets.includes(server.facts.target) || isListed(server))
-  const { works, problems, notes } = planServers({ ...situation, servers: servers.map(({ facts }) => facts), cluster, firewall })
+  const { works, problems, ...shown } = planServers({
+    ...situation,
+    servers: servers.map(({ facts }) => facts),
+    cluster,
+    firewall,
+  })
   const jobs = servers.map((server, at) => ({ ...server, work: works[at] as Work }))
   const absent = [...opened.failures.values()]
-  refuse(problems.map(({ target, reason, text }) => serverError(target, reason, text)))
+  refuse(problems)
   if (works.some(({ start }) => start === 'restart')) refuse(absent) // they would keep the old settings
   refuse(await dialEachOther(jobs, ({ rules }) => rules.length === 0))
   const unknown = cluster?.nodes?.filter(({ id }) => !servers.some(({ facts }) => facts.identity?.node === id)) ?? []
@@ -95,8 +100,8 @@ export async function addServers(o: AddOptions): Promise<ServerChange & { readon
   const use = `${o.context === undefined ? 'adopt' : 'join'} the cluster ${cluster?.id}`
   const plan = {
     summary: o.founding?.summary ?? (cluster === undefined ? 'found a new cluster' : use),
-    servers: works.filter(({ steps }) => steps.length > 0).map(({ facts: { target }, steps }) => ({ target, steps })),
-    notes: [...notes, ...absent.map(messageOf), ...skipped],
+    servers: shown.servers,
+    notes: [...shown.notes, ...absent.map(messageOf), ...skipped],
   }
   if ((await o.confirm?.(plan)) === false) return { plan, isApplied: false, warnings: [], context: o.context }
   const kept = (target: string) => opened.failures.has(target) || servers.some(({ facts }) => facts.target === target)
@@ -115,7 +120,10 @@ async function findCluster(servers: readonly Server[], o: AddOptions): Promise<S
   if (o.context === undefined && managers.length === 0) refuse([serverError(target, 'other-cluster', words)])
   // Stopped managers are started by the plan.
   if (running === undefined && managers.length > 0) return { id: identity?.cluster, nodes: undefined }
-  await using client = await connectTo(o.context ?? (await borrowKey(running as Server, o)), o)
+  await using client = await connectTo(o.context ?? (await borrowKey(running as Server, o)), o).catch((error: Error) => {
+    const hint = "\nif the context's cluster is gone, or these servers are for another, add --new-context NAME"
+    throw Object.assign(error, { message: error.message + (managers.length === 0 ? hint : '') })
+  })
   const [{ cluster: id }, { items, stale }] = await Promise.all([client.clusterStatus(), client.nodes.list()])
   await client.invite('worker', { deadlineMs: 10_000 }).catch((error: unknown) => {
     if (isSkeinError(error, 'ERR_SKEIN_FORBIDDEN') || managers.every(({ facts }) => facts.unit?.isActive)) refuse([error])
@@ -134,9 +142,8 @@ async function borrowKey({ shell, facts: { target, dir } }: Server, o: AddOption
 
 /** Each new server dials the managers and the other new servers, and is dialled by all. `isDue` picks the destinations. */
 async function dialEachOther(jobs: readonly Job[], isDue: (work: Work) => boolean): Promise<unknown[]> {
-  const isNew = ({ start }: Work) => start === 'found' || start === 'join'
   const dial = async ({ shell, work: from }: Job) => {
-    const isNeeded = (to: Work) => isNew(to) || (isNew(from) && to.facts.identity?.role === 'manager')
+    const isNeeded = (to: Work) => to.isNew || (from.isNew && isManager(to))
     const addresses = jobs.flatMap(({ work }) => (work !== from && isDue(work) && isNeeded(work) && work.address) || [])
     const remedy = 'open that port for TCP and UDP in the firewalls, or name another address with --advertise'
     return (await undialled(shell, addresses)).map((address) =>
@@ -159,9 +166,7 @@ async function carryOut(jobs: readonly Job[], targets: readonly string[], build:
     await configure(job, job.work, job === jobs[0] && start !== undefined ? { fill } : {})
     if (start !== undefined) say(job, start === 'found' ? 'has founded the cluster' : 'its peer runs')
   })
-  const manager = jobs.find(
-    ({ work, facts }) => work.start === 'found' || (work.start !== 'join' && facts.identity?.role === 'manager'),
-  )
+  const manager = jobs.find(({ work }) => isManager(work))
   let context = { connect: o.context?.connect ?? (await createKey(manager as Job, o)), targets }
   await o.onContext?.(context)
   await using client = await connectTo(o.context?.targets.length === 0 ? o.context : context, o)
@@ -170,7 +175,7 @@ async function carryOut(jobs: readonly Job[], targets: readonly string[], build:
   for (const job of starting('restart')) {
     await until(job.facts.target, 'the other managers can spare it', o, async () => {
       const { quorum } = await client.clusterStatus()
-      return job.facts.identity?.role !== 'manager' || quorum.voters < 3 || quorum.mayLose > 0
+      return !isManager(job.work) || quorum.voters < 3 || quorum.mayLose > 0
     })
     await configure(job, job.work)
     await until(job.facts.target, 'its node is ready again', o, () => isReady(job))
@@ -216,10 +221,11 @@ async function createKey(manager: Job, o: AddOptions): Promise<string> {
   ).key
 }
 
+/** The dials from this machine, and after a join the cluster's own dials and its checks of the hosts. */
 async function warningsOf(jobs: readonly Job[], client: Client, o: AddOptions): Promise<string[]> {
-  const visitors = jobs.map(({ facts, work }) => checkVisitors(facts.target, work.webPorts, o))
-  const findings = (await client.doctor()).findings.filter(
-    ({ check, state }) => state !== 'fine' && (check === 'addresses' || check === 'datagrams'),
-  )
-  return [...findings.map(({ text, remedy }) => (remedy ? `${text}: ${remedy}` : text)), ...(await Promise.all(visitors)).flat()]
+  const visitors = await Promise.all(jobs.map(({ facts, work }) => checkVisitors(facts.target, work.webPorts, o)))
+  const findings = jobs.some(({ work }) => work.isNew) ? (await client.doctor()).findings : []
+  const checks = ['addresses', 'datagrams', 'rights', 'firewall', 'names']
+  const found = findings.filter(({ check, state }) => state !== 'fine' && checks.includes(check))
+  return [...found.map(({ check, text, remedy }) => `${check}: ${text}${remedy ? `; ${remedy}` : ''}`), ...visitors.flat()]
 }

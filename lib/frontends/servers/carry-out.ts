@@ -2,12 +2,13 @@
 import { access, constants } from 'node:fs/promises'
 import { messageOf } from '../../base/errors.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
+import type { Situation } from './draft.js'
 import type { ChangeOptions } from './fleet.js'
 import type { Server } from './inspect.js'
 import { adopt, installDocker, prepareDirectory, restart, switchTo, upload, uploadAcme, writeFiles } from './install.js'
 import type { NodeOptions } from './node-source.js'
 import { type Build, packSkein } from './parcel.js'
-import type { Situation, Work } from './plan.js'
+import type { Work } from './plan.js'
 import { checkSettings, type ServerSettings } from './settings.js'
 import { changeEnv, paths } from './unit.js'
 
@@ -67,11 +68,11 @@ export async function configure(
 ): Promise<void> {
   const { shell, facts } = server
   const { start, folder, files } = work
-  const isFirst = start === 'found' || start === 'join'
-  if (isFirst || facts.unit === undefined) await prepareDirectory(server, work.asideAs)
+  if (work.isNew || facts.unit === undefined) await prepareDirectory(server, work.asideAs)
   const firstStart = { [paths.firstStart]: changeEnv('', { SKEIN_JOIN: first.join ?? null }) }
-  const marks = start === 'restart' ? { [paths.dueRestart]: '' } : start === 'join' && firstStart
-  if (marks) await writeFiles(shell, marks)
+  // Both files come before the unit, so that an interrupted run neither forgets the restart nor founds a cluster.
+  if (start === 'restart') await writeFiles(shell, { [paths.dueRestart]: '' })
+  if (start === 'join') await writeFiles(shell, firstStart)
   if (folder !== facts.current || Object.keys(files).length > 0) await switchTo(server, folder, files)
   await first.fill?.()
   if (start === 'found') await writeFiles(shell, firstStart)

@@ -27,7 +27,7 @@ export interface Facts {
   readonly addresses: readonly string[]
   /** The source of the default route, which a peer advertises by itself. */
   readonly routedAddress: string | undefined
-  readonly listeners: readonly { readonly protocol: string; readonly port: number; readonly program: string }[]
+  readonly listeners: readonly { readonly isTcp: boolean; readonly port: number; readonly program: string }[]
   readonly freeBytes: { readonly versions: number; readonly dir: number }
   /** The rules of an active ufw, as the commands that add them. */
   readonly ufw: readonly string[] | undefined
@@ -80,7 +80,9 @@ const hostQuestions = {
   docker: 'stat -Lc %G /var/run/docker.sock; command -v dockerd',
   dockerState: 'systemctl is-active docker',
   routes: 'ip route get 192.0.2.1; ip route get 2001:db8::1',
-  listeners: 'ss -Hlntup',
+  // The kernel's tables need no further package. `ss` only adds the programs' names.
+  listeners: `cd /proc/net; grep -H ':0000 0A ' tcp tcp6; grep -H ':0000 07 ' udp udp6`,
+  programs: 'ss -Hlntup',
   ufw: `ufw status | grep -qx 'Status: active' && ufw show added`,
   nodes: `for node in node ${paths.versions}/current/bin/node; do $node -p "${describeNode}"; done`,
   folders: `ls ${paths.versions}`,
@@ -133,9 +135,10 @@ export async function inspect(shell: Shell): Promise<Facts> {
     docker: dockerState(host.docker, host.dockerState.trim()),
     addresses: [...new Set([...arrival, ...routed])],
     routedAddress: routed[0],
-    listeners: linesOf(host.listeners).map((line) => {
-      const [protocol = '', , , , local = ''] = line.split(/\s+/)
-      return { protocol, port: Number(local.split(':').at(-1)), program: /"([^"]+)"/.exec(line)?.[1] ?? 'another program' }
+    listeners: [...host.listeners.matchAll(/^(tcp|udp)6?: *\d+: \w+:(\w+)/gm)].map(([, protocol, hex]) => {
+      const port = Number(`0x${hex}`)
+      const program = new RegExp(`^${protocol} .*:${port} .*?"(.+?)"`, 'm').exec(host.programs)?.[1]
+      return { isTcp: protocol === 'tcp', port, program: program ?? 'another program' }
     }),
     freeBytes: { versions, dir: ofDir },
     ufw: host.ufw === '' ? undefined : linesOf(host.ufw).filter((line) => line.startsWith('ufw ')),

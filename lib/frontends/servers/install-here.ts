@@ -6,7 +6,7 @@ import { bringSoftware, configure, type InstallOptions, prepare } from './carry-
 import { refuse, type ServerChange } from './fleet.js'
 import { inspect } from './inspect.js'
 import { planServers, type Work } from './plan.js'
-import { localShell, serverError } from './ssh.js'
+import { localShell } from './ssh.js'
 
 /** The options of `installServer`. A machine without a peer needs either `found` or `join`. */
 export interface InstallServerOptions extends InstallOptions {
@@ -37,22 +37,20 @@ export async function installServer(o: InstallServerOptions): Promise<ServerChan
   const id = isMember && join !== undefined ? await clusterOf(join, o) : undefined
   const cluster = found && !isMember ? undefined : { id, nodes: undefined }
   // The Node that runs this command may be on nobody's PATH.
-  const nodes =
-    facts.nodes.length > 0 || (process.config.variables as { node_shared?: boolean }).node_shared
-      ? facts.nodes
-      : [{ version: process.versions.node, path: process.execPath }]
+  const isCopyable = !Reflect.get(process.config.variables, 'node_shared')
+  const nodes = [...facts.nodes, ...(isCopyable ? [{ version: process.versions.node, path: process.execPath }] : [])]
   const server = { shell, facts: { ...facts, nodes } }
-  const { works, problems, notes } = planServers({
+  const { works, problems, servers, notes } = planServers({
     ...situation,
     servers: [server.facts],
     cluster,
     firewall: false,
     switchesVersion: true,
   })
-  refuse(problems.map(({ target, reason, text }) => serverError(target, reason, text)))
+  refuse(problems)
   const work = works[0] as Work
   const summary = isMember ? `keep the node ${work.name}` : `${found ? 'found a new' : 'join the'} cluster`
-  const plan = { summary, servers: work.steps.length > 0 ? [{ target: shell.target, steps: work.steps }] : [], notes }
+  const plan = { summary, servers, notes }
   if ((await o.confirm?.(plan)) === false) return { plan, isApplied: false, warnings: [] }
   await bringSoftware(server, work, build, o)
   await configure(server, work, join === undefined ? {} : { join: join.trim() })

@@ -1,11 +1,8 @@
 /** `server rm`: takes servers out of their cluster, and uninstalls skein. */
-import { messageOf } from '../../base/errors.js'
 import { parseHostPort } from '../../base/host-port.js'
-import { commandText } from '../../base/text/command-text.js'
 import { allNamespaces } from '../../model/tenants/namespace.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Client } from '../../protocol/contract/cluster.js'
-import type { Volume } from '../../protocol/contract/data/volumes.js'
 import type { Node } from '../../protocol/contract/nodes.js'
 import { deleteRules } from './firewall.js'
 import {
@@ -20,9 +17,10 @@ import {
   until,
   withManagers,
 } from './fleet.js'
-import type { Server } from './inspect.js'
+import type { Facts, Server } from './inspect.js'
 import { stop, uninstall } from './install.js'
-import { parseTarget, serverError } from './ssh.js'
+import { type Leaver, obstaclesOf, type Removal, removalPlan, successorsOf } from './remove-plan.js'
+import { parseTarget } from './ssh.js'
 
 /** The options of `removeServers`. */
 export interface RemoveOptions extends ChangeOptions {
@@ -36,170 +34,104 @@ export interface RemoveOptions extends ChangeOptions {
   readonly force?: boolean | undefined
 }
 
-/** A server that does not answer has no `server`, and one that is not in the cluster has no `node`. */
-interface Leaver {
-  readonly target: string
-  readonly server: Server | undefined
-  readonly node: Node | undefined
-}
-
 /**
  * Moves the servers' tasks away, removes their nodes, and uninstalls skein. Docker stays, and so does the data without `purge`.
  * @throws ERR_SKEIN_SERVER (reason `data` while data is bound to a server), ERR_SKEIN_UNREACHABLE
  */
 export async function removeServers(o: RemoveOptions): Promise<ServerChange> {
-  const { context, purge = false } = o
+  const { context, purge = false, force = false } = o
   if (o.targets.length === 0) throw invalidOption('targets', 'targets: expected at least one server', o.targets)
-  await using known = await openServers(context?.targets ?? [], o)
-  const named = (ref: string) =>
-    known.servers.find(({ facts }) => facts.identity?.name === ref)?.facts.target ??
-    context?.targets.find((target) => target === ref || parseTarget(target).host === ref) ??
-    ref
-  const refs = [...new Set(o.targets.map(named))]
-  await using further = await openServers(
-    refs.filter((ref) => !context?.targets.includes(ref)),
-    o,
-  )
-  const servers = [...known.servers, ...further.servers]
-  const isLeaving = ({ facts }: Server) =>
-    servers.some((each) => refs.includes(each.facts.target) && each.facts.machine === facts.machine)
-  const staying = known.servers.filter((server) => !isLeaving(server))
-  const rest =
-    context?.targets.filter(
-      (target) => !refs.includes(target) && !known.servers.some((each) => each.facts.target === target && isLeaving(each)),
-    ) ?? []
+  const stored = context?.targets ?? []
+  await using known = await openServers(stored, o)
+  const named = [...new Set(o.targets.map((ref) => targetOf(ref, known.servers, stored)))]
+  const unstored = named.filter((target) => !stored.includes(target))
+  await using further = await openServers(unstored, o)
+  const serverOf = (target: string) => [...known.servers, ...further.servers].find(({ facts }) => facts.target === target)
+  const machineOf = (target: string) => serverOf(target)?.facts.machine ?? target
+  const rest = stored.filter((target) => !named.map(machineOf).includes(machineOf(target)))
+  const stayers = rest.flatMap((target) => serverOf(target) ?? [])
   // An interrupted removal of the last servers has left no cluster to ask.
-  const isOver =
-    context === undefined ||
-    (context.targets.length > 0 &&
-      rest.length === 0 &&
-      !servers.some(({ facts }) => facts.unit?.isActive && facts.identity?.role === 'manager'))
-  await using client = isOver
-    ? undefined
-    : await connectTo({ ...context, targets: (staying.length > 0 ? staying : known.servers).map(({ facts }) => facts.target) }, o)
+  const isOver = stored.length > 0 && rest.length === 0 && !hasQuorum(stored.map((target) => serverOf(target)?.facts))
+  await using client =
+    context && !isOver ? await connectTo({ ...context, targets: stayers.length > 0 ? rest : stored }, o) : undefined
   const nodes = (await client?.nodes.list())?.items ?? []
-  const unclaimed = nodes.filter(({ id }) => !servers.some(({ facts }) => facts.identity?.node === id))
-  const leavers = refs.map((target): Leaver => {
-    const server = servers.find(({ facts }) => facts.target === target)
-    const lost =
-      server?.facts.identity === undefined
-        ? guessNode(target, server ? unclaimed.filter(({ state }) => state === 'down') : unclaimed)
-        : undefined
-    return { target, server, node: lost ?? nodes.find(({ id }) => id === server?.facts.identity?.node) }
+  const unclaimed = nodes.filter(({ id }) => !known.servers.some(({ facts }) => facts.identity?.node === id))
+  const leavers = named.map((target): Leaver => {
+    const [facts, failure] = [serverOf(target)?.facts, known.failures.get(target) ?? further.failures.get(target)]
+    const node = facts?.identity ? nodes.find(({ id }) => id === facts.identity?.node) : lostNode(target, facts, unclaimed)
+    return { target, facts, failure, node, isKnown: stored.includes(target) }
   })
-  const left = nodes.filter((node) => !leavers.some((each) => each.node === node))
-  const cluster = (await client?.clusterStatus())?.cluster
-  const volumes = (await client?.namespace(allNamespaces).volumes.list())?.items ?? []
-  const failureOf = (target: string) => known.failures.get(target) ?? further.failures.get(target)
-  refuse(leavers.flatMap((leaver) => obstacles(leaver, { cluster, left, volumes, failure: failureOf(leaver.target) }, o)))
-  const successors = successorsOf(leavers, left)
-  const plan = {
-    summary:
-      left.length > 0
-        ? `leave the cluster ${cluster}`
-        : cluster === undefined
-          ? 'uninstall skein'
-          : `end the cluster ${cluster}, with all its services`,
-    servers: [
-      ...successors.map(({ name }) => ({ target: name, steps: ['become a manager'] })),
-      ...leavers.map((leaver) => ({ target: leaver.target, steps: stepsOf(leaver, left, purge) })),
-    ],
-    notes:
-      left.filter(({ role }) => role === 'manager').length + successors.length === 2
-        ? ['two managers are left, and writes need both; add a server, or demote one']
-        : [],
-  }
+  const staying = nodes.filter((node) => !leavers.some((each) => each.node === node))
+  const removal = { leavers, staying, cluster: (await client?.clusterStatus())?.cluster, ...(await dataOf(client)), purge, force }
+  refuse(obstaclesOf(removal))
+  const plan = removalPlan(removal)
   if ((await o.confirm?.(plan)) === false) return { plan, isApplied: false, warnings: [] }
-  if (client !== undefined && left.length > 0) {
-    for (const { id, name } of successors) await changeRole(client, name, id, 'promote', o)
-    // Tasks must not move to a server that leaves next. A dead manager leaves first, because it counts against the quorum.
-    for (const { node } of leavers) if (node?.availability === 'active') await client.nodes.pause(node.id)
-    for (const leaver of leavers.toSorted((a, b) => Number(b.node?.state === 'down') - Number(a.node?.state === 'down')))
-      await leave(client, leaver, o)
+  if (client !== undefined && staying.length > 0) await leaveCluster(client, removal, serverOf, o)
+
+  const connect = client && context && staying.length > 0 ? withManagers(context.connect, (await client.nodes.list()).items) : ''
+  for (const leaver of leavers) {
+    await cleanUp(leaver, serverOf(leaver.target), stayers, purge)
+    o.onProgress?.(`${leaver.target}: ${leaver.facts === undefined ? 'is forgotten' : 'skein is uninstalled'}`)
   }
-  const connect = withManagers(context?.connect ?? '', client && left.length > 0 ? (await client.nodes.list()).items : [])
-  for (const { target, server, node } of leavers) {
-    const sources = [...(server?.facts.addresses ?? []), parseHostPort(node?.address ?? '')?.host ?? '']
-    for (const { shell, facts } of staying) await deleteRules(shell, facts.ufw ?? [], sources)
-    if (server !== undefined) {
-      await stop(server)
-      await deleteRules(server.shell, server.facts.ufw ?? [])
-      await uninstall(server, { purge })
-    }
-    o.onProgress?.(`${target}: ${server === undefined ? 'is forgotten' : 'skein is uninstalled'}`)
+  if (context !== undefined) await o.onContext?.({ connect, targets: rest })
+  const forgotten = leavers.filter(({ facts }) => facts === undefined)
+  return { plan, isApplied: true, warnings: forgotten.map(({ target }) => `${target} still has skein and its data`) }
+}
+
+function targetOf(ref: string, servers: readonly Server[], stored: readonly string[]): string {
+  const byName = servers.find(({ facts }) => facts.identity?.name === ref)?.facts.target
+  return byName ?? stored.find((target) => target === ref || parseTarget(target).host === ref) ?? ref
+}
+
+/** A server whose role is not known counts as a stopped manager. */
+function hasQuorum(all: readonly (Facts | undefined)[]): boolean {
+  const managers = all.filter((facts) => facts?.identity?.role !== 'worker')
+  return managers.filter((facts) => facts?.unit?.isActive).length * 2 > managers.length
+}
+
+/** The node of a server that cannot name it. A server that answers was emptied, so its node is down. */
+function lostNode(target: string, facts: Facts | undefined, unclaimed: readonly Node[]): Node | undefined {
+  return guessNode(target, facts === undefined ? unclaimed : unclaimed.filter(({ state }) => state === 'down'))
+}
+
+async function dataOf(client: Client | undefined): Promise<Pick<Removal, 'volumes' | 'copies'>> {
+  const { volumes } = client?.namespace(allNamespaces) ?? {}
+  return { volumes: (await volumes?.list())?.items ?? [], copies: (await volumes?.copies())?.items ?? [] }
+}
+
+async function leaveCluster(
+  client: Client,
+  removal: Removal,
+  serverOf: (target: string) => Server | undefined,
+  o: RemoveOptions,
+) {
+  const active = removal.leavers.flatMap(({ node }) => (node?.availability === 'active' ? node.id : []))
+  try {
+    // No task may move to a server that leaves next. Data may have been bound while the plan was on the screen.
+    for (const id of active) await client.nodes.pause(id)
+    refuse(obstaclesOf({ ...removal, ...(await dataOf(client)) }))
+    for (const { id, name } of successorsOf(removal)) await changeRole(client, name, id, 'promote', o)
+    // A dead manager leaves first, because it counts against the quorum.
+    const isDown = ({ node }: Leaver) => Number(node?.state === 'down')
+    for (const { target, node } of removal.leavers.toSorted((a, b) => isDown(b) - isDown(a)))
+      if (node !== undefined) await leave(client, target, node, serverOf(target), o)
+  } catch (error) {
+    await Promise.allSettled(active.map((id) => client.nodes.activate(id, { deadlineMs: 5_000 })))
+    throw error
   }
-  if (context !== undefined) await o.onContext?.({ connect: left.length > 0 ? connect : '', targets: rest })
-  const warnings = leavers.flatMap(({ target, server }) =>
-    server ? [] : `${target} still has skein and its data; if it returns, run skein server rm again`,
-  )
-  return { plan, isApplied: true, warnings }
 }
 
-function obstacles(
-  { target, server, node }: Leaver,
-  {
-    cluster,
-    left,
-    volumes,
-    failure,
-  }: { cluster: string | undefined; left: readonly Node[]; volumes: readonly Volume[]; failure: unknown },
-  { force, context }: RemoveOptions,
-): unknown[] {
-  const { identity, unit } = server?.facts ?? {}
-  const isKnown = node !== undefined || context?.targets.includes(target)
-  if (server === undefined && !(force && isKnown))
-    return [
-      isKnown
-        ? serverError(target, 'unreachable', `${messageOf(failure)}; if the server is gone for good, add --force`)
-        : failure,
-    ]
-  if (
-    identity?.cluster &&
-    (cluster === undefined ? context === undefined && unit?.isActive : identity.cluster !== cluster && unit !== undefined)
-  )
-    return [
-      serverError(target, 'other-cluster', `it is a node of the cluster ${identity.cluster}; use the context of that cluster`),
-    ]
-  if (force && (left.length === 0 || node?.state === 'down')) return []
-  const to = left.find(({ state, availability }) => state === 'ready' && availability === 'active')?.name
-  return volumes
-    .filter((volume) => node !== undefined && volume.node === node.id && !volume.isUnchanged)
-    .map(({ name, namespace }) => {
-      const command = (...words: string[]) =>
-        commandText(['skein', 'volume', ...words, ...(namespace ? ['--namespace', namespace] : [])])
-      const move =
-        to === undefined ? `delete it with ${command('rm', name)}, or add --force` : `move it first: ${command('move', name, to)}`
-      return serverError(
-        target,
-        'data',
-        `${name} has its data there; ${node?.state === 'down' ? `use ${command('restore', name)}, or add --force` : move}`,
-      )
-    })
-}
-
-/** The workers that replace leaving managers: up to three managers, or one in a cluster of fewer servers. */
-function successorsOf(leavers: readonly Leaver[], left: readonly Node[]): readonly Node[] {
-  const managers = left.filter(({ role }) => role === 'manager').length
-  const workers = left.filter(({ role, state, address }) => role === 'worker' && state === 'ready' && address !== '')
-  const wanted = managers + workers.length >= 3 ? 3 : 1
-  return leavers.some(({ node }) => node?.role === 'manager') ? workers.slice(0, Math.max(0, wanted - managers)) : []
-}
-
-function stepsOf({ server, node }: Leaver, left: readonly Node[], purge: boolean): string[] {
-  const data = `${server?.facts.dir}, the settings, and the cluster's volumes on this server`
-  return [
-    ...(node && left.length > 0 ? [`move its ${node.tasks} tasks away, and remove the ${node.role} ${node.name}`] : []),
-    ...(server
-      ? ['stop the peer, and uninstall skein with its ufw rules; Docker stays', `${purge ? 'DELETE' : 'keep'} ${data}`]
-      : ['forget it; it does not answer']),
-  ]
-}
-
-async function leave(client: Client, { target, server, node }: Leaver, o: RemoveOptions): Promise<void> {
-  if (node === undefined) return
+async function leave(client: Client, target: string, node: Node, server: Server | undefined, o: RemoveOptions): Promise<void> {
   if (node.state !== 'down') {
     const { drain } = await client.nodes.drain(node.id, { wait: true, signal: o.signal })
     for (const task of drain?.stopped ?? []) o.onProgress?.(`${target}: ${task} was stopped, because no other node takes it`)
+    // The server that has left before may have held the second copy of an image or of sent files.
+    await until(target, 'each stored image and file has a second copy', o, async () => {
+      const { findings } = await client.doctor({ node: node.id })
+      return !findings.some(
+        ({ check, text, unknown }) => check === 'copies' && (unknown || text.startsWith('only one node holds')),
+      )
+    })
     if (node.role === 'manager') await changeRole(client, target, node.id, 'demote', o)
   }
   if (server !== undefined) await stop(server)
@@ -208,4 +140,13 @@ async function leave(client: Client, { target, server, node }: Leaver, o: Remove
     return true
   })
   o.onProgress?.(`${target}: has left the cluster`)
+}
+
+async function cleanUp({ facts, node }: Leaver, server: Server | undefined, stayers: readonly Server[], purge: boolean) {
+  const sources = [...(facts?.addresses ?? []), parseHostPort(node?.address ?? '')?.host ?? '']
+  for (const each of stayers) await deleteRules(each.shell, each.facts.ufw ?? [], sources)
+  if (server === undefined) return
+  await stop(server)
+  await deleteRules(server.shell, server.facts.ufw ?? [])
+  await uninstall(server, { purge })
 }

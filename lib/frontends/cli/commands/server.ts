@@ -117,6 +117,7 @@ function settingsOf({ world }: Session, flags: InstallFlags): ServerSettings {
 export function serverOptions(
   session: Session,
   flags: ServerFlags,
+  { isAdding = false } = {},
 ): ChangeOptions & { readonly context: ServerContext | undefined } {
   const { world, options, output, signal } = session
   const { contexts } = readContexts(world)
@@ -148,18 +149,14 @@ export function serverOptions(
     if (before === undefined || connect === '')
       output.say(`context ${name} is ${connect === '' ? 'removed' : 'stored, and in use'}`)
   }
-  const where = ({ summary }: ServerPlan) =>
-    stored
-      ? ` (context ${name})`
-      : /^(?:join|leave|end|uninstall)/.test(summary)
-        ? ''
-        : `, and put the new context ${name} in use`
+  const isCreated = isAdding && connect === undefined
+  const where = isCreated ? `, and put the new context ${name} in use` : stored ? ` (context ${name})` : ''
   return {
     context: connect === undefined ? undefined : { connect, targets: stored?.ssh?.targets ?? [] },
     sshConfig,
     mayPrompt: world.isTyped,
     signal,
-    confirm: (plan) => confirm(session, { ...plan, summary: plan.summary + where(plan) }, flags, connect === undefined),
+    confirm: (plan) => confirm(session, { ...plan, summary: plan.summary + where }, flags, isCreated),
     onProgress: (text) => output.say(text),
     onContext: direct === undefined ? store : undefined,
   }
@@ -202,7 +199,7 @@ function installOptions(session: Session, flags: InstallFlags) {
 }
 
 async function addAll(session: Session, targets: readonly string[], flags: InstallFlags): Promise<ExitCode> {
-  const options = serverOptions(session, flags)
+  const options = serverOptions(session, flags, { isAdding: true })
   // A repeated command may name its own context again, but no other cluster's.
   if (flags.newContext !== undefined && options.context?.targets.some((target) => targets.includes(target)) === false)
     throw invalidOption('new-context', `new-context: ${flags.newContext} exists already; --context joins its cluster`, undefined)

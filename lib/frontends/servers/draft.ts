@@ -1,0 +1,149 @@
+/** What one server must look like, and how that differs from what it has. Pure. */
+import { formatHostPort, type HostPort, parseHostPort } from '../../base/host-port.js'
+import type { Node } from '../../protocol/contract/nodes.js'
+import type { Facts } from './inspect.js'
+import { setupOf } from './install.js'
+import type { NodeOptions } from './node-source.js'
+import { changeFlags, checkFlags, flagValue, inherited, type ServerSettings, usesAcme, webPorts } from './settings.js'
+import { changeEnv, expand, literal, paths, readEnv, unitFiles } from './unit.js'
+
+export type KnownNode = Pick<Node, 'id' | 'name' | 'role' | 'becoming' | 'state' | 'address'>
+
+export interface Situation extends NodeOptions {
+  readonly servers: readonly Facts[]
+  /** Undefined if the first server founds a cluster. `nodes` is undefined while no leader can list them. */
+  readonly cluster: { readonly id: string | undefined; readonly nodes: readonly KnownNode[] | undefined } | undefined
+  readonly build: { readonly skein: string; readonly acme: string | undefined; readonly acmeCommand: string }
+  readonly settings: ServerSettings
+  /** By target, the node's name and its address for other servers. */
+  readonly chosen: Readonly<Record<string, { readonly name?: string | undefined; readonly address?: string | undefined }>>
+  readonly firewall: boolean
+  /** For `server install`, which also moves a member to this version. */
+  readonly switchesVersion?: boolean
+}
+
+interface Place {
+  readonly name: string
+  /** Undefined for a worker that only dials out. */
+  readonly address: HostPort | undefined
+}
+
+export interface Draft extends Place {
+  readonly facts: Facts
+  /** Whether the server becomes a new node. */
+  readonly isNew: boolean
+  /** The flags as the peer will receive them. */
+  readonly flags: readonly string[]
+  readonly webPorts: readonly number[]
+  readonly needsDocker: boolean
+  readonly needsAcme: boolean
+  /** The folder into which an installation by npm is copied. */
+  readonly adoptAs: string | undefined
+  /** The version that the peer will run. */
+  readonly folder: string
+  /** The files that differ. */
+  readonly files: Readonly<Record<string, string>>
+  /** Where the directory of a removed node goes. */
+  readonly asideAs: string | undefined
+  readonly start: 'found' | 'join' | 'resume' | 'restart' | undefined
+}
+
+const defaultPort = 7470
+
+export function isMember({ identity }: Facts, cluster: Situation['cluster']): boolean {
+  return Boolean(identity?.cluster) && (cluster?.nodes?.some(({ id }) => id === identity?.node) ?? true)
+}
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION for settings that a peer would refuse */
+export function draftServers(situation: Situation): Draft[] {
+  const { servers, cluster } = situation
+  const members = servers.filter((facts) => isMember(facts, cluster))
+  const installed = members.filter(({ unit }) => unit !== undefined)
+  // New servers take their settings and their port from the model.
+  const model = installed.find(({ identity }) => identity?.role === 'manager') ?? installed[0]
+  const names = new Set([...(cluster?.nodes ?? []), ...members.flatMap(({ identity }) => identity ?? [])].map(({ name }) => name))
+  return servers.map((facts) => {
+    const { name = '', address = '' } = facts.identity ?? {}
+    const place = members.includes(facts) ? { name, address: parseHostPort(address) } : newPlace(facts, situation, model, names)
+    names.add(place.name)
+    return draft(facts, place, situation, model)
+  })
+}
+
+function draft(facts: Facts, place: Place, situation: Situation, model: Facts | undefined): Draft {
+  const { build, cluster } = situation
+  const { unit, identity, current } = facts
+  const isNew = !isMember(facts, cluster)
+  const isInstalled = !isNew && unit !== undefined
+  const { flags, envText, expanded, isChanged } = settingsOf(
+    facts,
+    isInstalled ? undefined : { place, model },
+    situation.settings,
+  )
+  const adoptAs = isInstalled && current === undefined ? `${unit.manual?.version}-adopted` : undefined
+  const present = adoptAs ?? current ?? ''
+  const folder = isInstalled && !situation.switchesVersion ? present : build.skein
+  const wanted = { [paths.env]: envText, ...unitFiles({ ...setupOf(facts, folder), flags }) }
+  // An adopted installation that orders certificates has brought its own acme-client.
+  const lacksAcme = facts.acme === undefined && !(folder.endsWith('-adopted') && usesAcme(unit?.expanded.flags ?? []))
+  const startOf = (): Draft['start'] => {
+    if (isNew) return cluster === undefined && facts === situation.servers[0] ? 'found' : 'join'
+    if (!unit?.isActive) return 'resume'
+    return isChanged || facts.isRestartDue || folder !== present ? 'restart' : undefined
+  }
+  return {
+    ...place,
+    facts,
+    isNew,
+    flags: expanded,
+    webPorts: webPorts(expanded),
+    needsDocker: facts.docker !== 'running' && !isInstalled && (unit?.isOwn ?? true),
+    needsAcme: lacksAcme && (usesAcme(expanded) || (isNew && build.acme !== undefined)),
+    adoptAs,
+    folder,
+    files: Object.fromEntries(Object.entries(wanted).filter(([path, text]) => text !== facts.files[path])),
+    asideAs: isNew && identity?.cluster ? `${facts.dir}.removed-${identity.node}` : undefined,
+    start: startOf(),
+  }
+}
+
+/** The given settings apply to every server. Only a server that is set up now also takes over those of the model. */
+function settingsOf(facts: Facts, fresh: { place: Place; model: Facts | undefined } | undefined, given: ServerSettings) {
+  const { unit, hostname, files } = facts
+  const shared = inherited(fresh?.model?.unit?.expanded.flags ?? [], fresh?.model?.unit?.expanded.env ?? {})
+  const own = fresh === undefined ? (unit?.flags ?? []) : firstFlags(facts, fresh.place)
+  const flags = changeFlags(changeFlags(own, shared.flags ?? {}), given.flags ?? {})
+  const envText = changeEnv(files[paths.env] ?? '', { ...shared.env, ...given.env, ...(fresh && { SKEIN_JOIN: null }) })
+  const env = { ...unit?.expanded.env, ...readEnv(envText) }
+  const expanded = expand(flags, hostname, env)
+  const isChanged = flags.join('\n') !== unit?.flags.join('\n') || envText !== files[paths.env]
+  if (isChanged) checkFlags(expanded, env)
+  return { flags, envText, expanded, isChanged }
+}
+
+function firstFlags({ unit, dir, addresses, routedAddress }: Facts, { name, address }: Place): readonly string[] {
+  // The socket is named, so that a peer that starts while the engine restarts waits for it.
+  const flags = unit?.flags ?? ['--dir', literal(dir), '--docker', '/var/run/docker.sock', '--keep-tasks']
+  // Without `--advertise`, a peer follows a change of its only address.
+  const isOnly = addresses.length === 1 && address?.host === routedAddress
+  const advertise = address === undefined || isOnly ? null : formatHostPort(address)
+  return changeFlags(flags, { listen: `[::]:${address?.port ?? defaultPort}`, advertise, name })
+}
+
+function newPlace(facts: Facts, { chosen, cluster }: Situation, model: Facts | undefined, names: ReadonlySet<string>): Place {
+  const given = chosen[facts.target]
+  const flag = (name: string) => flagValue(facts.unit?.expanded.flags ?? [], name)
+  // An interrupted join may have been admitted already.
+  const admitted = cluster?.nodes?.find(({ id }) => id === facts.identity?.node)
+  const name = admitted?.name ?? given?.name ?? freeName(facts.hostname, names)
+  const port = parseHostPort(flag('listen') ?? model?.identity?.address ?? '')?.port || defaultPort
+  const address = given?.address ?? flag('advertise') ?? facts.addresses[0]
+  return { name, address: address === undefined ? undefined : (parseHostPort(address) ?? { host: address, port }) }
+}
+
+/** Rented servers often share a host name. */
+function freeName(hostname: string, names: ReadonlySet<string>, count = 1): string {
+  const base = /[a-z\d][\w-]{0,49}/i.exec(hostname)?.[0] ?? 'server'
+  const name = count === 1 ? base : `${base}-${count}`
+  return names.has(name) ? freeName(hostname, names, count + 1) : name
+}

@@ -1,0 +1,99 @@
+/** Decides what `server rm` does, and what forbids it. Pure. */
+import { messageOf } from '../../base/errors.js'
+import { parseHostPort } from '../../base/host-port.js'
+import { commandText } from '../../base/text/command-text.js'
+import type { SpareCopy } from '../../protocol/contract/data/transfers.js'
+import type { Volume } from '../../protocol/contract/data/volumes.js'
+import type { Node } from '../../protocol/contract/nodes.js'
+import type { ServerPlan } from './fleet.js'
+import type { Facts } from './inspect.js'
+import { serverError } from './ssh.js'
+
+/** A server that does not answer has a `failure` in place of `facts`. One that is not in the cluster has no `node`. */
+export interface Leaver {
+  readonly target: string
+  readonly facts: Facts | undefined
+  readonly failure: unknown
+  readonly node: Node | undefined
+  /** Whether the context names it. */
+  readonly isKnown: boolean
+}
+
+export interface Removal {
+  readonly leavers: readonly Leaver[]
+  /** Undefined if there is no cluster to ask. */
+  readonly cluster: string | undefined
+  readonly staying: readonly Node[]
+  readonly volumes: readonly Pick<Volume, 'name' | 'namespace' | 'node' | 'isUnchanged'>[]
+  readonly copies: readonly Pick<SpareCopy, 'nodeName' | 'volumes'>[]
+  readonly purge: boolean
+  readonly force: boolean
+}
+
+export function obstaclesOf(removal: Removal): unknown[] {
+  return removal.leavers.flatMap((leaver) => {
+    const { target, facts, failure, node, isKnown } = leaver
+    if (facts === undefined && node === undefined && !isKnown) return [failure]
+    if (facts === undefined && !removal.force)
+      return [serverError(target, 'unreachable', `${messageOf(failure)}; if the server is gone for good, add --force`)]
+    const other = facts && otherClusterOf(facts, removal.cluster, isKnown)
+    if (other) return [serverError(target, 'other-cluster', `it is a node of the cluster ${other}; use that cluster's context`)]
+    return boundData(leaver, removal)
+  })
+}
+
+/** The directory that a removal has left behind may be deleted from any context. */
+function otherClusterOf({ identity, unit, listeners }: Facts, cluster: string | undefined, isKnown: boolean): string | undefined {
+  const isRunning = unit?.isActive || listeners.some(({ port }) => port === parseHostPort(identity?.address ?? '')?.port)
+  const isForeign =
+    cluster === undefined ? isRunning && !isKnown : identity?.cluster !== cluster && (isRunning || unit !== undefined)
+  return isForeign ? identity?.cluster : undefined
+}
+
+function boundData({ target, node }: Leaver, { volumes, staying, force }: Removal): unknown[] {
+  if (node === undefined || (force && (staying.length === 0 || node.state === 'down'))) return []
+  const to = staying.find(({ state, availability }) => state === 'ready' && availability === 'active')
+  const remedyOf = ({ name, namespace }: Removal['volumes'][number]): string => {
+    const command = (...words: string[]) =>
+      commandText(['skein', 'volume', ...words, ...(namespace ? ['--namespace', namespace] : [])])
+    if (node.state === 'down') return `start its tasks on a copy with ${command('restore', name)}, or add --force`
+    if (staying.length === 0) return `no server is left for it; delete it with ${command('rm', name)}, or add --force`
+    return `move it first: ${command('move', name, to?.name ?? 'NODE')}`
+  }
+  const bound = volumes.filter((volume) => volume.node === node.id && !volume.isUnchanged)
+  return bound.map((volume) => serverError(target, 'data', `${volume.name} has its data there; ${remedyOf(volume)}`))
+}
+
+/** The workers that replace leaving managers: up to three managers, or one in a cluster of fewer servers. */
+export function successorsOf({ leavers, staying }: Removal): readonly Node[] {
+  const managers = staying.filter(({ role }) => role === 'manager').length
+  const workers = staying.filter(({ role, state, address }) => role === 'worker' && state === 'ready' && address !== '')
+  const wanted = managers + workers.length >= 3 ? 3 : 1
+  return leavers.some(({ node }) => node?.role === 'manager') ? workers.slice(0, Math.max(0, wanted - managers)) : []
+}
+
+export function removalPlan(removal: Removal): ServerPlan {
+  const { leavers, cluster, staying, copies } = removal
+  const successors = successorsOf(removal).map(({ name }) => ({ target: name, steps: ['become a manager'] }))
+  const managers = staying.filter(({ role }) => role === 'manager').length + successors.length
+  const copied = copies
+    .filter(({ nodeName }) => leavers.some(({ node }) => node?.name === nodeName))
+    .flatMap(({ volumes }) => volumes)
+  const ending = cluster === undefined ? 'uninstall skein' : `end the cluster ${cluster}, with all its services`
+  return {
+    summary: staying.length > 0 ? `leave the cluster ${cluster}` : ending,
+    servers: [...successors, ...leavers.map((leaver) => ({ target: leaver.target, steps: [...stepsOf(leaver, removal)] }))],
+    notes: [
+      ...(managers === 2 ? ['two managers are left, and writes need both; add a server, or demote one'] : []),
+      ...[...new Set(copied)].map((name) => `the cluster loses a spare copy of ${name}; skein volume copy takes another`),
+    ],
+  }
+}
+
+function* stepsOf({ facts, node }: Leaver, { staying, purge }: Removal): Generator<string> {
+  if (node && staying.length > 0)
+    yield `move its tasks (${node.tasks}) and stored images away, and remove the ${node.role} ${node.name}`
+  if (facts === undefined) return yield 'forget it; it does not answer'
+  yield 'stop the peer, and uninstall skein with its ufw rules; Docker stays'
+  yield `${purge ? 'DELETE' : 'keep'} ${facts.dir}, /etc/skein.env, and the cluster's volumes on this server`
+}
