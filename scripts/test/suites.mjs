@@ -22,6 +22,7 @@ const named = {
     'pairs/all/',
     'deploys/more-seeds',
     'system/dashboard-many-logs',
+    'system/server-upgrade/',
     'cluster/thread/chaos-all',
     ...restoreKills,
   ],

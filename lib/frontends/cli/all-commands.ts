@@ -28,6 +28,7 @@ import { addQueueCommands } from './commands/queue.js'
 import { addRaftCommands } from './commands/raft.js'
 import { addSecurityCommands } from './commands/security.js'
 import { addServerCommands } from './commands/server.js'
+import { addUpgradeCommand } from './commands/server-upgrade.js'
 import { addJobCommands } from './commands/services/job.js'
 import { addRolloutCommands } from './commands/services/rollout.js'
 import { addServiceCommands } from './commands/services/service.js'
@@ -46,6 +47,7 @@ export function addAllCommands(program: Command, world: CliWorld, finish: (code:
   addUpCommand(program, world, finish)
   addDownCommand(program, act)
   addServerCommands(program, act)
+  addUpgradeCommand(program, act)
   addClusterCommands(program, act)
   addLevelCommands(program, act)
   addDoctorCommand(program, act)

@@ -39,14 +39,14 @@ const fileSchema = v.looseObject({
 })
 
 /** Undefined for a user without a home directory. */
-function fileOf({ env: { XDG_CONFIG_HOME: config = '', HOME: home = '' } }: Place): string | undefined {
+export function contextsFile({ env: { XDG_CONFIG_HOME: config = '', HOME: home = '' } }: Place): string | undefined {
   if (isAbsolute(config)) return join(config, 'skein', 'contexts.json')
   return isAbsolute(home) ? join(home, '.config', 'skein', 'contexts.json') : undefined
 }
 
 /** @throws {SkeinError} ERR_SKEIN_CORRUPT; the message never quotes the file */
 export function readContexts(place: Place): Contexts {
-  const file = fileOf(place)
+  const file = contextsFile(place)
   if (file === undefined) return { contexts: [] }
   try {
     return v.parse(fileSchema, JSON.parse(readFileSync(file, 'utf8')))
@@ -61,7 +61,7 @@ export function readContexts(place: Place): Contexts {
 
 /** @returns The file. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_STORAGE */
 export async function writeContexts(place: Place, contexts: Contexts): Promise<string> {
-  const file = fileOf(place)
+  const file = contextsFile(place)
   if (file === undefined) throw invalid('there is no place for the file; set HOME or XDG_CONFIG_HOME')
   try {
     await mkdir(dirname(file), { recursive: true, mode: 0o700 })

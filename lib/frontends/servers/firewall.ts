@@ -40,10 +40,10 @@ export async function deleteRules(shell: Shell, present: readonly string[], sour
   if (args.length > 0) await shell.run('set -f; for rule; do ufw delete $rule; done', { args })
 }
 
-/** The addresses that the server cannot dial. A refusal counts as an answer, because no peer may listen there yet. */
-export async function undialled(shell: Shell, addresses: readonly HostPort[]): Promise<string[]> {
+/** The addresses that the server cannot dial. By default a refusal counts as an answer, because no peer may listen there yet. */
+export async function undialled(shell: Shell, addresses: readonly HostPort[], { mustAccept = false } = {}): Promise<string[]> {
   const script = `while [ $# -gt 0 ]; do
-      { said=$(timeout ${dialSeconds} bash -c ': <"/dev/tcp/$0/$1"' "$1" "$2" 2>&1) || case $said in *refused*) ;; *) echo "$3"; esac; } &
+      { said=$(timeout ${dialSeconds} bash -c ': <"/dev/tcp/$0/$1"' "$1" "$2" 2>&1) || case $said in ${mustAccept ? '' : '*refused*) ;;'} *) echo "$3"; esac; } &
       shift 3
     done; wait`
   const args = addresses.flatMap((each) => [each.host, String(each.port), formatHostPort(each)])

@@ -1,0 +1,32 @@
+import { dirname, join, resolve } from 'node:path'
+import type { Command } from 'commander'
+import { invalidOption } from '../../../protocol/contract/call-options.js'
+import type { Act } from '../command.js'
+import { contextsFile } from '../contexts.js'
+import type { ExitCode } from '../exit-codes.js'
+import { passphraseIn, type Session } from '../session.js'
+import { remote, report, type ServerFlags, serverOptions, withNode, withPlan } from './server.js'
+
+export function addUpgradeCommand(program: Command, act: Act): void {
+  const server = program.commands.find((command) => command.name() === 'server') as Command
+  withNode(withPlan(remote(server, 'upgrade', 'back up, and switch one server at a time to this version of skein')))
+    .option('--backup <file>', 'where the backup goes (default: beside the contexts); SKEIN_PASSPHRASE seals it, or a random one')
+    .action(act(upgrade))
+}
+
+async function upgrade(
+  session: Session,
+  flags: ServerFlags & { readonly node?: string; readonly backup?: string },
+): Promise<ExitCode> {
+  const { world } = session
+  const { context, ...options } = serverOptions(session, flags)
+  if (context === undefined)
+    throw invalidOption('context', 'context: none is in use; skein server add user@host makes one', undefined)
+  // Each run has a file of its own, so a resumed run keeps the backup from before the first switch.
+  const time = new Date(world.clock.wallMs()).toISOString().replace(/[-:]|\.\d+/g, '')
+  const usual = join(dirname(contextsFile(world) ?? ''), 'backups', `before-upgrade-${time}.skein`)
+  const [backup, node] = [resolve(world.cwd, flags.backup ?? usual), flags.node && resolve(world.cwd, flags.node)]
+  const { upgradeServers } = await import('../../servers/index.js')
+  const change = await upgradeServers({ ...flags, ...options, context, backup, node, passphrase: passphraseIn(world) })
+  return report(session, change, flags, `every server runs skein ${world.version}`)
+}

@@ -1,0 +1,89 @@
+/** The decisions of `server upgrade`: its order, its gate, its hold, and the tasks that it restarts. Pure. */
+import { holdLabel } from '../../model/level.js'
+import { type Dial, judgePairs, spareVoters } from '../../model/nodes/dials.js'
+import { qualifiedName } from '../../model/tenants/namespace.js'
+import type { Finding } from '../../protocol/contract/insight/doctor.js'
+import type { Node } from '../../protocol/contract/nodes.js'
+import type { Service } from '../../protocol/contract/service-state.js'
+import type { Status } from '../../protocol/contract/status.js'
+import type { Task } from '../../protocol/contract/tasks.js'
+
+type Member = Pick<Node, 'id' | 'name' | 'role' | 'raft' | 'state'>
+
+export interface GateFacts {
+  /** The node that is to restart. */
+  readonly next: Member
+  readonly nodes: readonly Member[]
+  readonly status: Pick<Status, 'quorum' | 'stale'>
+  readonly findings: readonly Finding[]
+  /** Made through ssh, from each server to the managers that stay. */
+  readonly dials: readonly Dial[]
+}
+
+/** Why the node must not restart now. A check that `doctor` could not make is an obstacle, unless `dials` replace it. */
+export function gateObstacles({ next, nodes, status: { quorum, stale }, findings, dials }: GateFacts): string[] {
+  const isPauseAgreed = quorum.voters < 3 && quorum.reachable === quorum.voters && !stale
+  const counts = ({ check, state, unknown }: Finding) =>
+    state === 'stop' ? !(check === 'quorum' && isPauseAgreed) : unknown && check !== 'quorum' && check !== 'addresses'
+  const found = findings.filter(counts).map(({ check, text, remedy }) => `${check}: ${text}: ${remedy}`)
+  if (!isVoter(next) || quorum.voters < 3) return found
+  const nameOf = (id: string) => nodes.find((node) => node.id === id)?.name
+  const staying = nodes.filter((node) => node.id !== next.id && isVoter(node) && node.state === 'ready').map(({ id }) => id)
+  const pairs = Object.values(judgePairs(staying, dials)).flat()
+  const cut = pairs.map((pair) => pair.map(nameOf).join(' and ')).join(', ')
+  if (spareVoters(quorum.voters, staying, pairs) < 0)
+    found.push(cut === '' ? 'too few other managers are ready' : `no dial succeeds between ${cut}; open the peers' port there`)
+  for (const { id, name } of nodes.filter(({ role }) => role === 'worker')) {
+    const own = dials.filter(({ from }) => from === id)
+    if (own.length > 0 && own.every(({ fault }) => fault !== undefined))
+      found.push(`${name} can dial no manager but ${next.name}`)
+  }
+  return found
+}
+
+export function isVoter({ raft }: Pick<Node, 'raft'>): boolean {
+  return raft === 'voter' || raft === 'leader'
+}
+
+/** Lower turns come first: a step that was begun, a peer that is down, the followers, the workers, and then the leader. */
+export function turnOf({ role, raft, state }: Member, isBegun: boolean): number {
+  return [isBegun, state === 'down', role === 'manager' && raft !== 'leader', role === 'worker', true].indexOf(true)
+}
+
+/**
+ * Every release reads `5.0` as a hold at level 5. `skein level hold` writes `5` over it, and so makes the hold the user's.
+ * A later run therefore knows an upgrade's hold from the label alone.
+ */
+export function ownHold(level: number): string {
+  return `${level}.0`
+}
+
+export function holderOf({ labels }: Pick<Node, 'labels'>): 'upgrade' | 'user' | undefined {
+  return labels[holdLabel] === undefined ? undefined : /^\d+\.0$/.test(labels[holdLabel]) ? 'upgrade' : 'user'
+}
+
+/** A line for each task of the node that ends with its peer. */
+export function restartedTasks(
+  node: string,
+  keepsTasks: boolean,
+  tasks: readonly Task[],
+  services: readonly Service[],
+): string[] {
+  return tasks.flatMap((task) => {
+    if (task.node !== node || task.desired !== 'running' || !['starting', 'running'].includes(task.observed)) return []
+    const isFenced = services.find(({ id }) => id === task.service)?.spec.task.selfFenceAfterMs !== undefined
+    const why =
+      task.image === undefined ? 'it is a process' : isFenced ? 'it fences itself' : !keepsTasks && 'the unit lacks --keep-tasks'
+    return why ? `RESTART the task ${qualifiedName(task, task.name)}: ${why}` : []
+  })
+}
+
+/** The services that serve with fewer tasks than before a step. The next step could take their last ones. */
+export function weakened(before: readonly Service[], now: readonly Service[]): string[] {
+  const serving = ({ running, ready = running }: Service) => ready
+  return now.flatMap((service) => {
+    const earlier = before.find(({ id, job }) => id === service.id && job === undefined)
+    const wanted = Math.min(service.desired, earlier === undefined ? 0 : serving(earlier))
+    return serving(service) < wanted ? `${qualifiedName(service, service.name)} has ${serving(service)} of ${wanted} tasks` : []
+  })
+}

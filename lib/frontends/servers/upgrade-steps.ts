@@ -1,0 +1,83 @@
+/** The steps of `server upgrade` on one server. The link `previous` marks a switch that is neither confirmed nor undone. */
+import { messageOf } from '../../base/errors.js'
+import type { Server } from './inspect.js'
+import { restart, setupOf, switchTo, writeFiles } from './install.js'
+import { paths, unitFiles } from './unit.js'
+
+/** What runs on a server now. */
+export interface Running {
+  /** Undefined unless the unit is active. */
+  readonly pid: number | undefined
+  /** The peer's version folder. Undefined for a peer that still runs from npm's installation. */
+  readonly folder: string | undefined
+  /** The folder before an unconfirmed switch. */
+  readonly previous: string | undefined
+  /** The `format` of the identity, which rises with the level. */
+  readonly format: number
+  readonly killMode: string
+}
+
+const previousLink = `${paths.versions}/previous`
+
+/** Waits for a restart that an interrupted run has left to systemd. */
+export async function runningOn({ shell, facts }: Server): Promise<Running> {
+  const script = `set +e; show() { systemctl show -p "$2" --value "$1"; }
+    for try in $(seq 400); do [ -n "$(show "$1" Job)" ] || break; sleep 1; done
+    pid=$(show "$1" MainPID); systemctl -q is-active "$1" || pid=0; echo $pid
+    echo "$(readlink /proc/$pid/exe | sed -n 's|^${paths.versions}/\\([^/]*\\)/bin/node$|\\1|p')"
+    echo "$(readlink ${previousLink})"; echo "$(sed -n 's/.*"format": *"*\\([0-9]*\\).*/\\1/p' "$2/identity.json")"; show "$1" KillMode`
+  const answer = await shell.run(script, { args: [setupOf(facts, '').name, facts.dir] })
+  const [pid, folder, previous, format, killMode = ''] = answer.split('\n')
+  return {
+    pid: Number(pid) || undefined,
+    folder: folder || undefined,
+    previous: previous || undefined,
+    format: Number(format),
+    killMode,
+  }
+}
+
+export async function beginSwitch(server: Server, from: string, to: string): Promise<void> {
+  await server.shell.run(`[ -L ${previousLink} ] || ln -s "$1" ${previousLink}; sync -f ${paths.versions}`, { args: [from] })
+  await switchTo(server, to)
+  await restart(server)
+}
+
+export async function endSwitch({ shell }: Server): Promise<void> {
+  await shell.run(`rm -f ${previousLink}; sync -f ${paths.versions}`)
+}
+
+/** Starts the earlier version again, and returns a sentence on the outcome. Never rejects. */
+export async function switchBack(server: Server, awaitReturn: () => Promise<unknown>): Promise<string> {
+  const { target, dir } = server.facts
+  try {
+    const { previous, format } = await runningOn(server)
+    if (previous === undefined) return `${target} was not switched`
+    // Release 0.N understands level N. A manager's directory is never rolled back, because the manager would forget its votes.
+    if (format > Number(/^0\.(\d+)\./.exec(previous)?.[1] ?? format))
+      return `${target} is not switched back, because the level has risen and ${previous} cannot open ${dir} any more`
+    // The unit comes first. Under a newer unit, a release before 0.6.0 would never count as started.
+    await writeFiles(server.shell, unitFiles(setupOf(server.facts, previous)))
+    await switchTo(server, previous, {})
+    await restart(server)
+    await endSwitch(server)
+    await awaitReturn()
+    return `${target} was switched back, and runs ${previous} again`
+  } catch (error) {
+    const remedy = `If the new release has damaged ${dir}, use skein server rm and skein server add; without a quorum, restore the backup`
+    return `switching back has failed too: ${messageOf(error)}\nRun skein server upgrade again once ${target} answers. ${remedy}`
+  }
+}
+
+/** Deletes the other versions, except those that a process runs, names or has mounted. Returns those. */
+export async function removeOldVersions({ shell }: Server): Promise<string[]> {
+  const script = `exec 9>/run/skein.lock; flock 9; cd ${paths.versions}; rm -rf .old; [ ! -L previous ] || exit 0
+    used=$(set +e; { readlink /proc/[0-9]*/exe /proc/[0-9]*/cwd; cat /proc/[0-9]*/cmdline /proc/[0-9]*/mountinfo; } 2>/dev/null |
+      grep -ao '${paths.versions}/[0-9][0-9A-Za-z.+-]*' | sort -u)
+    for folder in [0-9]*; do
+      if [ "$folder" = "$(readlink current)" ]; then :
+      elif echo "$used" | grep -qxF "${paths.versions}/$folder"; then echo "$folder"
+      else mv -T "$folder" .old; sync -f .; rm -rf .old; fi
+    done`
+  return (await shell.run(script)).split('\n').filter(Boolean)
+}

@@ -1,0 +1,246 @@
+/** `server upgrade`: switches one server at a time to this skein. */
+import { randomBytes } from 'node:crypto'
+import { mkdir } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import { messageOf } from '../../base/errors.js'
+import { pause } from '../../base/pause.js'
+import { writeWhole } from '../../base/storage/whole-file.js'
+import { systemClock } from '../../base/system.js'
+import { releaseLevel, releaseVersion } from '../../base/version.js'
+import { writeBackup } from '../../features/backup/backup-file.js'
+import { holdLabel } from '../../model/level.js'
+import { allNamespaces } from '../../model/tenants/namespace.js'
+import { parseAddress } from '../../overlay/transport/index.js'
+import { invalidOption } from '../../protocol/contract/call-options.js'
+import type { Client } from '../../protocol/contract/cluster.js'
+import type { Node } from '../../protocol/contract/nodes.js'
+import { prepare } from './carry-out.js'
+import { undialled } from './firewall.js'
+import { type ChangeOptions, connectTo, openServers, refuse, type ServerChange, type ServerContext } from './fleet.js'
+import type { Server } from './inspect.js'
+import { upload, uploadAcme } from './install.js'
+import type { NodeOptions } from './node-source.js'
+import { serverError } from './ssh.js'
+import { gateObstacles, holderOf, isVoter, ownHold, restartedTasks, turnOf, weakened } from './upgrade-plan.js'
+import { beginSwitch, endSwitch, type Running, removeOldVersions, runningOn, switchBack } from './upgrade-steps.js'
+
+/** The options of `upgradeServers`. */
+export interface UpgradeOptions extends ChangeOptions, NodeOptions {
+  /** The cluster, as `addServers` has returned it. */
+  readonly context: ServerContext
+  /** Where the backup goes, on this machine. */
+  readonly backup: string
+  /** Seals the backup. Default: a random one, which is written beside the backup as `BACKUP.passphrase`. */
+  readonly passphrase?: string | undefined
+}
+
+type Job = Server & { readonly node: Node; readonly running: Running }
+
+/** After a restart, `doctor` may need a minute to compare the clocks, and replaced tasks may need as long to start. */
+const gateMs = 150_000
+/** From the unit's start to the node's return. After 60 s the cluster replaces the kept containers. */
+const returnMs = 45_000
+/** A peer that crashes within this time of its return counts as broken. */
+const trialMs = 5_000
+/** A version with its Node takes about 130 MiB, and its archives are unpacked on that disk. */
+const versionBytes = 300 * 2 ** 20
+
+/**
+ * Backs up, holds the level, and switches the context's servers to this skein, one at a time and the leader last. A server that
+ * does not return is switched back, and the call rejects. A second call goes on after an interruption.
+ * @throws ERR_SKEIN_SERVER (reasons `gate`, `switched-back`, `downgrade` and others), ERR_SKEIN_UNREACHABLE
+ */
+export async function upgradeServers(o: UpgradeOptions): Promise<ServerChange> {
+  if (!o.context?.targets.length)
+    throw invalidOption('context', 'context: it names no servers; adopt them with skein server add user@host', undefined)
+  if (!o.backup) throw invalidOption('backup', 'backup: expected the path of a file', o.backup)
+  const { build } = await prepare(o, {})
+  const folder = build.skein.name
+  await using opened = await openServers(o.context.targets, o)
+  refuse([...opened.failures.values()])
+  const distinct = [...new Map(opened.servers.map((server) => [server.facts.machine, server])).values()]
+  const servers = await Promise.all(distinct.map(async (server) => ({ ...server, running: await runningOn(server) })))
+  // The cluster may have no quorum until an interrupted switch is undone.
+  const begun = servers.filter(({ running }) => running.previous !== undefined)
+  const broken = begun.find(({ running }) => running.pid === undefined)
+  if (broken !== undefined) return await undoSwitch(broken, o)
+  await using client = await connectTo(o.context, o).catch((error) => (begun.length > 0 ? undefined : Promise.reject(error)))
+  if (client === undefined) return await undoSwitch(begun[0] as Server, o)
+
+  const [{ cluster, level = 1 }, { items: nodes }] = await Promise.all([client.clusterStatus(), client.nodes.list()])
+  const jobs = servers.map((server) => ({ ...server, node: nodes.find(({ id }) => id === server.facts.identity?.node) as Node }))
+  refuse(jobs.flatMap((job) => obstacleOf(job, folder, level) ?? []))
+  const due = jobs.filter(({ facts, running }) => facts.current !== folder || running.folder !== folder || running.previous)
+  const plan = { summary: `upgrade the cluster ${cluster} to skein ${folder}`, ...(await describe(client, due, jobs, nodes, o)) }
+  if ((await o.confirm?.(plan)) === false) return { plan, isApplied: false, warnings: [] }
+
+  if (due.length > 0) {
+    await backUp(client, o)
+    const uploads = due.map(async (job) => {
+      await upload(job, build, o)
+      if (build.acme !== undefined && job.facts.acme !== undefined && job.facts.acme !== build.acme.name)
+        await uploadAcme(job, build.acme)
+    })
+    refuse((await Promise.allSettled(uploads)).flatMap((outcome) => (outcome.status === 'rejected' ? outcome.reason : [])))
+    o.onProgress?.(`every server has skein ${folder}`)
+    for (const node of nodes.filter((each) => each.role === 'manager' && holderOf(each) === undefined))
+      await client.nodes.label(node.id, { [holdLabel]: ownHold(level) })
+    o.onProgress?.(`level ${level} is held`)
+    await switchAll(client, due, jobs, folder, o)
+  }
+  return { plan, isApplied: true, warnings: await finish(client, jobs, o) }
+}
+
+function obstacleOf({ facts, node }: Job, folder: string, level: number): Error | undefined {
+  const obstacle = (reason: string, words: string) => serverError(facts.target, reason, words)
+  if (level > releaseLevel)
+    return obstacle('downgrade', `the cluster is at level ${level}, which skein ${releaseVersion} cannot run; use a newer skein`)
+  if (node === undefined) return obstacle('other-cluster', 'it is no node of this cluster; use skein server add or rm')
+  if (facts.current === undefined || facts.unit === undefined)
+    return obstacle('not-adopted', 'skein was installed by hand; adopt the server first with skein server add')
+  if (!facts.folders.includes(folder) && facts.freeBytes.versions < versionBytes)
+    return obstacle('disk', `a further version needs ${versionBytes / 2 ** 20} MiB in /opt/skein; make room`)
+  return undefined
+}
+
+async function undoSwitch(server: Server, o: UpgradeOptions): Promise<ServerChange> {
+  const { target } = server.facts
+  const steps = ['switch back, because its peer has not returned from an interrupted upgrade']
+  const plan = { summary: 'undo an interrupted switch', servers: [{ target, steps }], notes: [] }
+  if ((await o.confirm?.(plan)) === false) return { plan, isApplied: false, warnings: [] }
+  const outcome = await switchBack(server, async () => undefined)
+  throw serverError(target, 'switched-back', `its peer has not returned from an interrupted upgrade\n${outcome}`)
+}
+
+async function describe(client: Client, due: readonly Job[], jobs: readonly Job[], nodes: readonly Node[], o: UpgradeOptions) {
+  const all = client.namespace(allNamespaces)
+  const [{ items: tasks }, { items: services }] = await Promise.all([all.tasks.list(), all.services.list()])
+  const servers = inTurn(due, nodes).map(({ facts: { target, current, unit }, node, running }) => {
+    const keepsTasks = unit?.expanded.flags.includes('--keep-tasks') === true
+    const gap = keepsTasks && running.killMode === 'process' ? [] : ['its ports and routes close while the peer restarts']
+    const step = `switch the ${node.leader ? 'leader' : node.role} ${node.name} from ${running.previous ?? current}, and restart its peer`
+    return { target, steps: [step, ...gap, ...restartedTasks(node.id, keepsTasks, tasks, services)] }
+  })
+  const voters = nodes.filter(isVoter).length
+  const others = nodes.filter((node) => !jobs.some((job) => job.node === node))
+  const notes = [
+    `first a backup goes to ${o.backup}, sealed by ${o.passphrase === undefined ? `the passphrase in ${o.backup}.passphrase` : 'your passphrase'}; skein restore reads it, and it holds no volumes or images`,
+    nodes.some((node) => holderOf(node) === 'user')
+      ? 'your own hold of the level stays'
+      : 'the level is held until the last server has returned; after that, no release below the new level can come back',
+    voters < 3 &&
+      `PAUSE: with ${voters === 1 ? 'one manager' : 'two managers'}, nothing can be changed or replaced while a manager restarts`,
+    ...others.map(({ name }) => `node ${name} is not among the servers, so it keeps its release, and no dial is tried from it`),
+  ]
+  return { servers, notes: due.length === 0 ? [] : notes.filter((note) => note !== false) }
+}
+
+function inTurn(jobs: readonly Job[], nodes: readonly Node[]): Job[] {
+  const turn = ({ node, running }: Job) => turnOf(nodes.find(({ id }) => id === node.id) ?? node, running.previous !== undefined)
+  return jobs.toSorted((a, b) => turn(a) - turn(b))
+}
+
+async function backUp(client: Client, { backup, passphrase: given, signal, onProgress }: UpgradeOptions): Promise<void> {
+  const passphrase = given ?? randomBytes(24).toString('base64url')
+  await mkdir(dirname(backup), { recursive: true, mode: 0o700 })
+  await writeBackup(backup, client.backup({ passphrase, signal }))
+  if (given === undefined) await writeWhole(`${backup}.passphrase`, `${passphrase}\n`)
+  onProgress?.(`the backup is in ${backup}`)
+}
+
+async function switchAll(client: Client, due: readonly Job[], jobs: readonly Job[], folder: string, o: UpgradeOptions) {
+  const services = async () => (await client.namespace(allNamespaces).services.list()).items
+  for (let left = due; left.length > 0; ) {
+    // The leader may have changed since the plan.
+    const [job, ...rest] = inTurn(left, (await client.nodes.list()).items) as [Job, ...Job[]]
+    const { facts, running } = job
+    const needsRestart = running.folder !== folder || facts.current !== folder
+    if (needsRestart && running.pid !== undefined)
+      await waitFor(job, 'gate', 'it cannot be spared', gateMs, o, () => checkGate(client, job, jobs))
+    const before = await services()
+    o.onProgress?.(`${facts.target}: switching`)
+    try {
+      if (needsRestart) await beginSwitch(job, running.folder ?? facts.current ?? '', folder)
+      await awaitReturn(client, job, o)
+    } catch (error) {
+      o.signal?.throwIfAborted()
+      const outcome = await switchBack(job, () => awaitReturn(client, job, o))
+      const words = `the upgrade has stopped, and the level stays held\n${messageOf(error)}\n${outcome}`
+      throw serverError(facts.target, 'switched-back', words)
+    }
+    await endSwitch(job)
+    o.onProgress?.(`${facts.target}: runs skein ${folder}`)
+    await waitFor(job, 'tasks', 'its tasks have not returned', gateMs, o, async () => weakened(before, await services()))
+    left = rest
+  }
+}
+
+/** A manager before 0.6.0 does not know who can dial whom, so the servers dial through ssh. */
+async function checkGate(client: Client, { node }: Job, jobs: readonly Job[]): Promise<string[]> {
+  const [{ findings }, { items: nodes }] = await Promise.all([client.doctor({ node: node.id }), client.nodes.list()])
+  const next = nodes.find(({ id }) => id === node.id) ?? node
+  const staying = isVoter(next) ? nodes.filter((each) => each !== next && isVoter(each) && each.state === 'ready') : []
+  const dialFrom = async ({ shell, node: { id: from } }: Job) => {
+    const others = staying.filter(({ id }) => id !== from)
+    const failed = await undialled(
+      shell,
+      others.map(({ address }) => parseAddress(address)),
+      { mustAccept: true },
+    )
+    return others.map(({ id: to, address }) => ({ from, to, address, ...(failed.includes(address) && { fault: 'no answer' }) }))
+  }
+  const dials = (await Promise.all(jobs.filter((job) => job.node !== node).map(dialFrom))).flat()
+  return gateObstacles({ next, nodes, status: await client.clusterStatus(), findings, dials })
+}
+
+/** Waits until the unit's present process has registered and has its vote, and then for its trial. */
+async function awaitReturn(client: Client, job: Job, o: UpgradeOptions): Promise<void> {
+  const { pid } = await runningOn(job)
+  const hasEnded = async () => pid === undefined || (await runningOn(job)).pid !== pid
+  await waitFor(job, 'return', 'it has not returned', returnMs, o, async () => {
+    if (await hasEnded()) return []
+    const { state, description, raft } = await client.nodes.get(job.node.id, { deadlineMs: 10_000 })
+    if (state !== 'ready' || description?.pid !== pid) return ['its new peer has not registered']
+    return isVoter(job.node) && !isVoter({ raft }) ? ['it does not vote'] : []
+  })
+  if (!(await hasEnded())) await pause(systemClock, trialMs, o.signal)
+  if (await hasEnded())
+    throw serverError(job.facts.target, 'return', `its peer has ended after its start; see journalctl -u ${job.facts.unit?.name}`)
+}
+
+/** Repeats the check until it finds no obstacle. An error is an obstacle too, because managers come and go meanwhile. */
+async function waitFor(
+  job: Job,
+  reason: string,
+  words: string,
+  limitMs: number,
+  o: UpgradeOptions,
+  check: () => Promise<string[]>,
+) {
+  const { target } = job.facts
+  for (let [sinceMs, said] = [systemClock.now(), '']; ; await pause(systemClock, 1_000, o.signal)) {
+    const why = (await check().catch((error: unknown) => [messageOf(error)])).join('; ')
+    o.signal?.throwIfAborted()
+    if (why === '') return
+    if (systemClock.now() > sinceMs + limitMs)
+      throw serverError(target, reason, `${words}: ${why}. Mend that, and run skein server upgrade again`)
+    if (why !== said) o.onProgress?.(`${target}: waiting: ${why}`)
+    said = why
+  }
+}
+
+/** Also ends an earlier run that was interrupted after its last switch. */
+async function finish(client: Client, jobs: readonly Job[], o: UpgradeOptions): Promise<string[]> {
+  const { items } = await client.nodes.list()
+  const own = items.filter((node) => holderOf(node) === 'upgrade')
+  for (const { id } of own) await client.nodes.label(id, { [holdLabel]: null })
+  if (items.some((node) => holderOf(node) === 'user'))
+    return ['your own hold of the level stays, and so do the earlier versions; skein level release ends it']
+  if (own.length > 0) o.onProgress?.('the level is released')
+  const kept = jobs.map(async (job) =>
+    (await removeOldVersions(job)).map(
+      (old) => `${job.facts.target}: ${old} is still in use; the next skein server upgrade removes it`,
+    ),
+  )
+  return (await Promise.all(kept)).flat()
+}

@@ -1,0 +1,97 @@
+import t from 'tap'
+import {
+  type GateFacts,
+  gateObstacles,
+  holderOf,
+  ownHold,
+  restartedTasks,
+  turnOf,
+  weakened,
+} from '../../../lib/frontends/servers/upgrade-plan.js'
+import { findLevel, holdLabel, ownSoftware } from '../../../lib/model/level.js'
+import type { Finding } from '../../../lib/protocol/contract/insight/doctor.js'
+import type { Service } from '../../../lib/protocol/contract/service-state.js'
+import type { Task } from '../../../lib/protocol/contract/tasks.js'
+
+const node = (name: string, raft?: 'leader' | 'voter') =>
+  ({ id: name, name, role: raft === undefined ? 'worker' : 'manager', raft, state: 'ready' }) as const
+const [a, b, c, w] = [node('a', 'leader'), node('b', 'voter'), node('c', 'voter'), node('w')]
+const dial = (from: string, to: string, fault?: string) => ({ from, to, address: '', ...(fault && { fault }) })
+const finding = (check: Finding['check'], state: Finding['state'], unknown = false) => ({
+  check,
+  state,
+  unknown,
+  text: 't',
+  remedy: 'r',
+})
+const quorum = (voters: number, reachable: number) => ({ quorum: { voters, reachable, mayLose: 0 }, stale: false })
+const older = [finding('quorum', 'watch', true), finding('addresses', 'watch', true)]
+
+t.test('the gate never takes unknown for good', async (t) => {
+  const usual = { next: a, nodes: [a, b, c, w], status: quorum(3, 3), findings: [], dials: [dial('b', 'c')] }
+  const alone = { nodes: [a], status: quorum(1, 1), findings: [finding('quorum', 'stop')] }
+  const cases: readonly (readonly [string, Partial<GateFacts>, RegExp])[] = [
+    ['all is fine', {}, /^$/],
+    ['a warning', { findings: [finding('releases', 'watch')] }, /^$/],
+    ['a stop', { findings: [finding('disks', 'stop')] }, /^disks/],
+    ['an unknown clock', { findings: [finding('clocks', 'watch', true)] }, /^clocks/],
+    ['an older manager, and a dial', { findings: older }, /^$/],
+    ['an older manager, and no dial', { findings: older, dials: [] }, /between b and c/],
+    ['both dials fail', { findings: older, dials: [dial('b', 'c', 'x'), dial('c', 'b', 'x')] }, /between b and c/],
+    ['one direction is enough', { dials: [dial('b', 'c', 'x'), dial('c', 'b')] }, /^$/],
+    [
+      'a worker depends on it',
+      { dials: [dial('b', 'c'), dial('w', 'b', 'x'), dial('w', 'c', 'x')] },
+      /w can dial no manager but a/,
+    ],
+    ['another manager is down', { nodes: [a, b, { ...c, state: 'down' }] }, /too few/],
+    ['a worker needs no dials', { next: w, dials: [] }, /^$/],
+    ['the only manager', alone, /^$/],
+    ['one of two managers is away', { ...alone, status: quorum(2, 1) }, /^quorum/],
+    ['three managers have no pause', { findings: alone.findings }, /^quorum/],
+  ]
+  for (const [name, facts, expected] of cases) t.match(gateObstacles({ ...usual, ...facts }).join(), expected, name)
+})
+
+t.test('a begun step comes first, and the leader last', async (t) => {
+  const turns = [turnOf(a, true), turnOf({ ...w, state: 'down' }, false), turnOf(b, false), turnOf(w, false), turnOf(a, false)]
+  t.same(turns, [0, 1, 2, 3, 4])
+})
+
+t.test("an upgrade's hold holds the level, and differs from a user's", async (t) => {
+  const labels = { [holdLabel]: ownHold(5) }
+  t.match(findLevel({ level: 5 }, [{ ...a, labels, description: { software: ownSoftware } as never }]), { type: 'stay' })
+  t.same(
+    [labels, { [holdLabel]: '5' }, {}].map((labels) => holderOf({ labels })),
+    ['upgrade', 'user', undefined],
+  )
+})
+
+t.test('the plan names each task that ends with its peer', async (t) => {
+  const task = (name: string, more: object) =>
+    ({ name, service: name, node: 'a', desired: 'running', observed: 'running', ...more }) as Task
+  const tasks = [
+    task('web', { image: 'i' }),
+    task('db', { image: 'i' }),
+    task('cron', { namespace: 'shop' }),
+    task('far', { node: 'b' }),
+    task('done', { observed: 'complete' }),
+  ]
+  const services = [{ id: 'db', spec: { task: { selfFenceAfterMs: 1 } } }] as Service[]
+  const always = ['RESTART the task db: it fences itself', 'RESTART the task shop/cron: it is a process']
+  t.same(restartedTasks('a', true, tasks, services), always)
+  t.same(restartedTasks('a', false, tasks, services), ['RESTART the task web: the unit lacks --keep-tasks', ...always])
+})
+
+t.test('a step waits only for the tasks that served before it', async (t) => {
+  const web = (desired: number, running: number, more = {}) => [{ id: 'w', name: 'web', desired, running, ...more }] as Service[]
+  t.same(weakened(web(3, 3), web(3, 2)), ['web has 2 of 3 tasks'])
+  t.same(weakened(web(3, 3), web(3, 3, { ready: 2 })), ['web has 2 of 3 tasks'])
+  for (const [before, now] of [
+    [web(3, 2), web(3, 2)],
+    [web(3, 3), web(1, 1)],
+    [[], web(1, 0)],
+    [web(1, 1, { job: {} }), web(1, 0)],
+  ] as const)
+    t.same(weakened(before, now), [])
+})

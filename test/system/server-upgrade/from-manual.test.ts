@@ -1,0 +1,160 @@
+/** Three servers that were installed by the manual of 0.5.0 are upgraded under requests, through failures and kills. */
+import { execFileSync } from 'node:child_process'
+import { mkdirSync, readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import { fileURLToPath } from 'node:url'
+import t from 'tap'
+import { unpack, withoutThirdRelease } from '../../cluster/releases.js'
+import { eventually } from '../../cluster/support.js'
+import { bootServers, type Servers, serversObstacle } from '../../support/servers.js'
+import { killUpgradeAt, untilSwitched, useBuild } from './support.js'
+
+const root = fileURLToPath(new URL('../../../..', import.meta.url))
+const all = [1, 2, 3]
+
+const install = `set -e; cd /usr/lib/node_modules; tar -xzf /root/skein.tgz; chmod +x skein/dist/npm/cli.js
+  ln -s $PWD/skein/dist/npm/cli.js /usr/bin/skein; useradd --system --home-dir /var/lib/skein skein
+  sed 's/^ExecStart=.*/& --name %H --keep-tasks/' skein/docs/skein-containers.service >/etc/systemd/system/skein-containers.service
+  cat >/etc/skein.env; systemctl enable -q --now skein-containers
+  until skein node ls --dir /var/lib/skein 2>&1 | grep -q "$(uname -n) .*ready"; do sleep 0.5; done`
+
+const deploy = `set -e; mkdir shop; cd shop; cp /bin/busybox .; echo hello >index.html
+  printf 'FROM scratch\\nCOPY busybox index.html /\\n' >Dockerfile
+  echo 'services: { web: { build: ., command: /busybox httpd -f -p 8080, init: true, deploy: { replicas: 3 }, x-skein-routes: [{ host: shop.test, port: 8080 }] } }' >compose.yaml
+  export SKEIN_DIR=/var/lib/skein; skein stack deploy -c compose.yaml shop; skein service create --name clock -- sleep 9999`
+
+/** Asks each server in turn on a new connection, until stdin ends. */
+const visitor = `const counts = { served: 0, failed: [] }; let isOver = false; process.stdin.on('end', () => (isOver = true)).resume()
+  const get = (host) => new Promise((resolve) => require('node:http')
+    .get({ host, headers: { host: 'shop.test' }, agent: false, signal: AbortSignal.timeout(20000) }, (answer) => resolve(answer.resume().statusCode))
+    .on('error', (error) => resolve(error.message)))
+  Promise.all([1, 2, 3].map(async (n) => { while (!isOver) {
+    const outcome = await get('10.77.0.' + n); outcome === 200 ? counts.served++ : counts.failed.push(new Date().toISOString() + ' h' + n + ' ' + outcome)
+    await new Promise((resolve) => setTimeout(resolve, 100)) } })).then(() => console.log(JSON.stringify(counts)))`
+
+async function installByManual(servers: Servers): Promise<void> {
+  const [old, archive] = [join(servers.home, 'old'), join(servers.home, 'old.tgz')]
+  mkdirSync(old)
+  unpack('third', join(old, 'skein'))
+  const listed = execFileSync('npm', ['ls', '--omit=dev', '--omit=peer', '--all', '--parseable', '--offline'], { cwd: root })
+  const modules = String(listed).match(/node_modules\/.*/g) ?? []
+  const inSkein = ['--transform', 's,^node_modules,skein/node_modules,S']
+  execFileSync('tar', [
+    '-czf',
+    archive,
+    '--exclude=*.map',
+    '--exclude=deps',
+    ...inSkein,
+    '-C',
+    old,
+    'skein',
+    '-C',
+    root,
+    ...modules,
+  ])
+  let env = ''
+  for (const n of all) {
+    await servers.copy(n, archive, '/root/skein.tgz')
+    await servers.on(n, install, env)
+    env ||= `SKEIN_JOIN=${await servers.on(1, 'skein invite manager --dir /var/lib/skein')}\n`
+  }
+  await servers.on(1, deploy)
+}
+
+t.test('an upgrade from 0.5.0', { skip: serversObstacle() ?? withoutThirdRelease }, async (t) => {
+  const servers = await bootServers(3)
+  t.teardown(() => servers.stop())
+  const skein = async (line: string) => {
+    const { code, stdout, stderr } = await servers.skein(line.split(' '))
+    t.comment(`skein ${line}\n${stderr}${stdout}`)
+    return { code, text: stderr + stdout }
+  }
+  const onAll = (script: string) => Promise.all(all.map((n) => servers.on(n, script)))
+  const versions = async () => (await onAll('basename "$(readlink /opt/skein/current)" | cut -c1-5')).join()
+  const containers = () =>
+    onAll(`docker ps -q --filter label=skein.service.name=shop_web | xargs -r docker inspect -f '{{.Id}} {{.State.StartedAt}}'`)
+  await installByManual(servers)
+  t.match(await skein(`server add admin@h1 admin@h2 admin@h3 --yes --ssh-config ${servers.sshConfig}`), { code: 0 })
+  const before = await containers()
+  t.equal(before.join('\n').match(/^\w{64} /gm)?.length, 3)
+  for (const n of all) await eventually('the route works', () => servers.on(n, 'curl -fsH Host:shop.test 127.0.0.1'))
+  const visits = servers.start(['node', '-e', visitor])
+  t.teardown(() => void visits.stdin.end())
+
+  await t.test('the plan names the task that restarts, and changes nothing', async (t) => {
+    const plan = await skein('server upgrade --plan')
+    t.same(plan.text.match(/RESTART.*/g), ['RESTART the task clock.1: it is a process'])
+    t.match(plan, { code: 0, text: /manager h\d from 0.5.0.*manager h\d from 0.5.0.*leader h\d from 0.5.0.*backup goes to/s })
+    t.match(await skein('server upgrade'), { code: 2, text: /add --yes/ })
+    t.same(await onAll('ls /opt/skein | grep -c ^0'), ['1', '1', '1'])
+  })
+
+  await t.test('managers that cannot dial each other close the gate, although doctor of 0.5.0 exits 0', async (t) => {
+    const rule = 'INPUT -i eth0 -p tcp --syn --dport 7470 -j REJECT'
+    await onAll(`iptables -I ${rule}`)
+    t.match(await skein('doctor'), { code: 0 })
+    t.notMatch(await killUpgradeAt(servers, /waiting: .*no dial succeeds between/), 'switching')
+    await onAll(`iptables -D ${rule}`)
+  })
+
+  for (const [name, code] of [
+    ['does not start', 'process.exit(1)'],
+    ['ends after its start', `process.stdout.write = () => setTimeout(() => process.exit(1), 2000)`],
+  ] as const)
+    await t.test(`a release that ${name} is switched back`, async (t) => {
+      useBuild(servers, code)
+      const { code: exit, text } = await skein('server upgrade --yes')
+      t.match(text, /was switched back, and runs 0.5.0-adopted again/)
+      t.same([exit, text.match(/: switching/g)?.length, await versions()], [1, 1, '0.5.0,0.5.0,0.5.0'])
+    })
+
+  const switching = (said: string) => servers.on(Number(/h(\d): switching/.exec(said)?.[1]), untilSwitched)
+  await t.test('a run that was killed while a broken release started is undone by the next', async (t) => {
+    useBuild(servers, 'process.exit(1)')
+    await killUpgradeAt(servers, /switching/, async (said) => {
+      const n = Number(/h(\d): switching/.exec(said)?.[1])
+      await servers.on(n, 'while systemctl -q is-active skein-containers; do sleep 0.05; done')
+    })
+    useBuild(servers, '')
+    t.match(await skein('server upgrade --yes'), { code: 1, text: /was switched back/ })
+    t.equal(await versions(), '0.5.0,0.5.0,0.5.0')
+  })
+
+  await t.test('a run goes on after a kill at each step, and releases the hold of the first', async (t) => {
+    for (const words of [/plan:/, /the backup is in/, /every server has/, /level 5 is held/]) await killUpgradeAt(servers, words)
+    await killUpgradeAt(servers, /switching/, switching)
+    await killUpgradeAt(servers, /runs skein/)
+    await killUpgradeAt(servers, /switching/)
+    await killUpgradeAt(servers, /runs skein.*runs skein/s)
+    t.match(await skein('server upgrade --yes'), { code: 0 })
+    t.equal(await versions(), '0.6.0,0.6.0,0.6.0')
+    await eventually('the level rises', async () => (await skein('level show')).text === 'level 6\n')
+    t.match(await skein('server upgrade'), { code: 0, text: /nothing changes/ })
+  })
+
+  await t.test("the user's hold stays, and so does a folder that a process uses", async (t) => {
+    const old = await servers.on(1, 'readlink /opt/skein/current')
+    await servers.on(1, `systemd-run -u user /opt/skein/${old}/bin/node -e 'setInterval(() => {}, 1e6)'`)
+    await skein('level hold')
+    useBuild(servers, '// the next build')
+    t.match(await skein('server upgrade --yes'), { code: 0, text: /your own hold of the level stays/ })
+    t.match(await skein('node inspect h1'), { text: /skein.hold-level/ })
+    await skein('level release')
+    t.match(await skein('server upgrade'), { code: 0, text: `admin@h1: ${old} is still in use` })
+    await eventually('the old proxies have ended', async () => !/h[23]: .*in use/.test((await skein('server upgrade')).text))
+    t.same(await onAll('ls /opt/skein | grep -c ^0'), ['2', '1', '1'])
+  })
+
+  visits.stdin.end()
+  const { served, failed } = JSON.parse(await text(visits.stdout))
+  t.same(failed, [], `no request has failed, and ${served} were served`)
+  t.ok(served > 0)
+  t.same(await containers(), before, 'no container has restarted')
+
+  const backups = join(servers.home, '.config/skein/backups')
+  const [first = ''] = readdirSync(backups).sort()
+  const SKEIN_PASSPHRASE = readFileSync(join(backups, `${first}.passphrase`), 'utf8').trim()
+  const restored = await servers.skein(['restore', join(backups, first), '--dir', 'restored'], { SKEIN_PASSPHRASE })
+  t.match(restored, { code: 0, stdout: /services 2/ }, 'the backup can be restored')
+})

@@ -1,0 +1,29 @@
+/** An emulated server loses what it has not synced. It is the only manager, so its cluster pauses. */
+import { spawnSync } from 'node:child_process'
+import t from 'tap'
+import { bootServers, serversObstacle } from '../../support/servers.js'
+import { killUpgradeAt, untilSwitched, useBuild } from './support.js'
+
+const skip =
+  serversObstacle() ?? (spawnSync('qemu-system-x86_64', ['--version']).error !== undefined && 'needs qemu-system-x86_64')
+
+t.test('a version that was switched to survives a power cut, and the next run finishes', { skip }, async (t) => {
+  const servers = await bootServers(1, 'qemu')
+  t.teardown(() => servers.stop())
+  const skein = (line: string) => servers.skein(line.split(' '))
+  t.match(await skein(`server add admin@h1 --yes --ssh-config ${servers.sshConfig}`), { code: 0 })
+  t.match(await skein('kv put colour blue'), { code: 0 })
+  const old = await servers.on(1, 'readlink /opt/skein/current')
+  useBuild(servers, '// the next build')
+  const said = await killUpgradeAt(servers, /switching/, async () => {
+    await servers.on(1, `${untilSwitched}; while systemctl -q is-active skein; do sleep 0.2; done`)
+    await servers.cut(1)
+  })
+  t.match(said, /PAUSE: with one manager/)
+  await servers.up(1)
+  const current = await servers.on(1, 'systemctl start skein && readlink /opt/skein/current')
+  t.not(current, old)
+  t.match(await skein('server upgrade --yes'), { code: 0, stderr: /the level is released/ })
+  t.match(await skein('kv get colour'), { stdout: /blue/ })
+  t.equal(await servers.on(1, 'ls /opt/skein | grep -E "^(0|previous)"'), current)
+})

@@ -1,0 +1,39 @@
+/** Other builds of skein for the laptop, and upgrades that can be interrupted. */
+import { once } from 'node:events'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { cliMain } from '../../support/engine-cli.js'
+import type { Servers } from '../../support/servers.js'
+
+/** Makes the laptop's skein another build, whose peer first runs this code. */
+export function useBuild({ home }: Servers, code: string): void {
+  const text = readFileSync(cliMain, 'utf8').replace('\n', `\nif (process.argv[2] === 'up') { ${code} }\n`)
+  writeFileSync(join(home, 'skein/dist/npm/cli.js'), text)
+}
+
+/** Starts an upgrade, and kills it with its ssh once it has said these words and `meanwhile` has run. Returns its output. */
+export async function killUpgradeAt(
+  servers: Servers,
+  words: RegExp,
+  meanwhile?: (said: string) => Promise<unknown>,
+): Promise<string> {
+  const child = servers.start(['skein', 'server', 'upgrade', '--yes'])
+  const ended = once(child, 'close')
+  let said = ''
+  child.stderr.on('data', (text) => (said += text))
+  const isSaid = new Promise<void>((resolve) => child.stderr.on('data', () => words.test(said) && resolve()))
+  child.stdout.resume()
+  await Promise.race([isSaid, ended])
+  if (!words.test(said)) throw new Error(`the upgrade has ended without saying ${words}:\n${said}`)
+  try {
+    await meanwhile?.(said)
+  } finally {
+    if (child.exitCode === null && child.pid !== undefined) process.kill(-child.pid, 'SIGKILL')
+    await ended
+  }
+  return said
+}
+
+/** Returns once the server's link leads to another version than before the switch. */
+export const untilSwitched =
+  'cd /opt/skein; until [ -L previous ] && [ "$(readlink previous)" != "$(readlink current)" ]; do sleep 0.05; done'
