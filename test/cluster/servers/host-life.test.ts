@@ -123,5 +123,5 @@ t.test('a worker whose files are replaced keeps its task, asks for a restart, an
   await (await start()).says(/is a worker/)
   await eventually('the promotion is accepted', () => manager.nodes.promote('w'))
   await eventually('it is a manager', async () => (await manager.nodes.get('w')).role === 'manager')
-  t.notOk((await titles()).includes('The peer of w needs a restart'))
+  await eventually('the problem ends', async () => !(await titles()).includes('The peer of w needs a restart'))
 })
