@@ -1,7 +1,7 @@
 // Makes the published package: lib/ as a few files in dist/npm/, with the types that its entries refer to.
 // Importing fifty files instead of hundreds halves the cost of a start.
 // Also bundles the programs that benchmarks start by the hundred.
-import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
 import { build, transform } from 'esbuild'
 import { fewChunks } from './few-chunks.mjs'
@@ -166,16 +166,19 @@ const withoutComments = {
       tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
     }
     onLoad({ filter: /\.ts$/, namespace: 'file' }, async ({ path }) => {
-      if (!bare.has(path))
-        bare.set(path, await transform(explainingImports(readFileSync(path, 'utf8')), { ...options, sourcefile: basename(path) }))
+      if (!bare.has(path)) bare.set(path, await transform(explainingImports(path), { ...options, sourcefile: basename(path) }))
       return { contents: bare.get(path).code, loader: 'js' }
     })
   },
 }
 
 /** Makes an `import()` of a file that an upgrade has removed ask for a restart. The lines keep their numbers. */
-function explainingImports(source) {
-  const changed = source.replace(/(?<!typeof )\bimport\('\.[^']+\.js'\)(?!\.[A-Z])/g, '$&.catch(explainFailedImport)')
+function explainingImports(path) {
+  const source = readFileSync(path, 'utf8')
+  // A script in a string may hold an `import()` too, but it names no source beside this one.
+  const changed = source.replace(/(?<!typeof )\bimport\('(\.[^']+)\.js'\)(?!\.[A-Z])/g, (call, file) =>
+    existsSync(join(dirname(path), `${file}.ts`)) ? `${call}.catch(explainFailedImport)` : call,
+  )
   const explainer = JSON.stringify(join(import.meta.dirname, '..', 'lib', 'base', 'installation.ts'))
   return changed === source ? source : `${changed}\nimport { explainFailedImport } from ${explainer}`
 }

@@ -124,7 +124,7 @@ async function describe(client: Client, due: readonly Job[], jobs: readonly Job[
   const voters = nodes.filter(isVoter).length
   const others = nodes.filter((node) => !jobs.some((job) => job.node === node))
   const notes = [
-    `first a backup goes to ${o.backup}, sealed by ${o.passphrase === undefined ? `the passphrase in ${o.backup}.passphrase` : 'your passphrase'}; skein restore reads it, and it holds no volumes or images`,
+    `first a backup goes to ${o.backup}, sealed by ${o.passphrase === undefined ? 'the passphrase in the .passphrase file beside it' : 'your passphrase'}; skein restore reads it, and it holds no volumes or images`,
     nodes.some((node) => holderOf(node) === 'user')
       ? 'your own hold of the level stays'
       : 'the level is held until the last server has returned; after that, no release below the new level can come back',

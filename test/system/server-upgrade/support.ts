@@ -7,7 +7,7 @@ import type { Servers } from '../../support/servers.js'
 
 /** Makes the laptop's skein another build, whose peer first runs this code. */
 export function useBuild({ home }: Servers, code: string): void {
-  const text = readFileSync(cliMain, 'utf8').replace('\n', `\nif (process.argv[2] === 'up') { ${code} }\n`)
+  const text = readFileSync(cliMain, 'utf8').replace('\n', `\nif (process.argv[2] === 'up') {\n${code}\n}\n`)
   writeFileSync(join(home, 'skein/dist/npm/cli.js'), text)
 }
 
