@@ -22,7 +22,7 @@ const [viewer, coordinator, deployer, admin] = keyRoles
 /** The table of docs/guides/access.md, written down apart from the declarations. The first match counts. */
 const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s admin' | 'no key'])[] = [
   [
-    /^(images\.(credentials|progress)|volumes\.(admit|confirm)|files\.report|services\.wake|blobs\.locate|access\.used|audit\.report|webhook\.alarm)$/,
+    /^(images\.(credentials|progress)|volumes\.(admit|confirm)|files\.report|services\.wake|blobs\.locate|access\.used|audit\.report|webhook\.alarm|backups\.marker)$/,
     'no key',
   ],
   [/^(volumes\.evacuate|blobs\.check)$/, 'the cluster’s admin'],
@@ -33,8 +33,8 @@ const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s 
   ],
   [/^(services|tasks|networks|nodes)\.(get|list|endpoints|planRebalance)$/, [viewer, deployer, admin]],
   [/^namespaces\.check$/, [deployer, admin]],
-  [/^usage\.\w+$/, [viewer, deployer, admin]],
-  [/^(invite|backup|(tokens|ca|webhook|nodes|hosts|namespaces)\.\w+)$/, 'the cluster’s admin'],
+  [/^(usage\.\w+|backups\.status)$/, [viewer, deployer, admin]],
+  [/^(invite|backup|(backups|tokens|ca|webhook|nodes|hosts|namespaces)\.\w+)$/, 'the cluster’s admin'],
   [/^(machines\.remove|duties\.evict|(access|audit|registries)\.\w+)$/, [admin]],
   [/^(lease|(kv|leases|claims|runs|duties|topics|machines|queues)\.\w+)$/, [coordinator, deployer, admin]],
   [

@@ -14,7 +14,7 @@ export const exemptions: Readonly<Record<string, readonly Verb[]>> = {
     'webhook.test',
     'webhook.remove',
   ],
-  'They say where backups go, or record one. A run reads a service as `copy` and `export` do.': [
+  'They say where backups go, or record one. A service meets only the run, which `backup` plays.': [
     'backups.schedule',
     'backups.resume',
     'backups.unschedule',

@@ -27,7 +27,10 @@ export function backupClient(world: ClientWorld): Pick<Cluster, 'backup' | 'back
     backups: {
       run: async (target, o) => (await loaded()).run(world, target, o),
       plan: async (o) => (await loaded()).shownPlan(await call('backups.plan', {}, o)),
-      schedule: async (spec, o) => (await loaded()).schedule(world, spec, patient(o)).then(() => schedule(o)),
+      async schedule(spec, o) {
+        const warnings = await (await loaded()).schedule(world, spec, patient(o))
+        return { ...(await schedule(o)), warnings }
+      },
       resume: (o) => call('backups.resume', {}, patient(o)).then(() => schedule(o)),
       unschedule: async (o) => void (await call('backups.unschedule', {}, o)),
       list: (o) => call('backups.list', {}, patient(o)),

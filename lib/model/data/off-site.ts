@@ -52,7 +52,8 @@ export interface BackupHistory {
   readonly ended?: { readonly atMs: number; readonly failure: string; readonly failures: number }
   /** The end of the last scheduled run that was complete. */
   readonly succeeded?: { readonly run: string; readonly atMs: number }
-  readonly verified?: { readonly atMs: number; readonly failure: string }
+  /** `damaged` names the run that has failed, in case its mark could not be written. */
+  readonly verified?: { readonly atMs: number; readonly failure: string; readonly damaged?: string }
   readonly pruned?: { readonly atMs: number; readonly failure: string }
 }
 

@@ -100,11 +100,14 @@ export function volumeMetrics(view: View, wallMs: number): MetricValues {
 }
 
 export function backupMetrics(view: View, wallMs: number): MetricValues {
-  return seriesOf([backupStatus(view, wallMs)], () => ({}), {
-    skein_backup_age_seconds: ({ lastGood }) => lastGood && Math.max(0, wallMs - lastGood.startedAt.getTime()) / 1_000,
-    skein_backup_size_bytes: ({ lastGood }) => lastGood?.sizeBytes,
-    skein_backup_failing: ({ schedule }) => schedule && !['waiting', 'running'].includes(schedule.state),
-  })
+  const { lastGood, schedule } = backupStatus(view, wallMs)
+  return {
+    ...(lastGood && {
+      skein_backup_age_seconds: Math.max(0, wallMs - lastGood.startedAt.getTime()) / 1_000,
+      skein_backup_size_bytes: lastGood.sizeBytes,
+    }),
+    ...(schedule && { skein_backup_failing: Number(schedule.state !== 'waiting' && schedule.state !== 'running') }),
+  }
 }
 
 export function queueMetrics(queues: readonly QueueStatus[]): MetricValues {

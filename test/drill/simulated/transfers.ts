@@ -8,7 +8,7 @@ import type { EngineStore } from '../../../lib/runtime/drivers/engine-store.js'
 import type { HostName } from '../steps.js'
 import type { Host } from './host.js'
 import type { Site } from './site.js'
-import { offerUpload } from './uploads.js'
+import { offerExport, offerUpload } from './uploads.js'
 
 type Calls = Awaited<ReturnType<NonNullable<EngineStore['data']>>>
 
@@ -63,7 +63,11 @@ export function dataCallsOf(world: Site, host: Host, { node, cluster, clock, con
     offerPass: async ({ places: [place] }) => {
       const [ticket, { peer }] = [String(world.serial()), host]
       offered.set(ticket, () => (host.peer === peer ? place?.source : undefined))
-      return { node, address: host.name, ticket }
+      return offerExport({ node, address: host.name, ticket }, () => {
+        const data = engine.data.get(offered.get(ticket)?.() ?? '')
+        if (data === undefined || !engine.isUp) throw new Error(`${host.name} does not send`)
+        return data.content
+      })
     },
     startPass: async (order) => {
       passes.get(order.id)?.ending.abort()

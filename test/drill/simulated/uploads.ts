@@ -1,4 +1,4 @@
-/** Imports into a pretended engine. An archive has one file, whose text is the number that stands for the content. */
+/** Imports into a pretended engine, and exports from it. An archive has one file, whose text is the number that stands for the content. */
 // Virtual time would run on while this module is read from the disk.
 import '../../../lib/features/volumes/volume-archives.js'
 import type { Bulk, Offer } from '../../../lib/protocol/contract/peers/bulk.js'
@@ -7,6 +7,14 @@ import { archiveEnd, headerOf, paddingOf } from '../../../lib/runtime/files/tar.
 
 /** By ticket, the uploads that have not ended. */
 const uploads = new Map<string, { readonly frames: Uint8Array[]; readonly keep: (content: number) => void }>()
+
+/** By ticket, the content that an export reads. */
+const exported = new Map<string, () => number>()
+
+export function offerExport(offer: Offer, read: () => number): Offer {
+  exported.set(offer.ticket, read)
+  return offer
+}
 
 export function archiveOf(content: number): readonly Uint8Array[] {
   const text = Buffer.from(String(content))
@@ -24,6 +32,8 @@ export const uploadBulk: Bulk = {
     throw new Error('only engines make offers here')
   },
   async *read({ ticket }) {
+    const content = exported.get(ticket)?.()
+    if (content !== undefined) yield frameOf({ type: 'data', at: 0, bytes: Buffer.concat(archiveOf(content)) })
     uploads.get(ticket)?.frames.splice(0)
     yield frameOf({ type: 'end', totalBytes: 0, changedBytes: 0 })
   },

@@ -1,4 +1,5 @@
 /** The table of operations. A new entry is crossed with all others. */
+import { backups } from './backups.js'
 import { counts } from './counts.js'
 import { faults } from './faults.js'
 import type { Operation } from './operation.js'
@@ -9,7 +10,7 @@ import { settings } from './settings.js'
 import { stacks } from './stacks.js'
 import { surroundings } from './surroundings.js'
 
-const operations = { ...rollouts, ...stacks, ...counts, ...settings, ...places, ...restores, ...surroundings }
+const operations = { ...rollouts, ...stacks, ...counts, ...settings, ...places, ...restores, ...backups, ...surroundings }
 
 export type StepName = keyof typeof operations | keyof typeof faults
 

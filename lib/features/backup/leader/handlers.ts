@@ -1,4 +1,5 @@
 /** The verbs of off-site backups. */
+
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
 import type { FeatureWorld } from '../../../control/manager/feature-list.js'
 import { cronFault, timezoneFault } from '../../../model/apps/cron.js'
@@ -10,6 +11,7 @@ import type { offSiteVerbs, RunPlan } from '../../../protocol/contract/data/off-
 import { hasRole, isOperator } from '../../../protocol/contract/principal.js'
 import { levelReached } from '../../../protocol/store/level-reached.js'
 import { noSchedule } from '../../../protocol/store/nouns/backup/ops.js'
+import { blobUses, wordsOfUses } from '../../../protocol/store/nouns/blob/queries.js'
 import { listWithinMs } from '../../volumes/handlers.js'
 import { shownRun } from '../off-site/layout.js'
 import { idOfTarget, isDirectory, resolveTarget } from '../off-site/open-target.js'
@@ -45,9 +47,10 @@ export function offSiteHandlers(world: FeatureWorld, data: RunData): Handlers<ke
           if (fault !== undefined) throw invalidOption(option, `${option}: ${fault}`, undefined)
         await atLevel(context)
         const place = resolveTarget(given, {})
-        const marker = await markTarget(world, targetOf(world, place), context.signal)
         const [was, target, updatedAtMs] = [store.view().backupSchedule(), idOfTarget(place), clock.wallMs()]
-        // An app may set its schedule at each start. A run that it has missed is still due then.
+        // An app may set its schedule at each start. A missing mount must get no new marker then, and a missed run stays due.
+        const known = was?.target === target && guardedTarget(world, { ...unsealTarget(world, was), ...place })
+        const marker = await markTarget(world, known || targetOf(world, place), context.signal)
         const isSame = was?.target === target && was.cron === cron && was.timezone === timezone && !was.isPaused
         const [sealed, sinceMs] = [sealTarget(world, { ...place, salt, key, marker }), isSame ? was.sinceMs : updatedAtMs]
         await submit(
@@ -90,6 +93,7 @@ async function planRun({ store, engines, clock, cluster }: FeatureWorld): Promis
     return paths.length === 0 && hasSome(service) && [...view.tasksOfService(service.id)].some(isUnasked) ? ['/…'] : paths
   }
   const names = savedBindings(view)
+  const lost = [...blobUses(view)].filter(({ blob }) => blob.holders.length === 0)
   return {
     cluster,
     origin: view.cluster?.restoredFrom?.at(-1) ?? cluster,
@@ -97,6 +101,7 @@ async function planRun({ store, engines, clock, cluster }: FeatureWorld): Promis
     wallMs: Math.floor(clock.wallMs()),
     bindings: describeBindings(view, names),
     withoutData: [...view.volumes()].flatMap(({ name, node }) => (node === undefined || names.includes(name) ? [] : name)),
+    warnings: wordsOfUses(lost).map((words) => `no node holds ${words}, so the run lacks it; deploy or push it again`),
     pauses: pausedTasks(view, names),
     leftOut: leftOutMounts(view, imagePaths),
   }

@@ -13,6 +13,8 @@ import type { View } from '../../../protocol/store/view.js'
 
 /** A sent folder that no task has changed is lost with its node at no cost, because the state holds its files. */
 export function isSaved(view: View, name: string): boolean {
+  // Data that a restore has yet to bring is missed. Otherwise a run without it would push out the runs that have it.
+  if (view.volume(name)?.awaits === 'restore') return true
   const home = homeOf(view, name)
   if (home === undefined || sourcesWithData(view, [name]).length === 0) return false
   return view.volume(name)?.isUnchanged !== true || view.node(home.node)?.state === 'ready'
@@ -39,6 +41,7 @@ export function describeBindings(view: View, names: readonly string[]): readonly
       nodeName,
       services: [...(users.get(binding) ?? [])].sort(),
       ...(heldBy !== binding && { heldBy }),
+      ...(view.volume(binding)?.isUnchanged && { isUnchanged: true }),
     }
   })
 }

@@ -2,7 +2,6 @@
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { makeId } from '../../../base/ids.js'
 import { pause } from '../../../base/pause.js'
-import { systemRandom } from '../../../base/system.js'
 import type { FeatureWorld } from '../../../control/manager/feature-list.js'
 import { type KeeperLoop, keeper } from '../../../control/manager/keepers/keeper.js'
 import { copyPlan, copyTargetFor } from '../../../control/orchestrator/volumes/plan-copies.js'
@@ -65,6 +64,7 @@ export class RunData {
       const names = await this.#settledGroup(name, signal)
       const bindings = describeBindings(store.view(), names)
       yield { type: 'group', bindings }
+      if (names.some((each) => store.view().volume(each)?.awaits === 'restore')) throw refusal('its restore is not complete')
       const from = senderOf(store.view(), name)
       const isIdle = !mustCopy && writersOf(store.view(), names).every(({ observed }) => isTerminal(observed))
       const before = new Set(this.#changersOf(names))
@@ -121,7 +121,7 @@ export class RunData {
     const { store, clock } = this.#world
     let reason = ''
     for (const to of [from, copyTargetFor(store.view(), undefined, from) ?? []].flat()) {
-      const id = runCopyPrefix + makeId(systemRandom)
+      const id = runCopyPrefix + makeId(this.#world.random)
       const { keep: _, ...plan } = copyPlan(store.view(), id, names, from, to, undefined)
       ids.push(id)
       this.#held.add(id)

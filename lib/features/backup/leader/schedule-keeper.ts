@@ -99,10 +99,12 @@ class Turn {
   /** Complete runs go only after a new complete run, and only after the verification that is due. */
   async look({ mayPrune }: { readonly mayPrune: boolean }): Promise<void> {
     const { clock, cluster } = this.#world
-    const list = () => listRuns(this.#target, this.#signal).catch(() => undefined) // the next run reports a fault
     await this.#verify()
-    const runs = await list()
-    if (runs === undefined) return
+    const listed = await listRuns(this.#target, this.#signal).catch(() => undefined) // the next run reports a fault
+    if (listed === undefined) return
+    const runs = listed.map(
+      (run): ListedRun => (run.name === this.#history.verified?.damaged ? { ...run, state: 'damaged' } : run),
+    )
     await this.#judge(runs.filter((run) => run.cluster === cluster))
     const isSound = mayPrune && !this.#history.verified?.failure
     const expired = expiredRuns(runs, { ...this.#schedule, cluster, wallMs: clock.wallMs() })
@@ -121,13 +123,15 @@ class Turn {
     const [{ succeeded, verified }, { clock }] = [this.#history, this.#world]
     if (succeeded === undefined) return
     const isRetried = verified?.failure && (verified.atMs < succeeded.atMs || this.#history.good?.run === succeeded.run)
-    if (verified !== undefined && !isRetried && clock.wallMs() < verified.atMs + verifyEveryMs) return
+    const lastMs = verified?.atMs ?? 0
+    if (!isRetried && lastMs >= this.#schedule.sinceMs && clock.wallMs() < lastMs + verifyEveryMs) return
     try {
       await verifyRun(this.#target, { key: this.#stored, run: succeeded.run, signal: this.#signal })
     } catch (error) {
       // The schedule has a new key or target, and its next run is verified.
       if (isSkeinError(error, 'ERR_SKEIN_LOCKED') || isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return
-      return await this.#record({ verified: { failure: this.#failureOf(error), atMs: clock.wallMs() } })
+      const damaged = isSkeinError(error, 'ERR_SKEIN_CORRUPT') && { damaged: succeeded.run }
+      return await this.#record({ verified: { failure: this.#failureOf(error), atMs: clock.wallMs(), ...damaged } })
     }
     await this.#record({ verified: { failure: '', atMs: clock.wallMs() } })
   }
@@ -145,7 +149,7 @@ class Turn {
     const failure = verified?.failure || `the run ${good?.run} ${how}`
     await this.#record({
       good: { run, target, atMs, sizeBytes: newest?.sizeBytes ?? 0 },
-      ...(isLost && { verified: { atMs: this.#world.clock.wallMs(), failure } }),
+      ...(isLost && { verified: { ...verified, atMs: this.#world.clock.wallMs(), failure } }),
     })
   }
 

@@ -35,7 +35,7 @@ export function guardedTarget(world: FeatureWorld, stored: StoredTarget): Target
   if (!isDirectory(stored.url)) return target
   const check = async (signal: AbortSignal | undefined): Promise<void> => {
     if ((await markerOf(target, signal)) === stored.marker) return
-    const why = `${world.status().name} does not see the schedule's ${markerKey} there; mount the directory on every manager`
+    const why = `${world.status().name} does not see the schedule's ${markerKey} there; mount the directory on every manager, or unschedule first for a new disk`
     throw targetFault(target.url, why)
   }
   return {

@@ -13,6 +13,7 @@ import type { LongCall } from '../../../protocol/contract/waiting.js'
 import { keyFromPassphrase } from '../../../protocol/security/index.js'
 import { completeRun } from './manifest.js'
 import { idOfTarget, openTarget, resolveTarget } from './open-target.js'
+import { earlierKey } from './read-run.js'
 import { checksumOf, writeRun } from './write-run.js'
 
 export { shownRun } from './layout.js'
@@ -20,17 +21,20 @@ export { listRuns, verifyRun } from './read-run.js'
 export { shownPlan } from './write-run.js'
 export { openTarget }
 
+/** The caller of `schedule` may have no way to the target. */
+const lookWithinMs = 5_000
+
 export async function run(world: ClientWorld, given: SealedTarget, o?: LongCall<BackupEvent>): Promise<BackupRun> {
   const flow = new Workflow<BackupEvent>(world, 'backups.run', o as LongCall<unknown>)
   refuseUnknown(flow.name, given, ['url', 's3', 'passphrase'])
   const [{ caller, clock, call }, place, late] = [world, resolveTarget(given), new AbortController()]
-  const key = await keyFromPassphrase(given.passphrase)
+  const { key, warnings } = await keyFor(world, { ...place, passphrase: given.passphrase }, o)
   const signal = AbortSignal.any([late.signal, o?.signal ?? [], caller.stopping ?? []].flat())
   const cancel = flow.remainingMs && clock.after(Math.min(flow.remainingMs, timerMaxMs), () => late.abort())
   try {
     const target = openTarget(place, clock)
     const { manifest, sizeBytes } = await writeRun({ caller, clock, target, key, signal, emit: (event) => flow.emit(event) })
-    const run = completeRun(manifest, sizeBytes)
+    const run = completeRun({ ...manifest, warnings: [...warnings, ...manifest.warnings] }, sizeBytes)
     const report = { name: run.name, target: idOfTarget(place), atMs: manifest.startedAtMs, sizeBytes }
     return await call('backups.report', { ...report, saved: manifest.volumes.map(checksumOf) }, signalOf(o)).then(
       () => run,
@@ -45,12 +49,28 @@ export async function run(world: ClientWorld, given: SealedTarget, o?: LongCall<
   }
 }
 
-export async function schedule({ call }: ClientWorld, spec: BackupScheduleSpec, o: Call): Promise<void> {
+/** Resolves with warnings. */
+export async function schedule(world: ClientWorld, spec: BackupScheduleSpec, o: Call): Promise<readonly string[]> {
   refuseUnknown('backups.schedule', spec, ['url', 's3', 'passphrase', 'cron', 'timezone', 'keep'])
-  const target = resolveTarget(spec)
+  const { url, s3 } = resolveTarget(spec)
   refuseUnknown('backups.schedule: keep', spec.keep, Object.keys(scheduleDefaults.keep))
-  const { cron = scheduleDefaults.cron, timezone = defaultTimezone } = spec
+  const { cron = scheduleDefaults.cron, timezone = defaultTimezone, passphrase } = spec
   const keep = { ...scheduleDefaults.keep, ...withoutUndefined({ ...spec.keep }) }
-  const s3 = withoutUndefined({ ...target.s3 })
-  await call('backups.schedule', { url: target.url, s3, ...(await keyFromPassphrase(spec.passphrase)), cron, timezone, keep }, o)
+  const { key, warnings } = await keyFor(world, { url, s3, passphrase }, o)
+  await world.call('backups.schedule', { url, s3: withoutUndefined({ ...s3 }), ...key, cron, timezone, keep }, o)
+  const expiring = 'a session token expires, and the runs fail from then on; give the schedule a lasting key'
+  return s3.sessionToken === undefined ? warnings : [...warnings, expiring]
+}
+
+/** A passphrase is typed only once, so it is tried on the cluster's last run. If it fits, that run's key serves again. */
+async function keyFor({ call, clock }: ClientWorld, { passphrase, ...place }: SealedTarget, o: Call | undefined) {
+  const [{ cluster }, late] = [await call('status', {}, signalOf(o)), new AbortController()]
+  const cancel = clock.after(lookWithinMs, () => late.abort())
+  const signal = AbortSignal.any([late.signal, o?.signal ?? []].flat())
+  // The first write reports a fault of the target.
+  const earlier = await earlierKey(openTarget(place, clock), cluster, { passphrase, signal }).catch(() => undefined)
+  cancel()
+  const warning = "this passphrase does not open the cluster's last run there; if it is mistyped, repeat the command"
+  const key = typeof earlier === 'object' ? earlier : await keyFromPassphrase(passphrase)
+  return { key, warnings: earlier === 'other' ? [warning] : [] }
 }

@@ -2,7 +2,7 @@
 import { crc32 } from 'node:zlib'
 import { SkeinError } from '../../../base/errors.js'
 import { releaseLevel } from '../../../base/version.js'
-import { array, natural, object, oneOf, optional, type Read, string } from '../../../base/wire/decode.js'
+import { array, boolean, natural, object, oneOf, optional, type Read, string } from '../../../base/wire/decode.js'
 import { type InNamespace, qualifiedName } from '../../../model/tenants/namespace.js'
 import type { BackupRun } from '../../../protocol/contract/data/off-site.js'
 import { ofNewerRelease } from '../faults.js'
@@ -29,6 +29,7 @@ const volume = object({
   omissions: array(string),
   archive: optional(stream),
   heldBy: optional(string),
+  isUnchanged: optional(boolean),
 })
 export const readManifest = object({
   run: string,

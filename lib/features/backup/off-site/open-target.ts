@@ -31,7 +31,7 @@ export function isDirectory(url: string): boolean {
 export function resolveTarget(given: BackupTarget, env: Env = process.env): { readonly url: string; readonly s3: S3Access } {
   const refuse = (option: string, words: string) => invalidOption(option, `${option}: ${words}`, undefined)
   const url = typeof given?.url === 'string' ? given.url.replace(/(?<=[^/])\/+$/, '') : ''
-  if (/^file:\/\/\/[^?#]*$/.test(url) && isPath(url)) return { url, s3: {} }
+  if (/^file:\/[^?#]*$/.test(url) && isPath(url)) return { url, s3: {} }
   const [, prefix] = /^s3:\/\/[a-z0-9][-\w.]{1,254}((?:\/[^/\p{Cc}\p{Cs}]+)*)$/iu.exec(url) ?? []
   if (prefix === undefined || /\/\.\.?(?:\/|$)/.test(prefix) || Buffer.byteLength(prefix) > prefixBytesMax)
     throw refuse('url', `expected s3://bucket/prefix with a prefix of at most ${prefixBytesMax} bytes, or file:///path`)
@@ -39,7 +39,10 @@ export function resolveTarget(given: BackupTarget, env: Env = process.env): { re
   const s3 = s3From(env, given.s3)
   const { accessKeyId, secretAccessKey, sessionToken = 'none', region = 'none', endpoint = 'https://none' } = s3
   if (accessKeyId === undefined || secretAccessKey === undefined)
-    throw refuse('s3', 'set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; skein looks for credentials nowhere else')
+    throw refuse(
+      's3',
+      'set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; skein reads no AWS_PROFILE, no file and no metadata service',
+    )
   if (![accessKeyId, sessionToken].every((text) => /^[!-~]+$/.test(text)))
     throw refuse('s3', 'AWS_ACCESS_KEY_ID or AWS_SESSION_TOKEN holds a space or a line break; remove it')
   if (!/^[-\w]{1,64}$/.test(region)) throw refuse('s3.region', 'expected a name like eu-central-1 (env AWS_REGION)')

@@ -25,7 +25,7 @@ export interface OpenRun {
   readonly manifest: Manifest
   /** Also opens the state. */
   readonly key: PassphraseKey
-  /** The newer runs of its cluster that lack a volume. */
+  /** The newer runs of its cluster that lack a volume or a manifest. Empty for a named run. */
   readonly passedOver: readonly StoredRun[]
   /** An ordinary backup file with images. Like `volume`, it yields only authenticated bytes, and throws ERR_SKEIN_CORRUPT. */
   state(signal?: AbortSignal): AsyncIterable<Uint8Array>
@@ -68,16 +68,26 @@ export async function verifyRun(target: Target, o: Opener): Promise<BackupRun> {
   const { run, keyed } = await choose(target, runs, o)
   const mark = keyOf(run.name, damagedName)
   try {
-    const { manifest, state, volume } = await open(target, runs, run, keyed, o)
+    const { manifest, passedOver, state, volume } = await open(target, runs, run, keyed, o)
     for await (const _ of state(o.signal));
     for (const each of manifest.volumes) if (each.archive) for await (const _ of volume(each, o.signal));
     if (run.objects.has(damagedName)) await target.delete(mark, o.signal)
-    return completeRun(manifest, run.sizeBytes)
+    const newer = passedOver.map((each) => `the newer run ${each.name} is ${each.state}`)
+    return completeRun({ ...manifest, warnings: [...manifest.warnings, ...newer] }, run.sizeBytes)
   } catch (error) {
     // A key that may only read cannot leave the mark.
     if (isSkeinError(error, 'ERR_SKEIN_CORRUPT')) await target.put(mark, [], o.signal).catch(() => undefined)
     throw error
   }
+}
+
+/**
+ * The key of the cluster's newest run. Undefined if there is no such run, and `other` if the passphrase does not open it.
+ * @throws {SkeinError} as `openRun`
+ */
+export async function earlierKey(target: Target, cluster: string, o: Opener): Promise<PassphraseKey | 'other' | undefined> {
+  const run = (await listRuns(target, o.signal)).find((each) => each.cluster === cluster && each.manifest !== undefined)
+  return run && ((await unlock(await headOf(target, run, o), o))?.key ?? 'other')
 }
 
 type Keyed = { readonly head: string; readonly key: PassphraseKey }
@@ -162,7 +172,9 @@ async function open(
     name: run.name,
     manifest,
     key: keyed.key,
-    passedOver: newer.filter(({ cluster, state }) => cluster === run.cluster && state === 'incomplete').map(shownRun),
+    passedOver: newer
+      .filter(({ cluster, state }) => cluster === run.cluster && state !== 'complete' && o.run === undefined)
+      .map(shownRun),
     state: (signal) => bytesOf(manifest.state, signal),
     volume({ archive, heldBy, name }, signal) {
       assert(archive !== undefined, `${name} is read from the archive of ${heldBy}`)

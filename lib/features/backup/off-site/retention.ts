@@ -15,7 +15,7 @@ export interface Policy {
 /** A writer puts its head again this often, also while it waits for a copy. */
 export const heartbeatMs = 300_000
 /** A run without a manifest is abandoned after this silence. It spans many heartbeats, so a slow writer keeps its run. */
-export const abandonedMs = 3_600_000
+const abandonedMs = 3_600_000
 const dayMs = 86_400_000
 
 /**
@@ -28,10 +28,10 @@ export function expiredRuns(all: readonly ListedRun[], policy: Policy): readonly
   const own = all.filter((run) => run.cluster === cluster && run.startedAt.getTime() <= wallMs)
   const having = (...states: readonly ListedRun['state'][]) => own.filter(({ state }) => states.includes(state))
   const [newest] = having('complete')
-  // Silence must show on both clocks, because either may be wrong.
+  // The target's clock may lag, so its newest object tells the time. A full target gets no new objects, so the lag is bounded.
   const nowMs = Math.min(
     wallMs,
-    all.reduce((last, run) => Math.max(last, writtenAtMs(run)), 0),
+    all.reduce((last, run) => Math.max(last, writtenAtMs(run)), wallMs - dayMs),
   )
   const kept = new Set([
     ...keptOf(having('complete'), policy),

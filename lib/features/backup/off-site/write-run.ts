@@ -59,7 +59,16 @@ export async function writeRun(world: RunWorld): Promise<{ readonly manifest: Ma
     world.emit?.({ type: 'saved', sizeBytes: state.sizeBytes })
     const data = await saveVolumes(world, writer, plan)
     const { cluster, level, wallMs: startedAtMs } = plan
-    const manifest = { run, cluster, release: releaseVersion, level, startedAtMs, endedAtMs: clock.wallMs(), state, ...data }
+    const manifest = {
+      run,
+      cluster,
+      release: releaseVersion,
+      level,
+      startedAtMs,
+      endedAtMs: Math.floor(clock.wallMs()),
+      state,
+      ...data,
+    }
     await writer.settle()
     if (writer.failure !== undefined) throw writer.failure
     return { manifest, sizeBytes: await finish(world, head, manifest) }
@@ -112,9 +121,9 @@ async function saveState({ caller, key, signal }: RunWorld, writer: ObjectWriter
 
 async function saveVolumes(world: RunWorld, writer: ObjectWriter, first: RunPlan) {
   // The state was read between the two plans, so together they name its bindings.
-  const { bindings, withoutData: empty, leftOut } = await repeated(world, writer, () => planOf(world))
+  const { bindings, withoutData: empty, leftOut, warnings: lost } = await repeated(world, writer, () => planOf(world))
   const [saved, missing] = [new Map<string, RunVolume>(), new Map<string, Manifest['missing'][number]>()]
-  const [withoutData, warnings] = [new Set([...first.withoutData, ...empty]), [] as string[]]
+  const [withoutData, warnings] = [new Set([...first.withoutData, ...empty]), [...lost]]
   const all = new Map([...first.bindings, ...bindings].map((each) => [each.binding, each]))
   for (const [group, data] of [...all.values()].entries()) {
     const { binding, namespace, name } = data

@@ -10,7 +10,7 @@ import { isServing } from '../../../control/orchestrator/task-facts.js'
 import { copyPlan, copyTargetFor, noOtherNode } from '../../../control/orchestrator/volumes/plan-copies.js'
 import { copiedWith, schedulesOf } from '../../../control/orchestrator/volumes/schedules.js'
 import { absenceOf } from '../../../control/orchestrator/volumes/targets.js'
-import { holdsCopy } from '../../../model/data/copy-volume.js'
+import { holdsCopy, isRunCopy } from '../../../model/data/copy-volume.js'
 import { volumeNameForm } from '../../../model/data/mount.js'
 import { isMidway, legIdOf, noUndoWarning, safeguardsLevel, saysDiskIsFull } from '../../../model/data/restore.js'
 import { ageText, isActive, type Spare, type Transfer, type TransferPlan } from '../../../model/data/transfer.js'
@@ -140,13 +140,17 @@ export function transferHandlers(
     },
     'volumes.copy': async ({ name: given, to, forExport }, context) => {
       const name = bindingNamed(view(), context, given)
+      // A backup's copy ends with its own reader, so it cannot be shared.
+      const isBackedUp = () => isRunCopy(activeTransferOf(view(), [name]) ?? { id: '' })
+      for (let waits = 0; waits < 500 && isBackedUp(); waits++) await pause(clock, 200, context.signal)
       const from = senderOf(view(), name)
       const writers = tasksWithData(view(), [name]).filter(
         (task) => !isTerminal(task.observed) && copiedWith(view(), task).includes(name),
       )
       if (forExport && writers.length === 0) return null
       const running = activeTransferOf(view(), [name])
-      if (running?.kind === 'copy' && (forExport || running.keep !== undefined)) return shown(view(), running)
+      if (running?.kind === 'copy' && !isRunCopy(running) && (forExport || running.keep !== undefined))
+        return shown(view(), running)
       return await begin(context, (id) => {
         const serving = writers.filter(isServing)
         const task = serving.find(({ service }) => view().service(service)?.spec.backup !== undefined) ?? serving[0]

@@ -70,7 +70,7 @@ export interface BackupPlan {
 
 /** What a complete run holds. */
 export interface BackupRun extends Omit<StoredRun, 'state'>, Omit<BackupPlan, 'pauses'> {
-  /** What the volumes' archives leave out, such as ACLs, and the volumes that were removed during the run. */
+  /** What else the run lacks, such as ACLs, a lost image, or a volume that was removed meanwhile. */
   readonly warnings: readonly string[]
 }
 
@@ -135,10 +135,10 @@ export interface Backups {
   plan(o?: Call): Promise<BackupPlan>
   /**
    * Sets or replaces the schedule, after the leader has written to the target. The cluster stores the credentials and a key that is
-   * derived from the passphrase.
+   * derived from the passphrase. `warnings` name a session token, and a passphrase that does not open the last run.
    * @throws ERR_SKEIN_STORAGE, ERR_SKEIN_PRECONDITION (a manager does not see the same directory)
    */
-  schedule(spec: BackupScheduleSpec, o?: Call): Promise<BackupSchedule>
+  schedule(spec: BackupScheduleSpec, o?: Call): Promise<BackupSchedule & { readonly warnings: readonly string[] }>
   /** Starts a schedule that a restore has paused. It never removes the old cluster's runs. @throws ERR_SKEIN_NOT_FOUND, and as `schedule` */
   resume(o?: Call): Promise<BackupSchedule>
   /** Removes the schedule with its credentials. The runs stay. @throws ERR_SKEIN_NOT_FOUND */
@@ -161,6 +161,8 @@ export interface RunBinding {
   readonly services: readonly string[]
   /** The binding whose archive holds this data too: the same path or an outer directory, on the same node. */
   readonly heldBy?: string
+  /** Of a sent folder: at its node's last check, no task had changed it. */
+  readonly isUnchanged?: boolean
 }
 
 /** @internal */
@@ -172,6 +174,7 @@ export interface RunPlan extends Omit<BackupPlan, 'volumes'> {
   readonly wallMs: number
   readonly bindings: readonly RunBinding[]
   readonly withoutData: readonly string[]
+  readonly warnings: readonly string[]
 }
 
 /** A `group` comes first. Its archives follow in order, each closed by an `archived`. @internal */

@@ -79,10 +79,8 @@ async function schedule(session: Session, url: string | undefined, flags: Schedu
     timezone,
     keep: { last, daily, weekly },
   }
-  const { backups } = await session.cluster()
-  const plan = await backups.plan(session.call)
-  await backups.schedule(spec, session.call)
-  session.output.say(planLines(plan))
+  const { warnings } = await (await session.cluster()).backups.schedule(spec, session.call)
+  for (const text of warnings) session.output.say(`warning: ${text}`)
   return await show(session)
 }
 
@@ -92,8 +90,10 @@ async function resume(session: Session): Promise<ExitCode> {
 }
 
 async function show(session: Session): Promise<ExitCode> {
-  const status = await (await session.cluster()).backups.status(session.call)
+  const { backups } = await session.cluster()
+  const status = await backups.status(session.call)
   if (status.stale) session.output.sayStale()
+  else if (status.schedule?.url !== undefined) session.output.say(planLines(await backups.plan(session.call)))
   const { url, cron, timezone, keep, failure, verifiedAt } = status.schedule ?? {}
   const rows = [
     url && `target   ${url}`,

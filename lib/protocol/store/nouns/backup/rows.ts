@@ -23,7 +23,7 @@ export const historyFields = {
   running: optional(string),
   ended: optional(object({ atMs: number, failure: string, failures: natural })),
   succeeded: optional(object({ run: string, atMs: number })),
-  verified: optional(object({ atMs: number, failure: string })),
+  verified: optional(object({ atMs: number, failure: string, damaged: optional(string) })),
   pruned: optional(object({ atMs: number, failure: string })),
 }
 

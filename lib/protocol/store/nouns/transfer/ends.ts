@@ -1,5 +1,7 @@
 /** The ways in which a transfer ends without a switch, and what other operations on bindings owe to transfers. Pure. */
+
 import { SkeinError } from '../../../../base/errors.js'
+import { isRunCopy } from '../../../../model/data/copy-volume.js'
 import { isActive, liesApart, type Spare, type Transfer } from '../../../../model/data/transfer.js'
 import { dataWords, shellName, sourceOf } from '../../../../model/data/volume.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
@@ -75,5 +77,5 @@ export function beforeRebinding(draft: Draft, name: string, node?: string): void
 /** A later namespace of the same name must not see these copies. */
 export function dropUndoCopiesIn(draft: Draft, namespace: string): void {
   for (const spare of [...draft.tables.spares()])
-    if (spare.isUndo && spare.namespace === namespace) writeSpare(draft, { ...spare, isDropped: true })
+    if ((spare.isUndo || isRunCopy(spare)) && spare.namespace === namespace) writeSpare(draft, { ...spare, isDropped: true })
 }

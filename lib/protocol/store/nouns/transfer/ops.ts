@@ -58,6 +58,7 @@ export const transferOps = {
       if (kind !== 'copy') makeWay(draft, names)
       for (const old of [...tables.transfers()]) {
         const isAlike = old.kind === kind && (old.scheduledAtMs === undefined) === (scheduledAtMs === undefined)
+        if (isRunCopy(old) || isRunCopy(plan)) continue
         // A transfer that this command has just cancelled stays, so that its client learns why.
         if (isAlike && standsFor(tables, plan, old) && !isActive(old) && old.phaseAtMs < atMs)
           draft.write({ kind: 'transfer', key: old.id, record: undefined })

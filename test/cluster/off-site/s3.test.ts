@@ -1,0 +1,125 @@
+/** What Amazon's documentation of S3 says about paging, retries, limits, regions and clocks, against a stand-in. */
+import { randomBytes } from 'node:crypto'
+import { inspect } from 'node:util'
+import t, { type Test } from 'tap'
+import { systemClock } from '../../../lib/base/system.js'
+import { listRuns, verifyRun } from '../../../lib/features/backup/off-site/read-run.js'
+import { type Bucket, s3Target } from '../../../lib/features/backup/off-site/s3-target.js'
+import { key, write } from '../../features/backup/off-site/support.js'
+import { freePort } from '../../support/ports.js'
+import { refuse, S3StandIn } from '../../support/s3-stand-in.js'
+
+const limits = { attempts: 4, firstMs: 1, maxMs: 2, stallMs: 30_000 }
+const body = [randomBytes(100_000), randomBytes(5)]
+
+async function start(t: Test) {
+  const server = await S3StandIn.start(t)
+  const open = (more: Partial<Bucket> = {}, given = limits) =>
+    s3Target({ url: 's3://vault/shop', bucket: 'vault', prefix: 'shop/', ...server.s3, ...more }, systemClock, given)
+  return { server, open, target: open() }
+}
+
+t.test('a list follows its pages, with any characters in the prefix', async (t) => {
+  const { server, open } = await start(t)
+  const prefix = 'a b+c&d/<ü>"%41\'*?#/'
+  const keys = Array.from({ length: 2_500 }, (_, at) => `runs/${1_000 + at}`)
+  for (const name of [...keys.slice(1), 'other']) server.objects.set(prefix + name, { body: Buffer.of(1), at: new Date() })
+  await open({ prefix }).put('runs/1000', [Buffer.of(1)])
+  t.same(
+    (await open({ prefix }).list('runs/')).map(({ key }) => key),
+    keys,
+  )
+  t.equal(server.seen.length, 4)
+  const page =
+    '<ListBucketResult><IsTruncated>true</IsTruncated><NextContinuationToken>a</NextContinuationToken></ListBucketResult>'
+  server.fault = (_, response) => Boolean(response.end(page))
+  await t.rejects(open().list('runs/'), /repeats a page/)
+  server.fault = (_, response) => Boolean(response.end('<html>Welcome</html>'))
+  await t.rejects(open().list('runs/'), /after 4 attempts, the server has sent an incomplete list/)
+})
+
+t.test('a run survives a passing fault of every request', async (t) => {
+  const faults: Record<string, NonNullable<S3StandIn['fault']>> = {
+    SlowDown: (_, response) => refuse(response, 503, 'SlowDown'),
+    InternalError: (_, response) => refuse(response, 500, 'InternalError'),
+    RequestTimeout: (_, response) => refuse(response, 400, 'RequestTimeout'),
+    'a proxy': (_, response) => Boolean(response.writeHead(502).end('Bad Gateway')),
+    'a reset': ({ request }) => Boolean(request.socket.resetAndDestroy()),
+    'a cut body': (_, response) =>
+      Boolean(response.writeHead(200, { 'content-length': 9 }).socket?.end('HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\ncut')),
+  }
+  for (const [name, fault] of Object.entries(faults)) {
+    const { server, target } = await start(t)
+    const failed = new Set<string>()
+    server.fault = (seen, response) => {
+      const request = `${seen.method} ${seen.request.url}`
+      return !failed.delete(request) && Boolean(failed.add(request)) && fault(seen, response)
+    }
+    await write(target, { volumes: { rows: Buffer.concat(body) } })
+    t.same((await verifyRun(target, { key })).volumes, ['rows'], name)
+  }
+})
+
+t.test('a lasting fault ends after its attempts, and is named', async (t) => {
+  const { server, open, target } = await start(t)
+  server.fault = (_, response) => refuse(response, 503, 'SlowDown')
+  await t.rejects(target.put('a', body), /after 4 attempts, the server is busy or failing.*\(503 SlowDown\)/)
+  t.equal(server.seen.length, 4)
+  const impatient = () => open({}, { ...limits, stallMs: 50 })
+  server.fault = () => true
+  await t.rejects(impatient().put('a', body), /ETIMEDOUT/, 'no answer')
+  server.fault = (_, response) => response.writeHead(200, { 'content-length': 9 }).write('a') || true
+  await t.rejects(impatient().get('a'), /ETIMEDOUT/, 'a stall within the body')
+  await t.rejects(open({ endpoint: `http://127.0.0.1:${await freePort()}` }).list('runs/'), /ECONNREFUSED.*AWS_ENDPOINT_URL/)
+  const stop = new AbortController()
+  server.fault = () => stop.abort() === undefined
+  await t.rejects(target.get('a', stop.signal), { code: 'ERR_SKEIN_ABORTED' })
+})
+
+t.test('a refusal is not repeated, and shows no credential', async (t) => {
+  const { server, open, target } = await start(t)
+  const refusals = [
+    [{ accessKeyId: 'another' }, /the key is wrong/],
+    [{ bucket: 'absent' }, /the bucket does not exist/],
+    [{ sessionToken: 'the-secret-token' }, /the session token is wrong or has expired/],
+  ] as const
+  for (const [more, words] of refusals) {
+    const error = await open(more)
+      .get('a')
+      .catch((error: unknown) => error)
+    t.match(error, { code: 'ERR_SKEIN_STORAGE', message: words })
+    t.notMatch(inspect(error, { depth: null }), 'the-secret')
+  }
+  t.equal(server.seen.length, refusals.length)
+  t.equal(await target.get('a'), undefined, 'a missing key is no refusal')
+  server.sessionToken = 'token'
+  await open({ sessionToken: 'token' }).put('a', body)
+  t.match(server.seen.at(-1)?.request.headers.authorization, /SignedHeaders=[^,]*x-amz-security-token/)
+})
+
+t.test('the region, the time and the need for a digest are learnt from the server', async (t) => {
+  const { server, open, target } = await start(t)
+  Object.assign(server, { region: 'eu-central-1', aheadMs: -3 * 3_600_000, hasObjectLock: true })
+  await target.put('a', body)
+  await target.put('b', body)
+  t.equal(server.seen.length, 5)
+  t.same(await target.get('b'), Buffer.concat(body))
+  server.fault = (_, response) => refuse(response, 403, 'RequestTimeTooSkewed')
+  await t.rejects(open().get('a'), /clock differs from the server's/)
+  server.fault = (_, response) => refuse(response, 301, 'PermanentRedirect')
+  await t.rejects(open().get('a'), /the bucket is elsewhere; check AWS_REGION/)
+})
+
+t.test('a full target fails the run, and keeps the earlier runs', async (t) => {
+  const { server, open } = await start(t)
+  const target = open({ prefix: `${'p'.repeat(899)}/` })
+  const { run } = (await write(target)).manifest
+  server.roomBytes = 50_000
+  const failed = await write(target, { volumes: { rows: Buffer.concat(body) } }).catch((error: unknown) => error)
+  t.match(failed, { message: /the target is full.*\(507 XMinioStorageFull\)/ })
+  t.same(
+    (await listRuns(target)).flatMap(({ name, state }) => (state === 'unfinished' ? [] : name)),
+    [run],
+  )
+  await t.resolves(verifyRun(target, { key }))
+})

@@ -1,0 +1,127 @@
+import fc from 'fast-check'
+import t from 'tap'
+import { keyOf, type ListedRun, runName, runsIn } from '../../../../lib/features/backup/off-site/layout.js'
+import { expiredRuns, type Policy, removeRun } from '../../../../lib/features/backup/off-site/retention.js'
+import { isOverdue, nextRunMs, type ScheduleRecord } from '../../../../lib/model/data/off-site.js'
+import { memoryTarget, write } from './support.js'
+
+const [minute, hour, day] = [60_000, 3_600_000, 86_400_000]
+const [cluster, stranger] = ['aaaaaaaaaaaa', 'bbbbbbbbbbbb']
+/** A Wednesday, at noon. */
+const wallMs = Date.UTC(2030, 0, 30, 12)
+const objectsOf = {
+  complete: ['head', 'manifest-0'],
+  incomplete: ['head', 'manifest-0-incomplete'],
+  damaged: ['head', 'manifest-0', 'damaged'],
+  unfinished: ['head'],
+}
+
+type Sketch = readonly [ageMs: number, state?: ListedRun['state'], cluster?: string, silentMs?: number]
+
+function runsOf(sketches: readonly Sketch[]): readonly ListedRun[] {
+  return runsIn(
+    sketches.flatMap(([ageMs, state = 'complete', owner = cluster, silentMs = ageMs], at) => {
+      const run = runName(wallMs - ageMs, owner, String(at).padStart(6, '0'))
+      return objectsOf[state].map((name) => ({ key: keyOf(run, name), sizeBytes: 1, modifiedAtMs: wallMs - silentMs }))
+    }),
+  )
+}
+
+function keptOf(sketches: readonly Sketch[], keep: Partial<Policy['keep']> = {}, timezone = 'UTC'): readonly number[] {
+  const runs = runsOf(sketches)
+  const expired = expiredRuns(runs, { cluster, wallMs, timezone, keep: { last: 1, daily: 0, weekly: 0, ...keep } })
+  return runs.filter((run) => !expired.includes(run)).map(({ name }) => Number(name.slice(-6)))
+}
+
+t.test('each rule keeps its runs', async (t) => {
+  const twiceADay = Array.from({ length: 60 }, (_, at): Sketch => [at * 12 * hour])
+  t.same(keptOf(twiceADay, { last: 3 }), [0, 1, 2])
+  t.same(keptOf(twiceADay, { daily: 3 }), [0, 2, 4])
+  t.same(keptOf(twiceADay, { daily: 3 }, 'America/New_York'), [0, 1, 3], 'days are local')
+  t.same(keptOf(twiceADay, { weekly: 3 }), [0, 6, 20], 'a week ends on Sunday')
+  t.same(keptOf([[300 * day], [400 * day], [500 * day]], { daily: 2 }), [0, 1], 'days without a run do not count')
+  t.same(keptOf([[-400 * day], [0], [day]]), [0, 1], 'a run from the future takes no place')
+  t.same(keptOf([[0, 'damaged'], [day], [2 * day, 'damaged'], [3 * day]]), [0, 1])
+  t.same(keptOf([[0, 'incomplete'], [hour, 'incomplete'], [day], [2 * day, 'incomplete']]), [0, 2])
+})
+
+t.test('a run without a manifest goes only after an hour of silence', async (t) => {
+  t.same(keptOf([[0], [9 * hour, 'unfinished', cluster, 5 * minute], [2 * hour, 'unfinished']]), [0, 1])
+  t.same(
+    keptOf([
+      [0, 'complete', cluster, 3 * hour],
+      [minute, 'unfinished', cluster, 3 * hour],
+    ]),
+    [0, 1],
+    'the target’s clock lags',
+  )
+  t.same(keptOf([[2 * day, 'unfinished']]), [], 'nothing newer could be written')
+})
+
+const states = fc.constantFrom(...(Object.keys(objectsOf) as ListedRun['state'][]))
+const sketches = fc.array(
+  fc.tuple(
+    fc.nat(40 * 24).map((hours) => hours * hour),
+    states,
+    fc.constantFrom(cluster, stranger),
+  ),
+  { maxLength: 40 },
+)
+const keeps = fc.record({ last: fc.integer({ min: 1, max: 4 }), daily: fc.nat(5), weekly: fc.nat(3) })
+
+t.test('retention keeps its promises for any runs', async (t) => {
+  const property = fc.property(sketches, keeps, (given, keep) => {
+    const [runs, policy] = [runsOf(given), { cluster, wallMs, timezone: 'UTC', keep }]
+    const isGood = (run: ListedRun) => run.cluster === cluster && run.state === 'complete'
+    const [expired, good] = [expiredRuns(runs, policy), runs.filter(isGood)]
+    const kept = runs.filter((run) => !expired.includes(run))
+    const promises = {
+      'only its own': expired.every((run) => run.cluster === cluster),
+      'the last stay': good.slice(0, keep.last).every((run) => kept.includes(run)),
+      'no other run pushes out a complete one':
+        String(expired.filter(isGood).map(({ name }) => name)) === String(expiredRuns(good, policy).map(({ name }) => name)),
+      'no more than the rules allow': kept.filter(isGood).length <= keep.last + keep.daily + keep.weekly,
+      'time pushes out nothing': !expiredRuns(kept, { ...policy, wallMs: wallMs + 999 * day }).some(isGood),
+    }
+    const broken = Object.entries(promises).filter(([, holds]) => !holds)
+    if (broken.length > 0) throw new Error(broken.join())
+  })
+  t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 300 }))
+})
+
+t.test('a listing ignores any other key', async (t) => {
+  const near = fc.string().map((text) => `runs/20301399T999999.000Z-${cluster}-000000/${text}`)
+  const property = fc.property(
+    fc.oneof(fc.string(), near),
+    (key) => runsIn([{ key, sizeBytes: 0, modifiedAtMs: 0 }]).length === 0,
+  )
+  t.doesNotThrow(() => fc.assert(property, { seed: 1 }))
+})
+
+t.test('a removal deletes the manifest first', async (t) => {
+  const [target, deleted] = [memoryTarget(), [] as string[]]
+  const { run } = (await write(target)).manifest
+  await removeRun({ ...target, delete: async (key) => void deleted.push(key) }, run, new AbortController().signal)
+  t.same(
+    deleted,
+    ['manifest-1', 'head', '00000001'].map((name) => keyOf(run, name)),
+  )
+})
+
+t.test('when a run is due, and when it is overdue', async (t) => {
+  const times = { sinceMs: wallMs, updatedAtMs: wallMs, cron: '0 3 * * *', timezone: 'UTC', isPaused: false }
+  const [schedule, dueMs] = [times as ScheduleRecord, wallMs + 15 * hour]
+  const failed = (failures: number) => ({ ended: { atMs: dueMs, failure: 'full', failures } })
+  t.equal(nextRunMs(schedule, {}), dueMs)
+  t.equal(nextRunMs(schedule, { running: 'cut' }), 0)
+  t.same(
+    [1, 2, 3, 4].map((count) => nextRunMs(schedule, failed(count)) - dueMs),
+    [minute, 5 * minute, 25 * minute, day],
+  )
+  t.equal(nextRunMs({ ...schedule, updatedAtMs: dueMs + 1 }, failed(4)), 0)
+  t.equal(nextRunMs({ ...schedule, isPaused: true }, { running: 'cut', ...failed(1) }), Number.POSITIVE_INFINITY)
+  const overdueAt = (history: object) => [hour, 2 * hour, 25 * hour].map((ms) => isOverdue(schedule, history, dueMs + ms))
+  t.same(overdueAt({}), [false, true, true])
+  t.same(overdueAt({ running: 'long' }), [false, false, true])
+  t.same(overdueAt({ succeeded: { run: 'a', atMs: dueMs + minute } }), [false, false, false])
+})

@@ -1,0 +1,181 @@
+import { randomBytes } from 'node:crypto'
+import { buffer } from 'node:stream/consumers'
+import fc from 'fast-check'
+import t from 'tap'
+import { isSkeinError, SkeinError } from '../../../../lib/base/errors.js'
+import { headIn, headLine, objectBytes, type RunHead } from '../../../../lib/features/backup/off-site/manifest.js'
+import { listRuns, openRun, verifyRun } from '../../../../lib/features/backup/off-site/read-run.js'
+import { type Target, targetFault } from '../../../../lib/features/backup/off-site/target.js'
+import { bindingOf, groupOf, key, leaderIsLost, memoryTarget, state, write } from './support.js'
+
+const [rows, uploads] = [Buffer.from('plain rows of the shop'), Buffer.from('plain uploads of shops')]
+const volumes = { 'the-rows': rows, 'the-uploads': uploads }
+const large = randomBytes(2 * objectBytes + 5)
+const statesOf = async (target: Target) => (await listRuns(target)).map(({ state }) => state)
+
+async function contentsOf(target: Target, run?: string): Promise<Record<string, Buffer>> {
+  const { manifest, volume } = await openRun(target, { key, run })
+  return Object.fromEntries(await Promise.all(manifest.volumes.map(async (each) => [each.name, await buffer(volume(each))])))
+}
+
+t.test('a run returns its bytes at every size, and the target sees neither data nor names', async (t) => {
+  const target = memoryTarget()
+  const all = { ...volumes, empty: Buffer.alloc(0), exact: large.subarray(0, objectBytes), large }
+  const { sizeBytes } = await write(target, { volumes: all })
+  const read = await contentsOf(target)
+  for (const [name, bytes] of Object.entries(all)) t.ok(read[name]?.equals(bytes), name)
+  t.same(await buffer((await openRun(target, { key })).state()), Buffer.from(state))
+  t.match(await verifyRun(target, { key }), { sizeBytes, volumes: Object.keys(all) })
+  const seen = [...target.objects].map(([name, bytes]) => name + bytes.toString('latin1', 0, 5_000)).join()
+  t.notMatch(seen, /plain |the-(rows|uploads|node|service)/)
+  t.match([...target.objects.keys()].at(-1), /\/manifest-7$/, 'the manifest comes last')
+})
+
+t.test('any object that is missing, changed, cut, swapped or foreign is named, and no older run stands in', async (t) => {
+  const whole = memoryTarget()
+  const [older, newer] = [(await write(whole, { volumes })).manifest.run, (await write(whole, { volumes })).manifest.run]
+  const keys = [...whole.objects.keys()].filter((name) => name.includes(newer))
+  const harms = {
+    missing: () => undefined,
+    changed: (bytes: Buffer, at: number) => bytes.map((byte, index) => (index === at % bytes.length ? byte ^ 1 : byte)),
+    cut: (bytes: Buffer, at: number) => bytes.subarray(0, at % bytes.length),
+    longer: (bytes: Buffer) => Buffer.concat([bytes, Buffer.of(0)]),
+    swapped: (_: Buffer, at: number, name: string) => whole.objects.get(keys.filter((each) => each !== name)[at % 4] ?? ''),
+    foreign: (_: Buffer, _at: number, name: string) => whole.objects.get(name.replace(newer, older)),
+  }
+  const cases = [fc.constantFrom(...keys), fc.constantFrom(...Object.values(harms)), fc.nat(1_000)] as const
+  const property = fc.asyncProperty(...cases, async (name, harm, at) => {
+    const target = memoryTarget(new Map(whole.objects))
+    const harmed = harm(target.objects.get(name) as Buffer, at, name)
+    fc.pre(harmed !== undefined || !name.includes('manifest'))
+    if (harmed === undefined) target.objects.delete(name)
+    else target.objects.set(name, Buffer.from(harmed))
+    const error = await verifyRun(target, { key }).catch((error: unknown) => error)
+    const isRefused = await openRun(target, { key }).then(
+      () => false,
+      (error) => isSkeinError(error, 'ERR_SKEIN_CORRUPT'),
+    )
+    const isNamed = isSkeinError(error, 'ERR_SKEIN_CORRUPT') && error.detail.file === `memory:/${name}`
+    await verifyRun(target, { key, run: older })
+    return isNamed && isRefused && (await statesOf(target)).join() === 'damaged,complete'
+  })
+  await t.resolves(fc.assert(property, { seed: 1, numRuns: 300 }))
+})
+
+t.test('a run that is mended passes again, and one without its manifest never counts', async (t) => {
+  const target = memoryTarget()
+  const [older, newer] = [(await write(target, { volumes })).manifest.run, (await write(target, { volumes })).manifest.run]
+  const [name, bytes] = [`runs/${newer}/00000002`, target.objects.get(`runs/${newer}/00000002`) as Buffer]
+  target.objects.delete(name)
+  t.same(await statesOf(target), ['damaged', 'complete'], 'the listing shows a loss')
+  await t.rejects(verifyRun(target, { key }), /00000002 \(a part of the-rows\) is missing/)
+  target.objects.set(name, bytes)
+  await verifyRun(target, { key })
+  t.same(await statesOf(target), ['complete', 'complete'])
+  target.objects.delete(`runs/${newer}/manifest-3`)
+  t.match(await verifyRun(target, { key }), { name: older, warnings: [`the newer run ${newer} is unfinished`] })
+  await t.rejects(openRun(target, { key, run: newer }), /has no manifest/)
+})
+
+t.test('a wrong key is no damage, and a newer format or level is refused by name', async (t) => {
+  const target = memoryTarget()
+  await t.rejects(verifyRun(target, { key }), { code: 'ERR_SKEIN_NOT_FOUND' })
+  const name = `runs/${(await write(target)).manifest.run}/head`
+  await t.rejects(verifyRun(target, { key: { ...key, key: Buffer.alloc(32) } }), { code: 'ERR_SKEIN_LOCKED' })
+  const line = String(target.objects.get(name))
+  const ofLaterLevel = headLine({ ...(headIn(line, '') as RunHead), level: 99, release: '9.0.0' })
+  for (const [head, words] of [
+    [line.replace('run 1', 'run 2'), /a newer release wrote/],
+    [ofLaterLevel, /skein 9\.0\.0 wrote/],
+  ] as const) {
+    target.objects.set(name, Buffer.from(head))
+    await t.rejects(verifyRun(target, { key }), words)
+  }
+  t.same(await statesOf(target), ['complete'])
+})
+
+t.test('a stream that breaks is read again, and its first objects go', async (t) => {
+  const target = memoryTarget()
+  let attempts = 0
+  function* breaking() {
+    if (++attempts === 3) return yield* groupOf('db', rows)
+    yield* [...groupOf('db', large)].slice(0, 20)
+    if (attempts === 1) throw leaderIsLost()
+  }
+  await write(target, { volumes: { db: breaking } })
+  t.same(await contentsOf(target), { db: rows })
+  t.equal(target.objects.size, 4)
+})
+
+t.test('a volume that cannot be read makes the run incomplete, with its whole group', async (t) => {
+  const target = memoryTarget()
+  const complete = (await write(target, { volumes })).manifest.run
+  let attempts = 0
+  function* down() {
+    attempts++
+    yield { type: 'group', bindings: ['a', 'b'].map(bindingOf) } as const
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', 'h2 is down', { what: 'transfer' })
+  }
+  const { run } = (await write(target, { volumes: { a: down, b: down, c: rows } })).manifest
+  t.equal(attempts, 1)
+  t.same(await statesOf(target), ['incomplete', 'complete'])
+  t.match(await openRun(target, { key }), { name: complete, passedOver: [{ name: run }] })
+  await t.rejects(verifyRun(target, { key, run }), /it lacks a \(h2 is down\), b \(h2 is down\)/)
+  t.same(await contentsOf(target, run), { c: rows })
+  target.objects.set(`runs/${run}/manifest-2`, target.objects.get(`runs/${run}/manifest-2-incomplete`) as Buffer)
+  target.objects.delete(`runs/${run}/manifest-2-incomplete`)
+  await t.rejects(openRun(target, { key }), { code: 'ERR_SKEIN_CORRUPT' }, 'another name does not make it complete')
+})
+
+t.test('a volume that comes while the state is read is saved, and one that goes is named', async (t) => {
+  const { manifest } = await write(memoryTarget(), { before: ['old'], volumes: { new: rows } })
+  t.match(manifest, { volumes: [{ name: 'new' }], withoutData: ['old'], warnings: ['old was removed during the run'] })
+  t.same(manifest.missing, [])
+})
+
+t.test('a run that fails leaves the target as it was', async (t) => {
+  const target = memoryTarget()
+  await write(target, { volumes })
+  const before = [...target.objects.keys()]
+  const stop = new AbortController()
+  const faults: readonly (readonly [RegExp, (name: string) => unknown])[] = [
+    [/it is full/, (name) => name.endsWith('03') && Promise.reject(targetFault('memory:', 'it is full'))],
+    [/it is full/, (name) => name.includes('manifest') && Promise.reject(targetFault('memory:', 'it is full'))],
+    [/00000001 has vanished/, (name) => name.endsWith('03') && target.objects.delete(name.replace(/3$/, '1'))],
+  ]
+  for (const [expected, fault] of faults) {
+    const put: Target['put'] = async (name, parts) => void (await target.put(name, parts).then(() => fault(name)))
+    await t.rejects(write({ ...target, put }, { volumes }), expected)
+    t.same([...target.objects.keys()], before)
+  }
+  function* aborting() {
+    stop.abort()
+    yield* []
+  }
+  await t.rejects(write(target, { volumes: { aborting }, signal: stop.signal }), { code: 'ERR_SKEIN_ABORTED' })
+  t.same([...target.objects.keys()], before)
+})
+
+t.test('a slow target holds the reading back', async (t) => {
+  const target = memoryTarget()
+  let [running, most] = [0, 0]
+  const put: Target['put'] = async (name, parts) => {
+    most = Math.max(most, ++running)
+    await new Promise(setImmediate)
+    running--
+    await target.put(name, parts)
+  }
+  await write({ ...target, put }, { volumes: Object.fromEntries([...'abcdefgh'].map((name) => [name, rows])) })
+  t.equal(most, 2)
+})
+
+t.test('among clusters on one prefix, the key or the line of restores chooses, or else the caller must', async (t) => {
+  const target = memoryTarget()
+  const [a, b, c] = ['a', 'b', 'c'].map((letter) => letter.repeat(12)) as [string, string, string]
+  await write(target, { cluster: a })
+  const restored = (await write(target, { cluster: b, origin: a })).manifest.run
+  await write(target, { cluster: c, key: { ...key, key: Buffer.alloc(32, 3) } })
+  t.equal((await openRun(target, { key })).name, restored)
+  const other = (await write(target, { cluster: c })).manifest.run
+  await t.rejects(openRun(target, { key }), { code: 'ERR_SKEIN_AMBIGUOUS', detail: { candidates: [other, restored] } })
+})

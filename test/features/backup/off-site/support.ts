@@ -1,0 +1,75 @@
+/** A target in memory, and a manager that sends what a test tells it to. */
+import { SkeinError } from '../../../../lib/base/errors.js'
+import { systemClock } from '../../../../lib/base/system.js'
+import type { Target } from '../../../../lib/features/backup/off-site/target.js'
+import { type RunWorld, writeRun } from '../../../../lib/features/backup/off-site/write-run.js'
+import { PieceWriter } from '../../../../lib/features/backup/pieces.js'
+import type { ControlCaller } from '../../../../lib/protocol/contract/control.js'
+import type { GroupItem, RunBinding, RunPlan } from '../../../../lib/protocol/contract/data/off-site.js'
+
+export const key = { salt: Buffer.alloc(16, 1), key: Buffer.alloc(32, 2) }
+export const state = new PieceWriter(key.key, new Uint8Array()).write(Buffer.from('the state'), 'last')
+
+export function memoryTarget(objects = new Map<string, Buffer>()): Target & { readonly objects: Map<string, Buffer> } {
+  return {
+    url: 'memory:',
+    objects,
+    put: async (key, parts) => void objects.set(key, Buffer.concat(parts)),
+    get: async (key) => objects.get(key),
+    delete: async (key) => void objects.delete(key),
+    list: async (prefix) =>
+      [...objects].flatMap(([key, { length }]) => (key.startsWith(prefix) ? { key, sizeBytes: length, modifiedAtMs: 0 } : [])),
+  }
+}
+
+export function bindingOf(name: string): RunBinding {
+  return { binding: name, name, kind: 'volume', nodeName: 'the-node', services: ['the-service'] }
+}
+
+export function* groupOf(name: string, bytes: Uint8Array): Generator<GroupItem> {
+  yield { type: 'group', bindings: [bindingOf(name)] }
+  for (let at = 0; at < bytes.length; at += 1_000_003) yield { type: 'data', bytes: bytes.subarray(at, at + 1_000_003) }
+  yield { type: 'archived', binding: name, omissions: [] }
+  yield { type: 'end' }
+}
+
+export function leaderIsLost(): SkeinError {
+  return new SkeinError('ERR_SKEIN_NOT_LEADER', 'the leader has changed', { leader: undefined })
+}
+
+let wallMs = Date.UTC(2030, 0, 1)
+
+interface Story extends Partial<Pick<RunWorld, 'key' | 'signal'>> {
+  /** By volume, its bytes or what the manager sends at each attempt. */
+  readonly volumes?: Readonly<Record<string, Uint8Array | (() => Iterable<GroupItem>)>>
+  /** The volumes of the first plan, if they differ. */
+  readonly before?: readonly string[]
+  readonly cluster?: string
+  readonly origin?: string
+}
+
+/** Writes a run without any pause between attempts. */
+export function write(
+  target: Target,
+  { volumes = {}, before, cluster = 'aaaaaaaaaaaa', origin = cluster, ...world }: Story = {},
+) {
+  const plans = [before ?? Object.keys(volumes), Object.keys(volumes)]
+  const rest = { level: 6, withoutData: [], warnings: [], pauses: [], leftOut: [] }
+  const caller = {
+    call: async (): Promise<RunPlan> => ({
+      cluster,
+      origin,
+      wallMs: wallMs++,
+      bindings: plans.shift()?.map(bindingOf) ?? [],
+      ...rest,
+    }),
+    async *stream(_verb: string, { name }: { readonly name?: string }): AsyncGenerator<GroupItem | Uint8Array, void, void> {
+      if (name === undefined) return yield state
+      const volume = volumes[name]
+      if (volume === undefined) throw new SkeinError('ERR_SKEIN_NOT_FOUND', 'gone', { kind: 'binding', ref: name })
+      yield* typeof volume === 'function' ? volume() : groupOf(name, volume)
+    },
+  } as unknown as ControlCaller
+  const clock = { ...systemClock, after: (_ms: number, act: () => void) => systemClock.after(0, act) }
+  return writeRun({ caller, clock, target, key, signal: new AbortController().signal, ...world })
+}

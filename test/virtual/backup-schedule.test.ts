@@ -1,0 +1,172 @@
+/** The leader's schedule of off-site backups, with a directory as its target. */
+import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, utimesSync, watch, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import t, { type Test } from 'tap'
+import { silentLogger } from '../../lib/base/logger.js'
+import { runName } from '../../lib/features/backup/off-site/layout.js'
+import { type Cluster, listBackups, restoreBackup, writeBackup } from '../../lib/index.js'
+import { found, leaderOf, type Place, split } from '../cluster/places.js'
+import { network } from './network.js'
+import { clock, eventually, freshDir, pass, startCluster, startPeer } from './support.js'
+
+const passphrase = 'correct horse'
+const cron = '*/20 * * * * *'
+
+function targetIn(t: Test) {
+  const dir = join(freshDir(t), 'mount')
+  mkdirSync(join(dir, 'runs'), { recursive: true })
+  const url = pathToFileURL(dir).href
+  return { dir, spec: { url, passphrase, cron }, runs: () => listBackups({ url }) }
+}
+
+const problemsOf = async (cluster: Cluster) => (await cluster.problems()).items.filter(({ kind }) => kind === 'backup')
+const listed = (cluster: Cluster, id: string) =>
+  eventually(id, async () => (await problemsOf(cluster)).find((each) => each.id === id))
+
+/** Passes time until there is a newer good run, and lets the leader verify and prune. */
+async function nextRun(cluster: Cluster): Promise<string> {
+  const goodOf = async () => (await cluster.backups.status()).lastGood?.name ?? ''
+  const before = await goodOf()
+  await eventually('a run is complete', () => pass(1_000).then(async () => (await goodOf()) > before))
+  await pass(1_000)
+  return await goodOf()
+}
+
+t.test('a run that an election cuts is made up at once, and the schedule goes on with each leader', async (t) => {
+  const { client, managers } = await startCluster(t)
+  const { dir, spec, runs } = targetIn(t)
+  const first = await leaderOf({ managers })
+  const others = managers.filter((each) => each !== first)
+  const { nextAt = new Date() } = await client.backups.schedule(spec)
+  let heal: (() => void) | undefined
+  const watcher = watch(join(dir, 'runs'), { persistent: false }, () => {
+    heal ??= split([first], others)
+  })
+  t.teardown(() => watcher.close())
+  await pass(nextAt.getTime() - clock.wallMs() + 100)
+  t.match(await runs(), [{ state: 'unfinished' }])
+  const { peer } = await leaderOf({ managers: others })
+  const { name } = await eventually('it is made up', async () => (await peer.backups.status()).lastGood)
+  t.ok(clock.wallMs() < nextAt.getTime() + 20_000, 'before the next scheduled time')
+  heal?.()
+  await pass(2_000)
+  t.same(
+    (await runs()).map((run) => [run.name, run.state]),
+    [[name, 'complete']],
+  )
+  await (await leaderOf({ managers })).stop()
+  t.ok((await nextRun(client)) > name)
+  t.same(await problemsOf(client), [])
+})
+
+t.test("retention removes this cluster's old and abandoned runs, and nothing else", async (t) => {
+  const { client } = await startCluster(t, { managers: 1 })
+  const { dir, spec, runs } = targetIn(t)
+  const { cluster } = await client.clusterStatus()
+  const plant = (owner: string, silentMs: number, random: string): string => {
+    const [name, at] = [runName(Math.floor(clock.wallMs()) - 9e7, owner, random), new Date(Date.now() - silentMs)]
+    mkdirSync(join(dir, 'runs', name))
+    writeFileSync(join(dir, 'runs', name, 'head'), '')
+    utimesSync(join(dir, 'runs', name, 'head'), at, at)
+    return name
+  }
+  const [, alive, foreign] = [plant(cluster, 8e6, '000000'), plant(cluster, 0, '000001'), plant('strangerstra', 8e7, '000002')]
+  writeFileSync(join(dir, 'runs/notes.txt'), '')
+  await client.backups.schedule({ ...spec, keep: { last: 2, daily: 0, weekly: 0 } })
+  const [, second, third] = [await nextRun(client), await nextRun(client), await nextRun(client)]
+  t.same(readdirSync(join(dir, 'runs')).sort(), [alive, foreign, second, third, 'notes.txt'].sort())
+  t.same(await client.backups.list(), await runs())
+})
+
+t.test('a missing mount fails the run, writes nothing, and stays a problem until a run succeeds', async (t) => {
+  const { client } = await startCluster(t, { managers: 1 })
+  const { dir, spec } = targetIn(t)
+  await client.backups.schedule(spec)
+  const good = await nextRun(client)
+  renameSync(dir, `${dir}.away`)
+  mkdirSync(dir)
+  await pass(20_000)
+  t.match(await listed(client, 'backup/run'), { detail: /m1 does not see the schedule's skein-marker/ })
+  await t.rejects(client.backups.schedule(spec), /does not see/)
+  t.same(readdirSync(dir), [])
+  t.match(await client.backups.status(), { lastGood: { name: good }, schedule: { state: 'failed' } })
+  rmSync(dir, { recursive: true })
+  renameSync(`${dir}.away`, dir)
+  t.equal((await problemsOf(client)).length, 1)
+  await nextRun(client)
+  t.same(await problemsOf(client), [])
+})
+
+t.test('a directory is refused unless every manager confirms it, and so is a bad schedule', async (t) => {
+  const { client, managers } = await startCluster(t)
+  const { spec } = targetIn(t)
+  const leader = await leaderOf({ managers })
+  const away = managers.find((each) => each !== leader) as Place
+  await away.stop()
+  await t.rejects(client.backups.schedule(spec), new RegExp(`${away.name} cannot confirm that it sees the directory`))
+  for (const bad of [
+    { cron: 'daily' },
+    { timezone: 'Mars' },
+    { keep: { last: 0 } },
+    { keep: { monthly: 1 } },
+    { passphrase: '' },
+  ])
+    await t.rejects(client.backups.schedule({ ...spec, ...(bad as object) }), { code: 'ERR_SKEIN_INVALID_OPTION' })
+  await t.rejects(client.backups.unschedule(), { code: 'ERR_SKEIN_NOT_FOUND' })
+})
+
+t.test('the weekly verification finds a changed byte, and that run no longer counts as good', async (t) => {
+  let aheadMs = 0
+  const jumping = { ...network, clock: { ...clock, wallMs: () => clock.wallMs() + aheadMs } }
+  const [place] = (await found(t, 1, 0, { network: jumping, options: { logger: silentLogger } })).managers as [Place]
+  const { dir, spec, runs } = targetIn(t)
+  const older = (await place.peer.backups.run({ url: spec.url, passphrase })).name
+  const far = new Date(clock.wallMs() + 40_000)
+  const yearly = `${far.getUTCSeconds()} ${far.getUTCMinutes()} ${far.getUTCHours()} ${far.getUTCDate()} ${far.getUTCMonth() + 1} *`
+  await place.peer.backups.schedule({ ...spec, cron: yearly })
+  await pass(30_000)
+  const file = join(dir, 'runs', await nextRun(place.peer), '00000001')
+  t.type((await place.peer.backups.status()).schedule?.verifiedAt, Date, 'the first run is verified at once')
+  writeFileSync(file, readFileSync(file).reverse())
+  /** A new leader looks at the target after a minute. */
+  const lookAfter = async (days: number) => {
+    aheadMs = days * 86_400_000
+    await place.stop()
+    await place.start()
+    await pass(65_000)
+  }
+  await lookAfter(6)
+  t.same(await problemsOf(place.peer), [])
+  await lookAfter(7)
+  t.match(await listed(place.peer, 'backup/verify'), {
+    detail: /^runs\/.*00000001 \(a part of the cluster's state\) was changed/,
+  })
+  t.match(await place.peer.backups.status(), { lastGood: { name: older }, schedule: { state: 'failed' } })
+  t.match(await runs(), [{ state: 'damaged' }, { state: 'complete' }])
+  await place.peer.backups.schedule(spec)
+  await nextRun(place.peer)
+  t.same(await problemsOf(place.peer), [])
+})
+
+t.test("a restored schedule is paused, and once resumed it leaves the old cluster's runs alone", async (t) => {
+  const { client, managers } = await startCluster(t, { managers: 1 })
+  const { spec, runs } = targetIn(t)
+  await client.backups.schedule({ ...spec, keep: { last: 1, daily: 0, weekly: 0 } })
+  const [old, file, dir] = [await nextRun(client), join(freshDir(t), 'backup'), freshDir(t)]
+  await writeBackup(file, client.backup({ passphrase }))
+  await managers[0]?.stop()
+  await restoreBackup(file, { dir, passphrase })
+  const peer = await startPeer(t, { dir })
+  await pass(45_000)
+  await listed(peer, 'backup/paused')
+  t.match(await peer.backups.status(), { schedule: { state: 'paused', url: spec.url } })
+  t.equal((await runs()).length, 1)
+  t.match(await peer.backups.resume(), { state: 'waiting' })
+  const [, own] = [await nextRun(peer), await nextRun(peer)]
+  t.same(
+    (await runs()).map(({ name }) => name),
+    [own, old],
+  )
+  t.same(await problemsOf(peer), [])
+})
