@@ -132,7 +132,9 @@ async function describe(client: Client, due: readonly Job[], jobs: readonly Job[
       `PAUSE: with ${voters === 1 ? 'one manager' : 'two managers'}, nothing can be changed or replaced while a manager restarts`,
     ...others.map(({ name }) => `node ${name} is not among the servers, so it keeps its release, and no dial is tried from it`),
   ]
-  return { servers, notes: due.length === 0 ? [] : notes.filter((note) => note !== false) }
+  if (due.length > 0) return { servers, notes: notes.filter((note) => note !== false) }
+  const steps = ['release the hold of the level that an interrupted upgrade has left']
+  return { servers: nodes.filter((node) => holderOf(node) === 'upgrade').map(({ name }) => ({ target: name, steps })), notes: [] }
 }
 
 function inTurn(jobs: readonly Job[], nodes: readonly Node[]): Job[] {
