@@ -98,16 +98,12 @@ t.test('an upgrade from 0.5.0', { skip: serversObstacle() ?? withoutThirdRelease
     await onAll(`iptables -D ${rule}`)
   })
 
-  for (const [name, code] of [
-    ['does not start', 'process.exit(1)'],
-    ['ends after its start', `process.stdout.write = () => setTimeout(() => process.exit(1), 2000)`],
-  ] as const)
-    await t.test(`a release that ${name} is switched back`, async (t) => {
-      useBuild(servers, code)
-      const { code: exit, text } = await skein('server upgrade --yes')
-      t.match(text, /was switched back, and runs 0.5.0-adopted again/)
-      t.same([exit, text.match(/: switching/g)?.length, await versions()], [1, 1, '0.5.0,0.5.0,0.5.0'])
-    })
+  await t.test('a release that does not start is switched back', async (t) => {
+    useBuild(servers, 'process.exit(1)')
+    const { code, text } = await skein('server upgrade --yes')
+    t.match(text, /was switched back, and runs 0.5.0-adopted again/)
+    t.same([code, text.match(/: switching/g)?.length, await versions()], [1, 1, '0.5.0,0.5.0,0.5.0'])
+  })
 
   const switching = (said: string) => servers.on(Number(/h(\d): switching/.exec(said)?.[1]), untilSwitched)
   await t.test('a run that was killed while a broken release started is undone by the next', async (t) => {
@@ -146,11 +142,21 @@ t.test('an upgrade from 0.5.0', { skip: serversObstacle() ?? withoutThirdRelease
     t.same(await onAll('ls /opt/skein | grep -c ^0'), ['2', '1', '1'])
   })
 
+  t.same(await containers(), before, 'no container has restarted')
+
+  // A peer that crashes does not ask the cluster to wait, so its containers may be replaced.
+  await t.test('a release that ends after its start is switched back', async (t) => {
+    useBuild(servers, 'process.stdout.write = () => setTimeout(() => process.exit(1), 2000)')
+    t.match(await skein('server upgrade --yes'), {
+      code: 1,
+      text: /has ended after its start.*was switched back, and runs 0.6.0/s,
+    })
+  })
+
   visits.stdin.end()
   const { served, failed } = JSON.parse(await text(visits.stdout))
   t.same(failed, [], `no request has failed, and ${served} were served`)
   t.ok(served > 0)
-  t.same(await containers(), before, 'no container has restarted')
 
   const backups = join(servers.home, '.config/skein/backups')
   const [first = ''] = readdirSync(backups).sort()
