@@ -173,6 +173,12 @@ t.test('outside drivers/, only driver-abilities knows a driver by its name', asy
   t.strictSame(found, [], 'ask `abilitiesOf` instead')
 })
 
+t.test('a peer that the command line starts loads nothing of the servers except a list of flags', async (t) => {
+  const isStatic = ({ from, line, typeOnly }: Import) => !typeOnly && !/import\(/.test(read(from).split('\n')[line - 1] ?? '')
+  const loaded = reachedFrom(['frontends/cli/main.ts', 'frontends/cli/all-commands.ts'], isStatic)
+  t.strictSame(loaded.filter((file) => file.startsWith('frontends/servers/')), ['frontends/servers/shared-flags.ts'])
+})
+
 t.test('the command line and the dashboard reach a running cluster only through the public client', async (t) => {
   // The process of the demo's peers is no door: it breaks its own links for the story.
   const isDoor = (file: string): boolean =>

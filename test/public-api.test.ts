@@ -34,6 +34,7 @@ const exported: Readonly<Record<string, readonly string[]>> = {
     'parseStack',
     'splitWords',
   ],
+  '../lib/frontends/servers/index.js': ['addServers', 'connectThroughSsh', 'installServer', 'listServers', 'removeServers', 'upgradeServers'],
   '../lib/frontends/docker-api/index.js': ['serveDockerApi'],
   '../lib/features/coordination/node-cron.js': ['runCoordinator'],
   '../lib/frontends/adapters/socket-io/index.js': ['createAdapter'],

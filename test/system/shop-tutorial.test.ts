@@ -1,45 +1,84 @@
-/** Follows docs/start/shop.md on three hosts in namespaces. */
-import { spawnSync } from 'node:child_process'
+/** Follows docs/start/shop.md on a laptop, with three servers that have real systemd, sshd, ufw and Docker. */
+import { execFileSync, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import t from 'tap'
-import { page } from '../documents.js'
+import { page, root } from '../documents.js'
 import { imagesObstacle } from '../drill/images/index.js'
-import { isolate, labAddress, labObstacle } from '../support/lab.js'
 import { hasPebble } from '../support/pebble.js'
+import { bootServers, laptopAddress, type Servers, serversObstacle } from '../support/servers.js'
 import { follow } from '../tutorials/reader.js'
-import { acmeDirectory, openHosts, registryAddress } from './tutorial/bare-hosts.js'
+import { Terminal } from '../tutorials/terminal.js'
+
+const acmeDirectory = `https://${laptopAddress}:14000/dir`
 
 /**
- * All that differs from the reader's hosts. The page's text is replaced as listed here. Besides that, the scripts in tutorial/
- * stand in for `systemctl` and `npm`, the public images are the drill's stand-ins, and the hosts trust the test's authority.
+ * All that differs from the reader's servers. The page's text is replaced as listed here. Besides that, tutorial/npm.sh stands
+ * in for `npm`, the public images are the drill's stand-ins, and the machines trust the test's authority.
  */
 const substitutions = {
-  '10.0.0.': labAddress.replace(/\d+$/, ''),
-  'registry.example.com': registryAddress,
-  'https://acme-v02.api.letsencrypt.org/directory': acmeDirectory,
+  '10.0.0.': '10.77.0.',
+  'admin@h3 --acme-email': `admin@h3 --acme-directory ${acmeDirectory} --acme-email`,
+  "Let's Encrypt (https://letsencrypt.org/repository/)": acmeDirectory,
 }
 
 /** Hosts, ids, durations, and the replica that is replaced first. */
 const varying = [/\bh[123]\b/g, /^[a-z0-9]{12}\b/g, /(?<= in )\d.*s$/g, /shop_app\.[12]/g]
 
-const hasCurl = spawnSync('curl', ['--version']).error === undefined
-const skip = labObstacle() ?? imagesObstacle() ?? (!(hasPebble && hasCurl) && 'needs pebble and curl')
-const lab = skip ? '' : isolate()
+const has = (program: string) => spawnSync(program, ['--version']).error === undefined
+const lacksPrograms = !(hasPebble && has('curl') && has('docker-registry')) && 'needs pebble, curl and docker-registry'
+const skip = serversObstacle() ?? imagesObstacle() ?? lacksPrograms
 const timeout = 840_000
 t.setTimeout(timeout)
-// The hosts and servers end with the lab, which ends with this process.
-if (!skip) t.teardown(() => void setImmediate(() => process.exit()))
 
-t.test('the tutorial leads from bare hosts to the shop, and back', { skip, timeout }, async (t) => {
-  const hosts = Object.entries(await openHosts(lab))
-  const text = Object.entries(substitutions).reduce((all, [from, to]) => all.replaceAll(from, to), page('start/shop'))
-  const terminals = Object.fromEntries(hosts.map(([name, { terminal }]) => [name, terminal]))
-  await follow(t, text, { terminals, varying }).catch((error: Error) => {
-    t.fail(error.message, { logs: Object.fromEntries(hosts.map(([name, host]) => [name, host.peerLog().slice(-3_000)])) })
+t.test('the tutorial leads from bare servers to the shop, and back', { skip, timeout }, async (t) => {
+  const servers = await bootServers(3)
+  const internet = servers.start(['node', fileURLToPath(new URL('tutorial/internet.js', import.meta.url))])
+  t.teardown(() => {
+    internet.stdin.end()
+    return servers.stop()
   })
-  for (const [name, { engine }] of hosts) {
-    t.strictSame(await engine.containers(), [], `no container is left on ${name}`)
-    t.strictSame((await engine.get<{ Volumes: unknown[] }>('/volumes'))?.Volumes, [], `no volume is left on ${name}`)
-    const networks = await engine.get<{ Name: string }[]>('/networks')
-    t.strictSame(networks?.map(({ Name }) => Name).sort(), ['bridge', 'host', 'none'], `no network is left on ${name}`)
-  }
+  internet.stderr.pipe(process.stderr)
+  await Promise.all([once(internet.stdout, 'data'), ...[1, 2, 3].map((n) => rent(servers, n))])
+  const trust = 'cat >/etc/acme.pem; echo NODE_EXTRA_CA_CERTS=/etc/acme.pem >/etc/skein.env'
+  await Promise.all([1, 2, 3].map((n) => servers.on(n, trust, readFileSync(join(servers.home, 'acme.pem'), 'utf8'))))
+  const shell = openLaptop(servers)
+  t.teardown(() => void shell.stdin.end())
+  const text = Object.entries(substitutions).reduce((all, [from, to]) => all.replaceAll(from, to), page('start/shop'))
+  await follow(t, text, { terminals: { '': new Terminal(shell) }, varying }).catch(async (error: Error) => {
+    t.fail(error.message, { logs: await Promise.all([1, 2, 3].map((n) => servers.on(n, 'journalctl -u skein -n 30 -o cat'))) })
+  })
+  const leftovers = `docker ps -aq; docker volume ls -q; docker network ls -qf type=custom; ufw show added | grep skein
+    ls -d /opt/skein /var/lib/skein* /etc/skein* /etc/systemd/system/skein* /usr/local/bin/skein 2>/dev/null; ps -o args= -C node; true`
+  for (const n of [1, 2, 3]) t.equal(await servers.on(n, leftovers), '', `nothing of skein is left on h${n}`)
 })
+
+/** The domain leads to h2, so that server has a firewall. */
+function rent(servers: Servers, n: number): Promise<string> {
+  const engine = { 'registry-mirrors': [`http://${laptopAddress}:5000`], 'insecure-registries': ['10.77.0.0/24'] }
+  const firewall = n === 2 ? 'ufw allow 22/tcp; ufw --force enable' : ':'
+  const names = `echo nameserver ${laptopAddress} >/etc/resolv.conf`
+  return servers.on(
+    n,
+    `set -e; ${names}; cat >/etc/docker/daemon.json; systemctl restart docker; ${firewall}`,
+    JSON.stringify(engine),
+  )
+}
+
+/** A shell with skein's archive in its directory, and without skein or Docker. */
+function openLaptop({ home, sshConfig, start }: Servers) {
+  const ssh = execFileSync('sh', ['-c', 'command -v ssh'], { encoding: 'utf8' }).trim()
+  const programs = {
+    npm: readFileSync(join(root, 'test/system/tutorial/npm.sh')),
+    ssh: `#!/bin/sh\nexec ${ssh} -F ${sshConfig} "$@"\n`,
+  }
+  execFileSync('npm', ['pack', '--ignore-scripts', '--offline', '--pack-destination', home], { cwd: root, stdio: 'ignore' })
+  rmSync(join(home, 'bin'), { recursive: true })
+  mkdirSync(join(home, 'bin'))
+  for (const [name, text] of Object.entries(programs)) writeFileSync(join(home, 'bin', name), text, { mode: 0o755 })
+  writeFileSync(join(home, 'hosts'), '127.0.0.1 localhost\n10.77.0.2 shop.example.com\n')
+  const env = { PACKAGES: realpathSync(join(root, 'node_modules')), CURL_CA_BUNDLE: join(home, 'root.pem') }
+  return start(['unshare', '-m', 'sh', '-ec', 'mount --bind hosts /etc/hosts; mount -t tmpfs run /run; exec bash'], env)
+}

@@ -94,8 +94,10 @@ export async function addServers(o: AddOptions): Promise<ServerChange & { readon
   if (works.some(({ start }) => start === 'restart')) refuse(absent) // they would keep the old settings
   refuse(await dialEachOther(jobs, ({ rules }) => rules.length === 0))
   const unknown = cluster?.nodes?.filter(({ id }) => !servers.some(({ facts }) => facts.identity?.node === id)) ?? []
-  const skipped = unknown.map(
-    ({ name, state }) => `node ${name} (${state}) is not among the servers that answer, and stays as it is`,
+  const skipped = unknown.map(({ name, state }) =>
+    state === 'down'
+      ? `node ${name} is down; if it is gone for good, run skein node rm ${name}, and then this command again`
+      : `node ${name} is not among the servers that answer, and stays as it is`,
   )
   const use = `${o.context === undefined ? 'adopt' : 'join'} the cluster ${cluster?.id}`
   const plan = {

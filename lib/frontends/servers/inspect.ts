@@ -190,11 +190,12 @@ function manualQuestion(program: readonly string[], path: string | undefined): s
     "$2" -p 'require(process.argv[1]).version + "\\n" + process.execPath' "$root/package.json"`
 }
 
-function dockerState(found: string, state: string): Facts['docker'] {
-  const [first] = linesOf(found)
-  if (first === undefined) return 'missing'
-  if (!first.startsWith('/') && first !== 'docker') return 'foreign'
-  return first === 'docker' && state === 'active' ? 'running' : 'stopped'
+/** `found` has the group of the engine's socket, and the path of the engine. Either may be missing. */
+function dockerState(found: string, state: string) {
+  if (found === '') return 'missing'
+  if (found.startsWith('/')) return 'stopped'
+  if (!found.startsWith('docker\n')) return 'foreign'
+  return state === 'active' ? 'running' : 'stopped'
 }
 
 function readIdentity(target: string, dir: string, text: string): Facts['identity'] {

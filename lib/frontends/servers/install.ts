@@ -143,7 +143,8 @@ export async function uninstall({ shell, facts }: Server, { purge }: { readonly 
       docker volume ls -q --filter "label=${clusterLabel}=$3" | xargs -r docker volume rm
     fi
     # The directory may be a mount point. Its identity goes last, so that a second run still knows the cluster.
-    if [ -d "$2" ]; then find "$2/" -xdev -mindepth 1 ! -path "$2/identity.json" -delete; rm -f "$2/identity.json"; rmdir "$2" || true; fi
+    if [ -e "$2/identity.json" ]; then find "$2/" -xdev -mindepth 1 ! -path "$2/identity.json" -delete; rm "$2/identity.json"; fi
+    rmdir "$2" 2>/dev/null || true
     rm -rf "$2".removed-* ${paths.env}; userdel skein 2>/dev/null || true`
   const script = `${locked}; ${purge ? data : ':'}
     rm -rf "$1" "$1.d" ${paths.firstStart} ${paths.dueRestart}; systemctl daemon-reload; systemctl reset-failed "\${1##*/}" 2>/dev/null || true

@@ -111,9 +111,9 @@ function* problemsOf(work: Work, { cluster, build }: Situation) {
       `it is not Linux on x64 or arm64 with systemd and glibc; install Node ${oldestNode} and skein there, and run skein up`,
     )
   if (needsDocker && docker === 'foreign')
-    yield problem('docker', "Docker's socket is not open to the group docker; install Docker from the distribution's packages")
+    yield problem('engine', "Docker's socket is not open to the group docker; install Docker from the distribution's packages")
   if (needsDocker && docker === 'missing' && !facts.isDebian)
-    yield problem('docker', 'it is neither Debian nor Ubuntu; install Docker 20.10 or later there, and run this command again')
+    yield problem('engine', 'it is neither Debian nor Ubuntu; install Docker 20.10 or later there, and run this command again')
   if (work.adoptAs !== undefined && unit?.manual === undefined)
     yield problem(
       'unit',

@@ -20,7 +20,7 @@ import {
 import type { Facts, Server } from './inspect.js'
 import { stop, uninstall } from './install.js'
 import { type Leaver, obstaclesOf, type Removal, removalPlan, successorsOf } from './remove-plan.js'
-import { parseTarget } from './ssh.js'
+import { parseTarget, serverError } from './ssh.js'
 
 /** The options of `removeServers`. */
 export interface RemoveOptions extends ChangeOptions {
@@ -61,6 +61,9 @@ export async function removeServers(o: RemoveOptions): Promise<ServerChange> {
     const node = facts?.identity ? nodes.find(({ id }) => id === facts.identity?.node) : lostNode(target, facts, unclaimed)
     return { target, facts, failure, node, isKnown: stored.includes(target) }
   })
+  const twin = unclaimed.find((node) => o.targets.includes(node.name) && !leavers.some((each) => each.node === node))
+  if (twin !== undefined)
+    refuse([serverError(twin.name, 'ambiguous', 'a server and another node have this name; give user@host, or use skein node rm')])
   const staying = nodes.filter((node) => !leavers.some((each) => each.node === node))
   const removal = { leavers, staying, cluster: (await client?.clusterStatus())?.cluster, ...(await dataOf(client)), purge, force }
   refuse(obstaclesOf(removal))

@@ -5,10 +5,10 @@ import { labAddress } from '../../support/lab.js'
 /** RFC 1035 §4.1.1: a response, with recursion available, and the code for "no such name". */
 const noSuchName = 0x8183
 
-export function serveNoNames(): void {
+export function serveNoNames(host = labAddress): void {
   const socket = createSocket('udp4').on('message', (query, { port, address }) => {
     query.writeUInt16BE(noSuchName, 2)
     socket.send(query, port, address)
   })
-  socket.bind(53, labAddress)
+  socket.bind(53, host)
 }

@@ -1,0 +1,68 @@
+/** Servers as `inspect` would find them. */
+import type { Situation } from '../../../lib/frontends/servers/draft.js'
+import type { Facts } from '../../../lib/frontends/servers/inspect.js'
+import type { Work } from '../../../lib/frontends/servers/plan.js'
+import { expand, ownMark, paths, readEnv, readUnit } from '../../../lib/frontends/servers/unit.js'
+
+export const build = { skein: '0.6.0-aaaaaaaaaa', acme: '5.4.0-bbbbbbbbbb', acmeCommand: 'npm install acme-client' }
+
+export function bare(n: number, more: Partial<Facts> = {}): Facts {
+  return {
+    target: `admin@h${n}`,
+    machine: `m${n}`,
+    hostname: `h${n}`,
+    platform: 'Linux x86_64',
+    isDebian: true,
+    hasSystemd: true,
+    hasGlibc: true,
+    docker: 'running',
+    addresses: [`10.0.0.${n}`],
+    routedAddress: `10.0.0.${n}`,
+    listeners: [],
+    freeBytes: { versions: 2 ** 33, dir: 2 ** 33 },
+    ufw: undefined,
+    nodes: [],
+    folders: [],
+    current: undefined,
+    acme: undefined,
+    files: { [paths.env]: '' },
+    isRestartDue: false,
+    dir: paths.dir,
+    unit: undefined,
+    identity: undefined,
+    ...more,
+  }
+}
+
+/** The server after its work is done. */
+export function done(work: Work): Facts {
+  const { facts, name, address, folder } = work
+  const files = { ...facts.files, ...work.files }
+  const text = files[paths.unit('skein.service')] ?? ''
+  const unit = readUnit(`# ${paths.unit('skein.service')}\n${text}`)
+  const env = readEnv(files[paths.env] ?? '')
+  const role = work.start === 'found' || work.isPromoted ? 'manager' : (facts.identity?.role ?? 'worker')
+  const state = { name: 'skein.service', isOwn: text.startsWith(ownMark), isActive: true, isEnabled: true, manual: undefined }
+  return {
+    ...facts,
+    docker: 'running',
+    files,
+    folders: [folder],
+    current: folder,
+    acme: work.needsAcme ? build.acme : facts.acme,
+    ufw: facts.ufw?.concat(work.rules.map((rule) => `ufw ${rule} comment 'skein'`)),
+    unit: unit && { ...unit, ...state, expanded: { flags: expand(unit.flags, facts.hostname, env), env } },
+    identity: { cluster: 'c1', node: `id-${name}`, name, role, address: `${address?.host}:${address?.port}` },
+  }
+}
+
+/** The cluster consists of those servers that have an identity of it. */
+export function situationOf(servers: readonly Facts[], more: Partial<Situation> = {}): Situation {
+  const nodes = servers.flatMap(({ identity }) =>
+    identity?.cluster === 'c1'
+      ? { ...identity, id: identity.node, role: identity.role as 'manager', state: 'ready' as const, becoming: undefined }
+      : [],
+  )
+  const cluster = nodes.length === 0 ? undefined : { id: 'c1', nodes }
+  return { servers, cluster, build, settings: {}, chosen: {}, firewall: true, ...more }
+}

@@ -1,0 +1,192 @@
+import fc from 'fast-check'
+import t from 'tap'
+import type { Situation } from '../../../lib/frontends/servers/draft.js'
+import { missingRules } from '../../../lib/frontends/servers/firewall.js'
+import type { Facts } from '../../../lib/frontends/servers/inspect.js'
+import { nodeSource } from '../../../lib/frontends/servers/node-source.js'
+import { planServers } from '../../../lib/frontends/servers/plan.js'
+import { obstaclesOf, type Removal, removalPlan } from '../../../lib/frontends/servers/remove-plan.js'
+import { checkSettings, flagValue, letsEncrypt } from '../../../lib/frontends/servers/settings.js'
+import { paths } from '../../../lib/frontends/servers/unit.js'
+import type { Node } from '../../../lib/index.js'
+import { bare, build, done, situationOf } from './facts.js'
+
+const plan = (servers: readonly Facts[], more?: Partial<Situation>) => planServers(situationOf(servers, more))
+const added = (servers: readonly Facts[], more?: Partial<Situation>) => plan(servers, more).works.map(done)
+const several = (count: number) => Array.from({ length: count }, (_, at) => bare(at + 1))
+const managersOf = (servers: readonly Facts[]) => servers.filter(({ identity }) => identity?.role === 'manager').length
+const email = { settings: { flags: { 'acme-email': 'a@example.com' } } }
+
+t.test('three or more servers give three managers, at once or one at a time', async (t) => {
+  let grown: readonly Facts[] = []
+  for (const [at, managers] of [1, 1, 3, 3, 3].entries()) {
+    grown = added([...grown, bare(at + 1)])
+    t.strictSame([managersOf(added(several(at + 1))), managersOf(grown)], [managers, managers], `${at + 1} servers`)
+  }
+})
+
+t.test('each obstacle has its reason', async (t) => {
+  const [member] = added([bare(1)]) as [Facts]
+  const listener = (port: number, isTcp = true) => ({ listeners: [{ port, isTcp, program: 'nginx' }] })
+  const cases: readonly (readonly [Partial<Facts>, string, Partial<Situation>?])[] = [
+    [{}, ''],
+    [{ platform: 'Linux aarch64' }, ''],
+    [{ platform: 'Linux riscv64' }, 'system'],
+    [{ hasSystemd: false }, 'system'],
+    [{ hasGlibc: false }, 'system'],
+    [{ docker: 'missing' }, ''],
+    [{ isDebian: false }, ''],
+    [{ docker: 'missing', isDebian: false }, 'engine'],
+    [{ docker: 'foreign' }, 'engine'],
+    [listener(443), 'port'],
+    [listener(443, false), ''],
+    [listener(7470, false), 'port'],
+    [listener(80), '', { settings: { flags: { 'http-port': '0' } } }],
+    [listener(7470), '', { chosen: { 'admin@h2': { address: '10.0.0.2:7471' } } }],
+    [{ freeBytes: { versions: 1e6, dir: 1e12 } }, 'disk'],
+    [{ freeBytes: { versions: 1e12, dir: 5e8 }, docker: 'missing' }, 'disk'],
+    [{ addresses: [] }, 'address'],
+    [{ identity: { cluster: 'c2', node: 'x', name: 'x', role: 'worker', address: '' } }, 'other-cluster'],
+  ]
+  for (const [facts, reason, more] of cases) {
+    const { problems } = plan([member, bare(2, facts)], more)
+    t.equal(problems.map(({ detail }) => detail.reason).join(), reason, JSON.stringify(facts))
+  }
+})
+
+t.test("an email address leads to Let's Encrypt, and the plan names its terms", async (t) => {
+  const { works, notes } = plan(several(2), email)
+  t.strictSame(
+    works.map(({ flags }) => flagValue(flags, 'acme-directory')),
+    [letsEncrypt, letsEncrypt],
+  )
+  t.match(notes.join('\n'), "you accept the terms of Let's Encrypt (https://letsencrypt.org/repository/)")
+  const unset = plan(works.map(done), { settings: { flags: { 'acme-directory': null } } })
+  t.notMatch(unset.works.flatMap(({ flags }) => flags).join(), 'acme')
+})
+
+t.test('no server gets settings of ACME without acme-client', async (t) => {
+  const without = { build: { ...build, acme: undefined } }
+  const lacking = (servers: readonly Facts[], more = {}) =>
+    plan(servers, { ...without, ...more }).problems.map(({ detail }) => detail.target)
+  t.strictSame(lacking([bare(1)]), [])
+  t.strictSame(lacking([bare(1)], email), ['admin@h1'])
+  t.strictSame(lacking([...added([bare(1)], email), bare(2)]), ['admin@h2'], 'a later server inherits the settings')
+  t.strictSame(lacking(added([bare(1)]), email), [], 'the server has it already')
+  t.match(plan(added([bare(1)], without), email).works, [{ needsAcme: true, start: 'restart' }])
+})
+
+t.test('an interrupted run goes on', async (t) => {
+  const [first, second] = added(several(2)) as [Facts, Facts]
+  const starts = (...servers: Facts[]) => plan(servers).works.map(({ start }) => start)
+  const stopped = (facts: Facts) => ({ ...facts, unit: facts.unit && { ...facts.unit, isActive: false } })
+  t.strictSame(starts({ ...stopped(first), identity: undefined }, bare(2)), ['found', 'join'])
+  t.strictSame(starts(stopped(first), { ...stopped(second), identity: undefined }), ['resume', 'join'])
+  t.strictSame(starts(first, { ...second, isRestartDue: true }), [undefined, 'restart'])
+  const joining = { ...stopped(second), identity: second.identity && { ...second.identity, cluster: '' } }
+  const admitted = planServers({ ...situationOf([first, second]), servers: [first, joining] })
+  t.match(admitted.works[1], { start: 'join', name: 'h2', asideAs: undefined })
+  const removed = planServers({ ...situationOf([first]), servers: [first, { ...second, unit: undefined }] })
+  t.match(removed.works[1], { start: 'join', asideAs: '/var/lib/skein.removed-id-h2' })
+})
+
+t.test('servers with one host name get different names, and an installed one keeps its version', async (t) => {
+  t.strictSame(
+    plan([1, 2, 3].map((n) => bare(n, { hostname: 'debian.local' }))).works.map(({ name }) => name),
+    ['debian', 'debian-2', 'debian-3'],
+  )
+  const newer = { build: { ...build, skein: '0.7.0-cccccccccc' } }
+  t.match(plan(added([bare(1)]), newer), { servers: { length: 0 }, notes: [/skein server upgrade/] })
+  t.match(plan(added([bare(1)]), { ...newer, switchesVersion: true }).works, [{ folder: '0.7.0-cccccccccc', start: 'restart' }])
+})
+
+t.test('settings arrive as they were given on every server, and a second plan is empty', async (t) => {
+  const text = fc.string({ unit: fc.constantFrom(...' "\'\\$%`;#=-a{}ü'), maxLength: 12 })
+  const property = fc.property(text, text, fc.integer({ min: 1, max: 4 }), fc.boolean(), (command, secret, count, hasUfw) => {
+    const settings = { flags: { 'acme-directory': 'https://ca.example', 'acme-dns-command': command }, env: { TOKEN: secret } }
+    const first = added(
+      several(count).map((facts) => ({ ...facts, ufw: hasUfw ? [] : undefined })),
+      { settings },
+    )
+    const all = added([...first, bare(9)])
+    const isRight = ({ unit }: Facts) =>
+      flagValue(unit?.expanded.flags ?? [], 'acme-dns-command') === command && unit?.expanded.env.TOKEN === secret
+    return all.every(isRight) && plan(all, { settings }).servers.length + plan(all).servers.length === 0
+  })
+  t.doesNotThrow(() => fc.assert(property, { seed: 62, numRuns: 150 }))
+})
+
+t.test('settings that a peer would refuse are refused first, without repeating a secret', async (t) => {
+  const bad = [
+    { flags: { dir: '/' } },
+    { flags: { 'acme-email': 'a\nExecStart=secret' } },
+    { env: { 'A=secret': 'b' } },
+    { env: { SKEIN_JOIN: 'secret' } },
+  ]
+  for (const settings of bad)
+    t.throws(() => checkSettings(settings), { code: 'ERR_SKEIN_INVALID_OPTION', message: /^(?!.*secret)/s })
+  for (const flags of [{ 'trusted-proxy': 'all' }, { 'http-port': '70000' }, { 'acme-eab-kid': 'k' }, { 'acme-email': 'nobody' }])
+    t.throws(() => plan([bare(1)], { settings: { flags } }), { code: 'ERR_SKEIN_INVALID_OPTION' })
+  t.notMatch(JSON.stringify(plan([bare(1)], { settings: { env: { TOKEN: 'secret' } } }).servers), 'secret')
+  t.match(plan([bare(1)], { settings: { env: { TOKEN: 'secret' } } }).works[0]?.files[paths.env], 'TOKEN="secret"')
+})
+
+t.test("ufw gets only what it lacks, and the user's own rules decide", async (t) => {
+  const cases = [
+    [['ufw allow 22/tcp'], ['allow 80/tcp', 'allow 443/tcp', 'allow from 10.0.0.2 to any port 7470']],
+    [['ufw allow 80,443/tcp', 'ufw allow 7470'], []],
+    [['ufw deny 80/tcp', 'ufw allow 8443/tcp', 'ufw allow from 10.0.0.2 to any port 7470'], ['allow 443/tcp']],
+    [
+      ['ufw allow 80', 'ufw allow 443', 'ufw allow 7470/tcp', 'ufw allow from 10.0.0.22 to any port 7470'],
+      ['allow from 10.0.0.2 to any port 7470'],
+    ],
+  ] as const
+  for (const [present, rules] of cases) t.strictSame(missingRules(present, [80, 443], 7470, ['10.0.0.2']), rules)
+  t.strictSame(plan([bare(1, { ufw: [] }), bare(2)], { firewall: false }).works[0]?.rules, [])
+})
+
+t.test('Node is the given file, the newest own one that is new enough, or the pinned download', async (t) => {
+  const source = (version: string, path = '/usr/bin/node', o = {}) =>
+    nodeSource({ platform: 'Linux aarch64', nodes: [{ version, path }] }, o)
+  t.match(source('20.19.0'), { type: 'copy' })
+  t.match(source('20.9.0'), {
+    from: /^https:\/\/nodejs.org\/dist\/v[\d.]+\/node-v[\d.]+-linux-arm64.tar.gz$/,
+    sha256: /^[\da-f]{64}$/,
+  })
+  t.match(source('24.1.0', '/opt/skein/0.6.0-a/bin/node'), { type: 'download' })
+  t.match(source('22.0.0', undefined, { node: '/n.tgz' }), { type: 'file' })
+})
+
+t.test('a removal refuses while data is bound, and replaces a manager', async (t) => {
+  const servers = added(several(4))
+  const nodes = (situationOf(servers).cluster?.nodes ?? []).map((node) => ({ ...node, availability: 'active', tasks: 0 }) as Node)
+  const leaver = { target: 'admin@h1', facts: servers[0], failure: undefined, node: nodes[0], isKnown: true }
+  const base: Removal = {
+    leavers: [leaver],
+    cluster: 'c1',
+    staying: nodes.slice(1),
+    volumes: [],
+    copies: [],
+    purge: false,
+    force: false,
+  }
+  const volumes = [{ name: 'db', namespace: 'shop', node: 'id-h1' }]
+  const dead = [{ ...leaver, facts: undefined, failure: new Error('no route'), node: { ...nodes[0], state: 'down' } as Node }]
+  const cases: readonly (readonly [Partial<Removal>, RegExp])[] = [
+    [{}, /^$/],
+    [{ volumes, force: true, purge: true }, /move it first: skein volume move db h2 --namespace shop$/],
+    [{ volumes: [{ name: 'site', node: 'id-h1', isUnchanged: true }] }, /^$/],
+    [{ volumes, staying: [] }, /skein volume rm db .*--force/],
+    [{ volumes, staying: [], force: true }, /^$/],
+    [{ leavers: dead }, /no route; .*--force/],
+    [{ leavers: dead, volumes, force: true }, /^$/],
+    [{ cluster: 'c2' }, /use that cluster's context/],
+  ]
+  for (const [more, words] of cases) t.match(obstaclesOf({ ...base, ...more }).join(), words)
+  const shown = removalPlan({ ...base, copies: [{ nodeName: 'h1', volumes: ['db'] }] })
+  t.match(shown, {
+    servers: [{ target: 'h4', steps: ['become a manager'] }, { target: 'admin@h1' }],
+    notes: [/spare copy of db/],
+  })
+  t.match(removalPlan({ ...base, staying: nodes.slice(1, 3) }).notes, [/two managers are left/])
+})

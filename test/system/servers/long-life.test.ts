@@ -1,0 +1,96 @@
+/** Servers that come and go, on real servers. */
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t, { type Test } from 'tap'
+import { bootServers, outcomeOf, type Servers, serversObstacle } from '../../support/servers.js'
+
+const [skip, timeout] = [serversObstacle() ?? false, 840_000]
+t.setTimeout(timeout)
+
+async function open(t: Test, count: number) {
+  const servers = await bootServers(count)
+  t.teardown(servers.stop)
+  const server = (words: string) => servers.skein(['server', ...words.split(' '), '--ssh-config', servers.sshConfig])
+  return { ...servers, server }
+}
+
+async function roles({ skein }: Servers): Promise<string> {
+  const { items } = JSON.parse((await skein(['node', 'ls', '--format', 'json'])).stdout) as { items: Record<string, string>[] }
+  return items.map(({ name, role, state }) => `${name} ${role} ${state}`).join(', ')
+}
+
+/** Ends the whole command after each script that it runs for the first time. */
+const killingSsh = `#!/bin/sh
+PATH=\${PATH#*:}
+case "$*" in *base64*) ;; *) exec ssh "$@" ;; esac
+cat >"$HOME/input.$$"; ssh "$@" <"$HOME/input.$$"; code=$?
+mkdir "$HOME/seen.$(cksum <"$HOME/input.$$" | tr -d ' ').$(echo "$*" | grep -o ' -- h.' | tail -c 3)" 2>/dev/null && kill -KILL 0
+exit $code
+`
+
+t.test('server add goes on after a kill at each step', { skip, timeout }, async (t) => {
+  const servers = await open(t, 3)
+  writeFileSync(join(servers.home, 'bin/ssh'), killingSsh, { mode: 0o755 })
+  const seen = new Set<string>()
+  let kills = 0
+  for (; ; kills++) {
+    const child = servers.start(
+      ['skein', 'server', 'add', 'admin@h1', 'admin@h2', 'admin@h3', '-y', '--ssh-config', servers.sshConfig],
+      { TMPDIR: servers.home },
+    )
+    child.stderr.on('data', (chunk) => {
+      const news =
+        String(chunk)
+          .match(/^(?:admin@h\d: |context ).*/gm)
+          ?.filter((line) => !seen.has(line)) ?? []
+      for (const line of news) seen.add(line)
+      if (news.length > 0 && child.pid !== undefined) process.kill(-child.pid, 'SIGKILL')
+    })
+    const { code, stderr } = await outcomeOf(child)
+    if (code !== null && t.equal(code, 0, 'the last run succeeds', { stderr }) !== undefined) break
+  }
+  t.ok(kills >= 12, `${kills} runs were killed`)
+  t.equal(await roles(servers), 'h1 manager ready, h2 manager ready, h3 manager ready')
+  t.equal(JSON.parse(readFileSync(join(servers.home, '.config/skein/contexts.json'), 'utf8')).contexts.length, 1)
+})
+
+t.test('servers come one at a time, and go', { skip, timeout }, async (t) => {
+  const servers = await open(t, 4)
+  const { server, skein, on } = servers
+  for (const target of ['h1', 'h2']) t.match(await server(`add ${target} -y`), { code: 0 })
+  t.equal(await roles(servers), 'h1 manager ready, h2 worker ready')
+  for (const target of ['h3', 'h4']) t.match(await server(`add ${target} -y`), { code: 0 })
+  t.equal(await roles(servers), 'h1 manager ready, h2 manager ready, h3 manager ready, h4 worker ready')
+
+  t.match(await server('add -y --log-keep 2d'), { code: 0 }, 'a setting changes')
+  for (const n of [1, 4]) t.match(await on(n, 'ps -o args= -C node'), /--log-keep 2d/)
+  t.match(await server('add -y --http 192.0.2.1:9100'), { code: 1, stderr: /h1: the peer does not start[\s\S]*runs as before/ })
+  t.notMatch(await on(1, 'systemctl is-active skein && cat /etc/systemd/system/skein.service'), '192.0.2.1')
+
+  const image = 'mkdir -p /srv/i/bin; cp /bin/busybox /srv/i/bin; tar -C /srv/i -c . | docker import - box'
+  for (const n of [2, 3, 4]) await on(n, image)
+  writeFileSync(join(servers.home, 'sent.txt'), 'sent from the laptop\n')
+  const box = {
+    image: 'box',
+    command: ['/bin/busybox', 'sleep', '1d'],
+    init: true,
+    deploy: { placement: { constraints: ['node.name!=h1'] } },
+  }
+  const services = { db: { ...box, volumes: ['data:/data', './sent.txt:/sent.txt:ro'] } }
+  writeFileSync(join(servers.home, 'compose.yaml'), JSON.stringify({ name: 'a', services, volumes: { data: {} } }))
+  t.match(await skein(['deploy', '-y']), { code: 0 })
+  const holder = /a_data +local +(h\d)/.exec((await skein(['volume', 'ls'])).stdout)?.[1]
+  const refused = await server(`rm ${holder} -y --purge --force`)
+  t.match(refused, { code: 1, stderr: /a_data has its data there; move it first: skein volume move a_data h\d/ })
+  if (holder !== 'h4') t.match(await skein(['volume', 'move', 'a_data', 'h4']), { code: 0 })
+
+  await servers.cut(1)
+  t.match((await server('ls')).stdout, /^h1 +h1 +manager .*cannot be reached/m)
+  t.match(await server('rm h1 -y'), { code: 1, stderr: /gone for good, add --force/ })
+  t.match(await server('rm h1 -y --force'), { code: 0 })
+  t.equal(await roles(servers), 'h2 manager ready, h3 manager ready, h4 manager ready', 'a worker has replaced the dead manager')
+  t.match(await server('rm h2 h3 -y --purge'), { code: 0 })
+  t.equal(await roles(servers), 'h4 manager ready')
+  t.notMatch((await skein(['doctor'])).stdout, 'no node that is up holds')
+  t.equal((await skein(['task', 'exec', 'a_db.1', '--', '/bin/busybox', 'cat', '/sent.txt'])).stdout, 'sent from the laptop\n')
+})
