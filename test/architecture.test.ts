@@ -176,7 +176,10 @@ t.test('outside drivers/, only driver-abilities knows a driver by its name', asy
 t.test('a peer that the command line starts loads nothing of the servers except a list of flags', async (t) => {
   const isStatic = ({ from, line, typeOnly }: Import) => !typeOnly && !/import\(/.test(read(from).split('\n')[line - 1] ?? '')
   const loaded = reachedFrom(['frontends/cli/main.ts', 'frontends/cli/all-commands.ts'], isStatic)
-  t.strictSame(loaded.filter((file) => file.startsWith('frontends/servers/')), ['frontends/servers/shared-flags.ts'])
+  t.strictSame(
+    loaded.filter((file) => file.startsWith('frontends/servers/')),
+    ['frontends/servers/shared-flags.ts'],
+  )
 })
 
 t.test('the command line and the dashboard reach a running cluster only through the public client', async (t) => {
@@ -196,6 +199,7 @@ t.test('the command line and the dashboard reach a running cluster only through 
     'drivers',
     'docker-api',
     'kubernetes',
+    'servers',
   ]
   // These files hold public functions of the package, and helpers that contact nobody.
   const alsoAllowed = [

@@ -63,7 +63,9 @@ export async function removeServers(o: RemoveOptions): Promise<ServerChange> {
   })
   const twin = unclaimed.find((node) => o.targets.includes(node.name) && !leavers.some((each) => each.node === node))
   if (twin !== undefined)
-    refuse([serverError(twin.name, 'ambiguous', 'a server and another node have this name; give user@host, or use skein node rm')])
+    refuse([
+      serverError(twin.name, 'ambiguous', 'a server and another node have this name; give user@host, or use skein node rm'),
+    ])
   const staying = nodes.filter((node) => !leavers.some((each) => each.node === node))
   const removal = { leavers, staying, cluster: (await client?.clusterStatus())?.cluster, ...(await dataOf(client)), purge, force }
   refuse(obstaclesOf(removal))

@@ -1,6 +1,6 @@
 import { dirname, join, resolve } from 'node:path'
 import type { Command } from 'commander'
-import { invalidOption } from '../../../protocol/contract/call-options.js'
+import { invalidOption } from '../../../model/options.js'
 import type { Act } from '../command.js'
 import { contextsFile } from '../contexts.js'
 import type { ExitCode } from '../exit-codes.js'

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import { type Command, Option } from 'commander'
-import { invalidOption } from '../../../protocol/contract/call-options.js'
+import { invalidOption } from '../../../model/options.js'
 import type { ChangeOptions, ListedServer, ServerChange, ServerContext, ServerPlan, ServerSettings } from '../../servers/index.js'
 import { sharedFlags } from '../../servers/shared-flags.js'
 import { type Act, formatOption } from '../command.js'
