@@ -51,7 +51,13 @@ export {
   type ServedDashboard,
   serveDashboard,
 } from './peer/index.js'
-export { type RestoredCluster, type RestoreOptions, restoreBackup } from './peer/offline/index.js'
+export {
+  type RestoredCluster,
+  type RestoreOptions,
+  type RestoreRunOptions,
+  restoreBackup,
+  restoreRun,
+} from './peer/offline/index.js'
 export type { AccessKey, AccessKeySpec, AccessKeys, NewAccessKey } from './protocol/contract/access.js'
 export type {
   KeyChange,
@@ -141,6 +147,14 @@ export type {
   SecretSpec,
   Secrets,
 } from './protocol/contract/data/payloads.js'
+export type {
+  RebuildEvent,
+  RebuildPlan,
+  RebuildStatus,
+  Rebuilds,
+  RestoreVolumesOptions,
+  VolumePlacement,
+} from './protocol/contract/data/rebuild.js'
 export type { PushOptions, StoredImage } from './protocol/contract/data/stored-images.js'
 export type {
   ExportCall,

@@ -14,6 +14,7 @@ const exported: Readonly<Record<string, readonly string[]>> = {
     'makeFoundingToken',
     'processDriver',
     'restoreBackup',
+    'restoreRun',
     'serveDashboard',
     'verifyBackup',
     'writeBackup',

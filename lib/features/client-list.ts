@@ -11,6 +11,7 @@ import { machinesClient } from './machines/client.js'
 import type { HandleWorld } from './machines/handle.js'
 import { problemsClient } from './problems/client.js'
 import { queuesClient } from './queues/client.js'
+import { rebuildClient } from './rebuild/client.js'
 import { routesClient } from './routes/client.js'
 import { stacksClient } from './stacks/client.js'
 import { topicsClient } from './topics/client.js'
@@ -33,6 +34,7 @@ export function featureMembers(world: ClientWorld & Coordinated & HandleWorld) {
     ...routesClient(world),
     ...usageClient(world),
     ...backupClient(world),
+    ...rebuildClient(world),
     ...problemsClient(world),
   }
 }

@@ -16,6 +16,7 @@ import { machinesManager } from './machines/manager.js'
 import { namespacesManager } from './namespaces/manager.js'
 import { problemsManager } from './problems/manager.js'
 import { queuesManager } from './queues/manager.js'
+import { rebuildManager } from './rebuild/manager.js'
 import { routesManager } from './routes/manager.js'
 import { stacksManager } from './stacks/manager.js'
 import { topicsManager } from './topics/manager.js'
@@ -45,6 +46,7 @@ export function managerFeatures(world: FeatureWorld, supplies: ManagerSupplies) 
     .add(machinesManager)
     .add(blobsManager)
     .add(volumesManager)
+    .add(rebuildManager)
     .add(namespacesManager)
     .add(imagesManager)
     .add(stacksManager)

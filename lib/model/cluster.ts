@@ -1,3 +1,4 @@
+import type { Rebuild } from './data/rebuild.js'
 import type { Access } from './nodes/access.js'
 import { check, number, object, plainData, wholeNumber } from './validate.js'
 
@@ -23,6 +24,8 @@ export interface Cluster {
   readonly expect?: number
   /** The ids of the clusters from whose backups this one stems, newest first. The engines still have their images. */
   readonly restoredFrom?: readonly string[]
+  /** Set if an off-site run has founded this cluster. */
+  readonly rebuild?: Rebuild
 }
 
 export interface FormerNode {

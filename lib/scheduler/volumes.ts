@@ -2,6 +2,7 @@
 
 import { dataOf, keyOf } from '../model/data/volume.js'
 import type { Task } from '../model/tasks/task.js'
+import { rebuildHold } from '../protocol/store/nouns/cluster/rebuild.js'
 import { transferHolding } from '../protocol/store/nouns/transfer/queries.js'
 import { boundVolumesOfTask, homeOf, homesOfTask, type VolumeHome } from '../protocol/store/nouns/volume/queries.js'
 import type { View } from '../protocol/store/view.js'
@@ -36,7 +37,12 @@ export class VolumePlacer {
     this.#place = place
   }
 
-  *place(all: Group): Generator<PlacementStep, void> {
+  *place(given: Group): Generator<PlacementStep, void> {
+    const isDue = (task: Task | undefined): boolean => task === undefined || rebuildHold(this.#view, task) === undefined
+    const all = this.#view.cluster?.rebuild
+      ? { ...given, tasks: given.tasks.filter((each) => isDue(this.#view.task(each))) }
+      : given
+    if (all.tasks.length === 0) return
     if (dataOf(all.spec, all.service, 1).length === 0) return yield this.#place(all)
     const isFree = (task: Task | undefined): boolean => task === undefined || transferHolding(this.#view, task) === undefined
     const group = { ...all, tasks: all.tasks.filter((handle) => isFree(this.#view.task(handle))) }

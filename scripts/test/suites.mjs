@@ -24,6 +24,8 @@ const named = {
     'system/dashboard-many-logs',
     'system/server-upgrade/',
     'system/servers/long-',
+    'system/rebuild/faults',
+    'system/rebuild/servers',
     'cluster/thread/chaos-all',
     ...restoreKills,
   ],

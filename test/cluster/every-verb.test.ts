@@ -25,7 +25,7 @@ const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s 
     /^(images\.(credentials|progress)|volumes\.(admit|confirm)|files\.report|services\.wake|blobs\.locate|access\.used|audit\.report|webhook\.alarm|backups\.marker)$/,
     'no key',
   ],
-  [/^(volumes\.evacuate|blobs\.check)$/, 'the cluster’s admin'],
+  [/^(volumes\.evacuate|blobs\.check|rebuild\.\w+)$/, 'the cluster’s admin'],
   [/^(status|watch|access\.self|(namespaces|queues)\.(get|list))$/, keyRoles],
   [
     /^(logs|events\.list|routes\.why|rollouts\.versions|stacks\.history|(configs|images|certificates|problems)\.list|tasks\.(addresses|stats|why))$/,

@@ -53,6 +53,7 @@ export type Change =
   | { readonly kind: 'move'; readonly service: 'db' | 'cache' }
   /** The database is copied under load, and that copy is restored over it. */
   | { readonly kind: 'restore-copy' }
+  | { readonly kind: 'restore-off-site' }
   | { readonly kind: 'run-job' }
   /** A team gets a namespace beside the shop, deploys with an access key, and leaves. */
   | { readonly kind: 'tenant' }
@@ -111,6 +112,7 @@ const changeWords = {
   drain: { host: targets, seconds },
   move: { service: ['db', 'cache'] },
   'restore-copy': {},
+  'restore-off-site': {},
   'run-job': {},
   tenant: {},
   backup: {},

@@ -80,6 +80,7 @@ export const exemptions: Readonly<Record<string, readonly Verb[]>> = {
     'volumes.discard',
   ],
   "They change the cluster's members, which is the drill's subject.": ['nodes.role', 'nodes.leave', 'nodes.remove'],
+  'It acts only in a rehearsal, which no shape is.': ['rebuild.start'],
   'It acts through constraints, which no shape has.': ['nodes.label'],
   'They act in parts of the proxy that are not pretended.': ['routes.hold', 'certificates.renew'],
   'They begin the same work as `deploy` and `move`.': ['services.ensure', 'volumes.evacuate'],

@@ -75,6 +75,7 @@ export type Topic =
   | 'namespace'
   | 'purge'
   | 'keeper'
+  | 'rebuild'
 export type ProblemId = Topic | `${Topic}/${string}`
 
 /** A problem before it is folded into its cause. */

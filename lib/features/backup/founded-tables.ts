@@ -5,6 +5,7 @@ import { makeId } from '../../base/ids.js'
 import type { Random } from '../../base/random.js'
 import { releaseLevel } from '../../base/version.js'
 import { type Cluster, type ClusterSettings, defaultClusterSettings } from '../../model/cluster.js'
+import { lostBinding } from '../../model/data/rebuild.js'
 import { dataOf, isPath, marksLevel, unknownNode, type VolumeBinding } from '../../model/data/volume.js'
 import type { Access, NodeCertificate } from '../../model/nodes/access.js'
 import type { Node } from '../../model/nodes/node.js'
@@ -31,6 +32,16 @@ export interface Founder {
   readonly nowMs: number
   /** Must not be guessable. */
   readonly random: Random
+}
+
+/** What an off-site run adds to its backup of the state. */
+export interface RunFacts {
+  readonly run: string
+  readonly isRehearsal: boolean
+  /** The bindings whose data the run holds, each with the name of its node. */
+  readonly volumes: readonly { readonly binding: string; readonly nodeName: string }[]
+  /** The bindings that had nothing to lose. */
+  readonly withoutData: readonly string[]
 }
 
 /**
@@ -87,7 +98,7 @@ export class FoundedTables {
    * @param copies The files of blobs that the founder's directory will hold.
    * @throws {SkeinError} ERR_SKEIN_CORRUPT when the rows are inconsistent
    */
-  finish(file: string, copies: ReadonlySet<string> = new Set()): Tables {
+  finish(file: string, copies: ReadonlySet<string> = new Set(), run?: RunFacts): Tables {
     const [tables, { cluster, nowMs: atMs }] = [this.#tables, this.#founder]
     for (const { isRestored: _, ...blob } of tables.blobs())
       if (copies.has(blob.file ?? ''))
@@ -100,16 +111,40 @@ export class FoundedTables {
     tables.write({ kind: 'counters', key: '', record: { ...tables.counters, fenceBase } })
     for (const record of this.#locatesPaths ? [] : unlocatedPaths(tables))
       tables.write({ kind: 'volume', key: record.name, record })
-    const ops = foundingOps(this.#old?.settings ?? defaultClusterSettings, this.#nodes, this.#founder)
+    if (run !== undefined) loseData(tables, run)
+    const others = this.#nodes.filter(({ name }) => name !== this.#founder.node.name)
+    const nodes = run === undefined ? this.#nodes : this.#nodes.filter((node) => !others.includes(node))
+    const ops = foundingOps(this.#old?.settings ?? defaultClusterSettings, nodes, this.#founder)
     const { outcome } = applyCommand(tables, { requestId: `restore-${cluster}`, atMs, by: 'leader', ops }, this.#index)
     if (!outcome.ok) throw refusalOf(outcome)
     const restoredFrom = [this.#old?.id ?? [], this.#old?.restoredFrom ?? []].flat().slice(0, restoresMax)
-    tables.write({ kind: 'cluster', key: '', record: { ...(tables.cluster as Cluster), restoredFrom } })
+    const rebuild = run && {
+      run: run.run,
+      nodes: others.map(({ name, labels, availability }) => ({ name, labels, availability })),
+      ...(run.isRehearsal && { started: [] }),
+    }
+    tables.write({
+      kind: 'cluster',
+      key: '',
+      record: { ...(tables.cluster as Cluster), restoredFrom, ...(rebuild && { rebuild }) },
+    })
     const broken = brokenInvariants(tables)
     if (broken.length === 0) return tables
     const words = `${file}: the backup is inconsistent: ${broken.join('; ')}; restore an older one`
     throw new SkeinError('ERR_SKEIN_CORRUPT', words, { file })
   }
+}
+
+/** Makes all data wait for its import. Copies that a machine still has are found again by their notes. */
+function loseData(tables: Tables, { volumes, withoutData }: RunFacts): void {
+  for (const { id } of [...tables.spares()]) tables.write({ kind: 'spare', key: id, record: undefined })
+  for (const { name, node, nodeName, hasData, awaits } of [...tables.volumes()]) {
+    const isEmpty = !hasData || awaits === 'creation' || withoutData.includes(name)
+    if (node !== undefined) tables.write({ kind: 'volume', key: name, record: isEmpty ? undefined : lostBinding(name, nodeName) })
+  }
+  // Data may have been bound or moved between its copy and the backup of the state.
+  for (const { binding, nodeName } of volumes)
+    tables.write({ kind: 'volume', key: binding, record: lostBinding(binding, nodeName) })
 }
 
 /**

@@ -6,6 +6,7 @@ import { pause, settlesWithin } from '../../base/pause.js'
 import { systemRandom } from '../../base/system.js'
 import { checkHosts } from '../../control/manager/engines/check-hosts.js'
 import type { AlarmState, WebhookSpec } from '../../protocol/contract/insight/problems.js'
+import { isRehearsal } from '../../protocol/store/nouns/cluster/rebuild.js'
 import { type CollectorWorld, ProblemCollector } from './collector.js'
 import type { Reporter } from './webhook/reporter.js'
 
@@ -83,7 +84,7 @@ export class ProblemMonitor {
         if (leading()) this.#checkHostAgain()
         if (leading()) void this.collector.listeners.step(new Set(this.collector.seenIds()))
         else this.collector.listeners.forget()
-        const reporter = await this.#openReporter()
+        const reporter = isRehearsal(store.view()) ? undefined : await this.#openReporter()
         if (reporter !== undefined) await reporter.step()
         else if (leading()) this.collector.look()
       } catch (error) {

@@ -8,6 +8,7 @@ import { resolveDependency } from '../../model/spec/order.js'
 import type { Service } from '../../model/spec/service.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import type { Service as Shown } from '../../protocol/contract/service-state.js'
+import { isPaused } from '../../protocol/store/nouns/cluster/rebuild.js'
 import { closedEverywhere, ofListener, ofReach } from './of-ports.js'
 import { endOfTasks, ofTasks } from './of-tasks.js'
 import { ofErrors } from './of-traffic.js'
@@ -23,7 +24,7 @@ export function* findServices(facts: Facts, nodes: ReadonlyMap<string, Found>): 
   const [slotsMax, closedPorts] = [slotsForEach(facts), closedEverywhere(facts)]
   for (const service of facts.view.services()) {
     // The caller of a one-off job gets its outcome, and a pre-deploy job shows in the gate of its service.
-    if (isOneOff(service.spec)) continue
+    if (isOneOff(service.spec) || isPaused(facts.view, service)) continue
     const shown = presentService(facts.view, service)
     const rollout = ofRollout(facts, service, shown) ?? ofPort(service, shown)
     const mayHaveTasks = shown.job === undefined ? shown.desired > 0 : shown.job.state === 'running'

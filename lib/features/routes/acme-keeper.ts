@@ -7,6 +7,7 @@ import { type KeeperLoop, type KeeperWorld, keeper, type Next } from '../../cont
 import { listProblems, type Proxies } from '../../control/manager/proxies.js'
 import { type AcmeOptions, acmeSecretName, isWildcard } from '../../model/traffic/http-route.js'
 import type { Op } from '../../protocol/store/command.js'
+import { isRehearsal } from '../../protocol/store/nouns/cluster/rebuild.js'
 import { quotaOf } from '../../protocol/store/nouns/namespace/quotas.js'
 import { allRoutes } from '../../protocol/store/nouns/service/http-routes.js'
 import { newKey, type OrderWorld, orderCertificate } from './acme-order.js'
@@ -63,7 +64,9 @@ export class AcmeKeeper {
     this.#world = world
     this.loop = keeper(world, {
       name: 'acme',
-      wakeOn: (change) => change.kind === 'service' && change.type === 'set' && change.object.spec.routes !== undefined,
+      wakeOn: (change) =>
+        change.kind === 'cluster' ||
+        (change.kind === 'service' && change.type === 'set' && change.object.spec.routes !== undefined),
       gatherMs: 0,
       round: () => this.#round(),
     })
@@ -82,6 +85,7 @@ export class AcmeKeeper {
   /** Orders the host's certificate in the next round, even if it is not due. Returns the reason if that is not possible. */
   renew(host: string): string | undefined {
     if (this.isRenewing(host)) return undefined
+    if (isRehearsal(this.#world.store.view())) return 'ACME is paused during the rehearsal'
     const [nowMs, namespace] = [this.#world.clock.wallMs(), this.#hosts().get(host)]
     const { notBeforeMs = 0 } = this.#failures.get(host) ?? {}
     if (notBeforeMs > nowMs) return `the authority takes no order before ${new Date(notBeforeMs).toISOString()}`
@@ -94,7 +98,8 @@ export class AcmeKeeper {
   }
 
   async #round(): Promise<Next> {
-    const { clock } = this.#world
+    const { clock, store } = this.#world
+    if (isRehearsal(store.view())) return undefined
     const hosts = this.#hosts()
     for (const host of this.#failures.keys()) if (!hosts.has(host)) this.#failures.delete(host)
     for (const host of this.#asked) if (!hosts.has(host)) this.#asked.delete(host)

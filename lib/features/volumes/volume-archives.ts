@@ -98,13 +98,20 @@ export function archivesOver({ call, caller }: Calls, wait: Wait): Pick<VolumeTr
         onWarning: o.onWarning,
       })
       let offset = 0
+      // The next piece is read while this one travels.
+      let sending: Promise<unknown> = Promise.resolve()
       try {
         for await (const frames of framesOf(changes, feedBytesMax * 0.8)) {
-          for (let at = 0; at < frames.length; at += feedBytesMax)
-            await call('volumes.feed', { id, offset: offset + at, data: frames.subarray(at, at + feedBytesMax) }, step)
+          for (let at = 0; at < frames.length; at += feedBytesMax) {
+            await sending
+            sending = call('volumes.feed', { id, offset: offset + at, data: frames.subarray(at, at + feedBytesMax) }, step)
+            sending.catch(() => undefined) // awaited above, or below
+          }
           offset += frames.length
         }
+        await sending
       } catch (cause) {
+        await sending.catch(() => undefined) // the first error is the cause
         const isBadlyZipped = String((cause as { code?: string }).code).startsWith('Z_')
         const isDamaged = isBadlyZipped || isSkeinError(cause, 'ERR_SKEIN_BAD_MESSAGE')
         if (!(cause instanceof Refusal) && !isDamaged) throw cause

@@ -8,6 +8,7 @@ import { addDashboardCommand } from './commands/dashboard.js'
 import { addBackupCommands } from './commands/data/backup.js'
 import { addImageCommands } from './commands/data/image.js'
 import { addPayloadCommands } from './commands/data/payload.js'
+import { addRehearsalCommands } from './commands/data/rebuild.js'
 import { addRegistryCommands } from './commands/data/registry.js'
 import { addVolumeCommands } from './commands/data/volume.js'
 import { addDemoCommand } from './commands/demo.js'
@@ -78,6 +79,7 @@ export function addAllCommands(program: Command, world: CliWorld, finish: (code:
   addContextCommands(program, act)
   addSecurityCommands(program, act)
   addBackupCommands(program, act)
+  addRehearsalCommands(program, act)
   addRaftCommands(program, act)
   // Docker's longer names of the two most typed commands, and its spelling of a flag.
   for (const noun of program.commands)

@@ -16,7 +16,7 @@ export interface TextSink {
 }
 
 /** As much of a peer as `skein up` needs. */
-export interface PeerHandle extends Pick<Cluster, 'invite' | 'doctor'> {
+export interface PeerHandle extends Pick<Cluster, 'invite' | 'doctor' | 'rebuild'> {
   readonly id: string
   readonly name: string
   readonly role: 'manager' | 'worker'

@@ -1,11 +1,11 @@
 /** `server add`: inspects, plans, and then founds or joins. */
+
 import { hostname } from 'node:os'
 import { isSkeinError, messageOf } from '../../base/errors.js'
-import { formatHostPort } from '../../base/host-port.js'
 import { makeId } from '../../base/ids.js'
 import { systemRandom } from '../../base/system.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
-import type { Client, Cluster } from '../../protocol/contract/cluster.js'
+import type { Client } from '../../protocol/contract/cluster.js'
 import { bringSoftware, configure, type InstallOptions, prepare } from './carry-out.js'
 import { isMember, type Situation } from './draft.js'
 import { addRules, checkVisitors, undialled } from './firewall.js'
@@ -22,7 +22,8 @@ import {
 import type { Server } from './inspect.js'
 import type { Build } from './parcel.js'
 import { isManager, planServers, type Work } from './plan.js'
-import { type Shell, serverError } from './ssh.js'
+import { type Founding, openFounding, type RestoreServersOptions } from './restore.js'
+import { serverError } from './ssh.js'
 
 /** The options of `addServers`. */
 export interface AddOptions extends InstallOptions {
@@ -34,21 +35,8 @@ export interface AddOptions extends InstallOptions {
   readonly advertise?: Readonly<Record<string, string>> | undefined
   /** Whether to add rules to an active ufw. Default true. */
   readonly firewall?: boolean | undefined
-  /** @internal */
-  readonly founding?: Founding | undefined
-}
-
-/** Founds the cluster in another way than from nothing. @internal */
-export interface Founding {
-  /** Replaces the plan's summary. */
-  readonly summary: string
-  /** Fills the first server's directory, unless its peer runs already. `skein` is on the PATH, and the directory is the user skein's. */
-  prepare(
-    shell: Shell,
-    node: { readonly dir: string; readonly name: string; readonly address: string | undefined },
-  ): Promise<void>
-  /** Runs after all servers have joined. */
-  finish(cluster: Cluster): Promise<void>
+  /** Founds the cluster from an off-site run, and restores its volumes. `context` is not used then. */
+  readonly restore?: RestoreServersOptions | undefined
 }
 
 type Job = Server & { readonly work: Work }
@@ -63,7 +51,9 @@ type Job = Server & { readonly work: Work }
  * if (context !== undefined) await (await connectThroughSsh(context)).stop()
  * @throws ERR_SKEIN_SERVER, ERR_SKEIN_UNREACHABLE, ERR_SKEIN_INVALID_OPTION
  */
-export async function addServers(o: AddOptions): Promise<ServerChange & { readonly context: ServerContext | undefined }> {
+export async function addServers(given: AddOptions): Promise<ServerChange & { readonly context: ServerContext | undefined }> {
+  // The context of a lost cluster leads nowhere, even if its servers have kept their addresses.
+  const o = given.restore === undefined ? given : { ...given, context: undefined }
   const { targets, advertise = {}, firewall = true } = o
   if (targets.length === 0 && !o.context?.targets.length)
     throw invalidOption('targets', 'targets: expected at least one server', targets)
@@ -78,6 +68,7 @@ export async function addServers(o: AddOptions): Promise<ServerChange & { readon
   const distinct = opened.servers.filter(
     ({ facts }, at, all) => all.findIndex((each) => each.facts.machine === facts.machine) === at,
   )
+  const founding = o.restore && (await openFounding(o.restore, distinct, o.signal))
   const cluster = await findCluster(distinct, o)
   // A server of the context that was emptied or removed is only added when it is named.
   const isListed = ({ facts }: Server) => facts.identity?.cluster === cluster?.id && isMember(facts, cluster)
@@ -101,14 +92,14 @@ export async function addServers(o: AddOptions): Promise<ServerChange & { readon
   )
   const use = `${o.context === undefined ? 'adopt' : 'join'} the cluster ${cluster?.id}`
   const plan = {
-    summary: o.founding?.summary ?? (cluster === undefined ? 'found a new cluster' : use),
+    summary: founding?.summary ?? (cluster === undefined ? 'found a new cluster' : use),
     servers: shown.servers,
-    notes: [...shown.notes, ...absent.map(messageOf), ...skipped],
+    notes: [...(founding?.notes ?? []), ...shown.notes, ...absent.map(messageOf), ...skipped],
   }
   if ((await o.confirm?.(plan)) === false) return { plan, isApplied: false, warnings: [], context: o.context }
   const kept = (target: string) => opened.failures.has(target) || servers.some(({ facts }) => facts.target === target)
   const known = [...new Set([...(o.context?.targets ?? []), ...targets])].filter(kept)
-  return { plan, isApplied: true, ...(await carryOut(jobs, known, build, o)) }
+  return { plan, isApplied: true, ...(await carryOut(jobs, known, build, o, founding)) }
 }
 
 /** The cluster that the servers join, or undefined if they found one. */
@@ -155,7 +146,13 @@ async function dialEachOther(jobs: readonly Job[], isDue: (work: Work) => boolea
   return (await Promise.all(jobs.map(dial))).flat()
 }
 
-async function carryOut(jobs: readonly Job[], targets: readonly string[], build: Build, o: AddOptions) {
+async function carryOut(
+  jobs: readonly Job[],
+  targets: readonly string[],
+  build: Build,
+  o: AddOptions,
+  founding: Founding | undefined,
+) {
   const starting = (...starts: Work['start'][]) => jobs.filter(({ work }) => starts.includes(work.start))
   const say = ({ facts }: Job, text: string) => o.onProgress?.(`${facts.target}: ${text}`)
   await onEach(jobs, (job) => (job.work.rules.length > 0 ? addRules(job.shell, job.work.rules) : undefined))
@@ -163,9 +160,9 @@ async function carryOut(jobs: readonly Job[], targets: readonly string[], build:
   if (blocked !== undefined) throw blocked
   await onEach(jobs, (job) => bringSoftware(job, job.work, build, o))
   await onEach(starting('found', 'resume', undefined), async (job) => {
-    const { facts, name, address, start } = job.work
-    const fill = async () => o.founding?.prepare(job.shell, { dir: facts.dir, name, address: address && formatHostPort(address) })
-    await configure(job, job.work, job === jobs[0] && start !== undefined ? { fill } : {})
+    const { facts, name, start } = job.work
+    const fill = async () => founding?.prepare(job.shell, facts.dir, name)
+    await configure(job, job.work, start === 'found' ? { fill } : {})
     if (start !== undefined) say(job, start === 'found' ? 'has founded the cluster' : 'its peer runs')
   })
   const manager = jobs.find(({ work }) => isManager(work))
@@ -200,7 +197,7 @@ async function carryOut(jobs: readonly Job[], targets: readonly string[], build:
     await changeRole(client, name, name, 'promote', o)
   context = { connect: withManagers(context.connect, items), targets }
   await o.onContext?.(context)
-  await o.founding?.finish(client)
+  await founding?.finish(client)
   return { context, warnings: await warningsOf(jobs, client, o) }
 }
 

@@ -121,6 +121,8 @@ export interface Spare extends NodeRef, InNamespace {
   readonly isFound?: boolean
   /** An upload that has not arrived completely. */
   readonly isOpen?: boolean
+  /** An upload that is written under the data's usual name: see `features/volumes/transfers/in-place`. */
+  readonly isInPlace?: boolean
   /** Of a `source`: a task has been given the data on the target. */
   readonly isTried?: boolean
   /** Of a `copy`: what a restore has overwritten. It has `expiresAtMs`, counts towards no quota or `keep`, and blocks no removal. */
@@ -144,8 +146,8 @@ export function isHolding({ kind, phase }: Transfer): boolean {
 }
 
 /** True if the data lies in a volume of its own, and not under its usual name. */
-export function liesApart({ kind }: Pick<Spare, 'kind'>): boolean {
-  return kind === 'copy' || kind === 'upload'
+export function liesApart({ kind, isInPlace }: Pick<Spare, 'kind' | 'isInPlace'>): boolean {
+  return kind === 'copy' || (kind === 'upload' && !isInPlace)
 }
 
 /** True if `inner` is the same volume or path as `outer`, or lies in it. */

@@ -18,9 +18,9 @@ interface Brought {
   readonly labels: Readonly<Record<string, string>>
 }
 
-/** Merges a joining node's settings with its placeholder. The node's labels win, and so does its availability unless `active`. */
-export function withRestored({ availability, labels }: Brought, known: Node | undefined): Brought {
-  if (known === undefined || !isRestoredNode(known)) return { availability, labels }
+/** Merges a joining node's settings with those of the old cluster's node. The node's labels win, and so does its availability unless `active`. */
+export function withRestored({ availability, labels }: Brought, known: Brought | undefined): Brought {
+  if (known === undefined) return { availability, labels }
   return { availability: availability === 'active' ? known.availability : availability, labels: { ...known.labels, ...labels } }
 }
 

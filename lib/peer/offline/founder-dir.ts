@@ -17,6 +17,7 @@ import { ignoreInGit } from '../directory/git-ignore.js'
 import { forOwner } from '../directory/owner.js'
 import { openStateDir, type StoredIdentity, stateDirAt, unusable, writeIdentity } from '../directory/state-dir.js'
 import { planPeer } from '../joining/startup-plan.js'
+import { runNoteFile } from './run-note.js'
 
 export interface PlannedFounder extends Founder {
   readonly identity: StoredIdentity
@@ -55,8 +56,10 @@ export async function planFounder({ dir, name, nowMs, random }: FounderOptions):
   }
 }
 
-/** Entries that hold no state: that of a freshly formatted volume, and what `rm dir/*` leaves behind. */
-const notOurs = new Set(['lost+found', '.gitignore'])
+/** Entries that hold no state, such as that of a freshly formatted volume, and what `rm dir/*` leaves behind. */
+const notOurs = new Set(['lost+found', '.gitignore', runNoteFile])
+/** What `writeFounder` creates. */
+export const founderNames = [keyFile, 'raft', 'identity.json', 'db', 'blobs']
 
 /** @throws {SkeinError} ERR_SKEIN_DIR_IN_USE (a peer runs there), ERR_SKEIN_PRECONDITION (it is not empty), ERR_SKEIN_DIR_UNUSABLE */
 export async function refuseUsed(dir: string): Promise<void> {
@@ -70,6 +73,7 @@ export async function refuseUsed(dir: string): Promise<void> {
 
 /**
  * Writes the keys first and the identity last, so that a peer refuses a directory left incomplete by a crash.
+ * @param tablesOf Called after the last copy, because a backup ends with rows.
  * @throws {SkeinError} as `refuseUsed`, and ERR_SKEIN_STORAGE
  */
 export function writeFounder(...given: Parameters<typeof writeFiles>): Promise<void> {
@@ -79,7 +83,7 @@ export function writeFounder(...given: Parameters<typeof writeFiles>): Promise<v
 async function writeFiles(
   path: string,
   founder: PlannedFounder,
-  tables: Tables,
+  tablesOf: () => Tables,
   copies: AsyncIterable<CopyPart> | readonly CopyPart[] = [],
 ): Promise<void> {
   const { cluster, node, identity, keys, dataKey } = founder
@@ -94,20 +98,21 @@ async function writeFiles(
   let isDone = false
   try {
     await new KeyStore(path).write(keys)
+    await writeCopies(dir.blobs, copies).catch((cause: unknown) => {
+      throw cause instanceof SkeinError ? cause : unusable(dir, cause)
+    })
+    const tables = tablesOf()
     await writeFirstLog(tables, { dir: dir.raft, raftId: node.raftId, sealing: { cluster, dataKey } })
     const note = await AppliedNote.open(storage, systemClock)
     note.reached(tables.version)
     await note.close()
-    await writeCopies(dir.blobs, copies).catch((cause: unknown) => {
-      throw cause instanceof SkeinError ? cause : unusable(dir, cause)
-    })
     await writeIdentity(dir, identity)
     await ignoreInGit(path)
     isDone = true
   } finally {
     await storage.close()
     // On failure, remove only what this call created.
-    const made = wasThere ? [keyFile, 'raft', 'identity.json', 'db', 'blobs'].map((name) => join(path, name)) : [path]
+    const made = wasThere ? founderNames.map((name) => join(path, name)) : [path]
     if (!isDone) for (const each of made) await rm(each, { recursive: true, force: true })
   }
 }
@@ -140,7 +145,7 @@ async function namesIn(dir: string): Promise<readonly string[]> {
 }
 
 /** The database's lock is the directory's lock. */
-async function refuseRunning(dir: string): Promise<void> {
+export async function refuseRunning(dir: string): Promise<void> {
   try {
     await (await LevelStorage.open(stateDirAt(dir).db)).close()
   } catch (error) {

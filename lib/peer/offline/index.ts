@@ -4,4 +4,23 @@
  * May import: all lower layers, peer. Must never know: the command line.
  * @module
  */
-export { type RestoredCluster, type RestoreOptions, restoreBackup } from './restore.js'
+import type { RestoredCluster, RestoreRunOptions } from './restore.js'
+
+export { type RestoredCluster, type RestoreOptions, type RestoreRunOptions, restoreBackup } from './restore.js'
+
+/**
+ * Creates the directory of a new cluster's first manager from an off-site run. Start the peer on it, and call
+ * `rebuild.restoreVolumes`. Until its data is back, a task waits.
+ * @returns undefined if an earlier call has founded this directory; the target is not asked then
+ * @throws {SkeinError} the errors of `restoreBackup`, ERR_SKEIN_NOT_FOUND (no such run), ERR_SKEIN_AMBIGUOUS (several clusters)
+ * @example
+ * import { createPeer, restoreRun } from 'skein'
+ *
+ * const source = { url: 's3://backups/shop', passphrase: 'a long passphrase' }
+ * await restoreRun({ ...source, dir: '.skein' })
+ * const peer = await createPeer({ dir: '.skein' })
+ * await peer.rebuild.restoreVolumes(source)
+ */
+export async function restoreRun(options: RestoreRunOptions): Promise<RestoredCluster | undefined> {
+  return await (await import('./restore-run.js')).restoreRun(options)
+}

@@ -1,15 +1,18 @@
 /** Founds a new cluster from a backup, as the directory of its first manager. */
 
-import { type FileHandle, open } from 'node:fs/promises'
+import { createReadStream } from 'node:fs'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { systemClock, systemRandom } from '../../base/system.js'
-import type { CopyPart } from '../../features/backup/index.js'
+import type { CopyPart, RunFacts } from '../../features/backup/index.js'
 import { checkNodeName } from '../../model/nodes/check-node.js'
 import { refuseUnknown } from '../../protocol/contract/call-options.js'
+import type { RunSource } from '../../protocol/contract/data/off-site.js'
 import { keyFromPassphrase } from '../../protocol/security/index.js'
+import type { Tables } from '../../protocol/store/index.js'
 import { thisHost } from '../host/system-world.js'
 import { checkedAs, madeUpName } from '../options.js'
 
+/** The first manager that `restoreBackup` prepares, and the passphrase. */
 export interface RestoreOptions {
   /** The first manager's directory. It must be missing or empty. */
   readonly dir: string
@@ -20,6 +23,14 @@ export interface RestoreOptions {
    * Default: the host name with a random suffix.
    */
   readonly name?: string | undefined
+}
+
+/** The run from which `restoreRun` founds a cluster, and the first manager. */
+export interface RestoreRunOptions extends RunSource, Omit<RestoreOptions, 'passphrase'> {
+  /** Keeps services, schedules, ACME and the webhook paused until `rebuild.endRehearsal`. Default false. */
+  readonly rehearse?: boolean | undefined
+  /** Called with what the run lacks, and with each newer run that was passed over. */
+  readonly onWarning?: ((text: string) => void) | undefined
 }
 
 /** The directory that `restoreBackup` has prepared, and what the backup brought into it. */
@@ -56,7 +67,7 @@ const chunkBytes = 128 * 1024
 
 /**
  * Creates the directory of a new cluster's first manager from a backup. Start it with `createPeer({ dir })` or `skein up --dir`.
- * Nothing is written until the whole backup has been read and verified.
+ * A restore that fails leaves nothing behind.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION (no backup), ERR_SKEIN_LOCKED (another passphrase), ERR_SKEIN_CORRUPT (cut or
  * changed), ERR_SKEIN_PRECONDITION (of a newer release, or the directory is not empty), ERR_SKEIN_DIR_IN_USE,
  * ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE
@@ -68,55 +79,98 @@ const chunkBytes = 128 * 1024
  */
 export async function restoreBackup(file: string, options: RestoreOptions): Promise<RestoredCluster> {
   refuseUnknown('restoreBackup', options, ['dir', 'passphrase', 'name'] satisfies (keyof RestoreOptions)[])
-  const { dir, passphrase, name = madeUpName(thisHost().hostname, systemRandom) } = options
+  return await restoreChunks(chunksOf(file), file, options)
+}
+
+/** `restoreBackup` for a backup that arrives as a stream. @param file For messages. @internal */
+export async function restoreChunks(
+  chunks: AsyncIterable<Uint8Array>,
+  file: string,
+  { dir, name, passphrase }: RestoreOptions,
+): Promise<RestoredCluster> {
+  const keyOf = async (salt: Uint8Array) => (await keyFromPassphrase(passphrase, salt)).key
+  return await foundFrom(chunks, file, { ...checkedFounder(dir, name), keyOf })
+}
+
+/** @internal */
+export function checkedFounder(dir: string, name = madeUpName(thisHost().hostname, systemRandom)) {
   if (typeof dir !== 'string' || dir === '')
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'dir: expected the path of a new directory', { option: 'dir', got: dir })
   checkedAs('name', name, checkNodeName)
+  return { dir, name }
+}
+
+interface Founding {
+  readonly dir: string
+  readonly name: string
+  keyOf(salt: Uint8Array): Promise<Uint8Array>
+  readonly run?: RunFacts
+}
+
+/** Reads the backup once. Its copies may not fit into memory, so they are written as they arrive. @internal */
+export async function foundFrom(
+  chunks: AsyncIterable<Uint8Array>,
+  file: string,
+  { dir, name, keyOf, run }: Founding,
+): Promise<RestoredCluster> {
   // Loaded lazily: the store and Raft storage are half of all modules, and most peers never restore.
   const [{ BackupReader, FoundedTables, headBytes, missingWords, readHead }, { planFounder, refuseUsed, writeFounder }] =
     await Promise.all([import('../../features/backup/index.js'), import('./founder-dir.js')])
   await refuseUsed(dir)
-  const handle = await opened(file)
+  const source = chunks[Symbol.asyncIterator]()
   try {
-    const line = await firstBytes(handle, file, headBytes)
+    const start = await takeUntil(source, (bytes) => bytes.length >= headBytes)
+    const line = start.subarray(0, headBytes)
     const head = readHead(line, file)
-    const { key } = await keyFromPassphrase(passphrase, Buffer.from(head.salt, 'base64'))
     const founder = await planFounder({ dir, name, nowMs: systemClock.wallMs(), random: systemRandom })
-    const tables = new FoundedTables(head, founder)
-    const copies = new Set<string>()
-    const reader = new BackupReader(key, line, file, (part) => copies.add(part.file))
-    for await (const chunk of chunksOf(handle, file, headBytes)) for (const row of reader.push(chunk)) tables.take(row)
-    reader.finish()
-    const whole = tables.finish(file, copies)
-    // The copies may not fit into memory, so they take a second pass.
-    async function* parts(): AsyncGenerator<CopyPart> {
-      const found: CopyPart[] = []
-      const again = new BackupReader(key, line, file, (part) => found.push(part))
-      for await (const chunk of chunksOf(handle, file, headBytes)) {
-        count(again.push(chunk))
-        yield* found.splice(0)
-      }
-      again.finish()
+    const [tables, found, copies] = [new FoundedTables(head, founder), [] as CopyPart[], new Set<string>()]
+    const reader = new BackupReader(await keyOf(Buffer.from(head.salt, 'base64')), line, file, (part) => found.push(part))
+    let whole: Tables | undefined
+    const take = (chunk: Uint8Array | undefined): void => {
+      for (const row of chunk === undefined ? [] : reader.push(chunk)) tables.take(row)
+      for (const part of found) copies.add(part.file)
+      if (chunk !== undefined) return
+      reader.finish()
+      whole = tables.finish(file, copies, run)
     }
-    await writeFounder(dir, founder, whole, copies.size === 0 ? [] : parts())
-    const missing = missingWords(whole)
+    take(start.subarray(headBytes))
+    // A backup without copies is verified before anything is written.
+    while (whole === undefined && found.length === 0) take((await source.next()).value)
+    async function* parts(): AsyncGenerator<CopyPart> {
+      for (yield* found.splice(0); whole === undefined; yield* found.splice(0)) take((await source.next()).value)
+    }
+    await writeFounder(dir, founder, () => whole as Tables, parts())
+    const restored = whole as Tables
+    const missing = missingWords(restored)
     const { cluster, created, release } = head
+    const nodes = [...restored.nodes(), ...(restored.cluster?.rebuild?.nodes ?? [])].map((node) => node.name)
     return {
       dir,
       cluster: founder.cluster,
       node: founder.node.id,
       name,
       backup: { cluster, created, release },
-      services: count(whole.services()),
-      keys: count(whole.keys('')) + whole.keyUse.keys.ofTenants,
-      secrets: count(whole.secrets()),
-      configs: count(whole.configs()),
-      nodes: [...whole.nodes()].flatMap((node) => (node.id === founder.node.id ? [] : [node.name])).sort(),
+      services: count(restored.services()),
+      keys: count(restored.keys('')) + restored.keyUse.keys.ofTenants,
+      secrets: count(restored.secrets()),
+      configs: count(restored.configs()),
+      nodes: nodes.filter((each) => each !== name).sort(),
       ...(missing.length > 0 && { missing }),
     }
   } finally {
-    await handle.close()
+    await source.return?.()
   }
+}
+
+/** Reads whole chunks until they suffice, or the source has ended. @internal */
+export async function takeUntil(source: AsyncIterator<Uint8Array>, suffices: (bytes: Buffer) => boolean): Promise<Buffer> {
+  let bytes = Buffer.alloc(0)
+  while (!suffices(bytes)) {
+    const { done, value } = await source.next()
+    if (done) break
+    bytes = Buffer.concat([bytes, value])
+  }
+  return bytes
 }
 
 function count(items: Iterable<unknown>): number {
@@ -125,32 +179,11 @@ function count(items: Iterable<unknown>): number {
   return number
 }
 
-async function opened(file: string): Promise<FileHandle> {
+async function* chunksOf(file: string): AsyncGenerator<Uint8Array> {
   try {
-    return await open(file, 'r')
+    yield* createReadStream(file, { highWaterMark: chunkBytes })
   } catch (cause) {
-    throw unreadable(file, cause)
+    const words = `${file}: the backup cannot be read: ${messageOf(cause)}; give a file that \`skein backup\` wrote`
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'file', got: file }, { cause })
   }
-}
-
-async function firstBytes(handle: FileHandle, file: string, count: number): Promise<Uint8Array> {
-  for await (const chunk of chunksOf(handle, file, 0)) return chunk.subarray(0, count)
-  return new Uint8Array()
-}
-
-async function* chunksOf(handle: FileHandle, file: string, from: number): AsyncGenerator<Uint8Array> {
-  for (let position = from; ; ) {
-    const buffer = Buffer.alloc(chunkBytes)
-    const { bytesRead } = await handle.read(buffer, 0, chunkBytes, position).catch((cause: unknown) => {
-      throw unreadable(file, cause)
-    })
-    if (bytesRead === 0) return
-    position += bytesRead
-    yield buffer.subarray(0, bytesRead)
-  }
-}
-
-function unreadable(file: string, cause: unknown): SkeinError<'ERR_SKEIN_INVALID_OPTION'> {
-  const words = `${file}: the backup cannot be read: ${messageOf(cause)}; give a file that \`skein backup\` wrote`
-  return new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'file', got: file }, { cause })
 }

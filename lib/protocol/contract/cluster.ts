@@ -19,6 +19,7 @@ import { type Blobs, blobVerbs } from './data/blobs.js'
 import { type Images, imageVerbs, type Registries } from './data/images.js'
 import { type Backups, offSiteVerbs } from './data/off-site.js'
 import { type Configs, payloadVerbs, type Secrets } from './data/payloads.js'
+import { type Rebuilds, rebuildVerbs } from './data/rebuild.js'
 import { storedImageVerbs } from './data/stored-images.js'
 import { transferVerbs } from './data/transfers.js'
 import { type Volumes, volumeVerbs } from './data/volumes.js'
@@ -155,6 +156,8 @@ export interface Cluster extends Topics, Coordination {
   readonly level: Level
   /** Replaces the tokens in join strings. */
   readonly tokens: Tokens
+  /** Brings data back from off-site runs, and controls a rehearsal. */
+  readonly rebuild: Rebuilds
   /** The cluster's certificate authority. */
   readonly ca: Authority
   /**
@@ -198,6 +201,7 @@ export const verbs = {
   ...payloadVerbs,
   ...problemVerbs,
   ...queueVerbs,
+  ...rebuildVerbs,
   ...releaseVerbs,
   ...rolloutVerbs,
   ...routeVerbs,

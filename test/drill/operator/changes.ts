@@ -75,10 +75,11 @@ export async function playChange(operator: Operator, change: Change, scene: Scen
     case 'drain':
       return drain(operator, scene.hostOf(change.host), change.seconds, scene)
     case 'move':
+    case 'restore-off-site':
     case 'restore-copy': {
       const { output, followUp } = await (change.kind === 'move'
         ? moveData(operator, change.service, scene)
-        : restoreCopy(operator, scene))
+        : restoreCopy(operator, scene, change.kind === 'restore-copy' ? 'copy' : 'off-site'))
       expectSuccess(output, scene)
       return followUp
     }

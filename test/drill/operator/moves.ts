@@ -1,11 +1,13 @@
 /** Moves and restores the shop's data while customers order. */
 import type { Output } from '../site/boot.js'
 import { hostAfter } from '../steps.js'
-import { saveCluster } from './backups.js'
+import { saveCluster, withPassphrase } from './backups.js'
 import type { Operator } from './operator.js'
 import { shopDir } from './shop.js'
 
 const database = 'shop_db-data'
+/** A directory of the host on which the command is typed. */
+const offSite = 'file:///srv'
 
 /** A command that a fault has cut off leaves its transfer running, so the rest waits until the cluster is whole. */
 export interface Transferred {
@@ -42,17 +44,23 @@ export async function moveData(
 }
 
 /** A destroyed disk may hold the copy or the database, so only the copy is taken in such a step. */
-export async function restoreCopy(operator: Operator, { losesDisk }: { readonly losesDisk: boolean }): Promise<Transferred> {
+export async function restoreCopy(
+  operator: Operator,
+  { losesDisk }: { readonly losesDisk: boolean },
+  way: 'copy' | 'off-site',
+): Promise<Transferred> {
   const { judge } = operator
   const ledger = judge.data.ledgers.order
   const [orders, home = ''] = [ledger.ids, judge.data.homes.order]
   const followUp = (): Promise<void> => tidyUp(operator)
   // The pause is too short to fail a request.
-  const copied = await operator.skein(['volume', 'copy', database, '--quiet'])
+  const taking = way === 'copy' ? ['volume', 'copy', database] : ['backup', '--to', offSite]
+  const copied = await operator.skein([...taking, '--quiet'], withPassphrase)
   if (copied.code !== 0 || losesDisk) return { output: copied, followUp }
   ledger.isLost = true
+  const from = way === 'copy' ? [] : ['--from', offSite]
   const repaired = judge.disturb('database')
-  const output = await operator.insist(['volume', 'restore', database, '--force', '--to', home])
+  const output = await operator.insist(['volume', 'restore', database, ...from, '--force', '--to', home], withPassphrase)
   repaired()
   ledger.recover(orders)
   return { output, followUp }

@@ -52,6 +52,8 @@ export async function change(operator: Operator, action: Change): Promise<void> 
       return await world.judge.service.outage(() => drain(operator, action))
     case 'move':
       return await moveData(operator, action.service)
+    // The pretended engines export nothing, so a copy stands in for the run.
+    case 'restore-off-site':
     case 'restore-copy':
       return await restoreCopy(operator)
     case 'run-job':

@@ -14,7 +14,7 @@ export function hasData(role: Server): boolean {
 function allowedMs(action: Action, role: Server): number {
   if (action.kind === 'restart-peer' || action.kind === 'upgrade' || action.kind === 'upgrade-build') return restartMs
   if (action.kind === 'move') return role === action.service ? restartMs : 0
-  if (action.kind === 'update-db' || action.kind === 'restore-copy') return role === 'db' ? restartMs : 0
+  if (action.kind === 'update-db' || action.kind.startsWith('restore-')) return role === 'db' ? restartMs : 0
   if (action.kind === 'drain') return hasData(role) ? restartMs : 0
   if (action.kind === 'registry-away') return 0
   return isFault(action) || action.kind === 'restore' ? lossMs : 0

@@ -30,6 +30,7 @@ function peerWorld(more: Partial<PeerHandle> = {}, worldMore: Parameters<typeof 
     invite: async (role) => `skein://${role}@127.0.0.1:4001`,
     namespace: () => ({ watch: async function* () {} }),
     on: () => undefined,
+    rebuild: {} as PeerHandle['rebuild'],
     doctor: () => Promise.reject(new Error('this peer is not examined')),
     async stop() {
       stops += 1

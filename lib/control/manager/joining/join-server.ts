@@ -4,7 +4,7 @@ import { type Cluster, isRefused, refusedNodes } from '../../../model/cluster.js
 import type { Access, NodeCertificate } from '../../../model/nodes/access.js'
 import { type Keyring, rotationDueInMs } from '../../../model/nodes/keyring.js'
 import type { Node, NodeRole } from '../../../model/nodes/node.js'
-import { withRestored } from '../../../model/nodes/restored-node.js'
+import { isRestoredNode, withRestored } from '../../../model/nodes/restored-node.js'
 import type { CertificateAuthority } from '../../../protocol/contract/authority.js'
 import type {
   CredentialAnswer,
@@ -283,7 +283,9 @@ export class JoinServer implements JoinApi {
     const raftId = role === 'manager' ? this.#newRaftId() : undefined
     refuseManyLabels({}, request.labels)
     const isOwnAvailability = role === 'worker' && request.availability !== 'active'
-    const { labels, availability } = withRestored(request, this.#world.store.view().nodeByName(name))
+    const [known, oldNodes] = [this.#world.store.view().nodeByName(name), this.#cluster().rebuild?.nodes]
+    const old = known !== undefined && isRestoredNode(known) ? known : oldNodes?.find((each) => each.name === name)
+    const { labels, availability } = withRestored(request, old)
     const its = { ...(isEphemeral && { isEphemeral }), ...(isOwnAvailability && { isOwnAvailability }) }
     return { op: 'node.create', id, role, raftId, name, address, availability, labels, ...its }
   }

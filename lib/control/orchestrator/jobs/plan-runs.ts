@@ -1,7 +1,9 @@
 /** Records runs, starts the scheduled runs that are due, and removes one-off jobs that are no longer needed. Pure. */
+
 import { levelOf } from '../../../model/level.js'
 import { isOneOff, oneOffLabel, preDeployLabels } from '../../../model/spec/one-off.js'
 import type { Service } from '../../../model/spec/service.js'
+import { isPaused } from '../../../protocol/store/nouns/cluster/rebuild.js'
 import type { View } from '../../../protocol/store/view.js'
 import { nothing, type PlanStep } from '../plan.js'
 import { isAwaited, overdueStep } from './pre-deploy.js'
@@ -15,7 +17,7 @@ export const oneOffKeptMs = 10 * 60_000
 export function* planJobRuns(view: View, instant: Instant): Generator<PlanStep, void> {
   for (const { id } of [...view.services()].filter(({ spec }) => spec.mode?.job !== undefined)) {
     const job = view.service(id)
-    if (job === undefined) continue
+    if (job === undefined || isPaused(view, job)) continue
     const { mode, labels = {} } = job.spec
     const parent = labels[preDeployLabels.service]
     // A one-off job is gone soon after its only run, so it needs a record only for a deadline.

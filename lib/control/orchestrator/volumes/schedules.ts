@@ -1,9 +1,11 @@
 /** The schedules and the retention of bound data. They follow from the services' specs, whether or not a task runs. Pure. */
+
 import { defaultTimezone, nextCronMs } from '../../../model/apps/cron.js'
 import { coversNames, isActive, sharesName, type Transfer } from '../../../model/data/transfer.js'
 import { backupDefaults, type VolumeBackup } from '../../../model/data/volume-backup.js'
 import type { Service } from '../../../model/spec/service.js'
 import { type Task, taskId } from '../../../model/tasks/task.js'
+import { isRehearsal } from '../../../protocol/store/nouns/cluster/rebuild.js'
 import { closureOf, copiesOf, newestGoodCopies, sourcesWithData } from '../../../protocol/store/nouns/transfer/queries.js'
 import { boundDataOfTask, homeOf, type SlotRef } from '../../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
@@ -22,6 +24,7 @@ const lateMs = 30_000
 
 /** Schedules with more data come first, because their copies also serve the schedules that they cover. */
 export function schedulesOf(view: View): readonly Schedule[] {
+  if (isRehearsal(view)) return []
   const all: Schedule[] = []
   for (const service of view.services()) if (service.spec.backup) all.push(...ofService(view, service, service.spec.backup))
   return all.sort((a, b) => b.names.length - a.names.length)

@@ -1,6 +1,6 @@
 /** Decides which nodes can take data, and the tasks that follow it. Pure. */
 
-import type { TransferPlan } from '../../../model/data/transfer.js'
+import { isActive, type TransferPlan } from '../../../model/data/transfer.js'
 import { marksLevel } from '../../../model/data/volume.js'
 import { nodeLevelOf } from '../../../model/level.js'
 import { driverObstacle, engineDriverOf } from '../../../model/nodes/driver-status.js'
@@ -89,10 +89,12 @@ export function targetsFor(
     .sort((a, b) => (loads.get(a) ?? 0) - (loads.get(b) ?? 0))
 }
 
-/** The slots that a move is about to bring to the node, which fetches their images first. */
+/** The slots that a move or a restore is about to bring to the node, which fetches their images first. */
 export function slotsComingTo(view: View, node: string): readonly SlotRef[] {
   const moves = [...view.transfers()].filter(
-    ({ kind, phase, to }) => kind === 'move' && phase === 'preparing' && to.node === node,
+    (each) =>
+      each.to.node === node && (each.kind === 'move' ? each.phase === 'preparing' : each.kind === 'restore' && isActive(each)),
   )
-  return moves.flatMap(({ names }) => followersOf(view, names))
+  const uploads = [...view.spares()].filter((each) => each.isInPlace && each.node === node)
+  return [...moves, ...uploads].flatMap(({ names }) => followersOf(view, names))
 }

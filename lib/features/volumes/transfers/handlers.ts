@@ -12,6 +12,7 @@ import { copiedWith, schedulesOf } from '../../../control/orchestrator/volumes/s
 import { absenceOf } from '../../../control/orchestrator/volumes/targets.js'
 import { holdsCopy, isRunCopy } from '../../../model/data/copy-volume.js'
 import { volumeNameForm } from '../../../model/data/mount.js'
+import { isLost } from '../../../model/data/rebuild.js'
 import { isMidway, legIdOf, noUndoWarning, safeguardsLevel, saysDiskIsFull } from '../../../model/data/restore.js'
 import { ageText, isActive, type Spare, type Transfer, type TransferPlan } from '../../../model/data/transfer.js'
 import { dataWords, isPath, shellName, sourceOf, unscopedData } from '../../../model/data/volume.js'
@@ -40,6 +41,7 @@ import { presentSpares } from '../disks/present-spares.js'
 import { bindingNamed } from '../handlers.js'
 import { faultOfData, movePlan, refusal, returnPlan, sameNamespace, senderOf } from './begin.js'
 import { exportFrames } from './export.js'
+import { arrivalOps, placesInPlace } from './in-place.js'
 import { bytesLeftIn, placesOf } from './places.js'
 import { restorePlan } from './restore-plan.js'
 import { destinationOf } from './seen-data.js'
@@ -71,8 +73,12 @@ export function transferHandlers(
   const openUpload = (visibility: Visibility, id: string) => {
     const spare = spareNamed(view(), visibility, id)
     if (spare.kind !== 'upload' || isInUse(view(), spare)) missing('upload', id)
-    const order = { id, places: placesOf(spare), bytesMax: bytesLeftIn(view(), spare.namespace, [spare]) }
-    return { spare, offer: () => engines.ask(spare.node, 'offerUpload', order, askWithinMs) }
+    const bytesMax = spare.isInPlace ? undefined : bytesLeftIn(view(), spare.namespace, [spare])
+    // The inventory begins the node's session, so only its places count.
+    return {
+      spare,
+      offer: (places = placesOf(spare)) => engines.ask(spare.node, 'offerUpload', { id, places, bytesMax }, askWithinMs),
+    }
   }
   /** An upload that does not fit must not keep the disk full beside the running tasks. */
   const dropIfFull = async ({ id, kind }: Spare, error: unknown): Promise<never> => {
@@ -170,6 +176,8 @@ export function transferHandlers(
       const running = activeTransferOf(view(), [name])
       const isRepeated = running?.kind === 'restore' && running.leg !== 'revert' && (copy ?? running.spare) === running.spare
       if (isRepeated && !(all && untouchedBy(view(), running).length > 0)) return shown(view(), running)
+      const arrived = view().spare(copy ?? '')?.isInPlace && copyNamed(view(), context, name, copy)
+      if (arrived) await submit(await arrivalOps(world, idFrom(context.requestId), arrived), context)
       return await begin(context, async (id) => {
         await awaitDeletions(name, context)
         const spare = copyNamed(view(), context, name, copy)
@@ -222,8 +230,14 @@ export function transferHandlers(
       const id = idFrom(context.requestId)
       await awaitDeletions(name, context)
       const earlier = [...view().spares()].find((each) => each.kind === 'upload' && !each.isDropped && each.names[0] === name)
-      const plan = await restorePlan(world, id, { names: [name], sources: [sourceOf(name)] }, { name, to: nodeNamed(to), force })
-      const isKept = earlier?.node === plan.to.node
+      const request = { name, to: nodeNamed(to), force }
+      // An upload in place has taken the very place that a plan would check.
+      const goesOn =
+        earlier?.isInPlace && isLost(view().volume(name)) && (request.to ?? view().node(earlier.node))?.id === earlier.node
+      const plan = goesOn
+        ? { to: { node: earlier.node, nodeName: earlier.nodeName } }
+        : await restorePlan(world, id, { names: [name], sources: [sourceOf(name)] }, request)
+      const isKept = earlier?.node === plan.to.node && (goesOn || !earlier.isInPlace)
       const drops: Op[] = earlier === undefined || isKept ? [] : [{ op: 'spare.drop', id: earlier.id, kind: earlier.kind }]
       const upload = isKept ? earlier.id : id
       await submit([...drops, { op: 'spare.upload', id: upload, name, to: plan.to, ...inNamespace(context.namespace) }], context)
@@ -233,7 +247,8 @@ export function transferHandlers(
       const { spare, offer } = openUpload(context, id)
       await engines.ask(spare.node, 'endData', { id }, askWithinMs)
       yield frameOf({ type: 'destination', ...(await destinationOf(world, spare.names[0] ?? '')) })
-      yield* bulk.read(await offer(), null, context.signal ?? never)
+      const places = spare.isInPlace ? await placesInPlace(world, spare, context.signal) : undefined
+      yield* bulk.read(await offer(places), null, context.signal ?? never)
     },
     'volumes.feed': ({ id, offset, data }, context) =>
       once(context, async () => {

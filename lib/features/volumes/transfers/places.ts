@@ -8,7 +8,7 @@ import { sparesIn } from '../../../protocol/store/nouns/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { DataPlace } from '../../../runtime/drivers/engine-data.js'
 
-export function placesOf(spare: Pick<Spare, 'id' | 'kind' | 'sources'>): readonly DataPlace[] {
+export function placesOf(spare: Pick<Spare, 'id' | 'kind' | 'sources' | 'isInPlace'>): readonly DataPlace[] {
   return spare.sources.map((source, part) => (liesApart(spare) ? { source: copyVolumeOf(spare.id), part } : { source }))
 }
 

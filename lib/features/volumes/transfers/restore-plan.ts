@@ -133,7 +133,7 @@ function targetsOf(view: View, names: readonly string[], home: Node | undefined,
 }
 
 /** The labels that a task would have given the volume. */
-function labelsOf(view: View, source: string): Readonly<Record<string, string>> {
+export function labelsOf(view: View, source: string): Readonly<Record<string, string>> {
   const [slot] = isPath(source) ? [] : followersOf(view, [source])
   const spec = slot && view.spec(slot.service, slot.specVersion)
   const mount = spec && withServiceFacts(spec).mounts?.find((each) => each.type === 'volume' && each.source === source)

@@ -102,7 +102,13 @@ export class TransferKeeper {
       try {
         const findings = marks && (await engines.ask(node.id, 'inspectData', { sources }, askWithinMs, signal))
         const places = placesOf(spare).filter(({ source }, index) => mayBeSame(marks?.[source], findings?.[index]?.mark ?? ''))
-        await engines.ask(node.id, 'discardData', { id, places, onlyOwn: kind === 'partial' }, discardWithinMs, signal)
+        await engines.ask(
+          node.id,
+          'discardData',
+          { id, places, onlyOwn: kind === 'partial' || spare.isInPlace === true },
+          discardWithinMs,
+          signal,
+        )
         await submitAll(this.#world, [{ op: 'spare.forget', id }], signal)
       } catch (error) {
         if (pauseMs === 8_000)

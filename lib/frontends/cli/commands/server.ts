@@ -7,8 +7,10 @@ import { type Act, formatOption } from '../command.js'
 import { type Context, checkContextName, chosenContext, readContexts, writeContexts } from '../contexts.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { gathered, pair, timeout } from '../flags.js'
+import { passphraseOf } from '../passphrase.js'
 import type { Column } from '../print/print.js'
 import type { Session } from '../session.js'
+import { addRestoreFlags, cautionOf, type RestoreFlags, rebuildPrinter, targetOf } from './data/rebuild.js'
 
 export interface ServerFlags {
   readonly sshConfig?: string
@@ -35,12 +37,22 @@ export function addServerCommands(program: Command, act: Act): void {
     )
     .option('--advertise <target=address>', 'where the other servers dial that one; may be repeated', pair)
     .option('--no-firewall', 'add no rules to ufw')
-  withSettings(withPlan(add), up).action(act(addAll))
+  withSettings(withPlan(addRestoreFlags(add)), up).action(act(addAll))
   remote(server, 'ls', 'list the servers with their nodes').option('-q, --quiet', 'print only targets').action(act(list))
   withPlan(remote(server, 'rm <server...>', 'take servers out of the cluster, and uninstall skein; their data stays'))
     .option('--purge', "also delete the peer's directory, its settings, and the cluster's volumes there")
     .option('--force', 'forget a server that does not answer; allow bound data on it, or on the last servers')
     .action(act(remove))
+  server
+    .command('found-from-run', { hidden: true })
+    .description('the part of skein server add --restore that runs on the first server')
+    .requiredOption('--dir <dir>', 'the new data directory')
+    .requiredOption('--name <name>', "the first manager's name")
+    .action(
+      act(async (session, flags: { dir: string; name: string }) =>
+        (await import('./data/rebuild-here.js')).foundFromStdin(session, flags),
+      ),
+    )
   const local = server
     .command('install')
     .description("do one server's part on this machine, without asking; for cloud-init and Ansible")
@@ -198,13 +210,37 @@ function installOptions(session: Session, flags: InstallFlags) {
   return { ...flags, node: flags.node && resolve(session.world.cwd, flags.node), settings: settingsOf(session, flags) }
 }
 
-async function addAll(session: Session, targets: readonly string[], flags: InstallFlags): Promise<ExitCode> {
+async function addAll(session: Session, targets: readonly string[], given: InstallFlags & RestoreFlags): Promise<ExitCode> {
+  const restore = await restoreOf(session, given)
+  const flags = restore
+    ? { ...given, newContext: given.newContext ?? session.options.context ?? contextFor(session, targets) }
+    : given
   const options = serverOptions(session, flags, { isAdding: true })
   // A repeated command may name its own context again, but no other cluster's.
   if (flags.newContext !== undefined && options.context?.targets.some((target) => targets.includes(target)) === false)
     throw invalidOption('new-context', `new-context: ${flags.newContext} exists already; --context joins its cluster`, undefined)
-  const change = await (await servers()).addServers({ ...installOptions(session, flags), ...options, targets })
-  return report(session, change, flags, 'the servers are ready; skein deploy runs your stack on them')
+  const change = await (await servers()).addServers({ ...installOptions(session, flags), ...options, targets, restore })
+  const done = restore
+    ? 'the cluster is restored, with all its data'
+    : 'the servers are ready; skein deploy runs your stack on them'
+  return report(session, change, flags, done)
+}
+
+async function restoreOf(session: Session, flags: RestoreFlags) {
+  const { world, output } = session
+  const target = targetOf(world, flags)
+  if (target === undefined) return undefined
+  output.say(cautionOf(flags.rehearse === true))
+  const onProgress = rebuildPrinter(world, (line) => output.say(line))
+  return { ...target, passphrase: await passphraseOf(session), run: flags.run, rehearse: flags.rehearse, onProgress }
+}
+
+/** A rebuild takes over the context whose servers it takes over, which may be its own earlier one. Other contexts stay. */
+function contextFor({ world }: Session, targets: readonly string[]): string {
+  const { contexts } = readContexts(world)
+  const own = contexts.find(({ ssh }) => ssh?.targets.every((target) => targets.includes(target)))
+  const names = ['restored', ...contexts.map((_, at) => `restored-${at + 2}`)]
+  return own?.name ?? names.find((each) => !contexts.some(({ name }) => name === each)) ?? ''
 }
 
 async function install(session: Session, flags: InstallFlags & { readonly joinStdin?: boolean }): Promise<ExitCode> {

@@ -20,8 +20,10 @@ import { wordsOf } from '../service-spec/setting.js'
 import { dataDir, passphraseIn } from '../session.js'
 import { readyNotifier } from '../systemd.js'
 import type { CliSignal, CliWorld, PeerHandle } from '../world.js'
+import { addRestoreFlags, type RestoreFlags, targetOf } from './data/rebuild.js'
 
-interface UpOptions extends EngineFlags, KubernetesFlags {
+interface UpOptions extends EngineFlags, KubernetesFlags, RestoreFlags {
+  readonly restoreNodes?: number
   readonly dir?: string
   readonly listen?: string
   readonly advertise?: string
@@ -53,7 +55,8 @@ interface UpOptions extends EngineFlags, KubernetesFlags {
 }
 
 export function addUpCommand(program: Command, world: CliWorld, finish: (code: number) => void): void {
-  addKubernetesFlags(addEngineFlags(program.command('up')))
+  addRestoreFlags(addKubernetesFlags(addEngineFlags(program.command('up'))))
+    .option('--restore-nodes <number>', 'with --restore: place the volumes once this many nodes are ready (default 1)', count)
     .description('run a peer here until it is told to stop: it comes back from its directory, else joins, else founds a cluster')
     .option('--dir <dir>', 'where its votes, log and keys live (env SKEIN_DIR, default ./.skein)')
     .option(
@@ -119,6 +122,9 @@ async function up(world: CliWorld, options: UpOptions): Promise<number> {
       ...peerOptions(world, options, dir, starting.signal),
       ...((await kubernetesOptions(options)) ?? (await engineOptions(world, options, dir))),
     }
+    const target = targetOf(world, options)
+    const restoreData =
+      target && (await (await import('./data/rebuild-here.js')).prepareRebuild(world, target, { ...all, dir }, options))
     const isFounding = all.join === undefined && !existsSync(`${dir}/identity.json`)
     // A boot must not wait for a quorum, because the other managers may be away for long.
     const peer = await world.createPeer(all, notifyReady)
@@ -127,6 +133,7 @@ async function up(world: CliWorld, options: UpOptions): Promise<number> {
     await sayReady(world, peer, dir, format, options.invite ?? false)
     if (isFounding && format === 'text') world.stdout.write('  it has founded this cluster, because it had no join string\n')
     if (peer.role === 'manager') void keepJournal(world, peer, ended.signal)
+    void restoreData?.(peer, ended.signal)
     const first = await Promise.race([told.promise, peer.ended.then((error) => ({ error }))])
     if (typeof first === 'object') {
       if (first.error !== undefined) return failed(world, first.error, format)

@@ -1,6 +1,4 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { memory } from '../../../../base/text/size-text.js'
 import { invalidOption } from '../../../../model/options.js'
@@ -62,31 +60,29 @@ async function restore(session: Session, given: string, { name }: { readonly nam
   if (given === '-' && passphraseIn(session.world) === undefined)
     throw noPassphrase('set SKEIN_PASSPHRASE, because stdin carries the backup')
   const passphrase = await passphraseOf(session)
-  const { restoreBackup } = await import('../../../../peer/offline/restore.js')
-  const from = (file: string) => restoreBackup(file, { dir, passphrase, ...(name !== undefined && { name }) })
-  const restored = await (given === '-' ? withStdinAsFile(session.world, from) : from(resolve(session.world.cwd, given)))
-  session.output.value(restored, restoredText(restored), dir)
+  const { restoreBackup, restoreChunks } = await import('../../../../peer/offline/restore.js')
+  const options = { dir, passphrase, name }
+  const restored = await (given === '-'
+    ? restoreChunks(stdinOf(session.world), 'stdin', options)
+    : restoreBackup(resolve(session.world.cwd, given), options))
+  const start = `start its first manager, ${restored.name}, which says how others join: skein up --dir ${dir}`
+  session.output.value(restored, foundedLines(restored).toSpliced(2, 0, printable(start)), dir)
   return exitCodes.done
 }
 
-/** A restore reads its backup twice, and a backup with images may not fit into memory. */
-async function withStdinAsFile<T>(world: CliWorld, use: (file: string) => Promise<T>): Promise<T> {
+export async function* stdinOf(world: CliWorld): AsyncGenerator<Uint8Array> {
   if (world.isTyped) throw invalidOption('file', 'pipe a backup to this command, or name a file', undefined)
-  const dir = await mkdtemp(join(tmpdir(), 'skein-'))
-  const [file, input] = [join(dir, 'stdin'), world.openInput?.('plain')]
+  const input = world.openInput?.('plain')
   try {
-    await writeFile(file, (input?.items as AsyncIterable<Uint8Array> | undefined) ?? (await world.readStdin()))
-    return await use(file)
+    yield* (input?.items as AsyncIterable<Uint8Array> | undefined) ?? [await world.readStdin()]
   } finally {
     input?.close()
-    await rm(dir, { recursive: true })
   }
 }
 
-function restoredText({
+export function foundedLines({
   dir,
   cluster,
-  name,
   backup: was,
   services,
   keys,
@@ -98,7 +94,6 @@ function restoredText({
   const lines = [
     `✔ new cluster ${cluster} in ${dir}, from the backup of cluster ${was.cluster} made at ${was.created}`,
     `  services ${services}, keys ${keys}, secrets ${secrets}, configs ${configs}`,
-    `start its first manager, ${name}, which says how others join: skein up --dir ${dir}`,
   ]
   if (nodes.length > 0) lines.push(`labels and availability wait for nodes that join under these names: ${nodes.join(' ')}`)
   if (missing.length > 0)

@@ -1,9 +1,11 @@
 /** The commands that move, copy, export and restore the data of volumes. */
+
 import { open } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { type Command, Option } from 'commander'
 import { messageOf } from '../../../../base/errors.js'
 import { memory } from '../../../../base/text/size-text.js'
+import { s3From } from '../../../../model/data/off-site.js'
 import { undoWords } from '../../../../model/data/restore.js'
 import { ageText } from '../../../../model/data/transfer.js'
 import { bindCommand, isCalled } from '../../../../model/data/volume.js'
@@ -12,6 +14,7 @@ import type { SpareCopy, TransferCall, VolumeTransfer } from '../../../../protoc
 import type { Volumes } from '../../../../protocol/contract/data/volumes.js'
 import { type Act, allNamespacesOption } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { passphraseOf } from '../../passphrase.js'
 import { refuseTerminal, writeBytes } from '../../print/byte-output.js'
 import type { Column } from '../../print/print.js'
 import { amountText, TransferProgress } from '../../print/transfer-progress.js'
@@ -35,7 +38,11 @@ export function addTransferCommands(add: (usage: string, words: string) => Comma
     .action(act(copy))
   add('copies [volume]', 'list the spare copies, newest first').addOption(allNamespacesOption()).action(act(copies))
   add('discard <copy...>', 'delete spare copies').action(act(discard))
-  add('restore <volume>', 'start its tasks on a copy')
+  add('restore <volume>', 'start its tasks on a copy, or on the data of an off-site backup')
+    .addOption(
+      new Option('--from <url>', 'off-site backups; the passphrase is SKEIN_PASSPHRASE, or on stdin').conflicts(['copy', 'all']),
+    )
+    .option('--run <name>', 'with --from: the run to take (default: the newest complete one)')
     .option('--copy <id>', 'default: the newest')
     .option('--all', "also restore the copy's other volumes that are intact")
     .option(...to)
@@ -58,6 +65,8 @@ export function addTransferCommands(add: (usage: string, words: string) => Comma
 interface Flags {
   readonly to?: string
   readonly copy?: string
+  readonly from?: string
+  readonly run?: string
   readonly output?: string
   readonly detach?: boolean
   readonly cancel?: boolean
@@ -127,9 +136,17 @@ function copy(session: Session, name: string, flags: Flags): Promise<ExitCode> {
   return follow(session, flags, (volumes, o) => volumes.copy(name, { ...o, ...(flags.to && { to: flags.to }) }))
 }
 
-function restore(session: Session, name: string, flags: Flags): Promise<ExitCode> {
-  const { to, copy, all, force = false } = flags
-  return follow(session, flags, (volumes, o) =>
+async function restore(session: Session, name: string, flags: Flags): Promise<ExitCode> {
+  const { to, copy, all, from: url, run, force = false } = flags
+  if (url === undefined && run !== undefined) throw invalidOption('from', 'name the target of the run with --from URL', url)
+  if (url !== undefined) {
+    const source = { url, run, s3: s3From(session.world.env), passphrase: await passphraseOf(session) }
+    const { rebuild } = await session.cluster()
+    return await follow(session, flags, (_volumes, o, { onBytes, onWarning }) =>
+      rebuild.restoreVolume(name, source, { ...o, to, force, onBytes, onWarning }),
+    )
+  }
+  return await follow(session, flags, (volumes, o) =>
     volumes.restore(name, { ...o, ...(to && { to }), ...(copy && { copy }), ...(all && { all }), force }),
   )
 }

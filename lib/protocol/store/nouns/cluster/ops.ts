@@ -113,6 +113,17 @@ export const clusterOps = {
       })
     },
   ),
+  /** Lets a service run during a rehearsal. Without `service`, ends the rehearsal. */
+  'rehearsal.start': operation({ level: 6, fields: { service: optional(string) } }, (draft, { service }) => {
+    const { cluster } = draft.tables
+    if (cluster?.rebuild?.started === undefined)
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', 'this cluster is not a rehearsal, so nothing is paused', {
+        what: 'rehearsal',
+      })
+    const { started, ...rest } = cluster.rebuild
+    const rebuild = service === undefined ? rest : { ...rest, started: [...new Set([...started, service])] }
+    draft.write({ kind: 'cluster', key: '', record: { ...cluster, rebuild, version: draft.version } })
+  }),
   /** Recovers from a permanent loss of quorum: removes every manager except `keep`, as `node.remove` does. */
   'cluster.recover': operation({ level: 1, fields: { keep: string } }, (draft, { keep }) => {
     keepOneManager(draft, keep)

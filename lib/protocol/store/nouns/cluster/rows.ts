@@ -88,5 +88,6 @@ function describeCluster(was: Cluster | undefined, now: Cluster | undefined, not
   if (now === undefined) return
   if (was === undefined) note('cluster', 'created', now.id)
   else if (levelOf(was) !== levelOf(now)) note('cluster', 'updated', now.id, `level ${levelOf(now)}`)
+  else if (was.rebuild?.started && !now.rebuild?.started) note('cluster', 'updated', now.id, 'the rehearsal has ended')
   else if (now.access.revoked[0] !== was.access.revoked[0]) note('cluster', 'rotated', now.id, 'join token')
 }

@@ -101,6 +101,11 @@ export const nodeOps = {
         throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'nodes', size: size + 1, limit: nodesMax })
       }
       writeWithinBound(draft, record)
+      // The node has got the old node's labels. A later node of this name starts without them.
+      const { rebuild } = draft.tables.cluster ?? {}
+      if (draft.tables.cluster === undefined || isEphemeral || !rebuild?.nodes.some((old) => old.name === name)) return
+      const nodes = rebuild.nodes.filter((old) => old.name !== name)
+      draft.write({ kind: 'cluster', key: '', record: { ...draft.tables.cluster, rebuild: { ...rebuild, nodes } } })
     },
   ),
   /** Changes made by an operator or by the node itself. Absent fields keep their values. */

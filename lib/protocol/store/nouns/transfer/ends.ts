@@ -64,9 +64,16 @@ export function keepSources(draft: Draft, names: readonly string[]): void {
 export function beforeRebinding(draft: Draft, name: string, node?: string): void {
   makeWay(draft, [name])
   keepSources(draft, [name])
+  // Such an upload must not become the data later.
+  for (const spare of [...draft.tables.spares()])
+    if (spare.isInPlace && spare.node !== node && spare.names.includes(name)) writeSpare(draft, { ...spare, isDropped: true })
   const occupant = node === undefined ? undefined : occupantOf(draft.tables, node, sourceOf(name))
   if (occupant === undefined) return
   if ('phase' in occupant) throw busy(occupant)
+  if (occupant.isInPlace && !occupant.isDropped) {
+    const words = `the ${dataWords(name)} on ${occupant.nodeName} is half restored; repeat the restore, or delete that with \`skein volume discard ${occupant.id}\``
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is being transferred' })
+  }
   if (occupant.isDropped && !liesApart(occupant)) {
     const words = `the ${dataWords(name)} on ${occupant.nodeName} is incomplete or outdated, and is being deleted; choose another copy`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is being deleted' })

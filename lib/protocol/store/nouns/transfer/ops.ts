@@ -3,8 +3,16 @@
 import { SkeinError } from '../../../../base/errors.js'
 import { array, boolean, natural, number, object, oneOf, optional, record, string } from '../../../../base/wire/decode.js'
 import { isRunCopy } from '../../../../model/data/copy-volume.js'
+import { isLost } from '../../../../model/data/rebuild.js'
 import { firstLegOf, safeguardsLevel } from '../../../../model/data/restore.js'
-import { isActive, overlaps, type Transfer, type TransferPlan } from '../../../../model/data/transfer.js'
+import {
+  isActive,
+  type NodeRef,
+  overlaps,
+  type Spare,
+  type Transfer,
+  type TransferPlan,
+} from '../../../../model/data/transfer.js'
 import { dataWords, isPath, sourceOf } from '../../../../model/data/volume.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import { operation } from '../../operation.js'
@@ -161,7 +169,9 @@ export const transferOps = {
       const was = tables.spare(id)
       checkNamespace(tables, namespace)
       if (was === undefined ? sizeBytes !== undefined : was.isDropped || isInUse(tables, was)) throw superseded(id)
-      if (was === undefined) refuseOverQuota(tables, namespace, 'volumeCopies', { subject: dataWords(name), more: 1 })
+      const isInPlace = was === undefined ? isLost(tables.volume(name)) : was.isInPlace
+      if (was === undefined && isInPlace) refuseTaken(tables, to, sourceOf(name))
+      else if (was === undefined) refuseOverQuota(tables, namespace, 'volumeCopies', { subject: dataWords(name), more: 1 })
       const state = { sizeBytes: sizeBytes ?? 0, atMs, expiresAtMs: atMs + uploadKeptMs, isOpen: sizeBytes === undefined }
       writeSpare(draft, {
         id,
@@ -170,6 +180,7 @@ export const transferOps = {
         sources: [sourceOf(name)],
         ...to,
         ...state,
+        ...(isInPlace && { isInPlace }),
         ...inNamespace(namespace),
       })
     },
@@ -223,11 +234,14 @@ export function checkPlan(view: View, plan: TransferPlan): void {
       more,
     })
   }
-  for (const { source, overwrites } of kind === 'copy' ? [] : parts) {
-    const occupant = occupantOf(view, to.node, source)
-    const bound = boundOn(view, to.node, source, overwrites ? names : [])
-    if (bound !== undefined || (occupant !== undefined && occupant !== spare)) throw taken(source, to.nodeName)
-  }
+  for (const { source, overwrites } of kind === 'copy' ? [] : parts) refuseTaken(view, to, source, overwrites ? names : [], spare)
+}
+
+/** @param besides The bindings that may have the place. @param own The spare copy that may have it. */
+function refuseTaken(view: View, to: NodeRef, source: string, besides: readonly string[] = [], own?: Spare): void {
+  const occupant = occupantOf(view, to.node, source)
+  const isBound = boundOn(view, to.node, source, besides) !== undefined
+  if (isBound || (occupant !== undefined && occupant !== own)) throw taken(source, to.nodeName)
 }
 
 export function taken(

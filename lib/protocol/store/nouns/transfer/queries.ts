@@ -32,6 +32,9 @@ export function slotsWithData(view: View): readonly SlotRef[] {
       if (!isTerminal(task.observed) && task.specVersion !== specVersion) slots.push(task)
       if (spec !== undefined && (task.desired !== 'remove' || !isTerminal(task.observed))) numbers.add(task.slot)
     }
+    // After a rebuild, a service that waits for another has no tasks yet.
+    const isUnstarted = view.cluster?.rebuild !== undefined && view.taskCounts(service).revision === 0
+    for (let slot = isUnstarted ? (view.spec(service, specVersion)?.mode.replicas ?? 0) : 0; slot > 1; slot--) numbers.add(slot)
     for (const slot of numbers) slots.push({ service, specVersion, slot })
   }
   return slots

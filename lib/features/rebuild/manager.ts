@@ -1,0 +1,75 @@
+import type { Handlers } from '../../control/manager/api/handlers.js'
+import { lookUpMs } from '../../control/manager/engines/engines.js'
+import { managerFeature } from '../../control/manager/feature.js'
+import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import { recovered } from '../../control/manager/problem-answer.js'
+import type { Facts, Found } from '../../control/manager/problem-facts.js'
+import { dataWords, isPath, sourceOf } from '../../model/data/volume.js'
+import { listOf } from '../../model/nodes/host-measures.js'
+import type { rebuildVerbs } from '../../protocol/contract/data/rebuild.js'
+import { findService } from '../../protocol/store/index.js'
+import { isRehearsal, lostBindings } from '../../protocol/store/nouns/cluster/rebuild.js'
+import { within } from '../../protocol/store/within.js'
+import { type Machine, planRebuild } from './placement.js'
+
+/** The survey starts a container. */
+const surveyWithinMs = 50_000
+
+/** The placement of a rebuild's volumes, and rehearsals. */
+export function rebuildManager(world: FeatureWorld) {
+  const { store, writer } = world
+  const handlers: Handlers<keyof typeof rebuildVerbs> = {
+    'rebuild.status': async () => {
+      const view = store.view()
+      const run = view.cluster?.rebuild?.run
+      return run === undefined ? null : { run, waiting: lostBindings(view).length, isRehearsal: isRehearsal(view) }
+    },
+    'rebuild.plan': async ({ archives }) => {
+      const machines = await machinesOf(world)
+      return planRebuild(store.view(), archives, machines)
+    },
+    'rebuild.start': ({ service: ref }, context) =>
+      writer.once(context, () => {
+        const service = ref === undefined ? undefined : findService(within(store.view(), context), ref).id
+        return writer.submit([{ op: 'rehearsal.start', ...(service && { service }) }], context)
+      }),
+  }
+  return managerFeature({ handlers, problems: { finders: [findRebuild], endings: { rebuild: () => recovered } } })
+}
+
+async function machinesOf({ store, engines }: FeatureWorld): Promise<ReadonlyMap<string, Machine>> {
+  const sources = [...new Set(lostBindings(store.view()).map(({ name }) => sourceOf(name)))]
+  const nodes = sources.length === 0 ? [] : engines.nodes()
+  const [looks, surveys] = await Promise.all([
+    engines.askAll(nodes, 'inspectData', { sources }, 5 * lookUpMs),
+    engines.askAll(nodes, 'surveyData', { places: [] }, surveyWithinMs),
+  ])
+  return new Map(
+    looks.map(({ node, answer }) => {
+      const found = sources.filter((source, at) => answer[at]?.state === 'present' && !(isPath(source) && answer[at].isEmpty))
+      return [node.id, { found, freeBytes: surveys.find((each) => each.node === node)?.answer.engineDisk.freeBytes }]
+    }),
+  )
+}
+
+function* findRebuild({ view }: Facts): Generator<Found> {
+  const lost = lostBindings(view).map(({ name }) => dataWords(name))
+  if (lost.length > 0)
+    yield {
+      id: 'rebuild/data',
+      kind: 'volume',
+      severity: 'critical',
+      title: `Data has yet to return from the backup: ${listOf([...new Set(lost)])}`,
+      detail: 'tasks that mount this data wait',
+      remedy: 'the command with --restore says why; if it has ended, repeat it',
+    }
+  if (isRehearsal(view))
+    yield {
+      id: 'rebuild/rehearsal',
+      kind: 'tasks',
+      severity: 'warning',
+      title: 'This cluster is a rehearsal: services, schedules, ACME and the webhook are paused',
+      detail: '',
+      remedy: 'skein rehearsal start SERVICE starts one service; once the old cluster is stopped, skein rehearsal end starts all',
+    }
+}

@@ -1,0 +1,40 @@
+/** Opens the run that a restore reads. */
+
+import type { Clock } from '../../base/clock.js'
+import { refuseUnknown } from '../../protocol/contract/call-options.js'
+import type { RunSource } from '../../protocol/contract/data/off-site.js'
+import type { RunFacts } from '../backup/founded-tables.js'
+import type { RunVolume } from '../backup/off-site/manifest.js'
+import { openTarget } from '../backup/off-site/open-target.js'
+import { type OpenRun, openRun } from '../backup/off-site/read-run.js'
+
+/** @param call The public name, for messages. @throws {SkeinError} as `openRun` */
+export async function openSource(call: string, source: RunSource, clock: Clock): Promise<OpenRun> {
+  refuseUnknown(call, source, ['url', 's3', 'passphrase', 'run', 'signal'] satisfies (keyof RunSource)[])
+  const { url, s3, ...rest } = source
+  return await openRun(openTarget({ url, ...(s3 && { s3 }) }, clock), rest)
+}
+
+/** The name that `volumes.import` takes in the volume's namespace. What a removed namespace has left keeps its full name. */
+export function importedAs({ namespace, name, binding }: RunVolume): string {
+  return namespace === undefined ? binding : name
+}
+
+export function passedOverWords({ name, passedOver }: OpenRun): readonly string[] {
+  return passedOver.map((newer) => `the newer run ${newer.name} is ${newer.state}, so ${name} is restored`)
+}
+
+/** What an operator should know before the run founds a cluster. */
+export function warningsOf(run: OpenRun): readonly string[] {
+  const { missing, leftOut } = run.manifest
+  return [
+    ...passedOverWords(run),
+    ...missing.map(({ name, why }) => `the run lacks ${name}, so its tasks will wait: ${why}`),
+    ...leftOut.map(({ service, mount }) => `the run does not hold ${mount} of ${service}`),
+  ]
+}
+
+export function factsOf({ name, manifest }: OpenRun, isRehearsal: boolean): RunFacts {
+  const volumes = manifest.volumes.map(({ binding, nodeName }) => ({ binding, nodeName }))
+  return { run: name, isRehearsal, volumes, withoutData: manifest.withoutData }
+}

@@ -1,0 +1,191 @@
+/** Decides on which node each volume of a rebuild is restored. Pure. */
+
+import { memory } from '../../base/text/size-text.js'
+import { absenceOf, unsuitabilityOf } from '../../control/orchestrator/volumes/targets.js'
+import { isLost, oldNodeOf } from '../../model/data/rebuild.js'
+import { isWithin, overlaps } from '../../model/data/transfer.js'
+import { bindCommand, dataWords, isPath, shellName, sourceOf, unscopedData } from '../../model/data/volume.js'
+import type { Node } from '../../model/nodes/node.js'
+import { meetsConstraints } from '../../model/spec/constraints.js'
+import { defaultNamespace, inNamespace } from '../../model/tenants/namespace.js'
+import type { RebuildPlan, VolumePlacement } from '../../protocol/contract/data/rebuild.js'
+import { lostBindings } from '../../protocol/store/nouns/cluster/rebuild.js'
+import { closureOf, occupantOf, slotsWithData } from '../../protocol/store/nouns/transfer/queries.js'
+import { dataOfTask, homeOf, namespaceOfData } from '../../protocol/store/nouns/volume/queries.js'
+import type { View } from '../../protocol/store/view.js'
+import { bindingsOfPath, tiedTo } from '../../scheduler/index.js'
+
+/** An archive of the run. It also holds the bindings whose paths lie in its directory. */
+export interface Archive {
+  readonly binding: string
+  /** In the old cluster. */
+  readonly nodeName: string
+  readonly sizeBytes: number
+  /** Sent files that no task had changed. Another slot's copy of them can stand in. */
+  readonly isUnchanged: boolean
+}
+
+/** What a node's engine has answered. */
+export interface Machine {
+  /** The sources of lost bindings under which the node has a volume, or a directory with content. */
+  readonly found: readonly string[]
+  /** The room for volumes. Undefined if it is not known. */
+  readonly freeBytes?: number | undefined
+}
+
+/** Lost data that has to go to one node. */
+interface Group {
+  readonly names: readonly string[]
+  readonly archives: readonly Archive[]
+  readonly oldNode: string
+  /** The name of the node that has other data of the same tasks. */
+  readonly tiedNode: string | undefined
+}
+
+/** A node, with the data that has returned to it or is planned for it. */
+interface Site {
+  readonly node: Node
+  readonly machine: Machine | undefined
+  readonly planned: Group[]
+  readonly sources: string[]
+  readonly oldNodes: Set<string>
+}
+
+const reasonsMax = 3
+
+/** @param machines By node id. A node whose engine has not answered gets nothing. */
+export function planRebuild(view: View, archives: readonly Archive[], machines: ReadonlyMap<string, Machine>): RebuildPlan {
+  const sites = [...view.nodes()].sort((a, b) => (a.name < b.name ? -1 : 1)).map((node) => siteOf(view, node, archives, machines))
+  const fitting = (group: Group) => sites.filter((site) => obstacleOf(view, group, site) === undefined)
+  // Data that has a node of its own name goes first, then the data with the fewest choices, then the largest. Unchanged files come last.
+  const groups = groupsOf(view, archives)
+    .map((group) => ({ group, choices: view.nodeByName(group.oldNode) ? 0 : fitting(group).length }))
+    .sort(
+      (a, b) =>
+        Number(ownNamesOf(a.group).length === 0) - Number(ownNamesOf(b.group).length === 0) ||
+        a.choices - b.choices ||
+        bytesOf([b.group]) - bytesOf([a.group]),
+    )
+  const volumes = groups.flatMap(({ group }) => {
+    const existing = existingData(view, group, sites)
+    const [site] = existing ? [] : fitting(group).sort(byPreference(view, group))
+    const reasons = sites.slice(0, reasonsMax).map((each) => obstacleOf(view, group, each))
+    const shared = group.names.filter((name) => site?.sources.includes(sourceOf(name)))
+    site?.planned.push(group)
+    site?.sources.push(...group.names.map(sourceOf))
+    site?.oldNodes.add(group.oldNode)
+    const outcome = site
+      ? { to: site.node.name }
+      : { why: existing ?? `no node can take it: ${[...new Set(reasons)].join('; ')}` }
+    const lacking = group.names.filter(
+      (name) => !group.archives.some(({ binding }) => isWithin(sourceOf(name), sourceOf(binding))),
+    )
+    return [
+      ...group.archives.map(({ binding }) =>
+        placementOf(view, binding, { ...outcome, ...(shared.includes(binding) && { isShared: true }) }),
+      ),
+      ...lacking.map((name) => placementOf(view, name, { why: lackWords(name) })),
+    ]
+  })
+  return { volumes, unmet: unmetConstraints(view) }
+}
+
+function siteOf(view: View, node: Node, archives: readonly Archive[], machines: ReadonlyMap<string, Machine>): Site {
+  const isHere = (name: string): boolean => homeOf(view, name)?.node === node.id
+  const sources = [...view.volumes()].flatMap(({ name }) => (isHere(name) ? sourceOf(name) : []))
+  const oldNodes = new Set(archives.flatMap(({ binding, nodeName }) => (isHere(binding) ? nodeName : [])))
+  return { node, machine: machines.get(node.id), planned: [], sources, oldNodes }
+}
+
+/** A slot ties the data that it mounts, including the paths that it only reads. */
+function groupsOf(view: View, archives: readonly Archive[]): readonly Group[] {
+  const sets = slotsWithData(view)
+    .map((slot) => dataOfTask(view, slot).flatMap(({ name, binds }) => (binds ? name : bindingsOfPath(view, name).slice(0, 1))))
+    .filter((set) => set.length > 1)
+  const groups: Group[] = []
+  for (const binding of lostBindings(view)) {
+    if (groups.some(({ names }) => names.includes(binding.name))) continue
+    const names = closureOf(view, [binding.name], binding.nodeName, sets)
+    const [tiedNode] = [...tiedTo(names, sets)].flatMap((name) =>
+      isLost(view.volume(name)) ? [] : (homeOf(view, name)?.nodeName ?? []),
+    )
+    groups.push({
+      names,
+      archives: archives.filter((each) => names.includes(each.binding)),
+      oldNode: oldNodeOf(binding),
+      tiedNode,
+    })
+  }
+  return groups
+}
+
+/** Data that a machine still has may be newer than the run, so only an operator chooses between them. */
+function existingData(view: View, { names }: Group, sites: readonly Site[]): string | undefined {
+  for (const { node, machine, sources } of sites) {
+    const isForeign = (source: string): boolean =>
+      !sources.some((each) => overlaps(each, source)) && occupantOf(view, node.id, source) === undefined
+    const name = names.find((each) => machine?.found.includes(sourceOf(each)) && isForeign(sourceOf(each)))
+    if (name !== undefined)
+      return `${node.name} already has a ${dataWords(name)}; remove it there, or keep it with \`${bindCommand(name, node.name)}\``
+  }
+  return undefined
+}
+
+function obstacleOf(view: View, group: Group, { node, machine, planned, sources }: Site): string | undefined {
+  const { names, tiedNode = node.name } = group
+  if (tiedNode !== node.name) return `the tasks have other data on ${tiedNode}`
+  const absence = absenceOf(node) ?? (machine === undefined ? `the engine of ${node.name} does not answer` : undefined)
+  if (absence !== undefined) return absence
+  const twin = ownNamesOf(group).find((name) => sources.some((source) => overlaps(source, sourceOf(name))))
+  if (twin !== undefined)
+    return `${node.name} has other data at that path (add a node, or give it up with \`skein volume rm --force ${shellName(twin)}\`)`
+  // A directory may lie on any disk, and an interrupted import has taken an unknown part of its room. The import checks those.
+  const isCounted = ({ binding }: Archive) => !isPath(sourceOf(binding)) && !occupantOf(view, node.id, sourceOf(binding))
+  const lackingBytes = bytesOf([...planned, group], isCounted) - (machine?.freeBytes ?? Number.POSITIVE_INFINITY)
+  if (lackingBytes > 0) return `${node.name} needs ${memory(lackingBytes)} more room on its disk`
+  return unsuitabilityOf(view, [...planned.flatMap((each) => each.names), ...names], node)
+}
+
+/** The bindings that cannot share their place with another slot's. */
+function ownNamesOf({ names, archives }: Group): readonly string[] {
+  return names.filter((name) => !archives.some(({ binding, isUnchanged }) => isUnchanged && sourceOf(binding) === sourceOf(name)))
+}
+
+/** What shared a node stays together, and what did not stays apart. That keeps affinities and spreads as they were. */
+function byPreference(view: View, { names, oldNode }: Group) {
+  const ranks = ({ node, oldNodes, planned }: Site): readonly number[] => [
+    Number(![...view.spares()].some((each) => each.node === node.id && !each.isDropped && names.includes(each.names[0] ?? ''))),
+    Number(node.name !== oldNode),
+    Number(!oldNodes.has(oldNode)),
+    oldNodes.size,
+    bytesOf(planned),
+  ]
+  return (a: Site, b: Site): number =>
+    ranks(a)
+      .map((rank, at) => rank - (ranks(b)[at] ?? 0))
+      .find(Boolean) ?? 0
+}
+
+function bytesOf(groups: readonly Group[], isCounted: (archive: Archive) => boolean = () => true): number {
+  return groups.flatMap(({ archives }) => archives.filter(isCounted)).reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
+}
+
+function placementOf(view: View, name: string, outcome: Pick<VolumePlacement, 'to' | 'why' | 'isShared'>): VolumePlacement {
+  const [namespace, binding] = [namespaceOfData(view, name), view.volume(name)]
+  const shown = namespace === defaultNamespace ? name : unscopedData(name)
+  return { name: shown, ...inNamespace(namespace), from: binding ? oldNodeOf(binding) : '', ...outcome }
+}
+
+function lackWords(name: string): string {
+  const other = `skein volume restore ${shellName(name)} --from URL --run RUN`
+  return `the run lacks it; take it from another with \`${other}\`, or start without it with \`${bindCommand(name)} --empty\``
+}
+
+function unmetConstraints(view: View): RebuildPlan['unmet'] {
+  const nodes = [...view.nodes()]
+  return [...view.services()].flatMap(({ spec, namespace }) =>
+    (spec.placement?.constraints ?? [])
+      .filter((constraint) => !nodes.some((node) => meetsConstraints(node, [constraint])))
+      .map((constraint) => ({ service: spec.name, ...inNamespace(namespace), constraint })),
+  )
+}

@@ -1,0 +1,50 @@
+/** Imports one volume of a run. Loaded on first use. */
+
+import { SkeinError } from '../../base/errors.js'
+import type { ClientWorld } from '../../control/client/calls.js'
+import { isCalled, namedSourceOf, sourceOf } from '../../model/data/volume.js'
+import { listOf } from '../../model/nodes/host-measures.js'
+import { defaultNamespace, namespaceOf } from '../../model/tenants/namespace.js'
+import type { RunSource } from '../../protocol/contract/data/off-site.js'
+import type { ImportCall, VolumeTransfer } from '../../protocol/contract/data/transfers.js'
+import type { Manifest, RunVolume } from '../backup/off-site/manifest.js'
+import { importedAs, openSource, passedOverWords } from './open-source.js'
+
+export async function restoreVolume(
+  { cluster, call, clock, namespace: named }: ClientWorld & { readonly namespace?: string | undefined },
+  name: string,
+  source: RunSource,
+  o: ImportCall = {},
+): Promise<VolumeTransfer> {
+  const signal = o.signal ?? source.signal
+  const run = await openSource('rebuild.restoreVolume', { ...source, signal }, clock)
+  const namespace = named ?? (await call('access.self', {}, { signal })).key?.namespace ?? defaultNamespace
+  const [volume, holder] = findVolume(run.manifest, namespace, name)
+  for (const text of [...passedOverWords(run), ...holder.omissions]) o.onWarning?.(text)
+  // The tasks made these links themselves.
+  return await cluster.volumes.import(importedAs(volume), run.volume(holder, signal), { ...o, signal, outsideLinks: true })
+}
+
+/** The named entry, and the entry whose archive holds its data. Pure. */
+function findVolume(
+  { run, volumes }: Pick<Manifest, 'run' | 'volumes'>,
+  namespace: string,
+  name: string,
+): readonly [RunVolume, RunVolume] {
+  const own = volumes.filter((each) => namespaceOf(each) === namespace)
+  const [volume, ...others] = own.filter((each) => importedAs(each) === name || isCalled(each.binding, name))
+  if (volume === undefined) {
+    const held = listOf(own.map((each) => each.name)) || 'none'
+    const words = `the run ${run} has no volume ${name} in namespace ${namespace}; it has ${held}. \`skein backups ls\` lists the other runs`
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'volume', ref: name })
+  }
+  if (others.length > 0) {
+    const candidates = [volume, ...others].map((each) => each.name)
+    const words = `the run ${run} has ${name} for several slots; name one of ${listOf(candidates)}`
+    throw new SkeinError('ERR_SKEIN_AMBIGUOUS', words, { kind: 'volume', ref: name, candidates })
+  }
+  const holder = volumes.find(({ binding }) => binding === volume.heldBy) ?? volume
+  if (sourceOf(holder.binding) === sourceOf(volume.binding)) return [volume, holder]
+  const words = `${name} lies in ${namedSourceOf(holder.name)}, which is restored as a whole; name ${holder.name}`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume' })
+}

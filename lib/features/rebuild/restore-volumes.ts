@@ -1,0 +1,103 @@
+/** Brings back the data of a rebuild. The bindings record what has returned, so any caller can go on. Loaded on first use. */
+
+import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { pause } from '../../base/pause.js'
+import type { ClientWorld } from '../../control/client/calls.js'
+import { refuseNonFlags, Workflow } from '../../control/client/workflow.js'
+import { listOf } from '../../model/nodes/host-measures.js'
+import { invalidOption } from '../../model/options.js'
+import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
+import type { RebuildEvent, RestoreVolumesOptions, VolumePlacement } from '../../protocol/contract/data/rebuild.js'
+import type { OpenRun } from '../backup/off-site/read-run.js'
+import { importedAs, openSource } from './open-source.js'
+
+/** Each plan starts a container on every node, so the pause grows while nothing changes. A new node waits this long at most. */
+const pauseMs = { first: 500, most: 10_000 }
+/** A failed import has often sent gigabytes, and is repeated only after this time. */
+const retryMs = 30_000
+const planWithinMs = 120_000
+/** The second import hides the first one's waits for containers. Each holds some objects in memory. */
+const importsAtOnce = 2
+
+interface Failure {
+  readonly error: Error
+  readonly retryAtMs: number
+}
+
+export async function restoreVolumes(world: ClientWorld, o: RestoreVolumesOptions): Promise<readonly VolumePlacement[]> {
+  const { wait = false, nodes = 1, onProgress, ...source } = o
+  const { signal } = source
+  refuseNonFlags('rebuild.restoreVolumes', { wait })
+  if (!Number.isInteger(nodes) || nodes < 1) throw invalidOption('nodes', 'expected a whole number from 1', nodes)
+  const flow = new Workflow<RebuildEvent>(world, 'rebuild.restoreVolumes', { signal, onProgress: onProgress as never })
+  const status = await flow.cluster.rebuild.status(flow.call)
+  if (status === null) {
+    const words = 'this cluster was not founded from an off-site run; `skein volume restore NAME --from URL` restores one volume'
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rebuild' })
+  }
+  // A finished rebuild must not depend on its target any more.
+  const run = status.waiting === 0 ? undefined : await openSource(flow.name, { ...source, run: status.run }, flow.clock)
+  const archives = (run?.manifest.volumes ?? []).flatMap(({ binding, nodeName, sizeBytes, archive, isUnchanged = false }) =>
+    archive === undefined ? [] : { binding, nodeName, sizeBytes, isUnchanged },
+  )
+  await awaitNodes(flow, run === undefined ? 0 : nodes)
+  const [restored, failures] = [[] as VolumePlacement[], new Map<string, Failure>()]
+  for (let [shown, idle] = ['', 0]; ; idle++) {
+    const plan = await flow.calls.call('rebuild.plan', { archives }, { deadlineMs: planWithinMs, signal })
+    const left = plan.volumes.filter(({ to }) => to === undefined)
+    const due = plan.volumes.filter((each) => each.to && (failures.get(keyOf(each))?.retryAtMs ?? 0) <= flow.clock.now())
+    if (JSON.stringify([left, plan.unmet]) !== shown || due.length > 0) flow.emit({ type: 'plan', ...plan })
+    shown = JSON.stringify([left, plan.unmet])
+    if (run === undefined || plan.volumes.length === 0) return restored
+    if (due.length === 0 && !wait) throw incomplete(plan.volumes, failures)
+    if (due.length === 0) await pause(flow.clock, Math.min(pauseMs.most, pauseMs.first * 2 ** idle), signal)
+    else idle = 0
+    const work = async (): Promise<void> => {
+      for (let volume = due.shift(); volume !== undefined && !signal?.aborted; volume = due.shift()) {
+        const error = await importVolume(flow, run, volume)
+        const isFinal = !wait || isSkeinError(error, 'ERR_SKEIN_CORRUPT')
+        if (error === undefined) restored.push(volume)
+        else failures.set(keyOf(volume), { error, retryAtMs: flow.clock.now() + (isFinal ? Number.POSITIVE_INFINITY : retryMs) })
+        if (!signal?.aborted) flow.emit(error === undefined ? { type: 'restored', volume } : { type: 'failed', volume, error })
+      }
+    }
+    await Promise.all(Array.from({ length: importsAtOnce }, work))
+    flow.throwIfAborted()
+  }
+}
+
+/** A node that has only just joined or restarted has not reported its engine yet. Its data must not go to another node. */
+async function awaitNodes(flow: Workflow, least: number): Promise<void> {
+  for (; least > 0; await pause(flow.clock, pauseMs.first, flow.call.signal)) {
+    const { items } = await flow.cluster.nodes.list(flow.call)
+    if (items.filter(({ state }) => state === 'ready').length >= least && items.every(({ state }) => state !== 'unknown')) return
+  }
+}
+
+/** Resolves with the error, if there is one. */
+async function importVolume(flow: Workflow<RebuildEvent>, run: OpenRun, volume: VolumePlacement): Promise<Error | undefined> {
+  const { name, to, isShared } = volume
+  const { signal } = flow.call
+  const { volumes } = flow.cluster.namespace(namespaceOf(volume))
+  const entry = run.manifest.volumes.find((each) => each.namespace === volume.namespace && importedAs(each) === name)
+  try {
+    if (entry === undefined) throw new SkeinError('ERR_SKEIN_NOT_FOUND', `the run lacks ${name}`, { kind: 'volume', ref: name })
+    const onBytes = (doneBytes: number) => flow.emit({ type: 'bytes', volume, doneBytes, totalBytes: entry.sizeBytes })
+    if (isShared) await volumes.remove(name, { force: true, signal })
+    // Without `force`, data that has returned meanwhile is refused.
+    else await volumes.import(name, run.volume(entry, signal), { to, signal, onBytes, wait: false, outsideLinks: true })
+    return undefined
+  } catch (error) {
+    return error as Error
+  }
+}
+
+function keyOf(volume: Pick<VolumePlacement, 'name' | 'namespace'>): string {
+  return qualifiedName(volume, volume.name)
+}
+
+function incomplete(volumes: readonly VolumePlacement[], failures: ReadonlyMap<string, Failure>): Error {
+  const [failure] = volumes.flatMap((each) => failures.get(keyOf(each)) ?? [])
+  const words = `not restored: ${listOf(volumes.map(keyOf))}; ${volumes[0]?.why}. Their tasks wait; mend that, and repeat the command`
+  return failure?.error ?? new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rebuild' })
+}

@@ -1,0 +1,51 @@
+/**
+ * The import of data that a rebuild has lost. Nothing can be overwritten and no task can start, so the upload is written straight
+ * into the volume or the directory. That takes half the room and time, and needs none of the namespace's quota for copies.
+ */
+
+import { isWithin, type Spare } from '../../../model/data/transfer.js'
+import { dataWords, isPath, sourceOf, unseenMark } from '../../../model/data/volume.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { closureOf } from '../../../protocol/store/nouns/transfer/queries.js'
+import { homeOf } from '../../../protocol/store/nouns/volume/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import type { DataPlace } from '../../../runtime/drivers/engine-data.js'
+import { lookWithinMs, refusal, type World } from './begin.js'
+import { labelsOf } from './restore-plan.js'
+import { seenPlaces } from './seen-data.js'
+
+/** The upload's place, with the images' own volumes inside it. */
+export async function placesInPlace(world: World, spare: Spare, signal?: AbortSignal): Promise<readonly DataPlace[]> {
+  const view = world.store.view()
+  const places = spare.sources.map((source) => ({ source, labels: labelsOf(view, source) }))
+  return (await seenPlaces(world, { node: spare.node, names: namesIn(view, spare), isWritten: true }, places, signal)).places
+}
+
+/** A restore whose only pass was the upload. One command records it and switches the bindings. */
+export async function arrivalOps({ store, engines }: World, id: string, spare: Spare): Promise<readonly Op[]> {
+  const { node, nodeName, sources, sizeBytes } = spare
+  const [[source = ''], [name = '']] = [sources, spare.names]
+  const [finding] = await engines.ask(node, 'inspectData', { sources }, lookWithinMs)
+  const mark =
+    finding?.state === 'unknown' && isPath(source) ? unseenMark : finding?.state === 'present' ? finding.mark : undefined
+  if (mark === undefined) throw refusal(`the ${dataWords(name)} on ${nodeName} is gone; repeat the command`)
+  const ends = { from: { node, nodeName }, to: { node, nodeName } }
+  return [
+    {
+      op: 'transfer.begin',
+      id,
+      kind: 'restore',
+      names: namesIn(store.view(), spare),
+      parts: [{ source }],
+      ...ends,
+      spare: spare.id,
+    },
+    { op: 'transfer.step', id, from: 'preparing', to: 'syncing' },
+    { op: 'transfer.report', id, pass: 1, copiedBytes: sizeBytes, totalBytes: sizeBytes },
+    { op: 'transfer.finish', id, pass: 1, marks: { [source]: mark } },
+  ]
+}
+
+function namesIn(view: View, { names, sources: [source = ''] }: Spare): readonly string[] {
+  return closureOf(view, names, homeOf(view, names[0] ?? '')?.node ?? '').filter((name) => isWithin(sourceOf(name), source))
+}

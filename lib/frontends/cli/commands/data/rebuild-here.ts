@@ -1,0 +1,79 @@
+/** `skein up --restore`: founds the directory before the peer starts, and imports the volumes while it runs. */
+
+import { isSkeinError, messageOf } from '../../../../base/errors.js'
+import { pause } from '../../../../base/pause.js'
+import { visible } from '../../../../base/text/visible.js'
+import { invalidOption } from '../../../../model/options.js'
+import { takeUntil } from '../../../../peer/offline/restore.js'
+import { foundFromRun, isFounded, restoreRun } from '../../../../peer/offline/restore-run.js'
+import type { RunHead } from '../../../../peer/offline/run-note.js'
+import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { lineOfStdin } from '../../passphrase.js'
+import { passphraseIn, type Session } from '../../session.js'
+import type { CliWorld, PeerHandle } from '../../world.js'
+import { foundedLines, stdinOf } from './backup.js'
+import { cautionOf, type RestoreFlags, rebuildPrinter } from './rebuild.js'
+
+interface Flags extends RestoreFlags {
+  readonly name?: string
+  readonly restoreNodes?: number
+}
+
+/** After a failure of the cluster or the target, such as an election or an outage. */
+const againMs = 10_000
+
+/** Resolves with the work that follows the peer's start. That work never rejects, because the peer has to go on serving. */
+export async function prepareRebuild(
+  world: CliWorld,
+  target: { readonly url: string },
+  { dir, join, signal }: { readonly dir: string; readonly join?: unknown; readonly signal?: AbortSignal | undefined },
+  { name, run, rehearse, restoreNodes: nodes }: Flags,
+): Promise<(peer: PeerHandle, ended: AbortSignal) => Promise<void>> {
+  if (join !== undefined) throw invalidOption('restore', 'it founds a cluster, so a node that joins goes without it', target.url)
+  const say = (line: string): void => world.stderr.write(`${visible(line)}\n`)
+  // A unit that keeps the flag must start without the passphrase once the data is back.
+  let asked: Promise<string> | undefined
+  const passphrase = async (): Promise<string> => {
+    asked ??= lineOfStdin(world, 'set SKEIN_PASSPHRASE, or give it on stdin')
+    return await asked
+  }
+  const sourceOf = async () => ({ ...target, passphrase: passphraseIn(world) ?? (await passphrase()) })
+  const isRehearsal = rehearse === true
+  if (!(await isFounded(dir, { url: target.url, run, isRehearsal }))) {
+    say(cautionOf(isRehearsal))
+    const onWarning = (text: string): void => say(`warning: ${text}`)
+    const restored = await restoreRun({ ...(await sourceOf()), run, dir, name, rehearse, onWarning, signal })
+    for (const line of restored === undefined ? [] : foundedLines(restored)) say(line)
+    if (passphraseIn(world) !== undefined) say("SKEIN_PASSPHRASE also seals this peer's keys, so each later start needs it")
+  }
+  return async (peer, ended) => {
+    for (let said = ''; !ended.aborted; await pause(world.clock, againMs, ended)) {
+      try {
+        const source = (await peer.rebuild.status({ signal: ended }))?.waiting ? await sourceOf() : { ...target, passphrase: '' }
+        await peer.rebuild.restoreVolumes({ ...source, nodes, wait: true, signal: ended, onProgress: rebuildPrinter(world, say) })
+        return say(`✔ all data of ${target.url} is back`)
+      } catch (error) {
+        if (!ended.aborted && messageOf(error) !== said) say(`the data is not back yet: ${messageOf(error)}`)
+        said = messageOf(error)
+        if (isSkeinError(error, 'ERR_SKEIN_LOCKED') || isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION')) return
+      }
+    }
+  }
+}
+
+export async function foundFromStdin(
+  { world }: Session,
+  place: { readonly dir: string; readonly name: string },
+): Promise<ExitCode> {
+  const input = stdinOf(world)
+  const start = await takeUntil(input, (bytes) => bytes.includes('\n'))
+  if (!start.includes('\n')) throw invalidOption('file', 'only skein server add --restore runs this command', undefined)
+  const { url, key, facts } = JSON.parse(start.toString('utf8', 0, start.indexOf('\n'))) as RunHead
+  async function* state(): AsyncGenerator<Uint8Array> {
+    yield start.subarray(start.indexOf('\n') + 1)
+    yield* input
+  }
+  const founding = { dir: place.dir, name: place.name, url, facts, key: Buffer.from(key, 'base64') }
+  if (!(await isFounded(place.dir, { url, ...facts }))) await foundFromRun(state(), founding)
+  return exitCodes.done
+}

@@ -1,0 +1,88 @@
+/** What `skein up --restore` and `skein server add --restore` share, and the commands of a rehearsal. */
+
+import { type Command, Option } from 'commander'
+import { s3From } from '../../../../model/data/off-site.js'
+import { invalidOption } from '../../../../model/options.js'
+import { qualifiedName } from '../../../../model/tenants/namespace.js'
+import { withNamespaceFlag } from '../../../../model/tenants/namespace-flag.js'
+import type { RebuildEvent, VolumePlacement } from '../../../../protocol/contract/data/rebuild.js'
+import { type Act, addSharedOptions } from '../../command.js'
+import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { amountText } from '../../print/transfer-progress.js'
+import type { Session } from '../../session.js'
+import type { CliWorld } from '../../world.js'
+
+export interface RestoreFlags {
+  readonly restore?: string
+  readonly run?: string
+  readonly rehearse?: true
+}
+
+const progressEveryMs = 5_000
+
+export function addRestoreFlags(command: Command): Command {
+  return command
+    .option('--restore <url>', 'rebuild the cluster from an off-site backup; the passphrase is SKEIN_PASSPHRASE, or on stdin')
+    .addOption(new Option('--run <name>', 'with --restore: the run to take (default: the newest complete one)'))
+    .addOption(new Option('--rehearse', 'with --restore: keep services, schedules, ACME and the webhook paused'))
+}
+
+/** Undefined without `--restore`. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export function targetOf({ env }: CliWorld, { restore: url, run, rehearse }: RestoreFlags) {
+  if (url === undefined && (run ?? rehearse) !== undefined)
+    throw invalidOption('restore', 'name the target with --restore URL', url)
+  return url === undefined ? undefined : { url, s3: s3From(env) }
+}
+
+export function cautionOf(isRehearsal: boolean): string {
+  return isRehearsal
+    ? 'this is a rehearsal: services, schedules, ACME and the webhook stay paused; `skein rehearsal start SERVICE` starts one service'
+    : 'the old cluster must be stopped, or both run its services and schedules; --rehearse restores beside it'
+}
+
+/** Turns the steps of a rebuild into lines. */
+export function rebuildPrinter({ clock }: CliWorld, say: (line: string) => void): (event: RebuildEvent) => void {
+  const nameOf = (volume: VolumePlacement): string => qualifiedName(volume, volume.name)
+  let saidAtMs = clock.now()
+  return (event) => {
+    if (event.type === 'bytes' && clock.now() - saidAtMs < progressEveryMs) return
+    saidAtMs = clock.now()
+    if (event.type === 'bytes') say(`${nameOf(event.volume)}:${amountText(event.doneBytes, event.totalBytes)}`)
+    if (event.type === 'restored') say(`✔ ${nameOf(event.volume)}: restored on ${event.volume.to}`)
+    if (event.type === 'failed') say(`✘ ${nameOf(event.volume)} is not restored, and its tasks wait: ${event.error.message}`)
+    if (event.type !== 'plan') return
+    for (const each of event.volumes)
+      say(`${nameOf(each)}: ${each.from} → ${each.to ?? `waits: ${withNamespaceFlag(each.why ?? '', each.namespace)}`}`)
+    for (const each of event.unmet) {
+      const remedy = withNamespaceFlag(
+        `skein service update ${each.service} --constraint-rm '${each.constraint}'`,
+        each.namespace,
+      )
+      say(`${qualifiedName(each, each.service)}: no node meets ${each.constraint}; add or label such a node, or run ${remedy}`)
+    }
+  }
+}
+
+export function addRehearsalCommands(program: Command, act: Act): void {
+  const noun = program.command('rehearsal').description('control a cluster that was restored with --rehearse')
+  addSharedOptions(noun.command('start <service...>').description('let these services run, to look at their data')).action(
+    act(start),
+  )
+  addSharedOptions(
+    noun.command('end').description('start all services, schedules, ACME and the webhook; stop the old cluster first'),
+  ).action(act(end))
+}
+
+async function start(session: Session, services: readonly string[]): Promise<ExitCode> {
+  const { rebuild } = await session.cluster()
+  for (const service of services) await rebuild.start(service, session.call)
+  session.output.value({ services }, `✔ may run now: ${services.join(', ')}`, services)
+  return exitCodes.done
+}
+
+async function end(session: Session): Promise<ExitCode> {
+  await (await session.cluster()).rebuild.endRehearsal(session.call)
+  const words = '✔ the rehearsal has ended; a schedule of off-site backups stays paused until `skein backups resume`'
+  session.output.value({ isRehearsal: false }, words, [])
+  return exitCodes.done
+}

@@ -1,0 +1,62 @@
+/** `server add --restore`. This machine reads the target, so the servers get neither its credentials nor the passphrase. */
+import { systemClock } from '../../base/system.js'
+import { refuseNonFlags } from '../../control/client/workflow.js'
+import { factsOf, openSource, warningsOf } from '../../features/rebuild/open-source.js'
+import { differenceOf, type RunHead, type RunRequest, runNoteFile } from '../../peer/offline/run-note.js'
+import type { Cluster } from '../../protocol/contract/cluster.js'
+import type { RunSource } from '../../protocol/contract/data/off-site.js'
+import type { RestoreVolumesOptions } from '../../protocol/contract/data/rebuild.js'
+import type { Server } from './inspect.js'
+import { type Shell, serverError } from './ssh.js'
+
+/** The off-site run from which `addServers` founds the cluster. */
+export interface RestoreServersOptions extends Omit<RunSource, 'signal'>, Pick<RestoreVolumesOptions, 'onProgress'> {
+  /** Keeps services, schedules, ACME and the webhook paused until `rebuild.endRehearsal`. Default false. */
+  readonly rehearse?: boolean | undefined
+}
+
+/** @internal */
+export type Founding = Awaited<ReturnType<typeof openFounding>>
+
+/**
+ * Opens the run, before any server is changed. Servers that have a cluster must have got it from an earlier call.
+ * @throws {SkeinError} ERR_SKEIN_SERVER, and the errors of opening a run
+ * @internal
+ */
+export async function openFounding(o: RestoreServersOptions, servers: readonly Server[], signal: AbortSignal | undefined) {
+  const { rehearse: isRehearsal = false, onProgress, run: asked, ...source } = o
+  refuseNonFlags('addServers', { rehearse: isRehearsal })
+  const earlier = await earlierRun(servers, { url: source.url, run: asked, isRehearsal })
+  const run = await openSource('addServers: restore', { ...source, run: earlier ?? asked, signal }, systemClock)
+  return {
+    summary: `${earlier ? 'go on with the' : 'found a new cluster as a'} ${isRehearsal ? 'rehearsal' : 'rebuild'} of the run ${run.name}`,
+    notes: warningsOf(run),
+    /** Fills the first server's directory. */
+    async prepare(shell: Shell, dir: string, name: string): Promise<void> {
+      const head: RunHead = {
+        url: source.url,
+        key: Buffer.from(run.key.key).toString('base64'),
+        facts: factsOf(run, isRehearsal),
+      }
+      async function* input(): AsyncGenerator<Uint8Array> {
+        yield Buffer.from(`${JSON.stringify(head)}\n`)
+        yield* run.state(signal)
+      }
+      await shell.run('skein server found-from-run --dir "$1" --name "$2"', { args: [dir, name], input: input() })
+    },
+    /** Call when all servers have joined. */
+    finish: (cluster: Cluster) => cluster.rebuild.restoreVolumes({ ...source, signal, onProgress }),
+  }
+}
+
+async function earlierRun(servers: readonly Server[], asked: RunRequest): Promise<string | undefined> {
+  const members = servers.filter(({ facts }) => facts.identity?.cluster)
+  const read = ({ shell, facts }: Server) => shell.run('cat "$1" 2>/dev/null || true', { args: [`${facts.dir}/${runNoteFile}`] })
+  const [text] = (await Promise.all(members.map(read))).filter(Boolean)
+  const note = text === undefined ? undefined : (JSON.parse(text) as RunRequest)
+  const difference = note && differenceOf(note, asked)
+  if (members[0] === undefined || (note !== undefined && difference === undefined)) return note?.run
+  const { target, dir, identity } = members[0].facts
+  const words = `${dir} belongs to the cluster ${identity?.cluster}${difference ? `, which was restored ${difference}` : ''}; restore onto other servers, or empty this one with skein server rm --purge`
+  throw serverError(target, 'other-cluster', words)
+}

@@ -1,0 +1,74 @@
+/** Founds a cluster from an off-site run. */
+
+import { readFile, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { SkeinError } from '../../base/errors.js'
+import { writeWhole } from '../../base/storage/index.js'
+import { systemClock } from '../../base/system.js'
+import { refuseNonFlags } from '../../control/client/workflow.js'
+import { factsOf, openSource, warningsOf } from '../../features/rebuild/open-source.js'
+import { forOwner } from '../directory/owner.js'
+import { openStateDir, readIdentity, stateDirAt } from '../directory/state-dir.js'
+import { founderNames, refuseRunning, refuseUsed } from './founder-dir.js'
+import { checkedFounder, foundFrom, type RestoredCluster, type RestoreRunOptions } from './restore.js'
+import { differenceOf, type RunFounding, type RunRequest, runNoteFile } from './run-note.js'
+
+interface RunNote extends RunRequest {
+  /** The id of the new cluster. Absent until the directory is complete. */
+  readonly cluster?: string
+}
+
+export async function restoreRun(options: RestoreRunOptions): Promise<RestoredCluster | undefined> {
+  const { dir, name, rehearse: isRehearsal = false, onWarning, ...source } = options
+  refuseNonFlags('restoreRun', { rehearse: isRehearsal })
+  const founder = checkedFounder(dir, name)
+  if (await isFounded(dir, { ...source, isRehearsal })) return undefined
+  const run = await openSource('restoreRun', source, systemClock)
+  for (const text of warningsOf(run)) onWarning?.(text)
+  return await foundFromRun(run.state(source.signal), {
+    ...founder,
+    url: source.url,
+    key: run.key.key,
+    facts: factsOf(run, isRehearsal),
+  })
+}
+
+/** Call `isFounded` first. @param state The run's backup of the state. */
+export async function foundFromRun(state: AsyncIterable<Uint8Array>, founding: RunFounding): Promise<RestoredCluster> {
+  const { dir, name, url, key, facts } = founding
+  const [file, note] = [join(dir, runNoteFile), { url, run: facts.run, isRehearsal: facts.isRehearsal }]
+  await openStateDir(dir)
+  await forOwner(dir, () => writeWhole(file, JSON.stringify(note)))
+  const restored = await foundFrom(state, `the run ${facts.run}`, { dir, name, keyOf: async () => key, run: facts }).catch(
+    async (error: unknown) => {
+      await rm(file, { force: true })
+      throw error
+    },
+  )
+  await forOwner(dir, () => writeWhole(file, JSON.stringify({ ...note, cluster: restored.cluster })))
+  return restored
+}
+
+/**
+ * True if an earlier call has founded the directory. Otherwise removes what an interrupted call has left.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION if the directory holds anything else
+ */
+export async function isFounded(dir: string, asked: RunRequest): Promise<boolean> {
+  // A note that cannot be read proves nothing, so the directory then has to be empty.
+  const note = await readFile(join(dir, runNoteFile), 'utf8')
+    .then((text) => JSON.parse(text) as RunNote)
+    .catch(() => undefined)
+  const identity = note && (await readIdentity(stateDirAt(dir)))
+  if (note !== undefined && identity !== undefined && identity.cluster === (note.cluster ?? identity.cluster)) {
+    const difference = differenceOf(note, asked)
+    if (difference === undefined) return true
+    const words = `dir ${dir}: its cluster was restored ${difference}; start it without --restore, or restore into a new directory. Nothing in it was changed`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'directory is not empty' })
+  }
+  if (note !== undefined && note.cluster === undefined) {
+    await refuseRunning(dir)
+    for (const name of founderNames) await rm(join(dir, name), { recursive: true, force: true })
+  }
+  await refuseUsed(dir)
+  return false
+}

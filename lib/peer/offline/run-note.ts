@@ -1,0 +1,28 @@
+/** The note by which a directory remembers its off-site run, so that the same restore can be repeated for ever. Pure. */
+import type { RunFacts } from '../../features/backup/index.js'
+
+export const runNoteFile = 'restored-run.json'
+
+/** What a repeated call has to agree with. */
+export interface RunRequest {
+  readonly url: string
+  readonly run?: string | undefined
+  readonly isRehearsal: boolean
+}
+
+export interface RunFounding {
+  readonly dir: string
+  readonly name: string
+  readonly url: string
+  readonly key: Uint8Array
+  readonly facts: RunFacts
+}
+
+export function differenceOf(note: RunRequest, { url, run = note.run, isRehearsal }: RunRequest): string | undefined {
+  if (url.replace(/\/+$/, '') !== note.url.replace(/\/+$/, '')) return `from ${note.url}`
+  if (run !== note.run) return `from the run ${note.run}`
+  return isRehearsal && !note.isRehearsal ? 'without --rehearse' : undefined
+}
+
+/** The first line of the input of `skein server found-from-run`. The run's backup of the state follows it. */
+export type RunHead = Pick<RunFounding, 'url' | 'facts'> & { readonly key: string }

@@ -1,0 +1,112 @@
+/** Bringing data back from an off-site run, and rehearsals. */
+
+import * as v from 'valibot'
+import type { Call } from '../call.js'
+import { returns, verb } from '../define.js'
+import { nothing, shortText } from '../schemas.js'
+import type { RunSource } from './off-site.js'
+import type { ImportCall, VolumeTransfer } from './transfers.js'
+
+/** The state of a cluster that `restoreRun` has founded. */
+export interface RebuildStatus {
+  /** The name of the run. */
+  readonly run: string
+  /** The number of volumes and bound paths whose data has not returned yet. */
+  readonly waiting: number
+  /** True while services, schedules, ACME and the webhook are paused. */
+  readonly isRehearsal: boolean
+}
+
+/** Where a volume or a bound path goes. */
+export interface VolumePlacement {
+  /** As `volumes.get` takes it in its namespace. */
+  readonly name: string
+  /** Absent in `default`. */
+  readonly namespace?: string
+  /** The name of the old cluster's node that had it. */
+  readonly from: string
+  /** The name of the node that gets it. Absent while it waits. */
+  readonly to?: string
+  /** Set for sent files that no task had changed. The slot shares the copy that `to` has already. */
+  readonly isShared?: boolean
+  /** Why it waits, with the remedy. */
+  readonly why?: string
+}
+
+/** The places of the data that has not returned yet. */
+export interface RebuildPlan {
+  /** Data that lies inside another directory of the list is not named. */
+  readonly volumes: readonly VolumePlacement[]
+  /** The constraints that no node meets. */
+  readonly unmet: readonly { readonly service: string; readonly namespace?: string; readonly constraint: string }[]
+}
+
+/** A step of `rebuild.restoreVolumes`. A plan is reported whenever it has changed. */
+export type RebuildEvent =
+  | ({ readonly type: 'plan' } & RebuildPlan)
+  | { readonly type: 'bytes'; readonly volume: VolumePlacement; readonly doneBytes: number; readonly totalBytes: number }
+  | { readonly type: 'restored'; readonly volume: VolumePlacement }
+  | { readonly type: 'failed'; readonly volume: VolumePlacement; readonly error: Error }
+
+/** The target of `rebuild.restoreVolumes`, and how it waits. The cluster knows the run. */
+export interface RestoreVolumesOptions extends Omit<RunSource, 'run'> {
+  /** Waits for fitting nodes and repeats failed imports, until all data is back. Default false. */
+  readonly wait?: boolean | undefined
+  /** Places nothing until this many nodes are ready. Default 1. */
+  readonly nodes?: number | undefined
+  /** Receives each step. */
+  readonly onProgress?: ((event: RebuildEvent) => void) | undefined
+}
+
+/** The calls of `cluster.rebuild`. Only `restoreVolume` is open to others than the cluster's admin. */
+export interface Rebuilds {
+  /** Null unless `restoreRun` has founded this cluster. */
+  status(o?: Call): Promise<RebuildStatus | null>
+  /**
+   * Places and imports the data that has not returned yet, in all namespaces. A repeated call goes on, and leaves returned data alone.
+   * @returns the volumes that this call has restored
+   * @throws ERR_SKEIN_PRECONDITION (some data fits no node), ERR_SKEIN_CORRUPT (names the object), ERR_SKEIN_LOCKED, each after
+   * all other data is back
+   * @example
+   * await cluster.rebuild.restoreVolumes({ url: 's3://backups/shop', passphrase: 'a long passphrase' })
+   */
+  restoreVolumes(o: RestoreVolumesOptions): Promise<readonly VolumePlacement[]>
+  /**
+   * Imports one volume or bound path of a run into any cluster. The replaced data is kept as an `undo` copy.
+   * @throws ERR_SKEIN_NOT_FOUND (the run lacks it), ERR_SKEIN_CORRUPT, ERR_SKEIN_LOCKED, and the errors of `volumes.import`
+   */
+  restoreVolume(name: string, source: RunSource, o?: Omit<ImportCall, 'outsideLinks'>): Promise<VolumeTransfer>
+  /** Lets one service run during a rehearsal. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (no rehearsal) */
+  start(service: string, o?: Call): Promise<void>
+  /** Ends the rehearsal, so that all services, schedules, ACME and the webhook run. @throws ERR_SKEIN_PRECONDITION (no rehearsal) */
+  endRehearsal(o?: Call): Promise<void>
+}
+
+const forAdmins = { access: 'operators', keyRole: 'clusterAdmin', level: 6 } as const
+const archive = v.strictObject({ binding: v.string(), nodeName: v.string(), sizeBytes: v.number(), isUnchanged: v.boolean() })
+
+/** @internal */
+export const rebuildVerbs = {
+  'rebuild.status': verb({
+    ...forAdmins,
+    params: nothing,
+    result: returns<RebuildStatus | null>(),
+    effect: 'read',
+    stale: 'refused',
+  }),
+  /** Takes all archives of the run. */
+  'rebuild.plan': verb({
+    ...forAdmins,
+    params: v.strictObject({ archives: v.array(archive) }),
+    result: returns<RebuildPlan>(),
+    effect: 'read',
+    stale: 'refused',
+  }),
+  /** Without `service`, ends the rehearsal. */
+  'rebuild.start': verb({
+    ...forAdmins,
+    params: v.strictObject({ service: v.optional(shortText) }),
+    result: returns<null>(),
+    effect: 'write',
+  }),
+}

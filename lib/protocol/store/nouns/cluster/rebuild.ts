@@ -1,0 +1,54 @@
+/** What a rebuild and its rehearsal hold back. Pure. */
+
+import { isLost } from '../../../../model/data/rebuild.js'
+import { isWithin } from '../../../../model/data/transfer.js'
+import { dataWords, keyOf, sourceOf, type VolumeBinding } from '../../../../model/data/volume.js'
+import { isOneOff, preDeployLabels } from '../../../../model/spec/one-off.js'
+import type { Service } from '../../../../model/spec/service.js'
+import type { View } from '../../view.js'
+import { dataOfTask, type SlotRef } from '../volume/queries.js'
+
+export function isRehearsal(view: View): boolean {
+  return view.cluster?.rebuild?.started !== undefined
+}
+
+/** A rehearsal runs only the services that an operator has started, and the operator's one-off jobs. */
+export function isPaused(view: View, { id, spec }: Service): boolean {
+  const started = view.cluster?.rebuild?.started
+  if (started === undefined) return false
+  const parent = spec.labels?.[preDeployLabels.service]
+  return (parent !== undefined || !isOneOff(spec)) && !started.includes(parent ?? id)
+}
+
+/** The scheduler asks for each pending task, also years after the rebuild. */
+const known = new WeakMap<View, { readonly version: number; readonly lost: readonly VolumeBinding[] }>()
+
+export function lostBindings(view: View): readonly VolumeBinding[] {
+  const { version } = view
+  if (known.get(view)?.version !== version) known.set(view, { version, lost: [...view.volumes()].filter(isLost) })
+  return known.get(view)?.lost ?? []
+}
+
+/** Why the task gets no node. Undefined if the rebuild does not hold it back. */
+export function rebuildHold(view: View, task: SlotRef): string | undefined {
+  const service = view.cluster?.rebuild && view.service(task.service)
+  if (service === undefined) return undefined
+  if (isPaused(view, service)) return `is paused for the rehearsal; start it with \`skein rehearsal start ${service.spec.name}\``
+  const lost = lostBindings(view).length === 0 ? undefined : lostDataOf(view, task)
+  return lost && `waits for its ${dataWords(lost.name)} to return from the backup`
+}
+
+/** A mount without a binding, such as a global service's, would show an empty directory or take the name of the volume. */
+function lostDataOf(view: View, task: SlotRef): VolumeBinding | undefined {
+  const data = dataOfTask(view, task)
+  const own = lostBindings(view).find(({ name }) =>
+    data.some((each) => (view.volume(each.name) ? each.name === name : keyOf(each.name) === keyOf(name))),
+  )
+  const { mounts = [] } = view.spec(task.service, task.specVersion)?.task ?? {}
+  const sources = [...data.map(({ source }) => source), ...mounts.flatMap((mount) => ('source' in mount && mount.source) || [])]
+  const isBack = (source: string) => [...view.volumes()].some((each) => !isLost(each) && sourceOf(each.name) === source)
+  return (
+    own ??
+    lostBindings(view).find(({ name }) => sources.some((each) => isWithin(each, sourceOf(name))) && !isBack(sourceOf(name)))
+  )
+}

@@ -1,0 +1,219 @@
+import assert from 'node:assert/strict'
+import fc from 'fast-check'
+import t from 'tap'
+import { waitsFor } from '../../../lib/control/orchestrator/waiting.js'
+import { type Archive, type Machine, planRebuild } from '../../../lib/features/rebuild/placement.js'
+import { lostBinding } from '../../../lib/model/data/rebuild.js'
+import { overlaps } from '../../../lib/model/data/transfer.js'
+import { sourceOf } from '../../../lib/model/data/volume.js'
+import { BenchCluster, type NodeShape, type ServiceShape } from '../../control/orchestrator/bench-cluster.js'
+import { mounting } from '../../scheduler/data-cluster.js'
+
+interface Scene {
+  readonly nodes: Readonly<Record<string, NodeShape & Partial<Machine>>>
+  readonly services?: Readonly<Record<string, ServiceShape>>
+  /** By binding, the old node. */
+  readonly lost: Readonly<Record<string, string>>
+  readonly archives?: Readonly<Record<string, Partial<Archive> | null>>
+  readonly started?: readonly string[]
+}
+
+function rebuilt({ nodes, services = {}, lost, archives: special = {}, started }: Scene) {
+  const cluster = new BenchCluster({ level: 6 })
+  const { tables } = cluster
+  assert(tables.cluster)
+  tables.write({
+    kind: 'cluster',
+    key: '',
+    record: { ...tables.cluster, rebuild: { run: 'r', nodes: [], ...(started && { started }) } },
+  })
+  for (const [name, from] of Object.entries(lost)) tables.write({ kind: 'volume', key: name, record: lostBinding(name, from) })
+  const machines = new Map<string, Machine>()
+  for (const [name, { found = [], freeBytes, ...shape }] of Object.entries(nodes))
+    machines.set(cluster.node(name, { drivers: ['docker'], supports: 6, ...shape }), { found, freeBytes })
+  for (const [name, shape] of Object.entries(services)) cluster.service(name, shape)
+  const archives = Object.entries(lost).flatMap(([binding, nodeName]) =>
+    special[binding] === null ? [] : { binding, nodeName, sizeBytes: 100, isUnchanged: false, ...special[binding] },
+  )
+  const plan = () => planRebuild(tables, archives, machines)
+  const places = () =>
+    Object.fromEntries(plan().volumes.map(({ name, to, why, isShared }) => [name, isShared ? `shared on ${to}` : (to ?? why)]))
+  const arrive = (name: string, node: string) =>
+    cluster.apply({ op: 'volume.bind', name, node: node.padEnd(12, '0'), hasData: true })
+  return { cluster, machines, plan, places, arrive }
+}
+
+const two = { n1: {}, n2: {} }
+const on = (constraint: string, shape: ServiceShape): ServiceShape => ({ ...shape, placement: { constraints: [constraint] } })
+const reserving = (source: string): ServiceShape => ({
+  task: { ...mounting(1, [source]).task, resources: { reserve: { cpus: 5 } } },
+})
+
+const cases: readonly (readonly [string, Scene, Readonly<Record<string, string | RegExp>>])[] = [
+  [
+    'a node gets the data of its name',
+    { nodes: { h2: {}, n1: {} }, lost: { va: 'h1', vb: 'h2', vc: 'h2' } },
+    { va: 'n1', vb: 'h2', vc: 'h2' },
+  ],
+  [
+    'data of one old node stays together',
+    { nodes: two, lost: { va: 'h1', vb: 'h2', vc: 'h1' } },
+    { va: 'n1', vb: 'n2', vc: 'n1' },
+  ],
+  [
+    'volumes of one task go to the node that has room for both',
+    { nodes: { n1: { freeBytes: 150 }, n2: {} }, services: { db: mounting(1, ['va', 'vb']) }, lost: { va: 'h1', vb: 'h1' } },
+    { va: 'n2', vb: 'n2' },
+  ],
+  [
+    'a constraint outweighs the name',
+    {
+      nodes: { h1: {}, n2: { labels: { ssd: 'yes' } } },
+      services: { db: on('node.labels.ssd == yes', mounting(1, ['va'])) },
+      lost: { va: 'h1' },
+    },
+    { va: 'n2' },
+  ],
+  [
+    'data waits for a node that meets its constraint',
+    { nodes: two, services: { db: on('node.name == h1', mounting(1, ['va'])) }, lost: { va: 'h1' } },
+    { va: /n1 does not meet the constraint node.name == h1 of db/ },
+  ],
+  [
+    'reservations add up',
+    {
+      nodes: two,
+      services: { x: reserving('va'), y: reserving('vb'), z: reserving('vc') },
+      lost: { va: 'h1', vb: 'h1', vc: 'h1' },
+    },
+    { va: 'n1', vb: 'n2', vc: /n1 has no room for all the tasks/ },
+  ],
+  [
+    'sizes add up',
+    { nodes: { n1: { freeBytes: 150 } }, lost: { va: 'h1', vb: 'h1' } },
+    { va: 'n1', vb: /n1 needs 50 B more room/ },
+  ],
+  [
+    'two directories never share a path',
+    { nodes: two, services: { db: mounting(3, ['/d']) }, lost: { '/d@db.1': 'h1', '/d@db.2': 'h2', '/d@db.3': 'h3' } },
+    { '/d@db.1': 'n1', '/d@db.2': 'n2', '/d@db.3': /n1 has other data at that path.*volume rm --force \/d@db.3/ },
+  ],
+  [
+    'a directory does not go into one of another node',
+    { nodes: { n1: {} }, lost: { '/d@x.1': 'h1', '/d/in@y.1': 'h2' } },
+    { '/d@x.1': /other data at that path/, '/d/in@y.1': 'n1' },
+  ],
+  [
+    'a directory that lay in another returns with it',
+    { nodes: two, lost: { '/d@x.1': 'h1', '/d/in@y.1': 'h1' }, archives: { '/d/in@y.1': null } },
+    { '/d@x.1': 'n1' },
+  ],
+  [
+    'unchanged files yield their place to changed ones, and share it',
+    { nodes: { n1: {} }, lost: { '/d@web.1': 'h1', '/d@web.2': 'h2' }, archives: { '/d@web.1': { isUnchanged: true } } },
+    { '/d@web.1': 'shared on n1', '/d@web.2': 'n1' },
+  ],
+  [
+    'a volume that any machine still has is neither replaced nor restored beside it',
+    { nodes: { n1: {}, n2: { found: ['va'] } }, lost: { va: 'h1', vb: 'h1' } },
+    { va: /n2 already has a volume va; remove it there, or keep it with `skein volume bind va n2`/, vb: 'n1' },
+  ],
+  ['data that the run lacks waits', { nodes: two, lost: { va: 'h1' }, archives: { va: null } }, { va: /the run lacks it/ }],
+  [
+    'a node without an engine gets nothing',
+    { nodes: { n1: { drivers: ['process'] } }, lost: { va: 'n1' } },
+    { va: /no container engine/ },
+  ],
+]
+
+for (const [name, scene, expected] of cases)
+  t.test(name, async (t) => {
+    const places = rebuilt(scene).places()
+    t.strictSame(Object.keys(places).sort(), Object.keys(expected).sort())
+    for (const [volume, place] of Object.entries(expected))
+      if (typeof place === 'string') t.equal(places[volume], place, volume)
+      else t.match(places[volume], place, volume)
+  })
+
+t.test('a volume follows the one of its task that has returned', async (t) => {
+  const { places, arrive } = rebuilt({
+    nodes: { h1: {}, n2: {} },
+    services: { db: mounting(2, ['va{{.Task.Slot}}', 'vb{{.Task.Slot}}']) },
+    lost: { va2: 'h1', vb2: 'h1' },
+  })
+  arrive('va2', 'n2')
+  t.strictSame(places(), { vb2: 'n2' })
+})
+
+t.test('the plan names the constraints that no node meets', async (t) => {
+  const services = { a: on('node.id == abcdefghijkl', {}), b: on('node.labels.zone == eu', {}), c: on('node.name == n1', {}) }
+  t.strictSame(rebuilt({ nodes: two, services, lost: {} }).plan().unmet, [
+    { service: 'a', constraint: 'node.id == abcdefghijkl' },
+    { service: 'b', constraint: 'node.labels.zone == eu' },
+  ])
+})
+
+t.test('no task gets a node before its data, even if a node has the old name', async (t) => {
+  const services = {
+    db: mounting(1, ['va', '/d']),
+    reader: on('node.name == h1', mounting(1, ['/d'], { readOnly: true })),
+    inner: mounting(1, ['/d/in'], { createSource: false }),
+    everywhere: { ...mounting(1, ['va']), mode: 'global' },
+    web: mounting(1, []),
+  } as const
+  const { cluster, arrive } = rebuilt({ nodes: { h1: {} }, services, lost: { va: 'h1', '/d@db.1': 'h1' } })
+  const running = () => {
+    cluster.settle()
+    return Object.keys(services).filter((name) => cluster.running(name.padEnd(12, '0')).length > 0)
+  }
+  t.strictSame(running(), ['web'])
+  const [task] = cluster.tasks('db0000000000')
+  t.match(task && waitsFor(cluster.tables, task, () => 0, 0), /waits for its directory \/d to return from the backup/)
+  arrive('va', 'h1')
+  t.strictSame(running(), ['everywhere', 'web'])
+  arrive('/d@db.1', 'h1')
+  t.strictSame(running(), Object.keys(services))
+})
+
+t.test('a plan respects room and paths, and every task runs once all its data is back', async (t) => {
+  const service = fc.record({
+    sources: fc.subarray(['va', 'vb', 'vc{{.Task.Slot}}', '/p', '/p/q', '/r'], { minLength: 1, maxLength: 3 }),
+    replicas: fc.integer({ min: 1, max: 3 }),
+  })
+  const nodes = fc.dictionary(fc.constantFrom('n0', 'n1', 'x', 'y'), fc.record({ freeBytes: fc.integer({ min: 0, max: 900 }) }), {
+    minKeys: 1,
+  })
+  let [placed, waiting] = [0, 0]
+  const holds = (shapes: readonly { sources: string[]; replicas: number }[], machines: Scene['nodes']): void => {
+    const services = Object.fromEntries(shapes.map(({ sources, replicas }, at) => [`s${at}`, mounting(replicas, sources)]))
+    const old = new BenchCluster({ level: 6 })
+    old.nodes(3, { drivers: ['docker'], supports: 6 })
+    for (const [name, shape] of Object.entries(services)) old.service(name, shape)
+    old.settle()
+    const bindings = [...old.tables.volumes()]
+    const lost = Object.fromEntries(bindings.map(({ name, nodeName }) => [name, nodeName]))
+    const scene = rebuilt({ nodes: machines, services, lost })
+    const { volumes } = scene.plan()
+    assert.deepEqual(volumes.map(({ name }) => name).sort(), Object.keys(lost).sort())
+    const to = new Map(volumes.map((each) => [each.name, each.to]))
+    for (const a of volumes) {
+      assert.equal(a.to === undefined, a.why !== undefined)
+      for (const b of a.to === undefined ? [] : volumes)
+        if (overlaps(sourceOf(a.name), sourceOf(b.name)))
+          assert.equal(a.to === b.to, a.from === b.from, `${a.name} and ${b.name}`)
+    }
+    for (const [node, { freeBytes = 0 }] of Object.entries(machines))
+      assert(100 * volumes.filter((each) => each.to === node && !each.name.startsWith('/')).length <= freeBytes)
+    const done = volumes.filter((each) => each.to !== undefined)
+    placed += done.length
+    waiting += volumes.length - done.length
+    for (const each of done) scene.arrive(each.name, each.to ?? '')
+    for (const each of scene.plan().volumes) assert.equal(to.get(each.name), undefined)
+    scene.cluster.settle()
+    if (done.length === volumes.length)
+      for (const task of old.tables.tasks())
+        if (task.observed === 'running') assert(scene.cluster.running(task.service).some(({ slot }) => slot === task.slot))
+  }
+  fc.assert(fc.property(fc.array(service, { minLength: 1, maxLength: 3 }), nodes, holds), { seed: 63, numRuns: 100 })
+  t.ok(placed > 100 && waiting > 20, `${placed} were placed, and ${waiting} waited`)
+})

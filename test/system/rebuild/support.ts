@@ -1,0 +1,62 @@
+/** Runs the command line against an off-site target, on machines of the lab. */
+import { execFile } from 'node:child_process'
+import { once } from 'node:events'
+import { join } from 'node:path'
+import { eventually, type TestEngine } from '../../support/engine.js'
+import { cliFile } from '../../support/lab-peer.js'
+
+export const passphrase = 'a long passphrase'
+
+type Env = Readonly<Record<string, string>>
+
+/** The passphrase goes to stdin, so that it does not seal the peer's keys. */
+export function skeinAt(engine: TestEngine, name: string, env: Env = {}) {
+  return (line: string, input = passphrase): Promise<{ readonly code: unknown; readonly text: string }> =>
+    new Promise((resolve) => {
+      const options = { env: { ...process.env, ...env, SKEIN_DIR: join(engine.dir, name) } }
+      const child = execFile(process.execPath, [cliFile, ...line.split(' ')], options, (error, out, err) =>
+        resolve({ code: error?.code ?? 0, text: out + err }),
+      )
+      child.stdin?.on('error', () => {}).end(`${input}\n`) // most commands read nothing
+    })
+}
+
+/** Starts `skein up` with these flags, and returns at once. */
+export function startUp(
+  t: { teardown(end: () => unknown): void },
+  engine: TestEngine,
+  name: string,
+  flags: string,
+  env: Env = {},
+  input = passphrase,
+) {
+  const { machine, dir, socket } = engine
+  const place = ['--name', name, '--dir', join(dir, name), '--listen', `${machine.address}:7946`]
+  const child = machine.spawn(process.execPath, [cliFile, 'up', ...place, ...flags.split(' ')], {
+    env: { ...process.env, ...env, DOCKER_HOST: `unix://${socket}` },
+  })
+  child.stdin?.on('error', () => {}).end(`${input}\n`)
+  const exited = once(child, 'close').then(([code]) => code as number | null)
+  let output = ''
+  for (const stream of [child.stdout, child.stderr])
+    stream?.on('data', (data) => {
+      output += data
+    })
+  const kill = (): Promise<unknown> => (child.kill('SIGKILL') ? exited : Promise.resolve())
+  t.teardown(kill)
+  return {
+    pid: child.pid as number,
+    exited,
+    kill,
+    output: () => output,
+    says: (pattern: RegExp) =>
+      eventually(`${name} says ${pattern}`, () => pattern.exec(output)).catch((cause: unknown) => {
+        throw new Error(`${name} has not said ${pattern}, but:\n${output}`, { cause })
+      }),
+  }
+}
+
+/** As a power cut does. */
+export async function killContainers({ docker }: TestEngine): Promise<void> {
+  await Promise.allSettled((await docker.listContainers()).map(({ Id }) => docker.getContainer(Id).remove({ force: true })))
+}
