@@ -1,0 +1,63 @@
+/** Takes samples of two builds in turn, and judges this build beside the released one. */
+import { median, percentile, type Row } from '../report.js'
+
+export interface Pair<T> {
+  readonly ours: T
+  readonly released: T
+}
+
+export interface Figure {
+  readonly name: string
+  readonly better: 'more' | 'less'
+  /** A difference up to this size is below what the method can measure, and never fails the row. */
+  readonly resolution?: number
+}
+
+export interface ComparedRow extends Row {
+  /** The distance between the quartiles of each side's samples, as a part of their median. */
+  readonly spread: Pair<number>
+}
+
+/** Smaller differences are within the noise of a shared machine. */
+const worseMax = 0.15
+
+/** One side leaves garbage and unwritten pages to the next, so the order alternates. */
+export async function inTurn<Side, Sample>(
+  sides: Pair<Side>,
+  rounds: number,
+  sample: (side: Side) => Promise<Sample>,
+): Promise<Pair<Sample[]>> {
+  const samples: Pair<Sample[]> = { ours: [], released: [] }
+  for (let round = 0; round < rounds; round++) {
+    const order = round % 2 === 0 ? (['ours', 'released'] as const) : (['released', 'ours'] as const)
+    for (const name of order) samples[name].push(await sample(sides[name]))
+  }
+  return samples
+}
+
+export function eachOf<From, To>({ ours, released }: Pair<readonly From[]>, pick: (sample: From) => To): Pair<To[]> {
+  return { ours: ours.map(pick), released: released.map(pick) }
+}
+
+export function compared({ name, better, resolution = 0 }: Figure, samples: Pair<readonly number[]>): ComparedRow {
+  const [ours, released] = [median(samples.ours), median(samples.released)]
+  const worseBy = better === 'more' ? released - ours : ours - released
+  return {
+    figure: name,
+    skein: rounded(ours),
+    rival: rounded(released),
+    ratio: released === 0 ? null : Math.round((ours / released) * 100) / 100,
+    bar: better === 'more' ? `≥ ${1 - worseMax}× rival` : `≤ ${1 + worseMax}× rival`,
+    ok: worseBy <= Math.max(resolution, worseMax * released),
+    spread: { ours: spreadOf(samples.ours), released: spreadOf(samples.released) },
+  }
+}
+
+function spreadOf(samples: readonly number[]): number {
+  const width = percentile(samples, 0.75) - percentile(samples, 0.25)
+  return width === 0 ? 0 : Math.round((100 * width) / median(samples)) / 100
+}
+
+function rounded(value: number): number {
+  return Number(value.toPrecision(3))
+}

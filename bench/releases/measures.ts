@@ -1,0 +1,172 @@
+/** What `bench:releases` measures. Each part takes the folders of two builds, and uses only their public API. */
+import { execFile } from 'node:child_process'
+import { Agent, get } from 'node:http'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { fileURLToPath, pathToFileURL } from 'node:url'
+import { promisify } from 'node:util'
+import type * as skein from '../../lib/index.js'
+import { AppProcesses } from '../../test/features/coordination/app-processes.js'
+import { freePort } from '../../test/support/ports.js'
+import type { Commands } from '../apps/app.js'
+import { lockTimesMs, putsPerSecond } from '../apps/loads.js'
+import { runTasks } from '../many-tasks/run.js'
+import { converged, firstAnswer, webTask } from '../reach/cluster.js'
+import { median } from '../report.js'
+import { type ComparedRow, compared, eachOf, inTurn, type Pair } from './comparison.js'
+
+type Builds = Pair<string>
+
+const run = promisify(execFile)
+const entryOf = (build: string): string => pathToFileURL(join(build, 'index.js')).href
+/** Many short turns let both sides meet the same changes in the machine's speed. */
+const turnMs = 400
+
+export async function startRows(builds: Builds, runs: number): Promise<ComparedRow[]> {
+  const program = fileURLToPath(new URL('start.js', import.meta.url))
+  const starts = await inTurn(builds, 5 * runs, async (build) => {
+    const { stdout } = await run(process.execPath, [program, entryOf(build)])
+    return JSON.parse(stdout) as { wallMs: number; cpuMs: number }
+  })
+  return [
+    compared(
+      { name: 'import and createPeer, ms', better: 'less' },
+      eachOf(starts, ({ wallMs }) => wallMs),
+    ),
+    compared(
+      { name: 'import and createPeer, processor ms', better: 'less' },
+      eachOf(starts, ({ cpuMs }) => cpuMs),
+    ),
+  ]
+}
+
+export async function idleRows(builds: Builds, runs: number): Promise<ComparedRow[]> {
+  await using ours = await clusterOf(builds.ours)
+  await using released = await clusterOf(builds.released)
+  const rows: ComparedRow[] = []
+  const apps = {
+    leader: { ours: ours.leader, released: released.leader },
+    worker: { ours: await ours.apps.add('worker'), released: await released.apps.add('worker') },
+  }
+  await sleep(19_000) // V8 collects the garbage of the start after 8 s, or after 16 s
+  for (const [role, sides] of Object.entries(apps)) {
+    const forMs = 2_000
+    const usages = await inTurn(sides, runs, async (app) => {
+      const before = await app.call('usage')
+      await sleep(forMs)
+      const { cpuMs, megabytes } = await app.call('usage')
+      return { percent: (100 * (cpuMs - before.cpuMs)) / forMs, megabytes }
+    })
+    rows.push(
+      compared(
+        { name: `an idle ${role}, resident MB`, better: 'less' },
+        eachOf(usages, ({ megabytes }) => megabytes),
+      ),
+      compared(
+        { name: `an idle ${role}, % of a core`, better: 'less', resolution: 0.1 },
+        eachOf(usages, ({ percent }) => percent),
+      ),
+    )
+  }
+  return rows
+}
+
+export async function callRows(builds: Builds, runs: number): Promise<ComparedRow[]> {
+  await using ours = await clusterOf(builds.ours)
+  await using released = await clusterOf(builds.released)
+  type Side = typeof ours
+  const puts = (clients: number) => (side: Side) =>
+    putsPerSecond((key, value) => side.client.kv.put(key, value), { clients, forMs: turnMs })
+  const reads = (side: Side) => putsPerSecond((key) => side.client.kv.get(key), { clients: 16, forMs: turnMs })
+  const rows: ComparedRow[] = []
+  for (const [name, better, sample] of [
+    ['kv.put over connect(), 64 clients, a second', 'more', puts(64)],
+    ['kv.put over connect(), 16 clients, a second', 'more', puts(16)],
+    ['kv.put over connect(), 1 client, a second', 'more', puts(1)],
+    ['kv.get over connect(), 16 clients, a second', 'more', reads],
+    ['a lock acquired and released, ms', 'less', async (side: Side) => median(await lockTimesMs(side.client, 100))],
+    ['jobs a second', 'more', (side: Side) => side.leader.call('jobs', 3_000)],
+  ] as const) {
+    await inTurn({ ours, released }, 4, sample) // V8 compiles the hot code meanwhile
+    rows.push(compared({ name, better }, await inTurn({ ours, released }, 5 * runs, sample)))
+  }
+  const commands = await inTurn({ ours, released }, 5 * runs, async ({ build, url }) => {
+    const beganMs = performance.now()
+    await run(process.execPath, [join(build, 'cli.js'), 'service', 'ls'], { env: { ...process.env, SKEIN_CONNECT: url } })
+    return performance.now() - beganMs
+  })
+  return [...rows, compared({ name: 'skein service ls, ms', better: 'less' }, commands)]
+}
+
+export async function routeRows(builds: Builds, runs: number): Promise<ComparedRow[]> {
+  await using ours = await siteOf(builds.ours)
+  await using released = await siteOf(builds.released)
+  const sample = ({ request }: typeof ours) => putsPerSecond(request, { clients: 32, forMs: turnMs })
+  await inTurn({ ours, released }, 8, sample)
+  return [compared({ name: 'requests by route, a second', better: 'more' }, await inTurn({ ours, released }, 5 * runs, sample))]
+}
+
+/** One run for each side, whatever `runs` is: a run takes most of a minute. */
+export async function taskRows(builds: Builds): Promise<ComparedRow[]> {
+  const runs = await inTurn(builds, 1, (build) => runTasks(join(build, 'index.js'), 100_000, 20))
+  return [
+    compared(
+      { name: '100,000 tasks run, s', better: 'less' },
+      eachOf(runs, ({ seconds }) => seconds),
+    ),
+    compared(
+      { name: "a manager's memory for each task, bytes", better: 'less' },
+      eachOf(runs, ({ bytesPerTask }) => bytesPerTask),
+    ),
+  ]
+}
+
+/** Three managers with directories, and a client of the same build at the leader. */
+async function clusterOf(build: string) {
+  const apps = new AppProcesses<Commands>(new URL('../apps/app.js', import.meta.url), { entry: entryOf(build) })
+  try {
+    await apps.startManagers()
+    const leader = await apps.leader()
+    const url = (await leader.call('invite', 'manager')).replace(/@.*/, `@${await leader.call('address')}`)
+    const { connect }: typeof skein = await import(entryOf(build))
+    const client = await connect(url)
+    return {
+      build,
+      apps,
+      leader,
+      url,
+      client,
+      [Symbol.asyncDispose]: () => client.stop().finally(() => apps[Symbol.asyncDispose]()),
+    }
+  } catch (error) {
+    await apps[Symbol.asyncDispose]()
+    throw error
+  }
+}
+
+/** One peer with one task behind a route. */
+async function siteOf(build: string) {
+  const { createPeer }: typeof skein = await import(entryOf(build))
+  const [port, agent] = [await freePort(), new Agent({ keepAlive: true })]
+  const peer = await createPeer({ listen: '127.0.0.1:0', httpPort: port })
+  const request = (): Promise<void> =>
+    new Promise((resolve, reject) => {
+      get({ host: '127.0.0.1', port, agent, headers: { host: 'web' } }, (response) => {
+        if (response.statusCode !== 200) reject(new Error(`status ${response.statusCode}`))
+        response.resume().on('end', resolve)
+      }).on('error', reject)
+    })
+  const stop = async (): Promise<void> => {
+    agent.destroy()
+    await peer.stop({ timeoutMs: 0 })
+  }
+  try {
+    await peer.services.create({ name: 'web', task: webTask, routes: [{ host: 'web' }] })
+    await converged(peer, 'web')
+    await firstAnswer(request)
+    return { request, [Symbol.asyncDispose]: stop }
+  } catch (error) {
+    await stop()
+    throw error
+  }
+}

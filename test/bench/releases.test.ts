@@ -1,0 +1,34 @@
+import t from 'tap'
+import { compared, inTurn } from '../../bench/releases/comparison.js'
+
+t.test('a row fails only when this build is worse by more than 15 %', async (t) => {
+  for (const [better, ours, ok] of [
+    ['more', 85, true],
+    ['more', 84, false],
+    ['more', 300, true],
+    ['less', 115, true],
+    ['less', 116, false],
+    ['less', 1, true],
+  ] as const)
+    t.equal(compared({ name: 'x', better }, { ours: [ours], released: [100] }).ok, ok, `${ours}, where ${better} is better`)
+})
+
+t.test('a difference below the resolution passes, and a side without samples fails', async (t) => {
+  const figure = { name: 'x', better: 'less', resolution: 0.1 } as const
+  t.equal(compared(figure, { ours: [0.15], released: [0.1] }).ok, true)
+  t.equal(compared(figure, { ours: [0.25], released: [0.1] }).ok, false)
+  t.equal(compared(figure, { ours: [], released: [0.1] }).ok, false)
+})
+
+t.test('a row has medians, their ratio and the spread of each side', async (t) => {
+  const row = compared({ name: 'x', better: 'more' }, { ours: [18, 20, 900, 22, 1], released: [10, 10, 10] })
+  t.match(row, { skein: 20, rival: 10, ratio: 2, spread: { ours: 0.2, released: 0 } })
+})
+
+t.test('the sides take turns at going first', async (t) => {
+  let count = 0
+  t.same(await inTurn({ ours: 'a', released: 'b' }, 2, async (side) => `${side}${count++}`), {
+    ours: ['a0', 'a3'],
+    released: ['b1', 'b2'],
+  })
+})
