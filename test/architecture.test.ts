@@ -209,6 +209,7 @@ t.test('the command line and the dashboard reach a running cluster only through 
     'peer/peer.ts',
     'peer/options.ts',
     'peer/directory/control-file-location.ts',
+    'peer/directory/owner.ts',
     'protocol/security/join-token.ts',
     'overlay/transport/addresses.ts',
     // Contexts check a key's form and store it, without a cluster.

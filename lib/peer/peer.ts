@@ -43,7 +43,7 @@ import { checkLeave, notRemoved, removeOwnNode } from './stopping/leave.js'
 import { checkLeaveOptions, checkStop, type LeaveOptions, type StopOptions } from './stopping/stop-options.js'
 import { Undraining } from './stopping/undo-drain.js'
 import { hangMsOf } from './thread-options.js'
-import type { Metrics, Peer, PeerEvents, PeerSetting } from './types.js'
+import type { Metrics, Peer, PeerEvents, PeerNetwork } from './types.js'
 import { WebServers } from './web-servers.js'
 import { enterCluster, loadIdentity, startKeyWork, startSeedKeeper, verifyCluster } from './wiring/identity.js'
 import {
@@ -88,12 +88,12 @@ export interface RemoteApp {
 }
 
 /** Like `createPeer`, over a custom network. Tests and the demo use it to inject faults. @throws as `createPeer` */
-export async function createPeerOver(network: PeerSetting, options: PeerOptions): Promise<Peer> {
+export async function createPeerOver(network: PeerNetwork, options: PeerOptions): Promise<Peer> {
   return await startPeer(network, options)
 }
 
 /** @internal */
-export async function startPeer(network: PeerSetting, given: PeerOptions, remote?: RemoteApp): Promise<Peer> {
+export async function startPeer(network: PeerNetwork, given: PeerOptions, remote?: RemoteApp): Promise<Peer> {
   const options = isModule(given?.drivers) ? { ...given, drivers: await loadDrivers(given.drivers) } : given
   const peer = new RunningPeer(network, resolvePeerOptions(options, hostname(), systemRandom), remote)
   try {
@@ -140,7 +140,7 @@ class RunningPeer extends ClusterMembers implements Peer {
   #leaving: { obstacle: unknown } | undefined
   #undraining: Undraining | undefined
 
-  constructor(network: PeerSetting, options: ResolvedPeerOptions, remote: RemoteApp | undefined) {
+  constructor(network: PeerNetwork, options: ResolvedPeerOptions, remote: RemoteApp | undefined) {
     super(() => this.#app)
     this.#state = new PeerState(network, options)
     const [clock, random, stopping, choice] = [this.#state.clock, systemRandom, this.#state.stopping.signal, this.#choice]
@@ -333,7 +333,6 @@ class RunningPeer extends ClusterMembers implements Peer {
       runningSinceMs,
       isManager,
       managers,
-      onLongWait: this.#state.network.onLongWait,
     })
     startupWatch.watch(this.#state.thePool())
     this.#state.startupWatch = startupWatch

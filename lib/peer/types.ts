@@ -114,9 +114,3 @@ export interface PeerNetwork {
   /** Default: the system clock. */
   readonly clock?: Clock
 }
-
-/** A peer's network, and what only `skein up` needs to know of its start. @internal */
-export interface PeerSetting extends PeerNetwork {
-  /** Called when the start has waited some seconds for other peers, with its directory and port open. */
-  readonly onLongWait?: (() => void) | undefined
-}

@@ -67,7 +67,7 @@ export function systemCliWorld(): CliWorld {
     },
     connect: async (url, o) => (await import('../../peer/client/connect.js')).connect(url, o),
     findEngine: findEngineSocket,
-    createPeer: async (options, onLongWait) => (await import('../../peer/peer.js')).createPeerOver({ onLongWait }, options),
+    createPeer: async (options) => (await import('../../peer/peer.js')).createPeer(options),
     hasMemory: async () => (await import('../../peer/directory/control-file-location.js')).hasMemory(),
     runDemo: async (options) => (await import('./demo.js')).runDemo(options),
   }

@@ -67,8 +67,7 @@ export interface CliWorld {
   ): Promise<Cluster & AsyncDisposable>
   /** The socket of this host's Docker engine, if there is one. */
   findEngine?(): string | undefined
-  /** @param onLongWait Called when the start only waits for other peers. */
-  createPeer(options: PeerOptions, onLongWait?: () => void): Promise<PeerHandle>
+  createPeer(options: PeerOptions): Promise<PeerHandle>
   /** Whether the control file can be kept on a memory file system. If not, a peer with a passphrase writes no control file. */
   hasMemory(): Promise<boolean>
   /** Resolves with the exit code. */

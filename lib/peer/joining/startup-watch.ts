@@ -19,8 +19,6 @@ export interface StartupWatchWorld {
   isManager(): boolean
   /** The last known managers, including this peer if it is one. */
   managers(): readonly ManagerAddress[]
-  /** Called whenever a wait is logged. */
-  readonly onLongWait?: (() => void) | undefined
 }
 
 /** Delay before a wait is first logged: enough for an election or two, yet short for a watching user. */
@@ -152,11 +150,11 @@ export class StartupWatch {
     const say = (): void => {
       const waitedSeconds = Math.round((clock.now() - beganMs) / 1_000)
       const why = progress?.() ?? this.#lastTrouble
+      // At the first `waitedSeconds`, `skein up` tells systemd that the peer has started.
       logger.warn(
         { waitedSeconds, ...(why !== undefined && { why }) },
         `still waiting: ${what}${why === undefined ? '' : `; ${why}`}`,
       )
-      this.#world.onLongWait?.()
       cancel = clock.after(nextWordMs, say)
     }
     cancel = clock.after(firstWordMs, say)

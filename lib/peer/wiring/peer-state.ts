@@ -29,11 +29,11 @@ import type { ResolvedPeerOptions } from '../options.js'
 import type { RoleChange } from '../role-change.js'
 import { PeerBulk } from '../rpc/bulk.js'
 import type { SessionFinder } from '../session/session-finder.js'
-import type { PeerSetting } from '../types.js'
+import type { PeerNetwork } from '../types.js'
 
 /** What the parts of one peer share. A part is undefined until its start-up step has run; `peer.ts` lists the order. */
 export class PeerState {
-  readonly network: PeerSetting
+  readonly network: PeerNetwork
   readonly options: ResolvedPeerOptions
   readonly clock: Clock
   /** For the parts whose periodic checks may share a timer. */
@@ -69,7 +69,7 @@ export class PeerState {
   usableSinceMs: number | undefined
   eventSources: EventSources | undefined
 
-  constructor(network: PeerSetting, options: ResolvedPeerOptions) {
+  constructor(network: PeerNetwork, options: ResolvedPeerOptions) {
     this.network = network
     this.options = options
     this.identity = new OwnIdentity(

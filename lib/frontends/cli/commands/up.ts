@@ -127,7 +127,7 @@ async function up(world: CliWorld, options: UpOptions): Promise<number> {
       target && (await (await import('./data/rebuild-here.js')).prepareRebuild(world, target, { ...all, dir }, options))
     const isFounding = all.join === undefined && !existsSync(`${dir}/identity.json`)
     // A boot must not wait for a quorum, because the other managers may be away for long.
-    const peer = await world.createPeer(all, notifyReady)
+    const peer = await world.createPeer({ ...all, logger: warningsTo(world, notifyReady) })
     if (!options.kubernetes) await rememberEngine(world, options, dir)
     notifyReady()
     await sayReady(world, peer, dir, format, options.invite ?? false)
@@ -187,7 +187,6 @@ function peerOptions(world: CliWorld, options: UpOptions, dir: string, signal: A
   return {
     dir,
     signal,
-    logger: warningsTo(world),
     ...(join === undefined ? {} : { join }),
     ...(passphrase === undefined ? {} : { passphrase }),
     ...(options.listen === undefined ? {} : { listen: options.listen }),
@@ -246,12 +245,13 @@ function acmeOf(options: UpOptions, env: CliWorld['env']): Pick<PeerOptions, 'ac
 }
 
 /** Also prints warnings and errors to stderr, each with its cause, so that the operator sees what a peer is waiting for. */
-function warningsTo(world: CliWorld): Logger {
+function warningsTo(world: CliWorld, onLongWait: () => void): Logger {
   const debug = debugLogger()
   const to =
     (level: 'warn' | 'error', word: string): Logger['warn'] =>
     (o, msg) => {
       debug[level](o, msg)
+      if ('waitedSeconds' in o) onLongWait()
       world.stderr.write(`${word}: ${logLine(o, msg)}\n`)
     }
   return { ...debug, warn: to('warn', 'warning'), error: to('error', 'error') }
