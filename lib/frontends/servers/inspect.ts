@@ -83,7 +83,7 @@ const hostQuestions = {
   // The kernel's tables need no further package. `ss` only adds the programs' names.
   listeners: `cd /proc/net; grep -H ':0000 0A ' tcp tcp6; grep -H ':0000 07 ' udp udp6`,
   programs: 'ss -Hlntup',
-  ufw: `ufw status | grep -qx 'Status: active' && ufw show added`,
+  ufw: `grep -qi '^ENABLED=.*yes' /etc/ufw/ufw.conf && ufw status | grep -qx 'Status: active' && ufw show added`,
   nodes: `for node in node ${paths.versions}/current/bin/node; do $node -p "${describeNode}"; done`,
   folders: `ls ${paths.versions}`,
   current: `basename "$(readlink -e ${paths.versions}/current)"`,

@@ -23,7 +23,7 @@ export async function installDocker({ shell }: Server): Promise<void> {
         dpkg --configure -a || true
         # On a new server, cloud-init or the daily upgrade may hold apt's locks.
         for try in $(seq 60); do apt-get update 2>&1 | tee /dev/stderr | grep -q 'Could not get lock' || break; sleep 5; done
-        apt-get install -y -o DPkg::Lock::Timeout=300 --install-recommends docker.io
+        apt-get install -qy -o Dpkg::Use-Pty=0 -o DPkg::Lock::Timeout=300 --install-recommends docker.io
       fi
       systemctl enable --now docker
     } </dev/null >>/var/log/skein-docker.log 2>&1`)

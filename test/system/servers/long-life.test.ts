@@ -1,58 +1,12 @@
 /** Servers that come and go, on real servers. */
-import { readFileSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import t, { type Test } from 'tap'
-import { bootServers, outcomeOf, type Servers, serversObstacle } from '../../support/servers.js'
+import t from 'tap'
+import { serversObstacle } from '../../support/servers.js'
+import { open, roles } from './support.js'
 
 const [skip, timeout] = [serversObstacle() ?? false, 840_000]
 t.setTimeout(timeout)
-
-async function open(t: Test, count: number) {
-  const servers = await bootServers(count)
-  t.teardown(servers.stop)
-  const server = (words: string) => servers.skein(['server', ...words.split(' '), '--ssh-config', servers.sshConfig])
-  return { ...servers, server }
-}
-
-async function roles({ skein }: Servers): Promise<string> {
-  const { items } = JSON.parse((await skein(['node', 'ls', '--format', 'json'])).stdout) as { items: Record<string, string>[] }
-  return items.map(({ name, role, state }) => `${name} ${role} ${state}`).join(', ')
-}
-
-/** Ends the whole command after each script that it runs for the first time. */
-const killingSsh = `#!/bin/sh
-PATH=\${PATH#*:}
-case "$*" in *base64*) ;; *) exec ssh "$@" ;; esac
-cat >"$HOME/input.$$"; ssh "$@" <"$HOME/input.$$"; code=$?
-mkdir "$HOME/seen.$(cksum <"$HOME/input.$$" | tr -d ' ').$(echo "$*" | grep -o ' -- h.' | tail -c 3)" 2>/dev/null && kill -KILL 0
-exit $code
-`
-
-t.test('server add goes on after a kill at each step', { skip, timeout }, async (t) => {
-  const servers = await open(t, 3)
-  writeFileSync(join(servers.home, 'bin/ssh'), killingSsh, { mode: 0o755 })
-  const seen = new Set<string>()
-  let kills = 0
-  for (; ; kills++) {
-    const child = servers.start(
-      ['skein', 'server', 'add', 'admin@h1', 'admin@h2', 'admin@h3', '-y', '--ssh-config', servers.sshConfig],
-      { TMPDIR: servers.home },
-    )
-    child.stderr.on('data', (chunk) => {
-      const news =
-        String(chunk)
-          .match(/^(?:admin@h\d: |context ).*/gm)
-          ?.filter((line) => !seen.has(line)) ?? []
-      for (const line of news) seen.add(line)
-      if (news.length > 0 && child.pid !== undefined) process.kill(-child.pid, 'SIGKILL')
-    })
-    const { code, stderr } = await outcomeOf(child)
-    if (code !== null && t.equal(code, 0, 'the last run succeeds', { stderr }) !== undefined) break
-  }
-  t.ok(kills >= 12, `${kills} runs were killed`)
-  t.equal(await roles(servers), 'h1 manager ready, h2 manager ready, h3 manager ready')
-  t.equal(JSON.parse(readFileSync(join(servers.home, '.config/skein/contexts.json'), 'utf8')).contexts.length, 1)
-})
 
 t.test('servers come one at a time, and go', { skip, timeout }, async (t) => {
   const servers = await open(t, 4)

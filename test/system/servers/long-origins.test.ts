@@ -1,20 +1,14 @@
 /** Servers that lack Docker and Node, and servers that the manual of 0.5.0 has installed. */
 import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import t, { type Test } from 'tap'
+import t from 'tap'
 import { eventually } from '../../support/engine.js'
-import { bootServers, outcomeOf, serversObstacle } from '../../support/servers.js'
+import { outcomeOf, serversObstacle } from '../../support/servers.js'
+import { open } from './support.js'
 
 const oldRelease = fileURLToPath(new URL('../../../../../shared/releases/skein-0.5.0.tgz', import.meta.url))
 const [skip, timeout] = [serversObstacle() ?? false, 840_000]
 t.setTimeout(timeout)
-
-async function open(t: Test, count: number) {
-  const servers = await bootServers(count)
-  t.teardown(servers.stop)
-  const server = (words: string) => servers.skein(['server', ...words.split(' '), '--ssh-config', servers.sshConfig])
-  return { ...servers, server }
-}
 
 /** Packs Docker and Node again, serves them on loopback, and removes them. Prints the sum of Node's archive. */
 const strip = `set -e; exec 3>&1 >&2; mkdir -p /srv/www/v24.22.0 /srv/deb/DEBIAN /srv/node/bin; cd /srv
@@ -23,7 +17,7 @@ const strip = `set -e; exec 3>&1 >&2; mkdir -p /srv/www/v24.22.0 /srv/deb/DEBIAN
   dpkg -s docker.io | grep -E '^(Package|Version|Architecture|Maintainer|Description|Depends):' >deb/DEBIAN/control
   dpkg-deb -Znone -b deb www/docker.deb
   { cat deb/DEBIAN/control; echo Filename: docker.deb; echo Size: $(stat -c %s www/docker.deb); echo SHA256: $(sha256sum <www/docker.deb | cut -c -64); } >www/Packages
-  systemctl stop docker.socket docker; dpkg -r docker.io; rm -f /run/docker.sock; groupdel docker
+  systemctl stop docker.socket docker; dpkg --purge docker.io; rm -f /run/docker.sock; groupdel docker
   rm -f /etc/apt/sources.list /etc/apt/sources.list.d/*; echo 'deb [trusted=yes] http://127.0.0.1:8000/ ./' >/etc/apt/sources.list
   mv /usr/bin/node node/bin; archive=www/v24.22.0/node-v24.22.0-linux-x64.tar.gz; tar -c node | gzip -1 >$archive
   systemd-run busybox httpd -fp 127.0.0.1:8000 -h /srv/www; sha256sum <$archive | cut -c -64 >&3`
