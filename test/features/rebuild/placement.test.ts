@@ -175,6 +175,14 @@ t.test('no task gets a node before its data, even if a node has the old name', a
   t.strictSame(running(), Object.keys(services))
 })
 
+t.test('a task whose directory is back does not wait for the outer directory of another node', async (t) => {
+  const services = { outer: mounting(1, ['/d']), inner: mounting(1, ['/d/in']) }
+  const { cluster, arrive } = rebuilt({ nodes: { n1: {} }, services, lost: { '/d@outer.1': 'h1', '/d/in@inner.1': 'h2' } })
+  arrive('/d/in@inner.1', 'n1')
+  cluster.settle()
+  t.strictSame([cluster.running('outer0000000').length, cluster.running('inner0000000').length], [0, 1])
+})
+
 t.test('a plan respects room and paths, and every task runs once all its data is back', async (t) => {
   const service = fc.record({
     sources: fc.subarray(['va', 'vb', 'vc{{.Task.Slot}}', '/p', '/p/q', '/r'], { minLength: 1, maxLength: 3 }),

@@ -45,7 +45,9 @@ function lostDataOf(view: View, task: SlotRef): VolumeBinding | undefined {
     data.some((each) => (view.volume(each.name) ? each.name === name : keyOf(each.name) === keyOf(name))),
   )
   const { mounts = [] } = view.spec(task.service, task.specVersion)?.task ?? {}
-  const sources = [...data.map(({ source }) => source), ...mounts.flatMap((mount) => ('source' in mount && mount.source) || [])]
+  const all = [...data.map(({ source }) => source), ...mounts.flatMap((mount) => ('source' in mount && mount.source) || [])]
+  // Data of its own is not a part of another node's directory, whatever its path.
+  const sources = all.filter((source) => !data.some((each) => each.source === source && view.volume(each.name)?.hasData))
   const isBack = (source: string) => [...view.volumes()].some((each) => !isLost(each) && sourceOf(each.name) === source)
   return (
     own ??
