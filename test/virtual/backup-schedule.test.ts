@@ -116,6 +116,15 @@ t.test('a directory is refused unless every manager confirms it, and so is a bad
   await t.rejects(client.backups.unschedule(), { code: 'ERR_SKEIN_NOT_FOUND' })
 })
 
+t.test('below level 6 a run and a schedule are refused by name, before anything is written', async (t) => {
+  const peer = await startPeer(t, { labels: { 'skein.hold-level': '5' } })
+  const { dir, spec } = targetIn(t)
+  const words = /an off-site backup: this needs every manager to understand level 6/
+  await t.rejects(peer.backups.run({ url: spec.url, passphrase }), words)
+  await t.rejects(peer.backups.schedule(spec), words)
+  t.same(readdirSync(dir, { recursive: true }), ['runs'])
+})
+
 t.test('the weekly verification finds a changed byte, and that run no longer counts as good', async (t) => {
   let aheadMs = 0
   const jumping = { ...network, clock: { ...clock, wallMs: () => clock.wallMs() + aheadMs } }

@@ -1,5 +1,6 @@
 /** The commands and calls of off-site backups on real sockets, for a cluster without containers. */
-import { execFile } from 'node:child_process'
+import { execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { cpSync, existsSync, readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
@@ -87,6 +88,28 @@ t.test('only an admin sets or reads the target, and nothing shows its credential
   server.fault = undefined
   await eventually('a run succeeds', async () => (await peer.problems()).items.every(({ kind }) => kind !== 'backup'))
   t.match(await skein('backups unschedule'), { code: 0 })
+})
+
+const withoutProc = !existsSync('/proc/self/cwd') && 'needs /proc'
+
+t.test('a schedule is refused if another manager has another directory at its path', { skip: withoutProc }, async (t) => {
+  const [first, other] = [await startPeer(t, { name: 'm1' }), freshDir(t)]
+  const flags = ['up', '--name', 'm2', '--listen', '127.0.0.1:0', '--join', await first.invite('manager')]
+  const child = spawn(process.execPath, [cliMain, ...flags], { cwd: other, env: {}, stdio: 'ignore' })
+  const ended = once(child, 'exit')
+  await eventually('m2 votes', async () => first.status().quorum.voters === 2).finally(() =>
+    t.teardown(() => child.kill('SIGKILL')),
+  )
+  // The path leads to the working directory of each process.
+  const before = process.cwd()
+  process.chdir(freshDir(t))
+  const refused = await first.backups
+    .schedule({ url: 'file:///proc/self/cwd/mount', passphrase })
+    .catch((error: unknown) => error)
+  process.chdir(before)
+  child.kill('SIGKILL')
+  await ended
+  t.match(refused, { code: 'ERR_SKEIN_PRECONDITION', message: /m\d does not see the same directory/ })
 })
 
 t.test('the kept run of format 1 verifies, and restores', async (t) => {
