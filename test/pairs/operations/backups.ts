@@ -26,16 +26,17 @@ export const backups = {
         async write() {
           const run = writeRun({ ...over, emit: ({ type }) => type === 'saved' && saved.resolve() })
           await Promise.race([saved.promise, run])
-          return { run: run.then(({ manifest, sizeBytes }) => completeRun(manifest, sizeBytes).volumes) }
+          return { run: run.then(({ manifest, sizeBytes }) => completeRun({ ...manifest, run: 'R' }, sizeBytes).volumes) }
         },
         async wait({ run }) {
           if (!(await run).includes(names.volume))
             world.judge.finds({ promise: 'evidence', text: 'a complete run lacks the volume' })
         },
       })
+      const unexplained = ended.then((error) => (world.ledger.faults === 0 ? error : undefined))
       await meanwhile()
-      const failure = await ended
-      if (failure !== undefined && world.ledger.faults === 0)
+      const failure = await unexplained
+      if (failure !== undefined)
         world.judge.finds({ promise: 'due', text: `a run has failed without a fault: ${failure.message}` })
       const hasNoCopy = async () => !(await operator.insist(() => cluster.volumes.copies())).items.some(isRunCopy)
       if (!(await world.within(20_000, hasNoCopy))) world.judge.finds({ promise: 'settling', text: 'the copy of a run stays' })
