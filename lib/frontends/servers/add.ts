@@ -155,7 +155,7 @@ async function carryOut(
 ) {
   const starting = (...starts: Work['start'][]) => jobs.filter(({ work }) => starts.includes(work.start))
   const say = ({ facts }: Job, text: string) => o.onProgress?.(`${facts.target}: ${text}`)
-  await onEach(jobs, (job) => (job.work.rules.length > 0 ? addRules(job.shell, job.work.rules) : undefined))
+  await onEach(jobs, (job) => addRules(job.shell, job.work.rules))
   const [blocked] = await dialEachOther(jobs, ({ rules }) => rules.length > 0)
   if (blocked !== undefined) throw blocked
   await onEach(jobs, (job) => bringSoftware(job, job.work, build, o))
@@ -202,7 +202,7 @@ async function carryOut(
 }
 
 /** Unlike `Promise.all`, leaves no step running after a failure. */
-async function onEach(jobs: readonly Job[], step: (job: Job) => Promise<unknown> | undefined): Promise<void> {
+async function onEach(jobs: readonly Job[], step: (job: Job) => Promise<unknown>): Promise<void> {
   for (const outcome of await Promise.allSettled(jobs.map(step))) if (outcome.status === 'rejected') throw outcome.reason
 }
 

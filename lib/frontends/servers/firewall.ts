@@ -30,7 +30,7 @@ export function missingRules(
 }
 
 export async function addRules(shell: Shell, rules: readonly string[]): Promise<void> {
-  await shell.run('set -f; for rule; do ufw $rule comment skein; done', { args: rules })
+  if (rules.length > 0) await shell.run('set -f; for rule; do ufw $rule comment skein; done', { args: rules })
 }
 
 /** Deletes the rules that skein has added: all of them, or those for these sources. */

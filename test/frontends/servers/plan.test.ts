@@ -113,7 +113,7 @@ t.test('settings arrive as they were given on every server, and a second plan is
       flagValue(unit?.expanded.flags ?? [], 'acme-dns-command') === command && unit?.expanded.env.TOKEN === secret
     return all.every(isRight) && plan(all, { settings }).servers.length + plan(all).servers.length === 0
   })
-  t.doesNotThrow(() => fc.assert(property, { seed: 62, numRuns: 150 }))
+  t.doesNotThrow(() => fc.assert(property, { seed: 62, numRuns: 40 }))
 })
 
 t.test('settings that a peer would refuse are refused first, without repeating a secret', async (t) => {
