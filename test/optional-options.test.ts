@@ -7,7 +7,7 @@ import { exactMembers } from './support/exact-members.js'
 const root = fileURLToPath(new URL('../../', import.meta.url))
 /** Not options: records that skein makes and takes back, and what it hands to a driver. */
 const records =
-  /^(Service|Progress|Remark|Stack|DesiredStack|RuntimeDriver|Assigned|LocalImage|Message|ConfChange|WalBatch|WalFiles|CredentialsState|Operation)$/
+  /^(Service|Progress|Remark|BackupEvent|LeftOut|Stack|DesiredStack|RuntimeDriver|Assigned|LocalImage|Message|ConfChange|WalBatch|WalFiles|CredentialsState|Operation)$/
 /** Nor are specs, whose types also describe what the cluster stores and returns. */
 const files = /\/lib\/(model\/(?!dashboard-options)|raft\/core\/messages|protocol\/security\/credentials)/
 
