@@ -7,11 +7,16 @@ import { join } from 'node:path'
 const coarseMs = 2_000
 /** Only a running peer writes `tasks`, where containers may keep files of root. */
 const untouched = ['tasks', 'lost+found']
+/** `UID_MIN` and `UID_MAX` of login.defs(5). The accounts of services lie outside. */
+const personIds = { first: 1_000, last: 60_000 }
 
 /** Why root must not run a peer on this directory, with the remedy. Undefined for other users, and for root's own directory. */
 export async function whyNotAsRoot(dir: string): Promise<string | undefined> {
-  const uid = (await otherOwnerOf(dir))?.uid
-  if (uid === undefined) return undefined
+  const owner = await otherOwnerOf(dir)
+  if (owner === undefined) return undefined
+  const { uid } = owner
+  // A person's new directory, such as a bind mount, has no peer that root could lock out. A service's directory will get one.
+  if (owner.isDirectory() && uid >= personIds.first && uid <= personIds.last) return undefined
   return `dir ${dir} belongs to the user with id ${uid}, who could not use the files that root writes. Start the peer by its unit (systemctl start), or as that user (sudo -u '#${uid}'); or give it to root with chown -R root ${dir}`
 }
 

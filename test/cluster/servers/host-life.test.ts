@@ -62,7 +62,7 @@ t.test(
   "root leaves no file of its own in another user's directory",
   { skip: process.getuid?.() !== 0 && 'not root' },
   async (t) => {
-    const [env, dir, owner] = [{ SKEIN_PASSPHRASE: 'a long passphrase' }, join(top, 'owned'), 4241]
+    const [env, dir, owner] = [{ SKEIN_PASSPHRASE: 'a long passphrase' }, join(top, 'owned'), 424]
     const source = up(t, '--dir source')
     await source.says(/is a manager/)
     await skein('backup saved --dir source', env)
@@ -71,7 +71,7 @@ t.test(
     fs.chownSync(dir, owner, owner)
     const ofRoot = () =>
       fs.readdirSync(dir, { recursive: true }).filter((name) => fs.lstatSync(join(dir, `${name}`)).uid !== owner)
-    const refusal = { code: 1, text: /ERR_SKEIN_DIR_UNUSABLE: .*belongs to the user with id 4241.*sudo -u/ }
+    const refusal = { code: 1, text: /ERR_SKEIN_DIR_UNUSABLE: .*belongs to the user with id 424.*sudo -u/ }
     t.match(await skein('up --no-docker --dir owned'), refusal)
     const lines = [
       ['restore saved --dir owned', 0],
@@ -90,7 +90,21 @@ t.test(
     const warnings: string[] = []
     const logger = { debug() {}, info() {}, error() {}, warn: (_: unknown, text: string) => void warnings.push(text) }
     await (await createPeer({ dir, logger })).stop()
-    t.match(warnings.join('\n'), /belongs to the user with id 4241/, 'the library warns, and runs')
+    t.match(warnings.join('\n'), /belongs to the user with id 424/, 'the library warns, and runs')
+  },
+)
+
+t.test(
+  "root runs a peer in a person's new directory, also twice",
+  { skip: process.getuid?.() !== 0 && 'not root' },
+  async (t) => {
+    fs.mkdirSync(join(top, 'mounted'))
+    fs.chownSync(join(top, 'mounted'), 1_000, 1_000)
+    for (const start of ['first', 'second']) {
+      const peer = up(t, '--dir mounted')
+      t.ok(await peer.says(/is a manager/), start)
+      await peer.stop()
+    }
   },
 )
 
