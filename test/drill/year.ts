@@ -50,7 +50,7 @@ const changes: readonly Card<Change>[] = [
   },
   (dice) => ({ kind: 'drain', host: dice.pick(targets), seconds: outage(dice) }),
   (dice) => ({ kind: 'move', service: dice.pick(['db', 'cache']) }),
-  () => ({ kind: 'restore-copy' }),
+  (dice) => ({ kind: dice.isOdd ? 'restore-off-site' : 'restore-copy' }),
   () => ({ kind: 'run-job' }),
   () => ({ kind: 'tenant' }),
   () => ({ kind: 'backup' }),
