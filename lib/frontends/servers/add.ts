@@ -73,7 +73,7 @@ export async function addServers(given: AddOptions): Promise<ServerChange & { re
   // A server of the context that was emptied or removed is only added when it is named.
   const isListed = ({ facts }: Server) => facts.identity?.cluster === cluster?.id && isMember(facts, cluster)
   const servers = distinct.filter((server) => targets.includes(server.facts.target) || isListed(server))
-  const { works, problems, ...shown } = planServers({
+  const { works, problems, skipped, ...shown } = planServers({
     ...situation,
     servers: servers.map(({ facts }) => facts),
     cluster,
@@ -81,15 +81,9 @@ export async function addServers(given: AddOptions): Promise<ServerChange & { re
   })
   const jobs = servers.map((server, at) => ({ ...server, work: works[at] as Work }))
   const absent = [...opened.failures.values()]
-  refuse(problems)
   if (works.some(({ start }) => start === 'restart')) refuse(absent) // they would keep the old settings
+  refuse(problems)
   refuse(await dialEachOther(jobs, ({ rules }) => rules.length === 0))
-  const unknown = cluster?.nodes?.filter(({ id }) => !servers.some(({ facts }) => facts.identity?.node === id)) ?? []
-  const skipped = unknown.map(({ name, state }) =>
-    state === 'down'
-      ? `node ${name} is down; if it is gone for good, run skein node rm ${name}, and then this command again`
-      : `node ${name} is not among the servers that answer, and stays as it is`,
-  )
   const use = `${o.context === undefined ? 'adopt' : 'join'} the cluster ${cluster?.id}`
   const plan = {
     summary: founding?.summary ?? (cluster === undefined ? 'found a new cluster' : use),
@@ -99,7 +93,8 @@ export async function addServers(given: AddOptions): Promise<ServerChange & { re
   if ((await o.confirm?.(plan)) === false) return { plan, isApplied: false, warnings: [], context: o.context }
   const kept = (target: string) => opened.failures.has(target) || servers.some(({ facts }) => facts.target === target)
   const known = [...new Set([...(o.context?.targets ?? []), ...targets])].filter(kept)
-  return { plan, isApplied: true, ...(await carryOut(jobs, known, build, o, founding)) }
+  const { context, warnings } = await carryOut(jobs, known, build, o, founding)
+  return { plan, isApplied: true, context, warnings: [...skipped, ...warnings] }
 }
 
 /** The cluster that the servers join, or undefined if they found one. */
@@ -226,5 +221,10 @@ async function warningsOf(jobs: readonly Job[], client: Client, o: AddOptions): 
   const findings = jobs.some(({ work }) => work.isNew) ? (await client.doctor()).findings : []
   const checks = ['addresses', 'datagrams', 'rights', 'firewall', 'names']
   const found = findings.filter(({ check, state }) => state !== 'fine' && checks.includes(check))
-  return [...found.map(({ check, text, remedy }) => `${check}: ${text}${remedy ? `; ${remedy}` : ''}`), ...visitors.flat()]
+  // A new node reports on its datagrams only after some seconds, and a lone node sends none.
+  const early = jobs.length > 1 ? ['UDP between the servers is not checked yet; skein doctor shows it within a minute'] : []
+  const texts = found.flatMap(({ check, text, remedy, unknown }) =>
+    check === 'datagrams' && unknown ? early : `${check}: ${text}${remedy ? `; ${remedy}` : ''}`,
+  )
+  return [...texts, ...visitors.flat()]
 }

@@ -1,5 +1,6 @@
 /** What one server must look like, and how that differs from what it has. Pure. */
 import { formatHostPort, type HostPort, parseHostPort } from '../../base/host-port.js'
+import { restoredNodeMessage } from '../../model/nodes/restored-node.js'
 import type { Node } from '../../protocol/contract/nodes.js'
 import type { Facts } from './inspect.js'
 import { setupOf } from './install.js'
@@ -7,7 +8,7 @@ import type { NodeOptions } from './node-source.js'
 import { changeFlags, checkFlags, flagValue, inherited, type ServerSettings, usesAcme, webPorts } from './settings.js'
 import { changeEnv, expand, literal, paths, readEnv, unitFiles } from './unit.js'
 
-export type KnownNode = Pick<Node, 'id' | 'name' | 'role' | 'becoming' | 'state' | 'address'>
+export type KnownNode = Pick<Node, 'id' | 'name' | 'role' | 'becoming' | 'state' | 'address'> & { readonly why?: string }
 
 export interface Situation extends NodeOptions {
   readonly servers: readonly Facts[]
@@ -54,6 +55,11 @@ export function isMember({ identity }: Facts, cluster: Situation['cluster']): bo
   return Boolean(identity?.cluster) && (cluster?.nodes?.some(({ id }) => id === identity?.node) ?? true)
 }
 
+/** The nodes without the placeholders of a restore. A server that joins under a placeholder's name gets its labels and data. */
+export function realNodes({ cluster }: Situation): readonly KnownNode[] {
+  return cluster?.nodes?.filter(({ why }) => why !== restoredNodeMessage) ?? []
+}
+
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION for settings that a peer would refuse */
 export function draftServers(situation: Situation): Draft[] {
   const { servers, cluster } = situation
@@ -61,7 +67,7 @@ export function draftServers(situation: Situation): Draft[] {
   const installed = members.filter(({ unit }) => unit !== undefined)
   // New servers take their settings and their port from the model.
   const model = installed.find(({ identity }) => identity?.role === 'manager') ?? installed[0]
-  const names = new Set([...(cluster?.nodes ?? []), ...members.flatMap(({ identity }) => identity ?? [])].map(({ name }) => name))
+  const names = new Set([...realNodes(situation), ...members.flatMap(({ identity }) => identity ?? [])].map(({ name }) => name))
   return servers.map((facts) => {
     const { name = '', address = '' } = facts.identity ?? {}
     const place = members.includes(facts) ? { name, address: parseHostPort(address) } : newPlace(facts, situation, model, names)

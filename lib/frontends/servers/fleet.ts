@@ -105,11 +105,19 @@ export function withManagers(url: string, nodes: readonly Node[]): string {
   return isAccessString(url) && addresses.length > 0 ? formatAccessString({ ...parseAccessString(url), addresses }) : url
 }
 
-/** The node of a server that cannot be asked, by its name, its host's name or its address. */
-export function guessNode(target: string, nodes: readonly Node[]): Node | undefined {
+/** The target's host, and the first label of a domain name. */
+export function hostsOf(target: string): string[] {
   const { host } = parseTarget(target)
-  const found = nodes.filter(({ description, address }) => [description?.hostname, parseHostPort(address)?.host].includes(host))
-  return nodes.find(({ name }) => name === host) ?? (found.length === 1 ? found[0] : undefined)
+  return [host, ...(/^[a-z][\w-]*(?=\.)/i.exec(host) ?? [])]
+}
+
+/** The node of a server that cannot name it: by the node's name, its host's name or its address. `addresses` are the server's. */
+export function guessNode(target: string, nodes: readonly Node[], addresses: readonly string[] = []): Node | undefined {
+  const hosts = [...hostsOf(target), ...addresses]
+  const found = nodes.filter(({ description, address }) =>
+    hosts.some((host) => host === description?.hostname || host === parseHostPort(address)?.host),
+  )
+  return nodes.find(({ name }) => name === hosts[0]) ?? (found.length === 1 ? found[0] : undefined)
 }
 
 /** Repeats the check until it gives a value, also across an election. @throws {SkeinError} ERR_SKEIN_SERVER */

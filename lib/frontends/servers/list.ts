@@ -61,6 +61,8 @@ export async function listServers(o: SshOptions & { readonly context: ServerCont
   const rows = o.context.targets.map((target) => {
     const facts = opened.servers.find((each) => each.facts.target === target)?.facts
     if (facts === undefined) return row(target, guessNode(target, nodes), undefined, messageOf(opened.failures.get(target)))
+    const lost = facts.identity === undefined ? guessNode(target, nodes, facts.addresses) : undefined
+    if (lost?.state === 'down') return row(target, lost, facts, 'its directory is empty; run skein server rm, and then add')
     return row(
       target,
       nodes.find(({ id }) => id === facts.identity?.node),

@@ -2,7 +2,7 @@
 import { formatHostPort, parseHostPort } from '../../base/host-port.js'
 import { commandText } from '../../base/text/command-text.js'
 import { memory } from '../../base/text/size-text.js'
-import { type Draft, draftServers, type KnownNode, type Situation } from './draft.js'
+import { type Draft, draftServers, type KnownNode, realNodes, type Situation } from './draft.js'
 import { missingRules } from './firewall.js'
 import { archOf, nodeSource, oldestNode } from './node-source.js'
 import { changeFlags, flagValue, inherited, letsEncrypt, webPorts } from './settings.js'
@@ -20,7 +20,7 @@ const needed = { versions: 250 * megabyte, dir: 200 * megabyte, docker: 600 * me
 
 /** `works` are in the order of the servers. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION for settings that a peer would refuse */
 export function planServers(situation: Situation) {
-  const nodes = situation.cluster?.nodes ?? []
+  const nodes = realNodes(situation)
   const drafts = draftServers(situation)
   const promoted = toPromote(drafts, nodes)
   const works = drafts.map(
@@ -31,12 +31,35 @@ export function planServers(situation: Situation) {
     }),
   )
   const servers = works.map((work) => ({ target: work.facts.target, steps: [...stepsOf(work, situation)] }))
+  const others = nodes.filter(({ id }) => !situation.servers.some(({ identity }) => identity?.node === id))
   return {
     works,
     servers: servers.filter(({ steps }) => steps.length > 0),
     notes: [...new Set(works.flatMap((work) => [...notesOf(work, situation)]))],
-    problems: works.flatMap((work) => [...problemsOf(work, situation), ...shortagesOf(work, situation)]),
+    /** The nodes that this run cannot change. */
+    skipped: others.map(({ name, state }) =>
+      state === 'down'
+        ? `node ${name} is down; if it is gone for good, run skein node rm ${name}, and then this command again`
+        : `node ${name} is not among the servers that answer, and stays as it is; skein server add user@host includes it`,
+    ),
+    problems: [
+      ...works.flatMap((work) => [...problemsOf(work, situation), ...shortagesOf(work, situation)]),
+      ...others.flatMap((node) => conflictWith(node, works) ?? []),
+    ],
   }
+}
+
+/** Why a node that none of the servers runs forbids the plan. */
+function conflictWith({ name, role, address }: KnownNode, works: readonly Work[]) {
+  // Beside its dead node, a reinstalled server would get another name, and the dead node would keep its vote.
+  const heir = works.find((work) => work.isNew && work.address && formatHostPort(work.address) === address)?.facts.target
+  if (heir !== undefined) {
+    const remedy = `if you have reinstalled the server, first run ${commandText(['skein', 'server', 'rm', heir])}`
+    return serverError(heir, 'reinstalled', `the cluster still has the node ${name} at ${address}; ${remedy}`)
+  }
+  // The leader's settings decide about certificates, so managers must not differ.
+  if (role !== 'manager' || !works.some(({ start }) => start === 'restart')) return undefined
+  return serverError(name, 'unlisted', 'this manager would keep the old settings; also name it as user@host, or remove its node')
 }
 
 export function isManager({ start, isNew, facts }: Draft): boolean {

@@ -34,8 +34,9 @@ export function obstaclesOf(removal: Removal): unknown[] {
   return removal.leavers.flatMap((leaver) => {
     const { target, facts, failure, node, isKnown } = leaver
     if (facts === undefined && node === undefined && !isKnown) return [failure]
+    const why = messageOf(failure).replace(`${target}: `, '').replace(`${target} `, 'it ')
     if (facts === undefined && !removal.force)
-      return [serverError(target, 'unreachable', `${messageOf(failure)}; if the server is gone for good, add --force`)]
+      return [serverError(target, 'unreachable', `${why}; if the server is gone for good, add --force`)]
     const other = facts && otherClusterOf(facts, removal.cluster, isKnown)
     if (other) return [serverError(target, 'other-cluster', `it is a node of the cluster ${other}; use that cluster's context`)]
     return boundData(leaver, removal)
@@ -60,8 +61,22 @@ function boundData({ target, node }: Leaver, { volumes, staying, force }: Remova
     if (staying.length === 0) return `no server is left for it; delete it with ${command('rm', name)}, or add --force`
     return `move it first: ${command('move', name, to?.name ?? 'NODE')}`
   }
-  const bound = volumes.filter((volume) => volume.node === node.id && !volume.isUnchanged)
-  return bound.map((volume) => serverError(target, 'data', `${volume.name} has its data there; ${remedyOf(volume)}`))
+  return boundTo(node, volumes).map((each) => serverError(target, 'data', `${each.name} has its data there; ${remedyOf(each)}`))
+}
+
+function boundTo(node: Node | undefined, volumes: Removal['volumes']): Removal['volumes'] {
+  return volumes.filter((volume) => node !== undefined && volume.node === node.id && !volume.isUnchanged)
+}
+
+/** A dead server under an alias of ssh cannot be matched with its node, which then keeps its vote. */
+export function warningsOf({ leavers, staying }: Removal): string[] {
+  const unmatched = leavers.filter(({ node, facts }) => node === undefined && facts?.identity === undefined)
+  const targets = unmatched.map(({ target }) => target).join(' or ')
+  const dead = targets === '' ? [] : staying.filter(({ state }) => state === 'down')
+  return [
+    ...leavers.flatMap(({ target, facts }) => (facts === undefined ? `${target} still has skein and its data` : [])),
+    ...dead.map(({ name }) => `node ${name} is down, and stays in the cluster; if it was ${targets}, run skein node rm ${name}`),
+  ]
 }
 
 /** The workers that replace leaving managers: up to three managers, or one in a cluster of fewer servers. */
@@ -90,9 +105,10 @@ export function removalPlan(removal: Removal): ServerPlan {
   }
 }
 
-function* stepsOf({ facts, node }: Leaver, { staying, purge }: Removal): Generator<string> {
-  if (node && staying.length > 0)
-    yield `move its tasks (${node.tasks}) and stored images away, and remove the ${node.role} ${node.name}`
+function* stepsOf({ facts, node }: Leaver, { staying, purge, volumes }: Removal): Generator<string> {
+  const moving = node?.state === 'down' ? '' : `move its tasks (${node?.tasks}) and stored images away, and `
+  if (node && staying.length > 0) yield `${moving}remove the ${node.role} ${node.name}`
+  for (const { name } of boundTo(node, volumes)) yield `LEAVE BEHIND the data of ${name}`
   if (facts === undefined) return yield 'forget it; it does not answer'
   yield 'stop the peer, and uninstall skein with its ufw rules; Docker stays'
   yield `${purge ? 'DELETE' : 'keep'} ${facts.dir}, /etc/skein.env, and the cluster's volumes on this server`

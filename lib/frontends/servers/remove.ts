@@ -10,6 +10,7 @@ import {
   changeRole,
   connectTo,
   guessNode,
+  hostsOf,
   openServers,
   refuse,
   type ServerChange,
@@ -19,7 +20,7 @@ import {
 } from './fleet.js'
 import type { Facts, Server } from './inspect.js'
 import { stop, uninstall } from './install.js'
-import { type Leaver, obstaclesOf, type Removal, removalPlan, successorsOf } from './remove-plan.js'
+import { type Leaver, obstaclesOf, type Removal, removalPlan, successorsOf, warningsOf } from './remove-plan.js'
 import { parseTarget, serverError } from './ssh.js'
 
 /** The options of `removeServers`. */
@@ -50,10 +51,11 @@ export async function removeServers(o: RemoveOptions): Promise<ServerChange> {
   const machineOf = (target: string) => serverOf(target)?.facts.machine ?? target
   const rest = stored.filter((target) => !named.map(machineOf).includes(machineOf(target)))
   const stayers = rest.flatMap((target) => serverOf(target) ?? [])
-  // An interrupted removal of the last servers has left no cluster to ask.
-  const isOver = stored.length > 0 && rest.length === 0 && !hasQuorum(stored.map((target) => serverOf(target)?.facts))
-  await using client =
-    context && !isOver ? await connectTo({ ...context, targets: stayers.length > 0 ? rest : stored }, o) : undefined
+  // An interrupted removal of the last servers has left no cluster to ask. But the context may lack the other managers.
+  const mayBeOver = stored.length > 0 && rest.length === 0 && !hasQuorum(stored.map((target) => serverOf(target)?.facts))
+  const connecting = context && connectTo({ ...context, targets: stayers.length > 0 ? rest : stored }, o)
+  await using connected = await (mayBeOver ? connecting?.catch(() => undefined) : connecting)
+  const client = mayBeOver && !(await isLed(connected)) ? undefined : connected
   const nodes = (await client?.nodes.list())?.items ?? []
   const unclaimed = nodes.filter(({ id }) => !known.servers.some(({ facts }) => facts.identity?.node === id))
   const leavers = named.map((target): Leaver => {
@@ -79,13 +81,19 @@ export async function removeServers(o: RemoveOptions): Promise<ServerChange> {
     o.onProgress?.(`${leaver.target}: ${leaver.facts === undefined ? 'is forgotten' : 'skein is uninstalled'}`)
   }
   if (context !== undefined) await o.onContext?.({ connect, targets: rest })
-  const forgotten = leavers.filter(({ facts }) => facts === undefined)
-  return { plan, isApplied: true, warnings: forgotten.map(({ target }) => `${target} still has skein and its data`) }
+  return { plan, isApplied: true, warnings: warningsOf(removal) }
 }
 
 function targetOf(ref: string, servers: readonly Server[], stored: readonly string[]): string {
   const byName = servers.find(({ facts }) => facts.identity?.name === ref)?.facts.target
-  return byName ?? stored.find((target) => target === ref || parseTarget(target).host === ref) ?? ref
+  const exact = stored.find((target) => target === ref || parseTarget(target).host === ref)
+  const [short, ...more] = stored.filter((target) => hostsOf(target).includes(ref))
+  return byName ?? exact ?? (more.length === 0 ? short : undefined) ?? ref
+}
+
+async function isLed(client: Client | undefined): Promise<boolean> {
+  const listed = await client?.nodes.list({ deadlineMs: 5_000 }).catch(() => undefined)
+  return listed?.stale === false
 }
 
 /** A server whose role is not known counts as a stopped manager. */
@@ -96,7 +104,7 @@ function hasQuorum(all: readonly (Facts | undefined)[]): boolean {
 
 /** The node of a server that cannot name it. A server that answers was emptied, so its node is down. */
 function lostNode(target: string, facts: Facts | undefined, unclaimed: readonly Node[]): Node | undefined {
-  return guessNode(target, facts === undefined ? unclaimed : unclaimed.filter(({ state }) => state === 'down'))
+  return guessNode(target, facts === undefined ? unclaimed : unclaimed.filter(({ state }) => state === 'down'), facts?.addresses)
 }
 
 async function dataOf(client: Client | undefined): Promise<Pick<Removal, 'volumes' | 'copies'>> {

@@ -71,7 +71,12 @@ export async function upgradeServers(o: UpgradeOptions): Promise<ServerChange> {
   const jobs = servers.map((server) => ({ ...server, node: nodes.find(({ id }) => id === server.facts.identity?.node) as Node }))
   refuse(jobs.flatMap((job) => obstacleOf(job, folder, level) ?? []))
   const due = jobs.filter(({ facts, running }) => facts.current !== folder || running.folder !== folder || running.previous)
-  const plan = { summary: `upgrade the cluster ${cluster} to skein ${folder}`, ...(await describe(client, due, jobs, nodes, o)) }
+  const skipped = nodes
+    .filter((node) => !jobs.some((job) => job.node === node))
+    .map(({ name }) => `node ${name} is not in the context, so it keeps its release; skein server add user@host includes it`)
+  const described = await describe(client, due, nodes, o)
+  const summary = `upgrade the cluster ${cluster} to skein ${folder}`
+  const plan = { summary, servers: described.servers, notes: [...described.notes, ...skipped] }
   if ((await o.confirm?.(plan)) === false) return { plan, isApplied: false, warnings: [] }
 
   if (due.length > 0) {
@@ -88,7 +93,7 @@ export async function upgradeServers(o: UpgradeOptions): Promise<ServerChange> {
     o.onProgress?.(`level ${level} is held`)
     await switchAll(client, due, jobs, folder, o)
   }
-  return { plan, isApplied: true, warnings: await finish(client, jobs, o) }
+  return { plan, isApplied: true, warnings: [...skipped, ...(await finish(client, jobs, o))] }
 }
 
 function obstacleOf({ facts, node }: Job, folder: string, level: number): Error | undefined {
@@ -112,7 +117,7 @@ async function undoSwitch(server: Server, o: UpgradeOptions): Promise<ServerChan
   throw serverError(target, 'switched-back', `its peer has not returned from an interrupted upgrade\n${outcome}`)
 }
 
-async function describe(client: Client, due: readonly Job[], jobs: readonly Job[], nodes: readonly Node[], o: UpgradeOptions) {
+async function describe(client: Client, due: readonly Job[], nodes: readonly Node[], o: UpgradeOptions) {
   const all = client.namespace(allNamespaces)
   const [{ items: tasks }, { items: services }] = await Promise.all([all.tasks.list(), all.services.list()])
   const servers = inTurn(due, nodes).map(({ facts: { target, current, unit }, node, running }) => {
@@ -122,7 +127,6 @@ async function describe(client: Client, due: readonly Job[], jobs: readonly Job[
     return { target, steps: [step, ...gap, ...restartedTasks(node.id, keepsTasks, tasks, services)] }
   })
   const voters = nodes.filter(isVoter).length
-  const others = nodes.filter((node) => !jobs.some((job) => job.node === node))
   const notes = [
     `first a backup goes to ${o.backup}, sealed by ${o.passphrase === undefined ? 'the passphrase in the .passphrase file beside it' : 'your passphrase'}; skein restore reads it, and it holds no volumes or images`,
     nodes.some((node) => holderOf(node) === 'user')
@@ -130,7 +134,6 @@ async function describe(client: Client, due: readonly Job[], jobs: readonly Job[
       : 'the level is held until the last server has returned; after that, no release below the new level can come back',
     voters < 3 &&
       `PAUSE: with ${voters === 1 ? 'one manager' : 'two managers'}, nothing can be changed or replaced while a manager restarts`,
-    ...others.map(({ name }) => `node ${name} is not among the servers, so it keeps its release, and no dial is tried from it`),
   ]
   if (due.length > 0) return { servers, notes: notes.filter((note) => note !== false) }
   const steps = ['release the hold of the level that an interrupted upgrade has left']

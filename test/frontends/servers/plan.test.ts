@@ -2,13 +2,15 @@ import fc from 'fast-check'
 import t from 'tap'
 import type { Situation } from '../../../lib/frontends/servers/draft.js'
 import { missingRules } from '../../../lib/frontends/servers/firewall.js'
+import { guessNode } from '../../../lib/frontends/servers/fleet.js'
 import type { Facts } from '../../../lib/frontends/servers/inspect.js'
 import { nodeSource } from '../../../lib/frontends/servers/node-source.js'
 import { planServers } from '../../../lib/frontends/servers/plan.js'
-import { obstaclesOf, type Removal, removalPlan } from '../../../lib/frontends/servers/remove-plan.js'
+import { obstaclesOf, type Removal, removalPlan, warningsOf } from '../../../lib/frontends/servers/remove-plan.js'
 import { checkSettings, flagValue, letsEncrypt } from '../../../lib/frontends/servers/settings.js'
 import { paths } from '../../../lib/frontends/servers/unit.js'
 import type { Node } from '../../../lib/index.js'
+import { restoredNodeMessage } from '../../../lib/model/nodes/restored-node.js'
 import { bare, build, done, situationOf } from './facts.js'
 
 const plan = (servers: readonly Facts[], more?: Partial<Situation>) => planServers(situationOf(servers, more))
@@ -88,6 +90,35 @@ t.test('an interrupted run goes on', async (t) => {
   t.match(admitted.works[1], { start: 'join', name: 'h2', asideAs: undefined })
   const removed = planServers({ ...situationOf([first]), servers: [first, { ...second, unit: undefined }] })
   t.match(removed.works[1], { start: 'join', asideAs: '/var/lib/skein.removed-id-h2' })
+})
+
+t.test('a node that none of the servers runs is named, or forbids the plan', async (t) => {
+  const [h1, h2, h3, h4] = added(several(4)) as [Facts, Facts, Facts, Facts]
+  const partly = (servers: readonly Facts[], more = {}) => planServers({ ...situationOf([h1, h2, h3, h4], more), servers })
+  t.match(partly([h1, h2, bare(3), h4]).problems, [{ message: /node h3 at 10.0.0.3:7470; .* skein server rm admin@h3$/ }])
+  t.match(partly([h2, h3, h4], email).problems, [{ detail: { target: 'h1', reason: 'unlisted' } }])
+  t.match(partly([h1, h2, h3], email), { problems: { length: 0 }, skipped: [/node h4 /] })
+  t.match(partly([h2, bare(5)]), { problems: { length: 0 }, skipped: { length: 3 } })
+})
+
+t.test('after a restore, a server joins under its old name', async (t) => {
+  const situation = situationOf([...added([bare(1)]), bare(2)])
+  const old = { id: 'x', name: 'h2', role: 'worker', becoming: undefined, state: 'down', address: '' } as const
+  const nodes = [...(situation.cluster?.nodes ?? []), { ...old, why: restoredNodeMessage }]
+  const { works, skipped } = planServers({ ...situation, cluster: { id: 'c1', nodes } })
+  t.strictSame([works[1]?.name, skipped], ['h2', []])
+})
+
+t.test('the node of a lost server is found by its short name or its address, unless several fit', async (t) => {
+  const nodes = ['db', 'web', 'web', '10'].map(
+    (hostname, at) => ({ name: `n${at}`, address: `10.0.0.${at}:7470`, description: { hostname } }) as Node,
+  )
+  const targets = ['root@db.example.com', 'root@web.example.com', 'root@10.0.0.2', '10.9.9.9', 'n1', 'alias']
+  t.strictSame(
+    targets.map((target) => guessNode(target, nodes)?.name),
+    ['n0', undefined, 'n2', undefined, 'n1', undefined],
+  )
+  t.equal(guessNode('alias', nodes, ['10.0.0.1'])?.name, 'n1')
 })
 
 t.test('servers with one host name get different names, and an installed one keeps its version', async (t) => {
@@ -188,5 +219,13 @@ t.test('a removal refuses while data is bound, and replaces a manager', async (t
     servers: [{ target: 'h4', steps: ['become a manager'] }, { target: 'admin@h1' }],
     notes: [/spare copy of db/],
   })
+  t.strictSame(removalPlan({ ...base, leavers: dead, volumes }).servers[1]?.steps, [
+    'remove the manager h1',
+    'LEAVE BEHIND the data of db',
+    'forget it; it does not answer',
+  ])
+  const alias = { ...leaver, target: 'prod', facts: undefined, node: undefined }
+  const warnings = warningsOf({ ...base, leavers: [alias], staying: dead.map(({ node }) => node) })
+  t.match(warnings[1], 'if it was prod, run skein node rm h1')
   t.match(removalPlan({ ...base, staying: nodes.slice(1, 3) }).notes, [/two managers are left/])
 })

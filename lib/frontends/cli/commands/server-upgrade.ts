@@ -28,5 +28,5 @@ async function upgrade(
   const [backup, node] = [resolve(world.cwd, flags.backup ?? usual), flags.node && resolve(world.cwd, flags.node)]
   const { upgradeServers } = await import('../../servers/index.js')
   const change = await upgradeServers({ ...flags, ...options, context, backup, node, passphrase: passphraseIn(world) })
-  return report(session, change, flags, `every server runs skein ${world.version}`)
+  return report(session, change, flags, `the context's servers run skein ${world.version}`)
 }
