@@ -111,11 +111,13 @@ export async function writeFiles(shell: Shell, files: Readonly<Record<string, st
 
 /** Creates the user and its directory. The directory of a node that was removed is moved to `asideAs` first. */
 export async function prepareDirectory({ shell, facts }: Server, asideAs: string | undefined): Promise<void> {
-  const script = `if [ -n "$2" ]; then systemctl stop "$3" 2>/dev/null || true; mv -T "$1" "$2"; fi
+  // The removed node's containers would otherwise run on, and share their volumes with the new node's tasks.
+  if (asideAs !== undefined) await stop({ shell, facts })
+  const script = `[ -z "$2" ] || mv -T "$1" "$2"
     getent group skein >/dev/null || groupadd --system skein
     id skein >/dev/null 2>&1 || useradd --system --gid skein --home-dir "$1" --shell /usr/sbin/nologin skein
     [ -e "$1" ] || install -d -m 700 -o skein -g skein "$1"`
-  await shell.run(script, { args: [facts.dir, asideAs ?? '', setupOf(facts, '').name] })
+  await shell.run(script, { args: [facts.dir, asideAs ?? ''] })
 }
 
 /** Starts or restarts the peer, and returns once it is ready. @throws {SkeinError} ERR_SKEIN_SERVER with the peer's last lines */
@@ -134,6 +136,12 @@ export async function stop({ shell, facts: { unit, dir, identity } }: Server): P
   // `down` comes first, so that a peer with --keep-tasks stops its containers in order.
   const down = identity === undefined ? ':' : commandText(['skein', 'down', '--dir', dir])
   await shell.run(`systemctl disable -q "$1"; ${down} || true; systemctl stop "$1"; ${down}`, { args: [unit.name] })
+}
+
+/** For a node whose directory is lost, so that `skein down` cannot find its containers. */
+export async function removeContainers({ shell }: Server, node: string): Promise<void> {
+  const script = 'docker ps -aq --filter "label=skein.node.id=$1" | xargs -r docker stop | xargs -r docker rm'
+  await shell.run(script, { args: [node] })
 }
 
 /** Removes what skein has installed, except Docker. `purge` also deletes the directory, the settings and the cluster's volumes. */

@@ -19,7 +19,7 @@ import {
   withManagers,
 } from './fleet.js'
 import type { Facts, Server } from './inspect.js'
-import { stop, uninstall } from './install.js'
+import { removeContainers, stop, uninstall } from './install.js'
 import { type Leaver, obstaclesOf, type Removal, removalPlan, successorsOf, warningsOf } from './remove-plan.js'
 import { parseTarget, serverError } from './ssh.js'
 
@@ -148,6 +148,7 @@ async function leave(client: Client, target: string, node: Node, server: Server 
     if (node.role === 'manager') await changeRole(client, target, node.id, 'demote', o)
   }
   if (server !== undefined) await stop(server)
+  if (server?.facts.docker === 'running' && server.facts.identity === undefined) await removeContainers(server, node.id)
   await until(target, 'its node is removed', o, async () => {
     if ((await client.nodes.list()).items.some(({ id }) => id === node.id)) await client.nodes.remove(node.id, { force: true })
     return true

@@ -4,6 +4,7 @@ import type { Situation } from '../../../lib/frontends/servers/draft.js'
 import { missingRules } from '../../../lib/frontends/servers/firewall.js'
 import { guessNode } from '../../../lib/frontends/servers/fleet.js'
 import type { Facts } from '../../../lib/frontends/servers/inspect.js'
+import { prepareDirectory } from '../../../lib/frontends/servers/install.js'
 import { nodeSource } from '../../../lib/frontends/servers/node-source.js'
 import { planServers } from '../../../lib/frontends/servers/plan.js'
 import { obstaclesOf, type Removal, removalPlan, warningsOf } from '../../../lib/frontends/servers/remove-plan.js'
@@ -107,6 +108,17 @@ t.test('after a restore, a server joins under its old name', async (t) => {
   const nodes = [...(situation.cluster?.nodes ?? []), { ...old, why: restoredNodeMessage }]
   const { works, skipped } = planServers({ ...situation, cluster: { id: 'c1', nodes } })
   t.strictSame([works[1]?.name, skipped], ['h2', []])
+})
+
+t.test("a removed node's containers end before its directory is moved aside", async (t) => {
+  const [facts] = added([bare(1)]) as [Facts]
+  const scriptsOf = async (asideAs: string | undefined) => {
+    const scripts: string[] = []
+    await prepareDirectory({ facts, shell: { target: 'h1', run: async (script) => String(scripts.push(script)) } }, asideAs)
+    return scripts.join()
+  }
+  t.match(await scriptsOf('/var/lib/skein.removed-x'), /skein down --dir \/var\/lib\/skein.* mv -T/s)
+  t.notMatch(await scriptsOf(undefined), 'skein down')
 })
 
 t.test('the node of a lost server is found by its short name or its address, unless several fit', async (t) => {
