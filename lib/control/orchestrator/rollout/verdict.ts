@@ -5,6 +5,7 @@ import { isUnready } from '../../../model/spec/health.js'
 import { lastGood, type Rollout, type RolloutStep, restoresGood, untriedReason } from '../../../model/tasks/rollout.js'
 import { type Task, taskId } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
+import { rebuildHold } from '../../../protocol/store/nouns/cluster/rebuild.js'
 import { homesOfTask } from '../../../protocol/store/nouns/volume/queries.js'
 import { obstacleFor, summaryOf } from '../../../scheduler/index.js'
 import type { Silence } from '../fencing.js'
@@ -108,7 +109,13 @@ function unreadyIn(context: RolloutContext, task: Task | undefined): Failure | u
 
 /** Lets the deadline run, and fails the rollout at its end. */
 function stuck(context: RolloutContext, rollout: Rollout, step: RolloutStep, { reason, task }: Failure): RolloutVerdict {
-  const { policy, nowMs } = context
+  const { view, service, policy, nowMs } = context
+  // Data may take hours to return from a backup. A rollback would undo the change that lets it return, such as a new constraint.
+  const [hold] = (view.cluster?.rebuild ? pendingTasks(view, service.id) : []).flatMap((each) => {
+    const why = rebuildHold(view, each)
+    return why === undefined ? [] : `slot ${each.slot} ${why}`
+  })
+  if (hold !== undefined) return record(context, rollout, { ...step, reason: hold })
   const stuckSinceMs = rollout.stuckSinceMs ?? nowMs
   const endMs = stuckSinceMs + policy.progressDeadlineMs
   if (nowMs >= endMs)
@@ -174,11 +181,16 @@ function obstacleOf({ view, service, policy }: RolloutContext, { serving, open, 
 
 /** Names a slot that cannot start because the node with its data takes no task. */
 function absentHomeOf(view: RolloutContext['view'], service: string): string[] {
-  for (const slot of view.taskCounts(service).pending) {
-    const pending = [...view.tasksOfSlot(service, slot)].find(({ observed }) => observed === 'pending')
-    const [home] = pending === undefined ? [] : homesOfTask(view, pending)
+  for (const task of pendingTasks(view, service)) {
+    const [home] = homesOfTask(view, task)
     if (home !== undefined)
-      return [`slot ${slot} has its ${dataWords(home.volume)} on ${home.nodeName}, which cannot take the task`]
+      return [`slot ${task.slot} has its ${dataWords(home.volume)} on ${home.nodeName}, which cannot take the task`]
   }
   return []
+}
+
+function pendingTasks(view: RolloutContext['view'], service: string): readonly Task[] {
+  return [...view.taskCounts(service).pending].flatMap(
+    (slot) => [...view.tasksOfSlot(service, slot)].find(({ observed }) => observed === 'pending') ?? [],
+  )
 }
