@@ -5,7 +5,7 @@ import { pathToFileURL } from 'node:url'
 import t, { type Test } from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { runName } from '../../lib/features/backup/off-site/layout.js'
-import { type Cluster, listBackups, restoreBackup, writeBackup } from '../../lib/index.js'
+import { type Cluster, listBackups, restoreBackup, restoreRun, writeBackup } from '../../lib/index.js'
 import { found, leaderOf, type Place, split } from '../cluster/places.js'
 import { network } from './network.js'
 import { clock, eventually, freshDir, pass, startCluster, startPeer } from './support.js'
@@ -178,4 +178,20 @@ t.test("a restored schedule is paused, and once resumed it leaves the old cluste
     [own, old],
   )
   t.same(await problemsOf(peer), [])
+})
+
+t.test("a rehearsal runs no schedule, and its own run does not pass for the real cluster's newest", async (t) => {
+  const [{ spec, runs }, dir] = [targetIn(t), freshDir(t)]
+  const source = { url: spec.url, passphrase }
+  await (await startPeer(t, {})).backups.run(source)
+  await restoreRun({ ...source, dir, rehearse: true })
+  const peer = await startPeer(t, { dir })
+  t.match(await peer.backups.schedule(spec), { state: 'paused' })
+  await t.rejects(peer.backups.resume(), /skein rehearsal end/)
+  await pass(45_000)
+  t.equal((await runs()).length, 1)
+  await peer.backups.run(source)
+  await t.rejects(restoreRun({ ...source, dir: freshDir(t) }), { code: 'ERR_SKEIN_AMBIGUOUS' })
+  await peer.rebuild.endRehearsal()
+  t.match(await peer.backups.resume(), { state: 'waiting' })
 })

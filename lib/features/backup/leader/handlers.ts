@@ -1,5 +1,6 @@
 /** The verbs of off-site backups. */
 
+import { SkeinError } from '../../../base/errors.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
 import type { FeatureWorld } from '../../../control/manager/feature-list.js'
 import { cronFault, timezoneFault } from '../../../model/apps/cron.js'
@@ -12,6 +13,7 @@ import { hasRole, isOperator } from '../../../protocol/contract/principal.js'
 import { levelReached } from '../../../protocol/store/level-reached.js'
 import { noSchedule } from '../../../protocol/store/nouns/backup/ops.js'
 import { blobUses, wordsOfUses } from '../../../protocol/store/nouns/blob/queries.js'
+import { isRehearsal } from '../../../protocol/store/nouns/cluster/rebuild.js'
 import { listWithinMs } from '../../volumes/handlers.js'
 import { shownRun } from '../off-site/layout.js'
 import { idOfTarget, isDirectory, resolveTarget } from '../off-site/open-target.js'
@@ -63,6 +65,9 @@ export function offSiteHandlers(world: FeatureWorld, data: RunData): Handlers<ke
         const { schedule, stored } = scheduled()
         const { id: _, isPaused, ...settings } = schedule
         if (!isPaused) return
+        const words =
+          'a rehearsal has old data, so it runs no schedule; stop the old cluster, and run `skein rehearsal end` first'
+        if (isRehearsal(store.view())) throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rehearsal' })
         await markTarget(world, guardedTarget(world, stored), context.signal)
         const [sinceMs, updatedAtMs] = [clock.wallMs(), clock.wallMs()]
         await submit([{ op: 'backups.schedule', schedule: { ...settings, sinceMs, updatedAtMs } }], context)
@@ -96,7 +101,8 @@ async function planRun({ store, engines, clock, cluster }: FeatureWorld): Promis
   const lost = [...blobUses(view)].filter(({ blob }) => blob.holders.length === 0)
   return {
     cluster,
-    origin: view.cluster?.restoredFrom?.at(-1) ?? cluster,
+    // A rehearsal does not succeed the real cluster, so its runs must not pass for that cluster's newest.
+    origin: isRehearsal(view) ? cluster : (view.cluster?.restoredFrom?.at(-1) ?? cluster),
     level: levelOf(view.cluster),
     wallMs: Math.floor(clock.wallMs()),
     bindings: describeBindings(view, names),

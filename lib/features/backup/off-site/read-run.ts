@@ -92,7 +92,10 @@ export async function earlierKey(target: Target, cluster: string, o: Opener): Pr
 
 type Keyed = { readonly head: string; readonly key: PassphraseKey }
 
-/** Several clusters may share a prefix. The passphrase may tell them apart, and a restored cluster succeeds its origin. */
+/**
+ * Several clusters may share a prefix, and the passphrase may tell them apart. A restored cluster succeeds its origin,
+ * unless both have written runs side by side, as a shop and its clone for staging do.
+ */
 async function choose(target: Target, runs: readonly ListedRun[], o: Opener): Promise<{ run: ListedRun; keyed?: Keyed }> {
   const isWanted = ({ name, state, manifest }: ListedRun) =>
     manifest !== undefined && (o.run === undefined ? state !== 'incomplete' : name === o.run)
@@ -108,13 +111,14 @@ async function choose(target: Target, runs: readonly ListedRun[], o: Opener): Pr
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'run', ref: o.run ?? 'newest' })
   }
   if (newest.length === 1) return { run: first }
-  const [origins, found] = [new Set<string>(), [] as { run: ListedRun; keyed: Keyed }[]]
+  const [newer, found] = [[] as { cluster: string; origin: string }[], [] as { run: ListedRun; keyed: Keyed }[]]
+  const beganAfter = (cluster: string, { name }: ListedRun) => runs.every((run) => run.cluster !== cluster || run.name > name)
   for (const run of newest) {
     const head = await headOf(target, run, o).catch((error: unknown) => {
       if (found.length === 0 || !isSkeinError(error, 'ERR_SKEIN_CORRUPT')) throw error
     })
-    if (head === undefined || origins.has(head.origin)) continue
-    origins.add(head.origin)
+    if (head === undefined || newer.some(({ cluster, origin }) => origin === head.origin && beganAfter(cluster, run))) continue
+    newer.push({ cluster: run.cluster, origin: head.origin })
     const keyed = await unlock(head, o)
     if (keyed !== undefined) found.push({ run, keyed })
   }

@@ -179,3 +179,11 @@ t.test('among clusters on one prefix, the key or the line of restores chooses, o
   const other = (await write(target, { cluster: c })).manifest.run
   await t.rejects(openRun(target, { key }), { code: 'ERR_SKEIN_AMBIGUOUS', detail: { candidates: [other, restored] } })
 })
+
+t.test('a clone that writes beside its origin does not succeed it', async (t) => {
+  const target = memoryTarget()
+  const [shop, clone] = [{ cluster: 'a'.repeat(12) }, { cluster: 'b'.repeat(12), origin: 'a'.repeat(12) }]
+  await write(target, clone)
+  const candidates = [(await write(target, shop)).manifest.run, (await write(target, clone)).manifest.run].reverse()
+  await t.rejects(openRun(target, { key }), { code: 'ERR_SKEIN_AMBIGUOUS', detail: { candidates } })
+})

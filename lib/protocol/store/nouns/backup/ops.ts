@@ -4,11 +4,13 @@ import { SkeinError } from '../../../../base/errors.js'
 import { object, optional, string } from '../../../../base/wire/decode.js'
 import { type BackupHistory, scheduleId as key } from '../../../../model/data/off-site.js'
 import { operation } from '../../operation.js'
+import { isRehearsal } from '../cluster/rebuild.js'
 import { historyFields, scheduleFields } from './rows.js'
 
 export const backupOps = {
   'backups.schedule': operation({ level: 6, fields: { schedule: object(scheduleFields) } }, (draft, { schedule }) => {
-    draft.write({ kind: 'backupSchedule', key, record: { id: key, ...schedule, isPaused: false } })
+    // An app may set its schedule at each start. In a rehearsal, that would write old data as the newest run.
+    draft.write({ kind: 'backupSchedule', key, record: { id: key, ...schedule, isPaused: isRehearsal(draft.tables) } })
   }),
   'backups.unschedule': operation({ level: 6, fields: {} }, (draft) => {
     if (draft.tables.backupSchedule() === undefined) throw noSchedule()
