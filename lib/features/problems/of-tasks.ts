@@ -15,6 +15,7 @@ import type { Service } from '../../model/spec/service.js'
 import { taskId } from '../../model/tasks/task.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import type { Service as Shown } from '../../protocol/contract/service-state.js'
+import { rebuildHold } from '../../protocol/store/nouns/cluster/rebuild.js'
 import { activeTransferOf } from '../../protocol/store/nouns/transfer/queries.js'
 import { boundVolumesOfTask } from '../../protocol/store/nouns/volume/queries.js'
 import { holdProblemIds } from '../volumes/disks/problems.js'
@@ -162,7 +163,7 @@ function explain(facts: Facts, service: string, { kind, task }: SlotTrouble) {
   const transfer = activeTransferOf(view, boundVolumesOfTask(view, task))
   const why =
     transfer === undefined || transfer.kind === 'copy'
-      ? (facts.waitsFor(task) ?? task.message)
+      ? (facts.waitsFor(task) ?? rebuildHold(view, task) ?? task.message)
       : `the ${transfer.kind} of its volume to ${transfer.to.nodeName} is under way`
   const notes = (task.observed === 'pending' ? homesNote(view, task, why) : '') + copyNote(view, task, nowMs)
   const reason = `${name} is ${task.observed}${where}${why === task.observed || why === '' ? '' : `: ${why}`}`

@@ -1,5 +1,6 @@
 /** What `task why` says about a task's bound data. Pure. */
 
+import { isLost } from '../../../model/data/rebuild.js'
 import { ageText } from '../../../model/data/transfer.js'
 import { bindCommand, dataWords, shellName, unknownNode, waitsForData } from '../../../model/data/volume.js'
 import type { Task } from '../../../model/tasks/task.js'
@@ -13,6 +14,9 @@ import { holdsOn } from '../disks/holds.js'
 export function homesNote(view: View, task: Task, reason: string): string {
   const isPending = task.observed === 'pending'
   const homes = isPending ? homesFor(view, task) : homesOfTask(view, task)
+  const awaited = homes.find(({ volume }) => isLost(view.volume(volume)))
+  if (awaited !== undefined)
+    return `; the command with --restore brings the data, and \`skein volume restore ${shellName(awaited.volume)} --from URL --run RUN\` takes it from another run`
   const notes = homes
     .filter(({ volume }) => !reason.includes(dataWords(volume)))
     .map(({ volume, nodeName }) => `; its ${dataWords(volume)} is on ${nodeName}`)
@@ -23,23 +27,23 @@ export function homesNote(view: View, task: Task, reason: string): string {
     return `${notes.join('')}; the backup does not say where the data is: name its node with \`${bindCommand(stuck.volume)}\`, with --empty to start without it`
   const first = away === undefined ? '' : `bring ${away.nodeName} back, or `
   const command = bindCommand(stuck.volume, away === undefined ? homes[0]?.nodeName : undefined)
-  const isLost = (view.node(stuck.node)?.state ?? 'down') === 'down'
-  const archive = isLost ? `; \`skein volume import ${shellName(stuck.volume)} FILE\` takes an archive of it` : ''
+  const isDown = (view.node(stuck.node)?.state ?? 'down') === 'down'
+  const archive = isDown ? `; \`skein volume import ${shellName(stuck.volume)} FILE\` takes an archive of it` : ''
   return `${notes.join('')}; ${first}copy the data and run \`${command}\`, with --empty to start without it${archive}`
 }
 
 /** Offers the source of a move, or the newest copy, to a task whose data is out of reach. skein never falls back to a copy by itself. */
 export function copyNote(view: View, task: Task, nowMs: number): string {
   for (const { volume, node } of homesOfTask(view, task)) {
-    const isLost = (view.node(node)?.state ?? 'down') === 'down'
-    if (!isLost && !(task.observed === 'preparing' && waitsForData(task.message) && !holdsOn(view, task).length)) continue
+    const isDown = (view.node(node)?.state ?? 'down') === 'down'
+    if (!isDown && !(task.observed === 'preparing' && waitsForData(task.message) && !holdsOn(view, task).length)) continue
     const source = [...view.spares()].find((each) => each.kind === 'source' && !each.isDropped && each.names.includes(volume))
     if (source !== undefined && view.node(source.node)?.state === 'ready')
       return `; ${source.nodeName} keeps the ${dataWords(volume)} as it was before its move: \`skein volume move ${shellName(volume)} --back\` starts from it, without the later changes`
     const undos =
       view.volume(volume)?.awaits === 'restore' ? [...view.spares()].filter((each) => each.isUndo && !each.isDropped) : []
     const [undo] = undos.filter(({ names }) => names.includes(volume)).sort((a, b) => b.atMs - a.atMs)
-    if (undo !== undefined && !isLost)
+    if (undo !== undefined && !isDown)
       return `; \`skein volume restore ${shellName(volume)} --copy ${undo.id}\` brings back the data of ${ageText(nowMs - undo.atMs)} ago`
     const copy = copiesOf(view, volume).find((each) => nodeOfSpare(view, each)?.state === 'ready')
     if (copy === undefined) continue

@@ -1,7 +1,9 @@
 /** What `skein up --restore` and `skein server add --restore` share, and the commands of a rehearsal. */
 
 import { type Command, Option } from 'commander'
+import { isSkeinError } from '../../../../base/errors.js'
 import { s3From } from '../../../../model/data/off-site.js'
+import { shellName } from '../../../../model/data/volume.js'
 import { invalidOption } from '../../../../model/options.js'
 import { qualifiedName } from '../../../../model/tenants/namespace.js'
 import { withNamespaceFlag } from '../../../../model/tenants/namespace-flag.js'
@@ -50,12 +52,18 @@ export function rebuildPrinter({ clock }: CliWorld, say: (line: string) => void)
     if (event.type === 'bytes') say(`${nameOf(event.volume)}:${amountText(event.doneBytes, event.totalBytes)}`)
     if (event.type === 'restored') say(`✔ ${nameOf(event.volume)}: restored on ${event.volume.to}`)
     if (event.type === 'failed') say(`✘ ${nameOf(event.volume)} is not restored, and its tasks wait: ${event.error.message}`)
+    if (event.type === 'failed' && isSkeinError(event.error, 'ERR_SKEIN_CORRUPT')) {
+      // The directory is founded, so `--restore` with another run would be refused.
+      const command = `skein volume restore ${shellName(event.volume.name)} --from URL --run RUN`
+      say(`  take it from another run with ${withNamespaceFlag(command, event.volume.namespace)}`)
+    }
     if (event.type !== 'plan') return
     for (const each of event.volumes)
       say(`${nameOf(each)}: ${each.from} → ${each.to ?? `waits: ${withNamespaceFlag(each.why ?? '', each.namespace)}`}`)
     for (const each of event.unmet) {
+      // The tasks cannot start yet, so a command that waited for them would fail.
       const remedy = withNamespaceFlag(
-        `skein service update ${each.service} --constraint-rm '${each.constraint}'`,
+        `skein service update ${each.service} --detach --constraint-rm '${each.constraint}'`,
         each.namespace,
       )
       say(`${qualifiedName(each, each.service)}: no node meets ${each.constraint}; add or label such a node, or run ${remedy}`)
