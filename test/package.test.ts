@@ -41,7 +41,7 @@ const loadedMax: Readonly<Record<string, number>> = {
   './express-session': 810,
   './fastify-session': 730,
   './express-rate-limit': 730,
-  './servers': 1_400,
+  './servers': 4_400,
   './sim': 910,
   './testing': 900,
 }

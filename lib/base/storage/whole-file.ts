@@ -6,7 +6,12 @@ export async function writeWhole(file: string, content: string): Promise<void> {
   const temporary = `${file}.tmp`
   await syncedAfter(temporary, 'w', (handle) => handle.writeFile(content))
   await rename(temporary, file)
-  await syncedAfter(dirname(file), 'r')
+  await syncDirectory(dirname(file))
+}
+
+/** Makes the names that were created or changed in the directory outlast a power cut. */
+export function syncDirectory(path: string): Promise<void> {
+  return syncedAfter(path, 'r')
 }
 
 async function syncedAfter(path: string, flags: 'w' | 'r', write?: (handle: FileHandle) => Promise<void>): Promise<void> {

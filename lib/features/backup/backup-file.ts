@@ -1,7 +1,8 @@
 import { randomBytes } from 'node:crypto'
-import { type FileHandle, open, realpath, rename, rm, stat } from 'node:fs/promises'
+import { open, realpath, rename, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { isError, messageOf, SkeinError } from '../../base/errors.js'
+import { syncDirectory } from '../../base/storage/whole-file.js'
 
 /**
  * Writes a backup atomically, readable only by its owner. An existing file stays until the new file is complete and synced.
@@ -69,14 +70,4 @@ function notWritten(file: string, cause: unknown): SkeinError {
   }
   const words = `${file}: the backup could not be written: ${messageOf(cause)}; free some space there, or name a file that this user can write`
   return new SkeinError('ERR_SKEIN_STORAGE', words, { file, ...(syscall !== undefined && { syscall }) }, { cause })
-}
-
-export async function syncDirectory(path: string): Promise<void> {
-  let handle: FileHandle | undefined
-  try {
-    handle = await open(path, 'r')
-    await handle.sync()
-  } finally {
-    await handle?.close()
-  }
 }

@@ -44,7 +44,7 @@ export interface Facts {
   readonly dir: string
   readonly unit: Unit | undefined
   /** Set once a peer has begun to join or found a cluster here. `cluster` is empty until it has joined. */
-  readonly identity: v.InferOutput<typeof identitySchema> | undefined
+  readonly identity: Readonly<Record<'cluster' | 'node' | 'name' | 'role' | 'address', string>> | undefined
 }
 
 export interface Unit extends UnitText {

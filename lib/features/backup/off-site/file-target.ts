@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path'
 import { abortable } from '../../../base/async/abort.js'
 import { limited } from '../../../base/async/limited.js'
 import { codeOf, isSkeinError } from '../../../base/errors.js'
-import { syncDirectory } from '../backup-file.js'
+import { syncDirectory } from '../../../base/storage/whole-file.js'
 import { fullWords, objectBytesMax, type StoredObject, type Target, targetFault, throwIfAborted } from './target.js'
 
 /** By directory. A network mount that hangs must not take all four of Node's threads for files, which the Raft log needs too. */

@@ -1,6 +1,5 @@
 import type { Command } from 'commander'
 import { memory } from '../../../../base/text/size-text.js'
-import { listBackups, verifyBackup } from '../../../../features/backup/stored-runs.js'
 import { s3From, scheduleDefaults } from '../../../../model/data/off-site.js'
 import { invalidOption } from '../../../../model/options.js'
 import { qualifiedName } from '../../../../model/tenants/namespace.js'
@@ -113,6 +112,7 @@ async function unschedule(session: Session): Promise<ExitCode> {
 }
 
 async function list(session: Session, url: string | undefined): Promise<ExitCode> {
+  const { listBackups } = await import('../../../../features/backup/stored-runs.js')
   const { output, signal, call } = session
   const nowMs = session.world.clock.wallMs()
   const backups = url === undefined ? (await session.cluster()).backups : undefined
@@ -129,6 +129,7 @@ async function list(session: Session, url: string | undefined): Promise<ExitCode
 }
 
 async function verify(session: Session, url: string, flags: { readonly run?: string }): Promise<ExitCode> {
+  const { verifyBackup } = await import('../../../../features/backup/stored-runs.js')
   const { output, signal } = session
   const run = await verifyBackup({ ...targetOf(session, url), passphrase: await passphraseOf(session), run: flags.run, signal })
   for (const line of lackLines(run)) output.say(line)
