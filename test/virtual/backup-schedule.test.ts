@@ -5,10 +5,18 @@ import { pathToFileURL } from 'node:url'
 import t, { type Test } from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { runName } from '../../lib/features/backup/off-site/layout.js'
-import { type Cluster, listBackups, restoreBackup, restoreRun, writeBackup } from '../../lib/index.js'
+import {
+  type Cluster,
+  listBackups,
+  makeFoundingToken,
+  type Peer,
+  restoreBackup,
+  restoreRun,
+  writeBackup,
+} from '../../lib/index.js'
 import { found, leaderOf, type Place, split } from '../cluster/places.js'
 import { network } from './network.js'
-import { clock, eventually, freshDir, pass, startCluster, startPeer } from './support.js'
+import { clock, eventually, freePorts, freshDir, pass, startCluster, startPeer } from './support.js'
 
 const passphrase = 'correct horse'
 const cron = '*/20 * * * * *'
@@ -117,7 +125,14 @@ t.test('a directory is refused unless every manager confirms it, and so is a bad
 })
 
 t.test('below level 6 a run and a schedule are refused by name, before anything is written', async (t) => {
-  const peer = await startPeer(t, { labels: { 'skein.hold-level': '5' } })
+  // A sole founder begins at the highest level, whatever its labels.
+  const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
+  const options = {
+    join: `skein://${makeFoundingToken()}@${addresses.join(',')}`,
+    expect: 3,
+    labels: { 'skein.hold-level': '5' },
+  }
+  const [peer] = (await Promise.all(addresses.map((listen) => startPeer(t, { ...options, listen })))) as [Peer]
   const { dir, spec } = targetIn(t)
   const words = /an off-site backup: this needs every manager to understand level 6/
   await t.rejects(peer.backups.run({ url: spec.url, passphrase }), words)
