@@ -69,7 +69,7 @@ async function travel(lab: Lab, engine: TestEngine, megabytes: number, withResti
   const scope = { teardown: (end: () => unknown) => void ends.push(end) }
   const volume = `${engine.dir}/data/volumes/files/_data`
   try {
-    const s3 = await startRclone(scope, labAddress)
+    const s3 = await startRclone(scope, labAddress, [])
     const url = `${s3.url}/skein`
     const env = { ...process.env, ...s3.env, SKEIN_PASSPHRASE: passphrase, RESTIC_PASSWORD: passphrase }
     const first = await upInLab(engine, 'old')
@@ -116,7 +116,7 @@ async function travel(lab: Lab, engine: TestEngine, megabytes: number, withResti
     await wipe(engine)
     execFileSync('sync')
     const up = startUp(scope, engine, 'new', `--restore ${url}`, s3.env)
-    const restore = await costOf(() => up.says(/all data of \S+ is back/))
+    const restore = await costOf(() => up.says(/all data of \S+ is back/, 1_800_000))
     const restoreMb = residentMb(up.pid, 'VmHWM') - (idleMb[0] ?? 0)
     if ((await sh('cksum *')).stdout !== digest) throw new Error('the restored files differ')
     return { backup, restore, restic, elections, addedMb: { backup: Math.round(backupMb), restore: Math.round(restoreMb) } }

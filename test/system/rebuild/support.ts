@@ -49,8 +49,8 @@ export function startUp(
     exited,
     kill,
     output: () => output,
-    says: (pattern: RegExp) =>
-      eventually(`${name} says ${pattern}`, () => pattern.exec(output)).catch((cause: unknown) => {
+    says: (pattern: RegExp, timeoutMs?: number) =>
+      eventually(`${name} says ${pattern}`, () => pattern.exec(output), timeoutMs).catch((cause: unknown) => {
         throw new Error(`${name} has not said ${pattern}, but:\n${output}`, { cause })
       }),
   }
