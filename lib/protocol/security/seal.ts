@@ -7,6 +7,8 @@ export const sealKeyBytes = 32
 const algorithm = 'aes-256-gcm'
 const nonceBytes = 12
 const tagBytes = 16
+/** Each step leaves a buffer of this size to the collector. */
+const stepBytes = 256 * 1024
 
 /** A key for `seal`. */
 export function makeSealKey(): Uint8Array {
@@ -28,12 +30,18 @@ export function sealer(key: Uint8Array, purpose: string): { add(plain: Uint8Arra
   return { add: (plain) => void parts.push(cipher.update(plain)), end: () => [...parts, cipher.final(), cipher.getAuthTag()] }
 }
 
-/** @throws {SkeinError} ERR_SKEIN_CORRUPT: damaged, sealed for something else, or with another key */
-export function unseal(key: Uint8Array, purpose: string, sealed: Uint8Array): Uint8Array {
+/**
+ * @param into Receives a large value, so that no second buffer of its size is made. `sealed` may lie at its start.
+ * @throws {SkeinError} ERR_SKEIN_CORRUPT: damaged, sealed for something else, or with another key
+ */
+export function unseal(key: Uint8Array, purpose: string, sealed: Uint8Array, into?: Uint8Array): Uint8Array {
   try {
     const decipher = createDecipheriv(algorithm, key, sealed.subarray(0, nonceBytes)).setAAD(Buffer.from(purpose))
     decipher.setAuthTag(sealed.subarray(sealed.length - tagBytes))
-    const plain = decipher.update(sealed.subarray(nonceBytes, sealed.length - tagBytes))
+    const text = sealed.subarray(nonceBytes, sealed.length - tagBytes)
+    const plain = into?.subarray(0, text.length) ?? decipher.update(text)
+    if (into !== undefined)
+      for (let at = 0; at < text.length; at += stepBytes) plain.set(decipher.update(text.subarray(at, at + stepBytes)), at)
     // GCM holds no bytes back, so this only verifies the tag.
     decipher.final()
     return plain

@@ -150,9 +150,9 @@ async function open(
 ): Promise<OpenRun> {
   const keyed = given ?? (await unlock(await headOf(target, run, o), o))
   if (keyed === undefined) throw otherPassphrase(`${target.url}/${keyOf(run.name, '')}`)
-  const read = async (name: string, part: string, signal: AbortSignal | undefined): Promise<Uint8Array> => {
-    const sealed = await target.get(keyOf(run.name, name), signal)
-    const plain = sealed && unsealed(keyed.key, keyed.head + name, sealed)
+  const read = async (name: string, part: string, signal: AbortSignal | undefined, into?: Buffer): Promise<Uint8Array> => {
+    const sealed = await target.get(keyOf(run.name, name), signal, into)
+    const plain = sealed && unsealed(keyed.key, keyed.head + name, sealed, into)
     if (plain === undefined) throw damaged(target, run, name, `${part}${sealed ? changed : 'is missing'}`)
     return plain
   }
@@ -170,7 +170,7 @@ async function open(
     }
   }
   const bytesOf = (stream: Stream, signal?: AbortSignal) =>
-    readAhead(objectsOf(stream), (name, over) => read(name, partOf(stream), over), signal)
+    readAhead(objectsOf(stream), (name, over, into) => read(name, partOf(stream), over, into), signal)
   const newer = runs.slice(0, runs.indexOf(run))
   return {
     name: run.name,
@@ -189,26 +189,29 @@ async function open(
 
 async function* readAhead(
   names: readonly string[],
-  read: (name: string, signal: AbortSignal) => Promise<Uint8Array>,
+  read: (name: string, signal: AbortSignal, into: Buffer) => Promise<Uint8Array>,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<Uint8Array> {
   const [left, ahead] = [new AbortController(), [] as Promise<Uint8Array>[]]
   const over = signal === undefined ? left.signal : AbortSignal.any([signal, left.signal])
+  // The objects take turns in these buffers. New ones would pile up until a full collection, and memory would grow with the run.
+  const buffers = names.slice(0, aheadMax + 1).map(() => Buffer.allocUnsafeSlow(objectBytes + sealBytes))
+  const begin = (at: number) => read(names[at] as string, over, buffers[at % buffers.length] as Buffer)
   try {
     for (const at of names.keys()) {
-      for (const name of names.slice(at + ahead.length, at + aheadMax + 1)) ahead.push(read(name, over))
+      while (ahead.length < Math.min(buffers.length, names.length - at)) ahead.push(begin(at + ahead.length))
       for (const each of ahead) each.catch(() => undefined) // the error is thrown in its turn
       const plain = await (ahead.shift() as Promise<Uint8Array>)
-      for (let from = 0; from < plain.length; from += pieceBytes) yield plain.subarray(from, from + pieceBytes)
+      for (let from = 0; from < plain.length; from += pieceBytes) yield Buffer.from(plain.subarray(from, from + pieceBytes))
     }
   } finally {
     left.abort()
   }
 }
 
-function unsealed({ key }: PassphraseKey, purpose: string, sealed: Uint8Array): Uint8Array | undefined {
+function unsealed({ key }: PassphraseKey, purpose: string, sealed: Uint8Array, into?: Buffer): Uint8Array | undefined {
   try {
-    return unseal(key, purpose, sealed)
+    return unseal(key, purpose, sealed, into)
   } catch {
     return undefined // the caller names the object
   }

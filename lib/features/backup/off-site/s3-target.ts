@@ -23,6 +23,7 @@ interface Request {
   /** Escaped, and relative to the bucket. */
   readonly path: string
   readonly parts?: readonly Uint8Array[]
+  readonly into?: Buffer | undefined
   readonly signal: AbortSignal | undefined
 }
 
@@ -36,7 +37,7 @@ export function s3Target(place: Bucket, clock: Clock, limits = usualLimits): Tar
   /** What the server's answers have taught. */
   const known = { region: place.region ?? 'us-east-1', skewMs: 0, needsDigest: false, hasAnswered: false }
 
-  async function send({ method, path, parts = [], signal }: Request): Promise<Answer> {
+  async function send({ method, path, parts = [], into, signal }: Request): Promise<Answer> {
     const { region, skewMs, needsDigest } = known
     const digest = needsDigest && parts.reduce((hash, part) => hash.update(part), createHash('md5')).digest('base64')
     const signed = await new AwsV4Signer({
@@ -51,7 +52,7 @@ export function s3Target(place: Bucket, clock: Clock, limits = usualLimits): Tar
     const sent = request(signed.url, { method, headers, agent: false, timeout: limits.stallMs, ...(signal && { signal }) })
     return await new Promise<Answer>((resolve, reject) => {
       sent.on('timeout', () => reject(Object.assign(new Error('the connection has stalled'), { code: 'ETIMEDOUT' })))
-      sent.on('error', reject).on('response', (response) => void answerOf(response).then(resolve, reject))
+      sent.on('error', reject).on('response', (response) => void answerOf(response, into).then(resolve, reject))
       for (const part of parts) sent.write(part)
       sent.end()
     }).finally(() => sent.destroy())
@@ -99,7 +100,7 @@ export function s3Target(place: Bucket, clock: Clock, limits = usualLimits): Tar
   return {
     url,
     put: async (key, parts, signal) => void (await ask({ method: 'PUT', path: pathOf(key), parts, signal }, () => true)),
-    get: (key, signal) => ask({ method: 'GET', path: pathOf(key), signal }, (body) => body),
+    get: (key, signal, into) => ask({ method: 'GET', path: pathOf(key), into, signal }, (body) => body),
     delete: async (key, signal) => void (await ask({ method: 'DELETE', path: pathOf(key), signal }, () => true)),
     async list(folder, signal) {
       const [found, tokens] = [[] as StoredObject[], new Set<string>()]
@@ -129,13 +130,14 @@ function escaped(text: string): string {
 }
 
 /** A body that is too large reads as empty, and so fails its check. */
-async function answerOf(response: IncomingMessage): Promise<Answer> {
+async function answerOf(response: IncomingMessage, into: Buffer | undefined): Promise<Answer> {
   const [chunks, { statusCode: status = 0, headers }] = [[] as Buffer[], response]
   let sizeBytes = 0
   for await (const chunk of response as AsyncIterable<Buffer>) {
     sizeBytes += chunk.length
-    if (sizeBytes > objectBytesMax) return { status, headers, body: Buffer.alloc(0) }
-    chunks.push(chunk)
+    if (sizeBytes > (into?.length ?? objectBytesMax)) return { status, headers, body: Buffer.alloc(0) }
+    if (into === undefined) chunks.push(chunk)
+    else into.set(chunk, sizeBytes - chunk.length)
   }
-  return { status, headers, body: Buffer.concat(chunks) }
+  return { status, headers, body: into?.subarray(0, sizeBytes) ?? Buffer.concat(chunks) }
 }

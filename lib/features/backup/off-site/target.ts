@@ -14,7 +14,8 @@ export interface Target {
   readonly url: string
   /** An object appears whole or not at all. */
   put(key: string, parts: readonly Uint8Array[], signal?: AbortSignal): Promise<void>
-  get(key: string, signal?: AbortSignal): Promise<Uint8Array | undefined>
+  /** @param into A buffer that the target may fill, in place of a new one. A larger object may then read as empty. */
+  get(key: string, signal?: AbortSignal, into?: Buffer): Promise<Uint8Array | undefined>
   /** @param prefix Ends with a slash. */
   list(prefix: string, signal?: AbortSignal): Promise<readonly StoredObject[]>
   /** A missing object is no error. */

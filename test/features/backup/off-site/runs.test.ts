@@ -10,7 +10,8 @@ import { bindingOf, groupOf, key, leaderIsLost, memoryTarget, state, write } fro
 
 const [rows, uploads] = [Buffer.from('plain rows of the shop'), Buffer.from('plain uploads of shops')]
 const volumes = { 'the-rows': rows, 'the-uploads': uploads }
-const large = randomBytes(2 * objectBytes + 5)
+/** One object more than the reader has buffers. */
+const large = randomBytes(3 * objectBytes + 5)
 const statesOf = async (target: Target) => (await listRuns(target)).map(({ state }) => state)
 
 async function contentsOf(target: Target, run?: string): Promise<Record<string, Buffer>> {
@@ -28,7 +29,7 @@ t.test('a run returns its bytes at every size, and the target sees neither data 
   t.match(await verifyRun(target, { key }), { sizeBytes, volumes: Object.keys(all) })
   const seen = [...target.objects].map(([name, bytes]) => name + bytes.toString('latin1', 0, 5_000)).join()
   t.notMatch(seen, /plain |the-(rows|uploads|node|service)/)
-  t.match([...target.objects.keys()].at(-1), /\/manifest-7$/, 'the manifest comes last')
+  t.match([...target.objects.keys()].at(-1), /\/manifest-8$/, 'the manifest comes last')
 })
 
 t.test('any object that is missing, changed, cut, swapped or foreign is named, and no older run stands in', async (t) => {
