@@ -3,7 +3,7 @@
 import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import t from 'tap'
 import { parse } from 'yaml'
 import { createQueue } from '../../lib/features/queues/index.js'
@@ -57,6 +57,9 @@ await first.services.create({ name: 'loop', task: { command: ['false'] }, restar
 first.singleton('a/b "c"', () => Promise.reject(new Error('the bucket is gone')))
 await createQueue(first, 'mail').add('hello')
 await first.secrets.create({ name: 'pem', data: selfSigned('DNS:safe.test') })
+const offSite = { url: pathToFileURL(freshDir(t)).href, passphrase: 'a long passphrase' }
+await first.backups.schedule(offSite)
+await first.backups.run(offSite)
 await deploy(first, {
   name: 'web',
   task: { command: [process.execPath, '-e', "require('http').createServer((_, r) => r.end('jobs 1')).listen(process.env.PORT)"] },
