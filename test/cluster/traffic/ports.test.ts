@@ -275,28 +275,29 @@ t.test('tasks on a peer that only dials out are reached', async (t) => {
 })
 
 t.test('traffic between nodes is encrypted unless both trust the network', async (t) => {
-  const [published, inner, outer] = [await freePort(), await freePort(), await freePort()]
+  const published = await freePort()
   const seen: Buffer[] = []
-  const relay = createServer((from) => {
-    const to = connect(inner, hostD).on('error', () => from.destroy())
-    from
-      .on('error', () => to.destroy())
-      .on('data', (chunk: Buffer) => seen.push(chunk))
-      .pipe(to)
-      .pipe(from)
-  }).listen(outer, hostD)
-  t.teardown(() => void relay.close())
-  const relayed = await addWorker('relayed', {
-    listen: `${hostD}:${inner}`,
-    advertise: `${hostD}:${outer}`,
-    trustedNetwork: true,
-    datagrams: false,
-  })
-  await deploy(a, { name: 'private', placement: on(relayed), ports: [{ published }] })
-  await answers(hostC, published)
-  t.notOk(Buffer.concat(seen).includes('hello'))
-  await answers(hostB, published)
-  t.ok(Buffer.concat(seen).includes('hello'))
+  // A node whose address once answered too late opens the tunnels itself. So both ends are tapped, in both directions.
+  const addTapped = async (name: string, host: string, trustedNetwork: boolean) => {
+    const [inner, outer] = [await freePort(), await freePort()]
+    const relay = createServer((from) => {
+      const to = connect(inner, host).on('error', () => from.destroy())
+      from.on('error', () => to.destroy())
+      for (const end of [from, to]) end.on('data', (chunk: Buffer) => seen.push(chunk))
+      from.pipe(to).pipe(from)
+    }).listen(outer, host)
+    t.teardown(() => void relay.close())
+    return await addWorker(name, { listen: `${host}:${inner}`, advertise: `${host}:${outer}`, trustedNetwork, datagrams: false })
+  }
+  const [wary, trusting] = ['127.0.26.5', '127.0.26.6']
+  const owner = await addTapped('owner', hostD, true)
+  await addTapped('wary', wary, false)
+  await addTapped('trusting', trusting, true)
+  await deploy(a, { name: 'private', placement: on(owner), ports: [{ published }] })
+  await answers(wary, published)
+  t.notOk(Buffer.concat(seen).includes('hello'), 'encrypted if one node does not trust the network')
+  await answers(trusting, published)
+  t.ok(Buffer.concat(seen).includes('hello'), 'plain if both do')
 })
 
 t.test('a worker whose address does not answer opens the tunnels, and `why` names two that cannot meet', async (t) => {

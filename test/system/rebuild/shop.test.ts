@@ -73,7 +73,8 @@ t.test('one command brings the shop back on fewer hosts with other names', { ski
     const write = 'echo new > /uploads/photo; echo outer > /files/a; echo inner > /files/inner/b; echo line > /logs/log'
     t.equal(await cluster.tasks.exec('shop_web', ['sh', '-c', write]), 0)
     await createQueue(cluster, 'mail').add({ to: 'ada' })
-    await cluster.namespaces.create({ name: 'team' })
+    // The import takes the team over its quota. A quota below the measured use could not be set afterwards.
+    await cluster.namespaces.create({ name: 'team', quota: { volumeBytes: 1 } })
     const notes = execFile('tar', ['-c', '-C', '/etc', 'passwd'], { encoding: 'buffer' }).stdout as AsyncIterable<Uint8Array>
     await cluster.namespace('team').volumes.import('notes', notes, { to: 'h3' })
     await cluster.namespaces.update('team', { quota: { volumeCopyBytes: 1, volumeBytes: 1 } })
