@@ -40,13 +40,13 @@ export class Place {
   /** One task id for each time a task function was started here. */
   readonly begun: string[] = []
   readonly network: Network
-  readonly #dir: string
+  readonly dir: string
   readonly #options: PeerOptions
   #peer: Peer | undefined
 
   constructor(name: string, dir: string, { network, options = {} }: PlaceOptions) {
     this.name = name
-    this.#dir = dir
+    this.dir = dir
     this.network = withFaults(network, this.faults)
     this.#options = options
   }
@@ -60,7 +60,7 @@ export class Place {
     const functions = { web: (context: InlineContext) => this.#execute(context) }
     this.#peer = await createPeerOver(this.network, {
       name: this.name,
-      dir: this.#dir,
+      dir: this.dir,
       drivers: [inlineDriver({ functions })],
       ...this.#options,
       ...options,

@@ -4,7 +4,7 @@ import { access } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { LevelStorage } from '../../base/storage/index.js'
-import { isSealed, LogSealing, type RecordSealing } from '../../protocol/security/index.js'
+import { isContinuation, isSealed, LogSealing, type RecordSealing } from '../../protocol/security/index.js'
 import type { Op } from '../../protocol/store/command.js'
 import { decodeCommand } from '../../protocol/store/index.js'
 import { type Damage, inspectLog, type LogItem, type LogReport, listLog, lockDir, lockName } from '../../raft/wal/index.js'
@@ -70,7 +70,7 @@ export function dumpRaftDir(path: string, options: DumpOptions = {}): Promise<re
     const isWanted = (item: LogItem): boolean =>
       isAll || (item.type === 'entry' && item.entry.index >= (from ?? 0) && item.entry.index <= (to ?? Number.POSITIVE_INFINITY))
     const opener = await openerOf(path, passphrase)
-    return items.filter(isWanted).map((item) => lineOf(item, opener))
+    return linesOf(items, isWanted, opener)
   })
 }
 
@@ -167,6 +167,7 @@ export interface LogOpener {
 
 const otherKey = 'put back the keys.json that was written with this log: that in the directory does not open it'
 const noKey = 'put identity.json and keys.json of this manager beside raft/: they hold the data key'
+const noStart = 'its command is stored in an earlier entry, which is sealed too, or which a snapshot has replaced'
 const locked = 'set SKEIN_PASSPHRASE to the passphrase of keys.json'
 
 export function logOpener(sealing: RecordSealing | undefined): LogOpener {
@@ -183,7 +184,15 @@ async function openerOf(path: string, passphrase: string | undefined): Promise<L
   }
 }
 
-export function lineOf(item: LogItem, opener: LogOpener): DumpLine {
+/** Reads all items, because an entry that is not wanted may hold the commands of those that are. */
+export function linesOf(items: readonly LogItem[], isWanted: (item: LogItem) => boolean, opener: LogOpener): DumpLine[] {
+  return items.flatMap((item) => {
+    const line = lineOf(item, opener)
+    return isWanted(item) ? line : []
+  })
+}
+
+function lineOf(item: LogItem, opener: LogOpener): DumpLine {
   const { file, offset } = item
   switch (item.type) {
     case 'seal':
@@ -209,11 +218,11 @@ function entryLine(
   if (data.length === 0) return { type: 'empty', ...facts }
   try {
     if (isSealed(data) && sealing === undefined) return { type: 'sealed', ...facts, remedy }
-    const command = sealing === undefined ? data : sealing.open(data, index)
+    const command = sealing === undefined ? data : sealing.open(data, index, term)
     return { type: 'command', ...facts, ops: decodeCommand(command).ops.map(wordsOf) }
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error
-    if (error.code === 'ERR_SKEIN_CORRUPT') return { type: 'sealed', ...facts, remedy }
+    if (error.code === 'ERR_SKEIN_CORRUPT') return { type: 'sealed', ...facts, remedy: isContinuation(data) ? noStart : remedy }
     return { type: 'data', ...facts } // an entry of a custom state machine
   }
 }

@@ -11,7 +11,7 @@ import { planRecovery, type RecoveryPlan, recoverRaft } from '../../raft/recover
 import { listLog } from '../../raft/wal/index.js'
 import { readIdentity, type StoredIdentity, stateDirAt } from '../directory/state-dir.js'
 import { dirSealing } from './dir-sealing.js'
-import { type DumpLine, lineOf, logOpener, whileStopped } from './inspect-raft.js'
+import { type DumpLine, linesOf, logOpener, whileStopped } from './inspect-raft.js'
 
 export interface LostManager {
   readonly node: string
@@ -62,9 +62,11 @@ function recovery(path: string, { passphrase }: RecoverOptions, state: RaftDirRe
     const options = { commands: identity === undefined ? [] : [keepOnly(identity, sealing)] }
     const { entries: _, ...plan } = await planRecovery(dir, options)
     if (identity !== undefined) refuseForeign(dir, identity, plan)
-    const [tail, opener] = [await listLog(dir), logOpener(sealing)]
-    const becomesCommitted = tail.flatMap((item) =>
-      item.type === 'entry' && !item.replaced && item.entry.index > plan.commitIndex ? [lineOf(item, opener)] : [],
+    const log = (await listLog(dir)).filter((item) => item.type === 'entry' && !item.replaced)
+    const becomesCommitted = linesOf(
+      log,
+      (item) => item.type === 'entry' && item.entry.index > plan.commitIndex,
+      logOpener(sealing),
     )
     const managers = identity === undefined || sealing === undefined ? [] : await othersIn(dir, identity.node, sealing)
     if (state === 'done') {

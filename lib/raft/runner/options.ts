@@ -19,6 +19,8 @@ export interface RaftRunnerOptions {
   readonly bootstrap?: ConfState | undefined
   /** Receives the committed commands. */
   readonly stateMachine: StateMachine
+  /** Makes one entry of each command. The entries of one call are appended together, or not at all. @internal */
+  readonly entriesOf?: ((commands: Uint8Array[]) => Uint8Array[]) | undefined
   /** Carries frames and snapshots to the other peers. */
   readonly transport: RaftTransport
   /** The source of time and timers. */
@@ -89,6 +91,7 @@ export function resolveRunnerOptions(options: RaftRunnerOptions): ResolvedRunner
     maxUncommittedBytes: 8 * 1024 * 1024,
     maxPendingReads: 10_000,
     leaseReads: false,
+    entriesOf: (commands: Uint8Array[]) => commands,
     segmentBytes: 64 * 1024 * 1024,
     files: options.dir === undefined ? new MemoryFiles() : nodeFiles,
     bootstrap: undefined,

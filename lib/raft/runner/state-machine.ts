@@ -10,6 +10,8 @@ export interface StateMachine {
    * applied during `open`. Otherwise applying begins at `start`.
    */
   readonly reachedIndex?: number | undefined
+  /** True while the next entry may depend on an applied entry. A snapshot would drop that entry, so it waits. @internal */
+  readonly isMidBatch?: boolean
   /**
    * Called once per committed entry with data, in order. Must be synchronous and deterministic. The result goes to the local
    * proposer. Throwing stops this peer, because other peers may have applied the entry.

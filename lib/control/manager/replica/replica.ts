@@ -1,6 +1,7 @@
 /** A manager's replica: Raft, the store, and the encryption layer between them. */
 import { SkeinError } from '../../../base/errors.js'
-import { LogSealing, RecordSealer, sealedExtraBytes } from '../../../protocol/security/index.js'
+import { levelOf } from '../../../model/level.js'
+import { LogSealing, RecordSealer, sealedBatchLevel, sealedExtraBytes } from '../../../protocol/security/index.js'
 import { commandBytesMax, Store } from '../../../protocol/store/index.js'
 import { RaftRunner } from '../../../raft/runner/index.js'
 import type { ManagerOptions } from '../options.js'
@@ -43,7 +44,7 @@ export async function openReplica(options: ReplicaOptions): Promise<Replica> {
     random,
     propose: (command, o) => {
       if (late.raft === undefined) throw new SkeinError('ERR_SKEIN_STOPPED', 'raft is not open yet', { what: 'raft' })
-      return late.raft.propose(log.seal(command), o)
+      return late.raft.propose(command, o)
     },
   })
   const raft = await RaftRunner.open({
@@ -61,6 +62,8 @@ export async function openReplica(options: ReplicaOptions): Promise<Replica> {
       },
     }),
     stateMachine: new SealedMachine(store, log, new RecordSealer('snapshots', sealing)),
+    entriesOf: (commands) =>
+      levelOf(store.view().cluster) < sealedBatchLevel ? commands.map((each) => log.seal(each)) : log.sealBatch(commands),
     transport: links,
     clock,
     random,

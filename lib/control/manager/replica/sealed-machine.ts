@@ -26,9 +26,13 @@ export class SealedMachine implements StateMachine {
     return this.#machine.reachedIndex
   }
 
+  get isMidBatch(): boolean {
+    return this.#log.isMidBatch(this.appliedIndex)
+  }
+
   /** @throws {SkeinError} ERR_SKEIN_CORRUPT, which stops only this peer */
   apply(data: Uint8Array, at: EntryPosition): unknown {
-    return this.#machine.apply(this.#log.open(data, at.index), at)
+    return this.#machine.apply(this.#log.open(data, at.index, at.term), at)
   }
 
   applied(index: number): void {

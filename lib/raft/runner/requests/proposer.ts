@@ -74,7 +74,8 @@ export class Proposer {
 
   /** Returns the refusal, if any. A single refused command is rejected here, but a refused batch is left to the caller. */
   #propose(commands: readonly Command[]): unknown {
-    const refusal = this.#refusalOf(() => this.#node.proposeAll(commands.map(({ data }) => data)))
+    const entries = this.#options.entriesOf(commands.map(({ data }) => data))
+    const refusal = this.#refusalOf(() => this.#node.proposeAll(entries))
     const firstIndex = this.#node.lastIndex() + 1 - commands.length
     if (refusal === undefined) for (let at = 0; at < commands.length; at++) this.#wait(commands[at]!.proposal, firstIndex + at)
     else if (commands.length === 1) this.#reject(commands[0]!.proposal, refusal)

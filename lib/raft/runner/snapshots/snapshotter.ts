@@ -87,7 +87,7 @@ export class Snapshotter {
   /** Begins a snapshot if one is due. The state is captured before this returns, its bytes are written later. */
   startIfDue(): void {
     const { applier, machine, disk, storage, clock, mark } = this.#parts
-    if (!this.#isDue() || this.#underWay || this.#stopped || !applier.canSnapshot) return
+    if (!this.#isDue() || this.#underWay || this.#stopped || !applier.canSnapshot || machine.isMidBatch) return
     // An installed snapshot has been applied, but the in-memory log has not switched to it yet.
     if (disk.snapshotIndex > storage.snapshot().index) return
     const meta = { index: applier.appliedIndex, term: storage.term(applier.appliedIndex), confState: applier.conf }
