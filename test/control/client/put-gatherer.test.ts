@@ -49,7 +49,7 @@ t.test('puts of one moment share a call, and each has its own version or refusal
   const { putAll, sent } = await manager()
   const refused = { reason: { code: 'ERR_SKEIN_INVALID_OPTION', message: /^key: expected at least one/ } }
   t.match(await putAll('a', 'b', '', 'c'), [{ value: 3 }, { value: 4 }, refused, { value: 6 }])
-  t.same(sent, ['kv.put', 'kv.puts'])
+  t.same(sent, ['kv.puts'])
   t.match(await putAll('c'), [{ value: 6 }], 'a retry alone finds the outcome of a gathered put')
 })
 
@@ -78,7 +78,7 @@ t.test('any number of puts is cut into calls that a manager accepts', async (t) 
   const { kv, sent } = await manager()
   const versions = await Promise.all(Array.from({ length: 1_000 }, (_, at) => kv.put(`k${at}`, 'v')))
   t.ok(versions.every((version, at) => version === at + 3))
-  t.equal(sent.length, 8)
+  t.equal(sent.length, 4)
   sent.length = 0
   await Promise.all(Array.from({ length: 3_000 }, (_, at) => kv.put(`k${at}`, 'v')))
   t.equal(sent.filter((verb) => verb === 'kv.puts').length, 4, 'the rest counts against the limit on calls')
@@ -87,9 +87,9 @@ t.test('any number of puts is cut into calls that a manager accepts', async (t) 
 t.test('a call that was written in part is never reported as refused', async (t) => {
   const partly = await (await manager({ 'id c': busy })).putAll('a', 'b', 'c')
   const unknown = (requestId: string) => ({ reason: { code: 'ERR_SKEIN_OUTCOME_UNKNOWN', detail: { requestId } } })
-  t.match(partly, [{ value: 3 }, unknown('id b'), unknown('id c')])
-  const none = await (await manager({ 'id b': busy, 'id c': busy })).putAll('a', 'b', 'c')
-  t.match(none, [{ value: 3 }, { reason: { code: 'ERR_SKEIN_BUSY' } }, { reason: { code: 'ERR_SKEIN_BUSY' } }])
+  t.match(partly, [unknown('id a'), unknown('id b'), unknown('id c')])
+  const none = await (await manager({ 'id b': busy, 'id c': busy })).putAll('b', 'c')
+  t.match(none, [{ reason: { code: 'ERR_SKEIN_BUSY' } }, { reason: { code: 'ERR_SKEIN_BUSY' } }])
 })
 
 const old = new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', 'no such method', { method: 'control.kv.puts' })
@@ -105,7 +105,7 @@ t.test('a manager of an earlier release gets each put alone and in order, and is
   await putAll('d', 'e', 'f')
   sent.length = 0
   await putAll('g', 'h', 'i')
-  t.same(sent, ['kv.put', 'kv.puts'])
+  t.same(sent, ['kv.puts'])
 })
 
 t.test('when such a manager takes over, the puts are sent alone, and a refusal leaves their outcome open', async (t) => {

@@ -33,13 +33,13 @@ interface Waiting {
 }
 
 /**
- * Sends small puts that are made at the same moment as one call, which halves their cost on both ends. The first put leaves at
- * once. Each put stays a command of its own, with its own request id, version and error, and calls keep their order.
+ * Sends small puts that are made at the same moment as one call, which halves their cost on both ends. A first put that left at
+ * once would cost every manager a second sync. Each put stays a command of its own, with its own request id, version and error, and calls keep their order.
  */
 export class PutGatherer implements ControlCaller {
   readonly #caller: ControlCaller
   readonly #clock: Pick<Clock, 'now'>
-  /** The puts that followed the first one. Undefined while no put was made in this moment. */
+  /** Undefined while no put was made in this moment. */
   #group: { readonly head: SharedHead; readonly puts: Waiting[] } | undefined
   #underWay = 0
   #isKnown = false
@@ -56,13 +56,14 @@ export class PutGatherer implements ControlCaller {
     const traits = traitsOf(verb)
     const put = traits.effect === 'write' && traits.isPut ? plainPut(params as Params<'kv.put'>, head) : undefined
     if (put !== undefined && this.#group?.head.deadlineMs === head.deadlineMs && this.#group.head.namespace === head.namespace) {
-      if (this.#isKnown && this.#underWay < underWayMax) return this.#add(put) as Promise<Result<V>>
+      if (this.#mayGather) return this.#add(put) as Promise<Result<V>>
       this.#askIfDue(head)
     }
     this.#flush()
     if (put !== undefined) {
       this.#group = { head, puts: [] }
       void Promise.resolve().then(() => this.#flush())
+      if (this.#mayGather) return this.#add(put) as Promise<Result<V>>
     }
     return this.#caller.call(verb, params, head)
   }
@@ -73,7 +74,12 @@ export class PutGatherer implements ControlCaller {
     signal: AbortSignal | undefined,
     head?: StreamHead,
   ): AsyncIterable<Result<V>> {
+    this.#flush()
     return this.#caller.stream(verb, params, signal, head)
+  }
+
+  get #mayGather(): boolean {
+    return this.#isKnown && this.#underWay < underWayMax
   }
 
   /** An empty group finds an earlier release. Later calls would overtake real puts that had to be sent again. */
