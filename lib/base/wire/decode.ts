@@ -66,8 +66,11 @@ export const anything: Reader<unknown> = (value) => value
 
 /** One of these strings. */
 export function oneOf<const Words extends readonly string[]>(...words: Words): Reader<Words[number]> {
+  // The result is our own copy of the word, which V8 compares and looks up by its address.
+  const known = new Map<unknown, string>(words.map((word) => [word, word]))
   return (value, path) => {
-    if (typeof value === 'string' && words.includes(value)) return value
+    const word = known.get(value)
+    if (word !== undefined) return word
     throw badMessage(path, `one of ${words.join(', ')}`, value)
   }
 }
@@ -91,12 +94,12 @@ export function record<T>(item: Reader<T>): Reader<Readonly<Record<string, T>>> 
 
 /** An object with these keys. Other keys are left out of the result: a newer peer may send more. */
 export function object<S extends Shape>(shape: S): Reader<ObjectOf<S>> {
-  const entries = Object.entries(shape)
+  const fields = Object.entries(shape).map(([key, reader]) => ({ key, reader, step: `.${key}` }))
   return (value, path) => {
     const source = plainObject(value, path)
     const result: Record<string, unknown> = {}
-    for (const [key, reader] of entries) {
-      const element = reader(Object.hasOwn(source, key) ? source[key] : undefined, `${path}.${key}`)
+    for (const { key, reader, step } of fields) {
+      const element = reader(Object.hasOwn(source, key) ? source[key] : undefined, path + step)
       if (element !== undefined) result[key] = element
     }
     return result as ObjectOf<S>

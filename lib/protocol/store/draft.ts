@@ -45,7 +45,7 @@ export class Draft {
   }
 
   write(row: Row): void {
-    if (this.#isFirstTouch(row)) this.#was.push(this.tables.read(row))
+    if (this.#mustKeep(row)) this.#was.push(this.tables.read(row))
     this.tables.write(row)
   }
 
@@ -58,7 +58,7 @@ export class Draft {
       part.undo()
       throw error
     }
-    for (const was of part.#was) if (this.#isFirstTouch(was)) this.#was.push(was)
+    for (const was of part.#was) if (this.#mustKeep(was)) this.#was.push(was)
   }
 
   /** For a change of very many rows that bypasses `write`. Such a change reaches no watcher and makes no event. */
@@ -81,7 +81,9 @@ export class Draft {
     for (const was of this.#was.splice(rows).reverse()) this.tables.write(was)
   }
 
-  #isFirstTouch({ kind, key }: Row): boolean {
+  #mustKeep({ kind, key }: Row): boolean {
+    // Nobody asks for one change of each job, and a rollback may as well undo every write. That saves hashing their keys.
+    if (kind === 'queueJob') return true
     const keys = this.#touched.get(kind) ?? new Set()
     if (keys.has(key)) return false
     this.#touched.set(kind, keys.add(key))

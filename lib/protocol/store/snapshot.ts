@@ -5,7 +5,7 @@
 
 import { SkeinError } from '../../base/errors.js'
 import { setImmediate } from '../../base/timers.js'
-import { decode, encode } from '../../base/wire/codec.js'
+import { decode, encodeLent } from '../../base/wire/codec.js'
 import { anything, array, natural, read, string } from '../../base/wire/decode.js'
 import { brokenInvariantsInTurns } from './invariants.js'
 import { packRow, unpackRow } from './row-codec.js'
@@ -46,13 +46,13 @@ async function* inTurns(steps: Iterable<Uint8Array | undefined>): AsyncGenerator
 function* chunksOf(rows: Iterable<Row>, version: number): Generator<Uint8Array | undefined> {
   const writer = new FrameWriter()
   let count = 0
-  writer.add(encode([format, formatVersion, version]))
+  writer.add(encodeLent([format, formatVersion, version]))
   for (const row of rows) {
-    writer.add(encode(packRow(row)))
+    writer.add(encodeLent(packRow(row)))
     if (++count % rowsPerTurn === 0) yield undefined
     while (writer.sizeBytes >= snapshotChunkBytes) yield writer.takeChunk()
   }
-  writer.add(encode(['end', count]))
+  writer.add(encodeLent(['end', count]))
   while (writer.sizeBytes > 0) yield writer.takeChunk()
 }
 

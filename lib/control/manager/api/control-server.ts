@@ -169,7 +169,8 @@ export class ControlServer implements ControlCaller {
     const visibility = visibilityOf(principal, head.namespace, verb)
     const audit = this.audit.entryOfChange(verb, params, { principal, namespace: visibility.namespace })
     const isClusterWide = visibility.seesAll ?? (head.namespace === undefined && homeOf(principal) === undefined)
-    const context = { ...head, ...visibility, principal, audit, isClusterWide }
+    // A literal that begins with a spread and adds keys gets a new hidden class each time on Node 20.
+    const context = Object.assign({}, head, visibility, { principal, audit, isClusterWide })
     const handle = (own: CallContext) =>
       this.audit.before(verb, params, own)?.then(() => handler(params, own)) ?? handler(params, own)
     if (visibility.namespace === defaultNamespace || traitsOf(verb).stale === 'always') return handle(context)

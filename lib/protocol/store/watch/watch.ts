@@ -63,12 +63,15 @@ export class Watchers {
       sortedOut.set(key, readers)
       return readers
     }
+    let run: { readonly window: string; readonly kind: ChangeKind; readonly readers: readonly Watcher[] } | undefined
     for (const change of withPlaces(unpublished)) {
       const window = windowOf(change)
+      if (run?.window !== window || run.kind !== change.kind)
+        run = { window, kind: change.kind, readers: readersOf(window, change.kind) }
       const isOfNamespace = marksNamespace(change)
       if (isOfNamespace && change.was === undefined) this.#retained.created(window)
       this.#retained.add(window, change)
-      if (this.#watchers.size > 0) for (const watcher of readersOf(window, change.kind)) watcher.push(change)
+      for (const watcher of run.readers) watcher.push(change)
       if (!isOfNamespace || change.type === 'set') continue
       this.#retained.removed(window, change.version)
       for (const watcher of this.#audiences.get(window) ?? []) watcher.endAt(change.version)

@@ -23,6 +23,7 @@ export const counters = noun({
       key: string,
       form: openFields<Counters>({ nextHandle: count, requests: count }),
       backup: { save: (record) => (record.fenceBase === undefined ? undefined : { ...record, ...first }), restore: unchanged },
+      isFlat: true,
     }),
   },
   open() {
