@@ -3,7 +3,11 @@ import { type Deferred, deferred } from '../../../base/async/deferred.js'
 
 /** Connections or responses, each with some facts, until they emit `close`. */
 export class OpenConnections<Facts> {
-  readonly #open = new Map<EventEmitter, Facts>()
+  /**
+   * Each entry is emptied at its end. V8 keeps the outgrown tables of a busy set until a full collection, and through them it
+   * would keep nearly every finished request.
+   */
+  readonly #open = new Set<Facts[]>()
   #emptied: Deferred<void> | undefined
   #emptiedAtMs = Number.NEGATIVE_INFINITY
 
@@ -17,9 +21,11 @@ export class OpenConnections<Facts> {
   }
 
   add(connection: EventEmitter, facts: Facts): void {
-    this.#open.set(connection, facts)
+    const entry = [facts]
+    this.#open.add(entry)
     connection.on('close', () => {
-      this.#open.delete(connection)
+      this.#open.delete(entry)
+      entry.pop()
       if (this.#open.size > 0) return
       this.#emptiedAtMs = performance.now()
       this.#emptied?.resolve()
@@ -28,7 +34,7 @@ export class OpenConnections<Facts> {
   }
 
   all(): readonly Facts[] {
-    return [...this.#open.values()]
+    return [...this.#open].flat()
   }
 
   /** Resolves when the last connection closes, or after `timeoutMs`. */
