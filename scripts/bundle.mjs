@@ -40,11 +40,15 @@ const programs = new Set(['cli', 'peer-process', 'skein-proxy', 'skein-thread', 
 const required = {
   ws: 'export const { WebSocket, WebSocketServer } =',
   debug: 'export default',
+  commander: 'export const { Argument, Command, CommanderError, InvalidArgumentError, Option } =',
+  picocolors: 'export default',
 }
 
-/** Packages that install 3.4 MB, of which skein uses a tenth. No public type may refer to them: a schema needs `@internal`. */
+/** Packages that install 5.5 MB, of which skein uses a tenth. No public type may refer to them: a schema needs `@internal`. */
 const bundled = {
   aws4fetch: { module: 'dist/aws4fetch.esm.mjs', licence: 'LICENSE' },
+  croner: { module: 'dist/croner.js', licence: 'LICENSE' },
+  msgpackr: { module: 'index.js', licence: 'LICENSE' },
   valibot: { module: 'dist/index.mjs', licence: 'LICENSE.md' },
   yaml: { module: 'browser/index.js', licence: 'LICENSE' },
 }
@@ -134,10 +138,10 @@ function common(root) {
 const bundling = {
   name: 'bundling',
   setup({ onResolve }) {
-    onResolve({ filter: new RegExp(`^(${Object.keys(bundled).join('|')})$`) }, ({ path }) => ({
-      path: join(import.meta.dirname, '..', 'node_modules', path, bundled[path].module),
-      sideEffects: false,
-    }))
+    onResolve({ filter: new RegExp(`^(${Object.keys(bundled).join('|')})(/|$)`) }, ({ path }) => {
+      const [name] = path.split('/')
+      return { path: join(import.meta.dirname, '..', 'node_modules', name, bundled[name].module), sideEffects: false }
+    })
   },
 }
 

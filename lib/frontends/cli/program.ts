@@ -34,7 +34,7 @@ export async function buildProgram(world: CliWorld, finish: (code: number) => vo
   program.enablePositionalOptions()
   addSharedOptions(program)
   // A peer's start is part of every outage, and needs no other command.
-  const addCommands = first === 'up' ? addUpCommand : (await import('./all-commands.js')).addAllCommands
-  addCommands(program, world, finish)
+  if (first === 'up') addUpCommand(program, world, finish)
+  else (await import('./all-commands.js')).addAllCommands(program, world, finish, first)
   return program
 }

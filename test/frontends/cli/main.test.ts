@@ -61,9 +61,9 @@ t.test('--help loads neither links nor disk nor YAML', async (t) => {
     const args = ['--import', pathToFileURL(join(dir, 'start.mjs')).href, main, '--help']
     execFile(process.execPath, args, (_error, _stdout, stderr) => resolve(stderr))
   })
-  t.match(loaded, /\/node_modules\/commander\//, 'the hooks see what is loaded')
-  for (const heavy of ['ws', 'classic-level', 'msgpackr']) t.notMatch(loaded, `/node_modules/${heavy}/`)
+  t.match(loaded, /\/commander\b/, 'the hooks see what is loaded')
+  t.notMatch(loaded, /\/(ws|classic-level)\b/)
   // The bundler writes the path of each bundled module into a comment.
   for (const url of loaded.split('\n').filter((each) => each.startsWith('file:')))
-    t.notOk(readFileSync(new URL(url), 'utf8').includes('// node_modules/yaml/'), url)
+    t.notOk(/^\/\/ node_modules\/(yaml|msgpackr)\//m.test(readFileSync(new URL(url), 'utf8')), url)
 })

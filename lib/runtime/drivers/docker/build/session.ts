@@ -5,7 +5,7 @@
  */
 import { randomUUID } from 'node:crypto'
 import { on } from 'node:events'
-import { createServer, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2'
+import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2'
 import { type Credentials, parseRegistry } from '../../../../model/data/image.js'
 import type { Engine } from '../engine.js'
 import type { ContextEntry } from './context-file.js'
@@ -41,7 +41,11 @@ export async function openSession(
     'X-Docker-Expose-Session-Grpc-Method': Object.keys(methods),
   }
   const socket = await engine.upgrade('/session', 'h2c', headers, signal)
-  const server = createServer().on('stream', (stream, asked) => void serve(stream, asked, offer))
+  // Importing the module would slow down the start of every peer.
+  const server = process
+    .getBuiltinModule('node:http2')
+    .createServer()
+    .on('stream', (stream, asked) => void serve(stream, asked, offer))
   server.emit('connection', socket)
   return { id, close: () => void socket.destroy() }
 }
