@@ -20,6 +20,11 @@ const { format, runs } = readArguments(
 const { connect }: typeof import('../lib/index.js') = await import(new URL('../npm/index.js', import.meta.url).href)
 const program = new URL('./apps/app.js', import.meta.url)
 const warmUpLocks = 700
+const putBars = [
+  { clients: 1, bar: 1 },
+  { clients: 16, bar: 1.5 },
+  { clients: 64, bar: 1.8 },
+]
 const rounded = (value: number): number => Math.round(value * 100) / 100
 
 async function lockRows(): Promise<readonly Row[]> {
@@ -70,20 +75,42 @@ async function kvRows(): Promise<readonly Row[]> {
     await sides.remote({ clients: 1, forMs: 20_000 })
     await round({ clients: 1, forMs: 2_000 })
     const rows: Row[] = []
-    for (const clients of [1, 16, 64]) {
+    for (const { clients, bar } of putBars) {
       const rounds: Awaited<ReturnType<typeof round>>[] = []
       // Many short rounds let all sides meet the same changes in the machine's speed.
       while (rounds.length < 8 * runs) rounds.push(await round({ clients, forMs: 400 }, rounds.length))
       const rate = (side: keyof typeof sides): number => Math.round(median(rounds.map((each) => each[side])))
       rows.push(
         timesRival(`kv puts/s, ${clients} clients in the leader's process`, rate('embedded'), rate('etcd'), 1, 'more'),
-        timesRival(`kv puts/s, ${clients} clients over connect()`, rate('remote'), rate('etcd'), 1, 'more'),
+        timesRival(`kv puts/s, ${clients} clients over connect()`, rate('remote'), rate('etcd'), bar, 'more'),
       )
     }
     return rows
   } finally {
     await rival.stop()
   }
+}
+
+/** Ten and a hundred times the largest load of `kvRows`. Memory is compared once the history of changes is full. */
+async function overloadRows(): Promise<readonly Row[]> {
+  await using cluster = new AppProcesses<Commands>(program)
+  await cluster.startManagers()
+  const leader = await cluster.leader()
+  await using client = await connect(await leader.call('invite', 'worker'))
+  const { term } = await leader.call('status')
+  const put = (key: string, value: Uint8Array) =>
+    client.kv.put(key, value).catch((error) => error.code === 'ERR_SKEIN_BUSY' || Promise.reject(error))
+  const megabytesAfter = async (clients: number): Promise<number> => {
+    await putsPerSecond(put, { clients, forMs: 4_000 * runs })
+    return (await leader.call('usage')).megabytes
+  }
+  const usual = await megabytesAfter(64)
+  const rows: Row[] = []
+  for (const clients of [640, 6_400])
+    rows.push(
+      atMost(`the leader's memory at ${clients} clients, beside 64`, rounded((await megabytesAfter(clients)) / usual), 2, '×'),
+    )
+  return [...rows, atMost('elections under those loads', (await leader.call('status')).term - term, 0, '')]
 }
 
 async function idleRows(): Promise<readonly Row[]> {
@@ -109,6 +136,7 @@ const parts = new Map(
     locks: lockRows,
     takeover: () => takeoverRows(runs),
     kv: kvRows,
+    overload: overloadRows,
     idle: idleRows,
     'queue-rate': () => queueRateRows(runs),
     'queue-latency': () => queueLatencyRows(runs),

@@ -1,7 +1,7 @@
 // npm run bench:reach -- [--only NAME,NAME] [--runs 3] [--requests 100000] [--rate PER_NODE_AND_SECOND] [--format json]
 
 import { parseArgs } from 'node:util'
-import { besideCaddy } from './reach/caddy.js'
+import { besideCaddy, besideCaddyByWrk } from './reach/caddy.js'
 import type { Settings } from './reach/cluster.js'
 import { continuity, killedProcess } from './reach/continuity.js'
 import { dns } from './reach/dns.js'
@@ -14,6 +14,7 @@ const parts: Readonly<Record<string, (settings: Settings) => Promise<readonly Ro
   kill: killedProcess,
   speed,
   caddy: besideCaddy,
+  wrk: besideCaddyByWrk,
   dns,
   pgbench,
 }

@@ -37,14 +37,14 @@ export async function inTurns(rounds: number, ...sides: readonly (() => Promise<
 
 export async function queueRateRows(runs: number): Promise<readonly Row[]> {
   const figure = `jobs/s, added and completed, ${inFlight} in flight`
-  if (!hasRedis()) return [skipped(figure, '≥ 1× rival', 'no redis-server')]
+  if (!hasRedis()) return [skipped(figure, '≥ 2× rival', 'no redis-server')]
   await using cluster = await startCluster()
   await using rival = await startBullMq()
   const own = targetOf(cluster.queue)
   const sides = [own, rival].map((target) => () => jobsPerSecond(target, 5_000))
   await inTurns(2, ...sides) // V8 compiles the hot code, and both sides reach their bound on completed jobs
   const [ours, theirs] = (await inTurns(3 * runs, ...sides)).map((rates) => Math.round(median(rates)))
-  return [timesRival(figure, ours!, theirs!, 1, 'more')]
+  return [timesRival(figure, ours!, theirs!, 2, 'more')]
 }
 
 export async function queueLatencyRows(runs: number): Promise<readonly Row[]> {

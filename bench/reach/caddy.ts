@@ -1,4 +1,4 @@
-/** Requests a second by route, beside Caddy. Each proxy has the last core to itself, and writes its access log to disk. */
+/** Requests a second by route, beside Caddy. */
 import { execFile, spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
@@ -23,6 +23,7 @@ const loads = [
   { figure: 'requests/s by route, HTTP/2 with TLS', times: 0.6, scheme: 'https', offset: 1, args: ['-c', '4', '-m', '8'] },
 ] as const
 
+/** Each proxy has the last core to itself, and writes its access log to disk. */
 export async function besideCaddy({ runs }: Settings): Promise<readonly Row[]> {
   const why = whyNot()
   if (why !== undefined) return loads.map(({ figure, times }) => skipped(figure, `≥ ${times}× rival`, why))
@@ -46,7 +47,7 @@ export async function besideCaddy({ runs }: Settings): Promise<readonly Row[]> {
       await pin(pid, last)
       return { port: httpPort, pid }
     })
-    rival = await startCaddy(dir, pem, peer.endpoints.list()[0]?.ports[0] ?? 0, last)
+    rival = await startCaddy(dir, pem, peer.endpoints.list()[0]?.ports[0] ?? 0, { core: last, hasLog: true })
     const rows: Row[] = []
     for (const load of loads) {
       const [ours, theirs]: [Turn[], Turn[]] = [[], []]
@@ -66,6 +67,39 @@ export async function besideCaddy({ runs }: Settings): Promise<readonly Row[]> {
     await pin(process.pid, own)
     await rm(dir, { recursive: true })
   }
+}
+
+/** Both proxies have their defaults, so only skein keeps an access log. Nothing is pinned. */
+export async function besideCaddyByWrk({ runs }: Settings): Promise<readonly Row[]> {
+  const figure = 'requests/s by route, wrk -t1 -c32'
+  if (spawnSync(caddy, ['version']).error || spawnSync('wrk').error)
+    return [skipped(figure, '≥ 1× rival', 'needs wrk, and caddy on PATH or its path in CADDY')]
+  const dir = await mkdtemp(join(tmpdir(), 'skein-caddy-'))
+  const peer = await createPeer({ listen: `${host}:0`, dir: join(dir, 'peer'), httpPort })
+  let rival: Rival | undefined
+  try {
+    await peer.services.create({ name: 'web', task: webTask, routes: [{ host: 'web' }] })
+    await converged(peer, 'web')
+    await firstAnswer(() => requestOnce({ host, port: httpPort }))
+    rival = await startCaddy(dir, selfSigned(`IP:${host}`), peer.endpoints.list()[0]?.ports[0] ?? 0, { hasLog: false })
+    const [ours, theirs]: [number[], number[]] = [[], []]
+    for (const port of [httpPort, rival.port]) await rateByWrk(port, 2 * turnSeconds)
+    for (let turn = 0; turn < runs; turn++) {
+      ours.push(await rateByWrk(httpPort, turnSeconds))
+      theirs.push(await rateByWrk(rival.port, turnSeconds))
+    }
+    return [timesRival(figure, median(ours), median(theirs), 1, 'more')]
+  } finally {
+    await rival?.stop()
+    await peer.stop({ timeoutMs: 0 })
+    await rm(dir, { recursive: true })
+  }
+}
+
+async function rateByWrk(port: number, seconds: number): Promise<number> {
+  const { stdout } = await run('wrk', ['-t1', '-c32', `-d${seconds}`, '-H', 'Host: web', `http://${host}:${port}/`])
+  if (/Non-2xx|Socket errors/.test(stdout)) throw new Error(`requests have failed:\n${stdout}`)
+  return Math.round(Number(/Requests\/sec:\s*(\S+)/.exec(stdout)?.[1]))
 }
 
 interface Turn {
@@ -91,7 +125,12 @@ async function pin(pid: number, cores: string): Promise<void> {
   await run('taskset', ['--all-tasks', '--cpu-list', '--pid', cores, String(pid)])
 }
 
-async function startCaddy(dir: string, pem: string, taskPort: number, core: string): Promise<Rival> {
+async function startCaddy(
+  dir: string,
+  pem: string,
+  taskPort: number,
+  { core, hasLog }: { core?: string; hasLog: boolean },
+): Promise<Rival> {
   const port = httpPort + 2
   const config = `{
       admin off
@@ -108,9 +147,7 @@ async function startCaddy(dir: string, pem: string, taskPort: number, core: stri
       }
     }
     (site) {
-      log {
-        output file ${dir}/access.log
-      }
+      ${hasLog ? `log {\n output file ${dir}/access.log\n}` : ''}
       reverse_proxy 127.0.0.1:${taskPort}
     }
     http://:${port} {
@@ -122,8 +159,9 @@ async function startCaddy(dir: string, pem: string, taskPort: number, core: stri
     }\n`
   await writeFile(join(dir, 'pem'), pem)
   await writeFile(join(dir, 'Caddyfile'), config)
-  const command = ['--cpu-list', core, caddy, 'run', '--config', join(dir, 'Caddyfile')]
-  return await startRival({ host, port }, 'taskset', command, { HOME: dir })
+  const args = ['run', '--config', join(dir, 'Caddyfile')]
+  if (core === undefined) return await startRival({ host, port }, caddy, args, { HOME: dir })
+  return await startRival({ host, port }, 'taskset', ['--cpu-list', core, caddy, ...args], { HOME: dir })
 }
 
 async function measure(
