@@ -38,10 +38,11 @@ import { addStackCommands } from './commands/stacks/stack.js'
 import { addTopCommand } from './commands/top.js'
 import { addUpCommand } from './commands/up.js'
 import { addWebhookCommands } from './commands/webhook.js'
+import { addCompletionCommand } from './help/completion.js'
 import type { CliWorld } from './world.js'
 
 /**
- * In the order of the help text.
+ * A new command also gets a place in `help/overview`, and a line in `help/examples`.
  * @param only Declares just this command and those of its file, which saves a tenth of a short run. An unknown word declares all.
  */
 export function addAllCommands(program: Command, world: CliWorld, finish: (code: number) => void, only?: string): void {
@@ -85,6 +86,7 @@ export function addAllCommands(program: Command, world: CliWorld, finish: (code:
   if (isWanted('backup', 'backups', 'restore')) addBackupCommands(program, act)
   if (isWanted('rehearsal')) addRehearsalCommands(program, act)
   if (isWanted('raft')) addRaftCommands(program, act)
+  if (only === undefined) addCompletionCommand(program, world) // it lists all the others
   if (program.commands.length === 0) addAllCommands(program, world, finish)
   else acceptDockerSpellings(program)
 }

@@ -3,6 +3,8 @@ import { visible } from '../../base/text/visible.js'
 import { addSharedOptions, ownFlagsFirst } from './command.js'
 import { addUpCommand } from './commands/up.js'
 import { exitCodeHelp } from './exit-codes.js'
+import { exampleHelp } from './help/examples.js'
+import { overviewOf } from './help/overview.js'
 import type { CliWorld } from './world.js'
 
 /**
@@ -11,7 +13,6 @@ import type { CliWorld } from './world.js'
  */
 export async function buildProgram(world: CliWorld, finish: (code: number) => void, first?: string): Promise<Command> {
   const program = new Command('skein')
-    .description('Processes form a cluster and run services: Raft managers, replicated services, workers.')
     .version(world.version)
     .exitOverride()
     .configureOutput({
@@ -30,11 +31,13 @@ export async function buildProgram(world: CliWorld, finish: (code: number) => vo
     .showHelpAfterError('(add --help for the usage)')
     .configureHelp(ownFlagsFirst)
     .addHelpText('after', exitCodeHelp)
+    .addHelpText('afterAll', ({ command }) => exampleHelp(command))
   // Inherited by every subcommand made after it; lets `skein --format json node ls` and `skein node ls --format json` mean the same.
   program.enablePositionalOptions()
   addSharedOptions(program)
   // A peer's start is part of every outage, and needs no other command.
   if (first === 'up') addUpCommand(program, world, finish)
   else (await import('./all-commands.js')).addAllCommands(program, world, finish, first)
-  return program
+  // This comes last, because subcommands would inherit it.
+  return program.configureHelp({ formatHelp: overviewOf })
 }

@@ -7,7 +7,7 @@ const helpOf = (command: Command): string => [command.helpInformation(), ...comm
 
 t.test('a command that is declared alone is the same as among all', async (t) => {
   const all = await buildProgram(fakeWorld(), () => undefined)
-  for (const command of all.commands) {
+  for (const command of all.commands.filter((each) => each.name() !== 'completion')) {
     const { commands } = await buildProgram(fakeWorld(), () => undefined, command.name())
     t.ok(commands.length < all.commands.length, `${command.name()} is declared without the others`)
     t.same(commands.filter((each) => each.name() === command.name()).map(helpOf), [helpOf(command)])

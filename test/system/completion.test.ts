@@ -1,0 +1,38 @@
+/** Real shells complete with the printed scripts. No skein is on their path, so nothing can wait for a cluster. */
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: the strings are shell scripts
+import { execFileSync, spawnSync } from 'node:child_process'
+import t from 'tap'
+import { fakeWorld, run } from '../frontends/cli/fake-world.js'
+
+const offers = {
+  'skein ser': ['server', 'service'],
+  'skein node dr': ['drain'],
+  'skein --context node service sc': ['scale'],
+  'skein service list --all': ['--all-namespaces'],
+  'skein service logs web --fol': ['--follow'],
+  'skein node ls --format js': ['json', 'jsonl'],
+  'skein invite ': ['manager', 'worker'],
+  'skein server found': [],
+  'skein task exec web -- ls --for': [],
+}
+
+/** zsh has `compadd` only inside its line editor. */
+const askers = {
+  bash: 'read -ra COMP_WORDS <<< "$LINE."; COMP_CWORD=$((${#COMP_WORDS[@]} - 1)); COMP_WORDS[-1]=${LINE##* }; _skein; echo "${COMPREPLY[@]}"',
+  zsh: 'words=("${(@s: :)LINE}"); CURRENT=$#words; compadd() { shift; print -r -- ${(M)@:#$words[-1]*} }; $_comps[skein]',
+  fish: 'complete --do-complete "$LINE" | string match -- (string split " " $LINE)[-1]"*"; true',
+}
+
+for (const [shell, ask] of Object.entries(askers)) {
+  const skip = spawnSync(shell, ['--version']).error !== undefined && `not installed: ${shell}`
+  t.test(`${shell} completes commands, flags and values`, { skip }, async (t) => {
+    const world = fakeWorld()
+    t.equal(await run(world, `completion ${shell}`), 0)
+    const dir = t.testdir({ script: world.out() })
+    for (const [LINE, expected] of Object.entries(offers)) {
+      const env = { PATH: '/usr/bin:/bin', HOME: dir, LINE }
+      const said = execFileSync(shell, ['-c', `source ./script; ${ask}`], { cwd: dir, env, encoding: 'utf8' })
+      t.same(said.match(/\S+/g)?.sort() ?? [], expected, LINE)
+    }
+  })
+}
