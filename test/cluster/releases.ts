@@ -18,6 +18,7 @@ const archives = {
   second: 'skein-0.4.0.tgz',
   third: 'skein-0.5.0.tgz',
   secondData: 'release-2-data.tgz',
+  thirdData: 'release-3-data.tgz',
 }
 const pathOf = (name: keyof typeof archives): string => join(root, '..', 'shared', 'releases', archives[name])
 

@@ -4,9 +4,11 @@ import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { systemClock } from '../../lib/base/system.js'
+import { restoreBackup } from '../../lib/index.js'
 import { createPeerOver } from '../../lib/peer/index.js'
 import { Ledger } from '../features/machines/ledger.js'
 import { realNetwork } from './places.js'
+import { unpack, withoutThirdRelease } from './releases.js'
 import { eventually, freshDir, startPeer } from './support.js'
 
 /** Formats 1 to 3 each hold one manager with a service of three tasks, 201 keys, a secret, a config and a network. */
@@ -99,3 +101,46 @@ t.test('a directory of format-5 keeps the rows that came with level 5', { timeou
   t.match(await peer.queues.job('mail', 'good'), { data: 'good', result: 'sent' })
   t.match(await peer.queues.job('mail', 'bad'), { errors: [{ message: /no such address/ }] })
 })
+
+for (const from of ['directory', 'backup'] as const) {
+  const quiet = { httpPort: 0, httpsPort: 0, publishAddress: '127.0.0.1' }
+
+  t.test(
+    `a ${from} of format-6 keeps a batch of writes, and the rows that came with level 6`,
+    { timeout: 120_000 },
+    async (t) => {
+      const dir = join(freshDir(t), 'm1')
+      if (from === 'directory') cpSync(join(stored, 'format-6'), dir, { recursive: true })
+      else await restoreBackup(join(stored, 'format-6.backup'), { dir, passphrase: 'format six backup' })
+      const peer = await startPeer(t, { dir, ...quiet })
+      const versions = new Set<number>()
+      for await (const { version } of peer.kv.list('app/')) versions.add(version)
+      t.equal(versions.size, 200)
+      t.equal(await peer.kv.getText('app/key-199'), 'value 199 äöü')
+      t.equal(await peer.secrets.matches('db-password', 'hunter2'), true)
+      t.match((await peer.services.get('web')).spec, { routes: [{ rateLimit: { requests: 100 } }] })
+      t.match(await peer.namespaces.get('shop'), { quota: { volumeBytes: 2 ** 30 } })
+      t.match(await peer.queues.get('mail'), { rateMax: 10, counts: { waiting: 1 } }, 'the cancelled job does not wait')
+      t.match(await peer.queues.job('mail', 'replaced'), { data: 'new' })
+    },
+  )
+
+  t.test(`the ${from} of 0.5.0 opens whole`, { skip: withoutThirdRelease, timeout: 120_000 }, async (t) => {
+    const data = join(freshDir(t), 'data')
+    unpack('thirdData', data)
+    const dir = join(data, from === 'backup' ? 'restored' : 'm1')
+    if (from === 'backup') await restoreBackup(join(data, 'cluster.backup'), { dir, passphrase: 'release three backup' })
+    const all = (await startPeer(t, { dir, ...quiet, publishAddress: '127.0.29.1' })).namespace('*')
+    let keys = 0
+    for await (const _ of all.kv.list('')) keys++
+    t.equal(keys, 3_003)
+    t.same(
+      (await all.services.list()).items.map(({ name, specVersion }) => `${name} ${specVersion}`),
+      ['agent 1', 'report 1', 'web 2', 'z_site 2'],
+    )
+    t.match((await all.secrets.list()).items, [{ name: 'pw' }])
+    t.match((await all.machines.list()).items, [{ name: 'ledger' }])
+    t.match((await all.access.list()).items, [{ name: 'app', namespace: 'team' }])
+    t.match((await all.queues.list()).items, [{ name: 'mail', namespace: 'team', counts: { waiting: 1, blocked: 199 } }])
+  })
+}
