@@ -24,14 +24,15 @@ function runBlock(t: { teardown(act: () => void): void }, name: string, code: st
   return spawnSync(process.execPath, [`${dir}/block.mjs`], { encoding: 'utf8', timeout: 50_000 })
 }
 
-t.test('the quick start in the README runs and exits', { timeout: 60_000 }, async (t) => {
-  const [code] = blocks(read('README.md'), 'js')
-  t.ok(code !== undefined && code.trim().split('\n').length <= 12, 'at most 12 lines')
-  const { status, stdout, stderr } = runBlock(t, 'readme', code as string)
-  t.equal(status, 0, stderr)
-  t.match(stdout, /converged 2\/2\n/)
-  t.equal(stdout.match(/hello\.\d running on /g)?.length, 2, stdout)
-  t.match(stdout, /\nhttp:\/\/127\.0\.0\.1:\d+\/ says hello\n$/)
+t.test("the README's commands for servers are those that the shop's tutorial runs", async (t) => {
+  const lines = blocks(read('README.md'), 'console')
+    .find((code) => code.includes('server add'))
+    ?.trim()
+    .split('\n')
+  t.same(
+    lines?.filter((line) => !page('start/shop').includes(line)),
+    ['$ skein dashboard'],
+  )
 })
 
 t.test('the code of clusters.md restarts a peer as the same node', { timeout: 60_000 }, async (t) => {

@@ -25,9 +25,10 @@ export interface Terminal {
 
 /** Returns a function that opens a terminal in a new clone, and types the lines of a block. */
 export function terminalsOf(t: Test, variables: Readonly<Record<string, string>>): (lines: string) => Terminal {
-  const cwd = join(t.testdir({ 'a clone': {} }), 'a clone')
+  const dir = t.testdir({ 'a clone': {}, bin: { skein: t.fixture('symlink', join(root, 'dist', 'npm', 'cli.js')) } })
+  const cwd = join(dir, 'a clone')
   for (const name of ['dist', 'examples']) symlinkSync(join(root, name), join(cwd, name))
-  const env = { PATH: `${dirname(process.execPath)}:${process.env.PATH}`, ...variables }
+  const env = { PATH: `${join(dir, 'bin')}:${dirname(process.execPath)}:${process.env.PATH}`, ...variables }
   return (lines) => {
     const script = `shopt -s expand_aliases; set -e; trap : INT\n${lines.replace(/^\$ /gm, '')}`
     const shell = spawn('bash', ['-c', script], { cwd, env, detached: true, stdio: ['ignore', 'pipe', 'pipe'] })
