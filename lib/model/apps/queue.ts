@@ -1,4 +1,4 @@
-/** The records of job queues, and their limits. See docs/concepts/internals/queues.md. */
+/** The records of job queues, and their limits. See docs/concepts/internals/leases.md. */
 import type { InNamespace } from '../tenants/namespace.js'
 
 /** The level of cancelling, replacing, rates, stacks and late successes. */

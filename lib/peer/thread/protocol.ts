@@ -1,4 +1,4 @@
-/** What the app and its thread send each other. See docs/concepts/internals/thread.md. */
+/** What the app and its thread send each other. See docs/concepts/internals/leases.md. */
 import type { MessagePort } from 'node:worker_threads'
 import type { Logger } from '../../base/logger.js'
 import type { LeaseTerms, Renewal, Upkeep } from '../../features/coordination/upkeep.js'

@@ -1,4 +1,4 @@
-/** The releases of stacks. See docs/guides/stack-releases.md. */
+/** The releases of stacks. See docs/guides/stack-files.md. */
 
 import * as v from 'valibot'
 import type { ServiceSpec } from '../../model/spec/service.js'

@@ -1,4 +1,4 @@
-/** Topics. See docs/guides/topics.md. */
+/** Topics. See docs/guides/kv.md. */
 
 import * as v from 'valibot'
 import { batchMessagesMax, messageBytesMax, type TopicPage, topicsMax } from '../../../model/apps/topic.js'

@@ -1,4 +1,4 @@
-/** Blobs: the files and layers that travel between nodes. See docs/concepts/internals/blobs.md. */
+/** Blobs: the files and layers that travel between nodes. See docs/concepts/internals/storage.md. */
 
 import * as v from 'valibot'
 import { blobDigestForm, blobDigestWords, type ImageFacts } from '../../../model/data/blob.js'

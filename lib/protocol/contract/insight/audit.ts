@@ -1,4 +1,4 @@
-/** The audit trail. See docs/guides/audit.md. */
+/** The audit trail. See docs/guides/events.md. */
 
 import * as v from 'valibot'
 import type { AuditFacts } from '../../../model/tenants/audit.js'
