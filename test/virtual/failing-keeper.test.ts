@@ -18,7 +18,7 @@ t.test('a keeper that keeps throwing is listed until it succeeds, and the others
   t.same(await listed(), [])
   await pass(65_000)
   t.match(await listed(), { length: 1, 0: { id: 'keeper/root rotation', kind: 'host', detail: 'on m1: broken' } })
-  t.notOk(await client.kv.get('brief'))
+  t.notOk(await client.kv.get('brief', { stale: true }))
   mend()
   await pass(30_000)
   await eventually('the problem ends', async () => (await listed()).length === 0)

@@ -18,7 +18,18 @@ import type { View } from '../../protocol/store/view.js'
 
 type KeyOp = Exclude<Extract<Op, { op: `kv.${string}` }>, { op: 'kv.expire' }>
 
+/**
+ * A new leader answers reads before it has deleted the keys that ended during an outage, so reads skip keys that are this late.
+ * With less, a read would often call a key absent that a condition still finds.
+ */
+const overdueMs = 1_000
+
 export function kvHandlers(store: Store, writer: Writer): Handlers<keyof typeof kvVerbs> {
+  const unlessOverdue = (found: KeyValue | undefined): KeyValue | undefined =>
+    found?.expiresAtMs !== undefined && found.expiresAtMs + overdueMs < store.time.peek() ? undefined : found
+  function* withoutOverdue(keys: Iterable<KeyValue>): Generator<KeyValue> {
+    for (const each of keys) if (unlessOverdue(each) !== undefined) yield each
+  }
   const submit = (ops: readonly KeyOp[], context: CallContext): Promise<number> => {
     const { namespace } = context
     return writer.submit(namespace === defaultNamespace ? ops : ops.map((op) => ({ ...op, namespace })), context)
@@ -29,12 +40,14 @@ export function kvHandlers(store: Store, writer: Writer): Handlers<keyof typeof 
     throw invalidOption('requestId', `${op.op}: this requestId belongs to a different call; use a new id`, context.requestId)
   }
   return {
-    'kv.get': async ({ key }, { namespace }) => {
-      const found = store.view().key(key, namespace)
+    'kv.get': async ({ key, stale }, { namespace }) => {
+      const stored = store.view().key(key, namespace)
+      // A stale copy may have missed a renewal.
+      const found = stale ? stored : unlessOverdue(stored)
       return found === undefined ? null : presentKey(found)
     },
     'kv.read': async ({ key }, { namespace }) => {
-      const { value, version: keyVersion = 'absent', expiresAtMs } = store.view().key(key, namespace) ?? {}
+      const { value, version: keyVersion = 'absent', expiresAtMs } = unlessOverdue(store.view().key(key, namespace)) ?? {}
       return {
         value: value && ownCopy(value),
         version: store.view().version,
@@ -63,7 +76,7 @@ export function kvHandlers(store: Store, writer: Writer): Handlers<keyof typeof 
       return null
     },
     'kv.list': async (params, context) => {
-      const { items, more } = pageOf(keysSeen(store.view(), context, params), params.limit)
+      const { items, more } = pageOf(withoutOverdue(keysSeen(store.view(), context, params)), params.limit)
       return { items: items.map(presentKey), version: store.view().version, stale: false, more }
     },
   }

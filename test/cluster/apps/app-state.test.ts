@@ -233,7 +233,7 @@ t.test('subscriptions, expiry and events continue under the next leader', async 
   t.equal(gaps, 1)
   const { term } = await elected
   await until(worker.events({ follow: true }), ({ detail }) => detail === `term ${term}`)
-  await eventually('the key expires', async () => (await app.kv.get('brief')) === undefined)
+  await eventually('the key expires', async () => (await app.kv.get('brief', { stale: true })) === undefined)
 })
 
 t.test('a promotion is reported', async (t) => {

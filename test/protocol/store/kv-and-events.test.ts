@@ -1,8 +1,10 @@
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
+import { writerOf } from '../../../lib/control/manager/api/writer.js'
 import { EventRecorder } from '../../../lib/control/manager/keepers/event-recorder.js'
 import { keptRows } from '../../../lib/features/backup/kept-rows.js'
+import { kvHandlers } from '../../../lib/features/kv/handlers.js'
 import { keyExpiry } from '../../../lib/features/kv/key-expiry.js'
 import { leaseId } from '../../../lib/model/apps/lease.js'
 import { eventsKept } from '../../../lib/model/event.js'
@@ -63,6 +65,18 @@ t.test('keys expire at their time, unless a later write replaced the lifetime', 
     t.equal(keysOf(store), keys)
   }
   await duty.stop()
+})
+
+t.test('reads skip a key that ended while no leader could delete it', async (t) => {
+  const { store, submit, pass } = await open()
+  const verbs = kvHandlers(store, writerOf(store))
+  const context = { requestId: 'id', deadlineMs: 1_000, namespace: 'default', principal: { role: 'app' } } as const
+  await submit(...ttl('ended', 100), ...ttl('later', 60_000))
+  await pass(5_000)
+  t.equal(await verbs['kv.get']({ key: 'ended', stale: false }, context), null)
+  t.equal((await verbs['kv.read']({ key: 'ended' }, context)).keyVersion, 'absent')
+  t.match(await verbs['kv.list']({ prefix: '', limit: 1 }, context), { items: [{ key: 'later' }], more: false })
+  t.ok(await verbs['kv.get']({ key: 'ended', stale: true }, context), 'a stale read shows the copy as it is')
 })
 
 t.test('a counter keeps its first lifetime, restarts when expired, and refuses what is not a safe integer', async (t) => {
