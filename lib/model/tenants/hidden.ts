@@ -8,12 +8,22 @@ export function isPrivateLabel(name: string): boolean {
   return /^traefik\.http\.middlewares\.[^.]+\.(?:(?:basic|digest)auth\.users|headers\.customrequestheaders)\b/i.test(name)
 }
 
+/** The drivers of logs and volumes read no secret, so their options hold logins: `splunk-token`, `o=password=…`, or a URL's user. */
+function isLogin(field: string | undefined, name: string, value: unknown): boolean {
+  if ((field !== 'options' && field !== 'driverOptions') || typeof value !== 'string') return false
+  return /pass|token|secret|key/i.test(name) || /(?:pass|token|secret|key)\w{0,16}=|:\/\/[^/@]*@/i.test(value)
+}
+
 /** Searches the whole answer, so that no new verb or field can hand out a spec with its values. */
 export function withoutValues(value: unknown, field?: string): unknown {
   if (Array.isArray(value)) return value.map((item) => withoutValues(item))
   if (typeof value !== 'object' || value === null || value instanceof Date || value instanceof Uint8Array) return value
   const shown = (name: string, inner: unknown): unknown =>
-    field === 'env' || field === 'requestHeaders' || (field === 'task' && name === 'payload') || isPrivateLabel(name)
+    field === 'env' ||
+    field === 'requestHeaders' ||
+    (field === 'task' && name === 'payload') ||
+    isPrivateLabel(name) ||
+    isLogin(field, name, inner)
       ? hiddenValue
       : withoutValues(inner, name)
   return Object.fromEntries(Object.entries(value).map(([name, inner]) => [name, shown(name, inner)]))
