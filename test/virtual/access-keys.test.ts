@@ -153,3 +153,12 @@ t.test('an admin of a namespace manages its own keys only, and keys end with tim
   await t.rejects(shop.services.list(), refused('revoked'))
   t.same((await peer.namespace('shop').access.list()).items, [])
 })
+
+t.test("a namespace's trail names the groups that were opened, and a key that the cluster's admin revokes by id", async (t) => {
+  const peer = await startPeer(t, {})
+  await peer.namespaces.create({ name: 'shop', allow: ['privileged', 'devices'] })
+  await peer.access.revoke((await peer.access.create({ name: 'ci', role: 'viewer', namespace: 'shop' })).id)
+  const entries: unknown[] = []
+  for await (const entry of peer.namespace('shop').audit()) entries.push(entry)
+  t.match(entries, [{ detail: 'allow devices privileged' }, { action: 'access.create' }, { action: 'access.revoke', name: 'ci' }])
+})

@@ -56,7 +56,12 @@ export function accessHandlers(world: ControlWorld, { submit, once }: Writer): H
       return record === undefined ? {} : { key: present(record) }
     },
     'access.revoke': ({ ref }, context) =>
-      once(context, () => submit([{ op: 'access.revoke', id: findKey(keysFor(view(), context), ref).id }], context)),
+      once(context, () => {
+        const { id, name, namespace } = findKey(keysFor(view(), context), ref)
+        // The cluster's admin need not name the namespace, and may give an id.
+        const audit = context.audit && { ...context.audit, name, ...inNamespace(namespace) }
+        return submit([{ op: 'access.revoke', id }], { ...context, audit })
+      }),
     'access.used': async ({ ids }, context) => {
       await submit([{ op: 'access.used', ids: [...ids], hourMs: hourOf(world.clock.wallMs()) }], context)
       return null

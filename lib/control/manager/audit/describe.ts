@@ -4,6 +4,7 @@ import { SkeinError } from '../../../base/errors.js'
 import { retryClassOf } from '../../../base/retry.js'
 import type { AuditFacts } from '../../../model/tenants/audit.js'
 import { allNamespaces, defaultNamespace, inNamespace } from '../../../model/tenants/namespace.js'
+import { settingGroups } from '../../../model/tenants/tenant.js'
 import type { StreamHead } from '../../../protocol/contract/call.js'
 import { type AnyVerb, traitsOf } from '../../../protocol/contract/control.js'
 import type { Auditing } from '../../../protocol/contract/define.js'
@@ -24,6 +25,7 @@ const details = {
   node: 'node',
   force: 'force',
   paused: 'isPaused',
+  allow: 'settings.allow',
   image: 'spec.task.image',
   program: 'request.command.0',
 }
@@ -105,6 +107,8 @@ function textAt(root: unknown, path: string): string | undefined {
   let value = root
   for (const key of path.split('.'))
     value = typeof value === 'object' && value !== null ? (value as Record<string, unknown>)[key] : undefined
+  if (path === details.allow && Array.isArray(value))
+    value = settingGroups.filter((group) => (value as unknown[]).includes(group)).join(' ') || 'none'
   if (typeof value !== 'string' && typeof value !== 'number' && typeof value !== 'boolean') return undefined
   const text = String(value).slice(0, 1024)
   const word = path === details.program ? (text.trim().split(/[\s=]/)[0] as string) : text
