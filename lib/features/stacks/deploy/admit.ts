@@ -15,7 +15,7 @@ import { type DeployPlan, namespaceLabel } from '../compose/deploy-plan.js'
 import { originOf, refusalOfStack } from '../compose/load-from.js'
 import type { Setting } from '../compose/places.js'
 import type { PayloadPlan } from './payloads.js'
-import { dataVolumeOf, writablePaths } from './travel.js'
+import { dataVolumeOf, isInside, writablePaths } from './travel.js'
 
 interface Writes extends Pick<Stack, 'networks'> {
   readonly stack: Stack
@@ -114,6 +114,14 @@ export function withDataInVolumes(flow: Workflow, stack: Stack, spec: ServiceSpe
     const source = dataVolumeOf(stack.name, path)
     const isNew = !was?.task.mounts?.some((other) => other.type === 'volume' && other.source === source)
     if (isNew) flow.note('volume', `${spec.name}: in a namespace, ./${path} is kept in the volume ${source}`)
+    const outer = written.find((other) => other !== mount.source && isInside(mount.source, other))
+    if (outer !== undefined) {
+      const remedy = 'to share the data, mount the same path in each service'
+      flow.warn(
+        'volume',
+        `${spec.name}: ./${path} is a volume of its own, which ./${relative(dir, outer)} does not show; ${remedy}`,
+      )
+    }
     const labels = { [namespaceLabel]: stack.name }
     const { target, readOnly, shared } = mount
     return { type: 'volume', source, target, labels, ...(readOnly && { readOnly }), ...(shared && { shared }) }
