@@ -164,3 +164,49 @@ t.test('deploys of one stack write in turn, and an overtaken deploy prunes nothi
   await later
   t.equal((await stacks.get('shop')).services.length, 3)
 })
+
+t.test('a confirmed deploy is refused after an earlier deploy has written, but one with --yes wins', async (t) => {
+  const peer = await startPeer(t, { drivers: driversCounting() })
+  const race = async (tag: string, marks: object): Promise<void> => {
+    let later: Promise<unknown> | undefined
+    const earlier = peer.stacks.deploy(stackOf({ web: web(`${tag}-earlier`) }), {
+      confirm: () =>
+        new Promise((resolve) => {
+          const confirm = (): Promise<boolean> => {
+            resolve(true)
+            return earlier.then(() => true)
+          }
+          later = peer.stacks.deploy(stackOf({ web: web(tag) }), { confirm: Object.assign(confirm, marks) })
+        }),
+    })
+    await earlier
+    await later
+  }
+  await t.rejects(race('1', {}), { code: 'ERR_SKEIN_VERSION_CONFLICT' })
+  await race('2', { acceptsAny: true })
+  t.equal(await tagOf(peer), 'v2')
+})
+
+t.test('an external secret follows the stack that owns it, and a rollback restores the exact generation', async (t) => {
+  const { stacks, services, secrets } = await startPeer(t, { drivers: driversCounting() })
+  const user = web(1, 'secrets: [key]')
+  const blog = { name: 'blog', text: `services: {web: ${user}}\nsecrets: {key: {external: true, name: shop_key}}` }
+  const usedAfter = async (change: Promise<unknown>) => {
+    await change
+    return (await services.get('blog_web')).spec.task.secrets
+  }
+  const [first, second] = ['shop_key', 'shop_key-2'].map((secret) => [{ secret, target: 'key' }])
+  await stacks.deploy(stackOf({ web: user }, 'one'))
+  await stacks.deploy(blog)
+  const events: unknown[] = []
+  await stacks.deploy(stackOf({ web: user }, 'two'), { onProgress: (event) => void events.push(event) })
+  t.match(JSON.stringify(events), /shop_key has been replaced, but these services keep it: blog_web; .* to shop_key-2/)
+  t.same(await usedAfter(stacks.deploy(blog)), second)
+  t.same(await usedAfter(stacks.rollback('blog')), first)
+  await stacks.rollback('shop')
+  t.same(await usedAfter(stacks.deploy(blog)), first, 'the owner has gone back too')
+  await stacks.rollback('shop')
+  await stacks.remove('blog')
+  await secrets.remove('shop_key')
+  t.same(await usedAfter(stacks.deploy(blog)), second, 'the first generation need not exist')
+})

@@ -20,7 +20,7 @@ import { OpenRelease } from './open-release.js'
 import { removeOutdated } from './payloads.js'
 import { isOutdated, takePlace } from './place.js'
 import { diffOf, versionOf } from './plan.js'
-import { type PreparedDeploy, prepareDeploy } from './prepare.js'
+import { type PreparedDeploy, type PrepareOptions, prepareDeploy } from './prepare.js'
 import { ServiceWriter } from './service-writer.js'
 import { loadSource } from './source.js'
 import { sendFiles } from './stack-files.js'
@@ -38,7 +38,7 @@ export async function deployStack(world: ClientWorld, source: StackSource, o: De
   return await deployLoaded(flow, await loadSource(flow, source), { ...options, place: await place })
 }
 
-type CheckedOptions = ReturnType<typeof checkDeployOptions> & { readonly place: number | undefined }
+type CheckedOptions = ReturnType<typeof checkDeployOptions> & PrepareOptions & { readonly place: number | undefined }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function checkDeployOptions(flow: Workflow, o: DeployOptions | undefined) {
@@ -59,6 +59,8 @@ export async function deployLoaded(
   target?: RollbackTarget,
 ): Promise<DeployResult> {
   const { ifVersion, confirm } = o
+  // `skein deploy --yes` only shows the changes, and agrees to any others too.
+  const isConfirmed = confirm !== undefined && !('acceptsAny' in confirm)
   const first = await prepareDeploy(flow, given, o)
   refuseChangedStack(first, ifVersion)
   if (
@@ -73,12 +75,14 @@ export async function deployLoaded(
   // Builds can take minutes, so the cluster is read again afterwards.
   let prepared = built === given ? first : await prepareDeploy(flow, built, o)
   refuseChangedStack(prepared, ifVersion)
+  const prunesMore = prepared.services.remove.some(({ id }) => !first.services.remove.some((shown) => shown.id === id))
+  if (isConfirmed && prunesMore) refuseChangedStack(prepared, versionOf(first))
   for (let attempt = 1; ; attempt++) {
     const outcome = await attemptDeploy(flow, prepared, o, target)
     if ('result' in outcome) return outcome.result
     if (attempt === beginAttemptsMax) throw outcome.conflict
     // What was confirmed, and the choice of a rollback's target, hold only for the state that was read.
-    const expected = confirm === undefined && target === undefined ? ifVersion : versionOf(prepared)
+    const expected = !isConfirmed && target === undefined ? ifVersion : versionOf(prepared)
     prepared = await prepareDeploy(flow, built, o)
     refuseChangedStack(prepared, expected)
   }
@@ -187,6 +191,7 @@ async function carryOut(
   for (const kind of kinds)
     for (const name of await removeOutdated(flow, kind, prepared.stack.name, prepared[`${kind}s`], services, release.aside))
       record.add(kind, 'remove', name)
+  for (const text of kinds.flatMap((kind) => prepared[`${kind}s`].warnings)) flow.warn('rollout', text)
   for (const service of services) record.addresses.set(service.name, await addressesOf(flow, service))
 }
 

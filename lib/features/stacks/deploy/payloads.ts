@@ -3,7 +3,9 @@
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import type { Workflow } from '../../../control/client/workflow.js'
 import type { PayloadKind } from '../../../model/data/payload.js'
+import { isOneOff } from '../../../model/spec/one-off.js'
 import type { Stack, StackConfig } from '../../../model/stacks/loaded-stack.js'
+import { generationLabel, stackLabel } from '../../../model/stacks/stack-label.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import type { Secret } from '../../../protocol/contract/data/payloads.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
@@ -21,6 +23,8 @@ export interface PayloadPlan extends Pick<ConfigPlan<Stored>, 'create' | 'relabe
   readonly outdated: readonly Stored[]
   /** The names of the outdated generations that no service uses now, oldest first for each name. */
   readonly spare: readonly string[]
+  /** About services outside the stack that stay with an outdated generation. */
+  readonly warnings: readonly string[]
 }
 
 /** @throws {SkeinError} ERR_SKEIN_ALREADY_EXISTS if a name belongs to someone else, ERR_SKEIN_NOT_FOUND for a missing external one */
@@ -29,15 +33,21 @@ export async function planPayloads(
   kind: PayloadKind,
   stack: Stack,
   services: readonly Service[],
+  { isRollback = false }: { readonly isRollback?: boolean },
 ): Promise<PayloadPlan> {
   const { cluster } = flow
   const given = stack[`${kind}s`]
   const isNeeded = given.length > 0 || stack.services.some((spec) => namesUsed(spec, kind).length > 0)
   const stored: readonly Stored[] = isNeeded ? (await cluster[`${kind}s`].list({}, flow.call)).items : []
   const taken = new Set([...stored, ...given].map(({ name }) => name))
-  refuseMissing(kind, stack, taken)
-  const inUse = new Set(services.flatMap(({ spec }) => namesUsed(spec, kind)))
   const names = new Map<string, string>()
+  // A release names the exact generations that it ran with.
+  for (const name of new Set(isRollback ? [] : stack.services.flatMap((spec) => namesUsed(spec, kind)))) {
+    const present = given.some((own) => own.name === name) ? undefined : presentGeneration(kind, name, stored, services)
+    if (present !== undefined) names.set(name, present.name)
+  }
+  refuseMissing(kind, stack, new Set([...taken, ...names.keys()]))
+  const inUse = new Set(services.flatMap(({ spec }) => namesUsed(spec, kind)))
   const kept: (Stored & StackConfig)[] = []
   const outdated: Stored[] = []
   for (const payload of given) {
@@ -57,7 +67,30 @@ export async function planPayloads(
   const desired = given.map((payload) => asGeneration(payload, names.get(payload.name) ?? payload.name))
   const { create, relabel } = configPlan(kept, { name: stack.name, configs: desired })
   const spare = outdated.flatMap(({ name }) => (inUse.has(name) ? [] : name)).reverse()
-  return { create, relabel, names, outdated, spare }
+  const others = services.filter(({ spec }) => spec.labels?.[stackLabel] !== stack.name && !isOneOff(spec))
+  const warnings = outdated.flatMap(({ name, labels }) => {
+    const users = others.flatMap(({ spec }) => (namesUsed(spec, kind).includes(name) ? spec.name : []))
+    const remedy = `deploy their stacks again, or update them to ${names.get(labels[generationLabel] ?? name)}`
+    return users.length === 0
+      ? []
+      : `${kind} ${name} has been replaced, but these services keep it: ${users.join(', ')}; ${remedy}`
+  })
+  return { create, relabel, names, outdated, spare, warnings }
+}
+
+/** An external name may belong to a stack that has changed the data since. It then means the generation which that stack uses. */
+function presentGeneration(
+  kind: PayloadKind,
+  name: string,
+  stored: readonly Stored[],
+  services: readonly Service[],
+): Stored | undefined {
+  const { labels } =
+    stored.find((each) => each.name === name) ?? stored.find((each) => each.labels[generationLabel] === name) ?? {}
+  if (labels?.[stackLabel] === undefined) return undefined
+  const generations = generationsOf({ name, labels }, stored)
+  const used = services.flatMap(({ spec }) => (spec.labels?.[stackLabel] === labels[stackLabel] ? namesUsed(spec, kind) : []))
+  return generations.find((each) => used.includes(each.name)) ?? generations[0]
 }
 
 /** Removes the outdated generations that no kept version of these services and no kept release needs, and returns their names. */

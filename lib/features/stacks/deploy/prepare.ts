@@ -43,14 +43,16 @@ export interface PreparedDeploy {
 export interface PrepareOptions {
   readonly prune: boolean
   readonly build: boolean
+  readonly isRollback?: boolean
 }
 
 /** @throws {SkeinError} ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_NOT_FOUND, ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION */
-export async function prepareDeploy(flow: Workflow, given: Stack, { prune, build }: PrepareOptions): Promise<PreparedDeploy> {
+export async function prepareDeploy(flow: Workflow, given: Stack, o: PrepareOptions): Promise<PreparedDeploy> {
+  const { prune, build } = o
   const { items: current, stale, version: since } = await flow.cluster.services.list({}, flow.call)
   if (stale) flow.note('stale', 'this manager has no quorum')
-  const secrets = await planPayloads(flow, 'secret', given, current)
-  const configs = await planPayloads(flow, 'config', given, current)
+  const secrets = await planPayloads(flow, 'secret', given, current, o)
+  const configs = await planPayloads(flow, 'config', given, current, o)
   const networks = await networksToMake(flow, given)
   const namespace = await namespaceOfDeploy(flow, current)
   await refuseRemoteLacks(flow, build ? given : { ...given, builds: [] }, inNamespace(namespace))

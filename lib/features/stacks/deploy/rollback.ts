@@ -23,7 +23,7 @@ import { checkDeployOptions, deployLoaded } from './deploy.js'
 import { takePlace } from './place.js'
 import { planLoaded } from './plan.js'
 
-const wholly = { prune: true, build: false }
+const wholly = { prune: true, build: false, isRollback: true }
 
 export async function rollBackStack(
   world: ClientWorld,
