@@ -1,7 +1,9 @@
 /** `/secrets` and `/configs`. */
 
 import { isSkeinError } from '../../base/errors.js'
+import { namesUsed } from '../../features/stacks/compose/generations.js'
 import type { PayloadKind } from '../../model/data/payload.js'
+import type { ServiceSpec } from '../../model/spec/service.js'
 import type { Call } from '../../protocol/contract/call.js'
 import type { Configs, Secret, Secrets } from '../../protocol/contract/data/payloads.js'
 import { bytes, mapOf, string, struct } from './decode.js'
@@ -115,6 +117,34 @@ function routesOf({ cluster, rights, logger }: ApiWorld, kind: PayloadKind, payl
     route(`POST /${kind}s/{id}/update`, update),
     route(`DELETE /${kind}s/{id}`, remove),
   ]
+}
+
+/**
+ * Docker's command prints the warnings of a service, and not those of a config. So each service that mounts a template warns.
+ * @throws {DockerError} 400 for a new use of a template that would stand in for a secret, because its text would be the password
+ */
+export async function templateWarnings(
+  { cluster }: ApiWorld,
+  { call }: ApiRequest,
+  spec: ServiceSpec,
+  was?: ServiceSpec,
+): Promise<readonly string[]> {
+  const warnings: string[] = []
+  for (const kind of ['secret', 'config'] as const) {
+    const used = namesUsed(spec, kind)
+    const stored: readonly Secret[] = used.length === 0 ? [] : (await cluster[`${kind}s`].list({}, call)).items
+    for (const { id, name } of stored.filter((each) => used.includes(each.name) && sentIn(each, payloadSpec).Templating)) {
+      const words = `${kind} ${name}: skein fills in no template; store the finished text under another name`
+      const isNew = was === undefined || !namesUsed(was, kind).includes(name)
+      if (
+        isNew &&
+        (kind === 'secret' || /\{\{[^{}]*\bsecret\b/.test(Buffer.from((await cluster.configs.get(id, call)).data).toString()))
+      )
+        throw rpcError('InvalidArgument', words)
+      warnings.push(words)
+    }
+  }
+  return warnings
 }
 
 function dockerPayloadOf(payload: Payload) {

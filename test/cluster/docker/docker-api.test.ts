@@ -120,6 +120,23 @@ t.test('a template is kept with a warning, and a secret driver is refused', asyn
   t.match(await api.ask('POST /secrets/create', { Name: 'far', Driver: { Name: 'vault' } }), refusal(501, /skein secret create/))
 })
 
+t.test('a service warns of its templates, and is refused if one stands in for a secret', async (t) => {
+  const create = async (kind: 'Config' | 'Secret', Name: string, text: string) => {
+    await api.ask(`POST /${kind.toLowerCase()}s/create`, { Name, Data: base64(text), Templating: { Name: 'golang' } })
+    const ContainerSpec = { Image: `a@sha256:${'0'.repeat(64)}`, [`${kind}s`]: [{ [`${kind}Name`]: Name, File: { Name } }] }
+    const answer = await api.ask('POST /services/create', {
+      Name,
+      Mode: { Replicated: { Replicas: 0 } },
+      TaskTemplate: { ContainerSpec },
+    })
+    for (const noun of ['service', kind.toLowerCase()]) await api.ask(`DELETE /${noun}s/${Name}`)
+    return answer
+  }
+  t.match((await create('Config', 'banner', '{{ .Node.ID }}')).body, { Warnings: [/config banner: .*no template/] })
+  for (const kind of ['Config', 'Secret'] as const)
+    t.match(await create(kind, 'login', 'requirepass {{ secret "pw" }}'), refusal(400, /login: .*no template/))
+})
+
 t.test('a network takes what a bridge can do, and warns of the rest', async (t) => {
   const IPAM = { Config: [{ Subnet: '172.30.0.0/24' }, { Subnet: 'fd00::/64' }] }
   const created = await api.ask('POST /networks/create', {

@@ -62,7 +62,7 @@ t.test('a service refers to its networks, secrets and configs by id, and a secon
     'the tasks are explained',
     async () => (await tasksOf({ label: ['com.docker.stack.namespace=s'] }))[1]?.Status.Err,
   )
-  t.match(pending, /^no suitable node \(/)
+  t.match(pending, /^no suitable node \((?!no suitable)/)
   t.notOk((await inspect('web')).Spec.UpdateConfig)
   t.hasStrict((await inspect('web?insertDefaults=true')).Spec, { UpdateConfig: { Parallelism: 1, FailureAction: 'pause' } })
 

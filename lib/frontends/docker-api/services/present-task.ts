@@ -89,7 +89,8 @@ function containerStatusOf(task: Task) {
 }
 
 function errorOf({ observed, why, exitCode }: Task): string | undefined {
-  if (observed === 'pending') return why === '' || why === waitingMessage ? undefined : `no suitable node (${why})`
+  if (observed === 'pending')
+    return why === '' || why === waitingMessage ? undefined : `no suitable node (${why.replace(/^no suitable node: /, '')})`
   if (observed !== 'failed' && observed !== 'rejected') return undefined
   return why.replace(`exited with code ${exitCode}`, `task: non-zero exit (${exitCode})`)
 }

@@ -17,6 +17,7 @@ import type { Service } from '../../../protocol/contract/service-state.js'
 import { string, struct } from '../decode.js'
 import { outOfSequence, rpcError } from '../errors.js'
 import { withSentGenerations } from '../generations.js'
+import { templateWarnings } from '../payloads.js'
 import { storeLogin } from '../registry-auth.js'
 import type { ApiRequest, ApiWorld } from '../route.js'
 import { noteOf } from '../service-spec/note.js'
@@ -157,8 +158,12 @@ async function prepare(
   const nodes = (Constraints ?? Platforms) ? (await world.reads.get('nodes', () => world.cluster.nodes.list())).items : []
   const spec = withNodeNames(translation.spec, was, nodes)
   const ofStack = await checkInStack(world, spec, was)
+  const ofTemplates = await templateWarnings(world, request, spec, was)
   const ofLogin = await storeLogin(world, request, spec)
-  return { spec, warnings: [...translation.warnings, ...platformWarnings(sent, spec, nodes), ...ofStack, ...ofLogin] }
+  return {
+    spec,
+    warnings: [...translation.warnings, ...platformWarnings(sent, spec, nodes), ...ofStack, ...ofTemplates, ...ofLogin],
+  }
 }
 
 /** Reads the stack's services only for a write that can concern them. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
