@@ -3,6 +3,7 @@
 import { posix } from 'node:path'
 import { podSpecOf } from '../../runtime/drivers/kubernetes/pod.js'
 import { unlessEmpty } from '../../runtime/drivers/kubernetes/pod-names.js'
+import type { Volume, VolumeMount } from '../../runtime/drivers/kubernetes/pod-types.js'
 import type { App, Draft } from './draft.js'
 import { annotationsFrom } from './labels.js'
 import { claimAccessOf, initContainersOf } from './ownership.js'
@@ -39,6 +40,7 @@ export function podTemplateOf(parts: Parts, app: App, restartPolicy?: string, ow
     ...settings
   } = podSpecOf(task, {
     name: app.name,
+    needsLowPorts: !app.isJob,
     placeOf: (kind, { id, target }) => payloads.placeOf(app, kind, id, target),
   })
   const [{ name, image = '', command, args, workingDir, env, volumeMounts = [], ...rest }] = containers
@@ -66,6 +68,7 @@ export function podTemplateOf(parts: Parts, app: App, restartPolicy?: string, ow
     ]),
     ...probesOf(draft, app),
   }
+  noteNestedFiles(draft, owner, allVolumes, container.volumeMounts)
   const template = {
     metadata: {
       labels: { ...draft.labels(app.name), ...beside },
@@ -85,4 +88,18 @@ export function podTemplateOf(parts: Parts, app: App, restartPolicy?: string, ow
     },
   }
   return { template, claimTemplates: mounted.templates }
+}
+
+/** Within the folder of a ConfigMap or a Secret, the kubelet makes every mount point a directory. */
+function noteNestedFiles(draft: Draft, app: App, volumes: readonly Volume[], mounts: readonly VolumeMount[] = []): void {
+  const projected = mounts.filter(({ name }) => volumes.some((each) => each.name === name && (each.configMap ?? each.secret)))
+  for (const { mountPath: file } of projected.filter(({ subPath }) => subPath)) {
+    const folder = projected.find(({ mountPath }) => file.startsWith(posix.join(mountPath, '/')))?.mountPath
+    if (folder !== undefined)
+      draft.note(
+        app,
+        'task.mounts',
+        `the pods cannot start with the file ${file} inside the mount ${folder}; mount that folder's files one by one`,
+      )
+  }
 }

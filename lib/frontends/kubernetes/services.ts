@@ -4,8 +4,9 @@
  */
 
 import { resolveDependency } from '../../model/spec/order.js'
+import { updateOrderOf } from '../../model/tasks/update-order.js'
 import type { Protocol, ResolvedPort } from '../../model/traffic/port.js'
-import { plainName, unlessEmpty } from '../../runtime/drivers/kubernetes/pod-names.js'
+import { isDnsLabel, plainName, unlessEmpty } from '../../runtime/drivers/kubernetes/pod-names.js'
 import type { App, Draft } from './draft.js'
 import { type Mention, mentionsIn } from './mentions.js'
 
@@ -51,7 +52,7 @@ export class Services {
     const declared = ports.map(({ target = 0, protocol, name }) => ({ port: target, protocol, name }))
     const inner = [...declared, ...this.#innerPorts(app)]
     const isHeadless = this.#isHeadless(app)
-    const body = { clusterIP: isHeadless ? 'None' : undefined }
+    const body = { clusterIP: isHeadless ? 'None' : undefined, publishNotReadyAddresses: this.#publishesUnready(app) }
     this.#addOne(app, app.name, body, inner, isHeadless ? headlessWords : undefined)
     const isGuessed =
       !draft.input.exposed?.get(app.spec.name)?.length || this.#mentionsOf(app).some((each) => each.hasUnknownPort)
@@ -140,7 +141,7 @@ export class Services {
   }
 
   #mentionsOf(app: App): readonly Mention[] {
-    const hosts = [this.#draft.short(app.spec.name), app.spec.name, ...aliasesOf(app)]
+    const hosts = [this.#draft.short(app.spec.name), app.spec.name, ...this.#aliasesOf(app)]
     return hosts.flatMap((host) => this.#mentioned.get(host.toLowerCase()) ?? [])
   }
 
@@ -152,7 +153,7 @@ export class Services {
       (name) => name !== own && this.#mentioned.has(name.toLowerCase()),
     )
     const taken: string[] = []
-    for (const alias of new Set([own, ...aliasesOf(app)].map((name) => name.toLowerCase()))) {
+    for (const alias of new Set([own, ...this.#aliasesOf(app)].map((name) => name.toLowerCase()))) {
       if (alias === app.name) continue
       if (plainName(alias) === alias && !draft.isTaken('Service', alias)) taken.push(draft.take('Service', alias))
       else lost.push(alias)
@@ -161,10 +162,31 @@ export class Services {
       draft.note(app, '', `Kubernetes cannot give it the name ${lost.join(' or ')}; its clients must ask for ${app.name}`)
     return taken
   }
-}
 
-function aliasesOf({ resolved }: App): readonly string[] {
-  return Object.values(resolved.task.container?.aliases ?? {}).flat()
+  /** In Docker, other containers also find a container by its `hostname`. */
+  #aliasesOf({ resolved }: App): readonly string[] {
+    const { aliases = {}, hostname = '' } = resolved.task.container ?? {}
+    return [...Object.values(aliases).flat(), ...(isDnsLabel(hostname) && this.#mentioned.has(hostname) ? [hostname] : [])]
+  }
+
+  /** A Service leads only to ready pods, so a check such as `pg_isready -h db` would never pass. */
+  #publishesUnready(app: App): true | undefined {
+    const { mode, task } = app.resolved
+    const isSet = this.#headless.has(app)
+    const checks = [task.health, task.ready].flatMap((check) => check?.command ?? []).join(' ')
+    const name = [app.name, ...(this.#aliases.get(app) ?? [])]
+      .filter((each) => isSet || each !== task.container?.hostname)
+      .find((each) => new RegExp(`(?://|@| -h ?|--host[= ])${each}(?![-\\w.@]|:\\S*@)|[ =]${each}[: ]\\d`).test(checks))
+    if (name === undefined) return undefined
+    // With a second pod, clients would reach the pod that is starting.
+    const isAlone = !mode.isGlobal && (app.spec.autoscale?.max ?? mode.replicas) <= 1
+    if (isAlone && (isSet || updateOrderOf(app.spec, app.resolved) === 'stop-first')) return true
+    return this.#draft.note(
+      app,
+      'task.health',
+      `no pod gets ready, because its check asks ${name}, which leads only to ready pods; ask localhost`,
+    )
+  }
 }
 
 function isPort(port: number): boolean {

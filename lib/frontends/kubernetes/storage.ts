@@ -47,6 +47,7 @@ export class Storage {
   readonly #draft: Draft
   readonly #payloads: Payloads
   readonly #stores = new Map<string, Store>()
+  readonly #named = new Map<string, Store>()
   /** The stack's folders that some task writes. */
   readonly #written = new Set<string>()
   /** Services that are linked by claims which only one node can mount. */
@@ -127,7 +128,11 @@ export class Storage {
       const { name, source, key } = this.#payloads.sent(app, at, mount.source, this.#isFile(mount))
       return { wanted: name, source, subPath: key, readOnly: true }
     }
-    if (mount.type !== 'bind') return { wanted: mount.target, source: { emptyDir: {} } }
+    if (mount.type !== 'bind') {
+      const why = `${mount.target} is an emptyDir, which hides the image's files and ends with its pod; to see those files, remove the mount`
+      this.#draft.note(app, at, why)
+      return { wanted: mount.target, source: { emptyDir: {} } }
+    }
     const { shown, files } = this.#draft.input.paths?.get(mount.source) ?? {}
     if (shown === undefined || files === undefined) return this.#onNode(app, mount, at)
     const { name, source, key } = this.#payloads.folder(app, at, shown, files)
@@ -160,11 +165,14 @@ export class Storage {
   #claimed(app: App, mount: Exclude<Mount, { type: 'tmpfs' }>, store: Store, at: string): Translated {
     const draft = this.#draft
     const isVolume = mount.type === 'volume'
-    const wanted = plainName(
+    const near = plainName(
       replaceTemplates(isVolume ? draft.short(store.source) : `${[...store.users][0]?.name}-${posix.basename(store.source)}`, ''),
     )
     const subPath = posix.join(claimFolder, isVolume ? '' : posix.relative(store.source, mount.source))
-    if (app.resolved.mode.isGlobal && !store.isShared) {
+    const isOnNodes = app.resolved.mode.isGlobal && !store.isShared
+    const wanted = isOnNodes || isForEachPod(store) ? this.#ownName(isOnNodes ? '' : app.name, near, store) : near
+    if (wanted !== near) draft.note(app, at, `an earlier mount has the name ${near}, so this one is ${wanted}; keep their order`)
+    if (isOnNodes) {
       const path = posix.join('/var/lib', plainName(draft.input.stack), wanted, subPath)
       draft.note(app, at, `the pods of a DaemonSet cannot each have a claim, so they use ${path} on each node; it starts empty`)
       const others = [...store.users].flatMap(({ name, resolved }) => (resolved.mode.isGlobal ? [] : name)).join(', ')
@@ -192,6 +200,14 @@ export class Storage {
     if (fitsStatefulSet(store)) draft.note(app, at, carryOverWords(app, wanted, store.claim))
     if (!store.isCommon) draft.note(app, at, `the template is not filled in, so all pods share ${store.claim}`)
     return { wanted: store.claim, source: { persistentVolumeClaim: { claimName: store.claim } }, subPath }
+  }
+
+  /** `./a/data` and `./b/data` want one name, which would merge their files. @param scope A StatefulSet, or '' for the nodes. */
+  #ownName(scope: string, near: string, store: Store): string {
+    let name = near
+    for (let count = 2; (this.#named.get(`${scope}/${name}`) ?? store) !== store; count++) name = `${near}-${count}`
+    this.#named.set(`${scope}/${name}`, store)
+    return name
   }
 
   /** The volume's name, or the outermost written folder that holds the mount. Undefined if the mount needs no claim. */

@@ -153,3 +153,42 @@ t.test('a running stack hides the variables that repeat a secret, and promises n
   t.match(yaml, 'kept')
   t.match(said, /gets no Ingress.*with -c/)
 })
+
+t.test('folders and volumes with like names keep their data apart', async (t) => {
+  const services = {
+    one: { image, volumes: ['./a/data:/a', './b/data:/b', './b/data:/again'] },
+    all: { image, volumes: ['my_data:/a', 'my-data:/b'], deploy: { mode: 'global' } },
+  }
+  const { get } = await exportIn(dirOf(t, { services, volumes: { my_data: {}, 'my-data': {} } }))
+  const { volumeMounts } = get('StatefulSet/one').spec.template.spec.containers[0]
+  t.match(volumeMounts, [{ name: /^one-data$/ }, { name: 'one-data-2' }, { name: 'one-data-2' }])
+  t.match(get('DaemonSet/all').spec.template.spec.volumes, [
+    { hostPath: { path: '/my-data/' } },
+    { hostPath: { path: '/my-data-2/' } },
+  ])
+})
+
+t.test('a pod gets what Docker gives a container unasked, or a note says that it does not', async (t) => {
+  const services = {
+    db: { image, hostname: 'database', volumes: ['data:/data'], healthcheck: { test: 'pg_isready -h db' } },
+    web: { image, environment: { DB_HOST: 'database' }, healthcheck: { test: 'curl http://web/' }, deploy: { replicas: 2 } },
+    pg: { image, network_mode: 'host', healthcheck: { test: 'psql -U pg db://pg:x@localhost' } },
+    job: { image, restart: 'no', volumes: ['/modules', './conf:/conf:ro', './own:/conf/a:ro'] },
+  }
+  const { get, said, objects } = await exportIn(dirOf(t, { services, volumes: { data: {} } }, { conf: { a: 'a' }, own: 'b' }))
+  const namesWith = (has: (spec: Json) => unknown) =>
+    objects.flatMap(({ metadata, spec = {} }) => (has(spec) ? metadata.name : [])).sort()
+  t.strictSame(get('Service/database').spec.selector, get('Service/db').spec.selector)
+  t.strictSame(
+    namesWith((spec) => spec.publishNotReadyAddresses),
+    ['database', 'db'],
+  )
+  t.strictSame(said.match(/check asks \w+/g), ['check asks web'])
+  t.strictSame(
+    namesWith((spec) => spec.template?.spec.securityContext.sysctls),
+    ['db', 'web'],
+    'ports below 1024',
+  )
+  t.match(said, '/modules is an emptyDir')
+  t.match(said, '/conf/a inside the mount /conf')
+})

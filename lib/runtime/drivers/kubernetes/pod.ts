@@ -23,6 +23,8 @@ export interface PayloadPlace {
 export interface PodSetting {
   /** The container's name, a DNS label. */
   readonly name: string
+  /** Any user may listen below port 1024, as in Docker. Default: true if the task declares such a port. */
+  readonly needsLowPorts?: boolean
   /** `index` counts within the task's list of that kind. */
   placeOf(kind: PayloadKind, ref: PayloadRef, index: number): PayloadPlace
 }
@@ -36,6 +38,8 @@ export function podSpecOf(task: ResolvedTask, setting: PodSetting): PodSpec {
   const { volumes, mounts } = filesOf(task, setting)
   const hostNetwork = container.networkMode === 'host' || undefined
   const [os, arch] = container.platform?.split('/') ?? []
+  const { needsLowPorts = task.ports?.some(({ target = 1024 }) => target < 1024) } = setting
+  const sysctls = { ...(needsLowPorts && !hostNetwork && { 'net.ipv4.ip_unprivileged_port_start': '0' }), ...container.sysctls }
   return {
     containers: [containerOf(task, setting.name, mounts)],
     volumes: unlessEmpty(volumes),
@@ -54,7 +58,7 @@ export function podSpecOf(task: ResolvedTask, setting: PodSetting): PodSpec {
     dnsPolicy: hostNetwork && 'ClusterFirstWithHostNet',
     dnsConfig: dnsConfigOf(container),
     nodeSelector: os === undefined ? undefined : { 'kubernetes.io/os': os, ...(arch && { 'kubernetes.io/arch': arch }) },
-    securityContext: podSecurity(container),
+    securityContext: podSecurity({ ...container, sysctls }),
   }
 }
 
