@@ -3,10 +3,13 @@
 import { SkeinError } from '../../base/errors.js'
 import { setImmediate } from '../../base/timers.js'
 import type { ControlWorld } from '../../control/manager/api/world.js'
+import { parkedForBackup } from '../../control/orchestrator/autoscale/parking.js'
 import type { StoredBlob } from '../../model/data/blob.js'
+import type { Service } from '../../model/spec/service.js'
 import type { Bulk } from '../../protocol/contract/peers/bulk.js'
 import type { PassphraseKey } from '../../protocol/security/index.js'
 import { blobUses } from '../../protocol/store/nouns/blob/queries.js'
+import type { Row } from '../../protocol/store/rows.js'
 import type { Store } from '../../protocol/store/store.js'
 import { fetchPieces } from '../blobs/index.js'
 import { locate } from '../blobs/leader/world.js'
@@ -32,7 +35,8 @@ export async function* backup(
   const { cluster, version: index } = store.view()
   if (cluster === undefined)
     throw new SkeinError('ERR_SKEIN_PRECONDITION', 'the cluster is still being founded; try again', { what: 'founding' })
-  const source = { cluster, index, rows: store.rows(), nowMs: clock.wallMs(), openSecret }
+  const services = new Map(Array.from(store.view().services(), (each) => [each.id, parkedForBackup(store.view(), each)]))
+  const source = { cluster, index, rows: withServices(store.rows(), services), nowMs: clock.wallMs(), openSecret }
   // A blob that is lost for good must not prevent backups. The restore names it.
   const uses = [...blobUses(store.view())].filter(({ blob, image }) => blob.holders.length > 0 && (images || image === undefined))
   const copies = copiesOf(world, new Set(uses.map(({ blob }) => blob)), signal ?? new AbortController().signal)
@@ -42,6 +46,10 @@ export async function* backup(
     // Yield to the event loop between chunks, so that a fast reader cannot starve heartbeats and elections.
     await setImmediate()
   }
+}
+
+function* withServices(rows: Iterable<Row>, services: ReadonlyMap<string, Service>): Generator<Row> {
+  for (const row of rows) yield row.kind === 'service' ? { ...row, record: services.get(row.key) } : row
 }
 
 /** Verifies each piece, so that a backup never holds a damaged copy. */

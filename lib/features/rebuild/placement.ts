@@ -57,15 +57,13 @@ const reasonsMax = 3
 export function planRebuild(view: View, archives: readonly Archive[], machines: ReadonlyMap<string, Machine>): RebuildPlan {
   const sites = [...view.nodes()].sort((a, b) => (a.name < b.name ? -1 : 1)).map((node) => siteOf(view, node, archives, machines))
   const fitting = (group: Group) => sites.filter((site) => obstacleOf(view, group, site) === undefined)
+  const mounted = mountedData(view)
+  // What a removed slot or service has left must not take the path or the room of data that a task waits for.
+  const turnOf = (group: Group) => (ownNamesOf(group).length === 0 ? 2 : group.names.some((name) => mounted.has(name)) ? 0 : 1)
   // Data that has a node of its own name goes first, then the data with the fewest choices, then the largest. Unchanged files come last.
   const groups = groupsOf(view, archives)
     .map((group) => ({ group, choices: view.nodeByName(group.oldNode) ? 0 : fitting(group).length }))
-    .sort(
-      (a, b) =>
-        Number(ownNamesOf(a.group).length === 0) - Number(ownNamesOf(b.group).length === 0) ||
-        a.choices - b.choices ||
-        bytesOf([b.group]) - bytesOf([a.group]),
-    )
+    .sort((a, b) => turnOf(a.group) - turnOf(b.group) || a.choices - b.choices || bytesOf([b.group]) - bytesOf([a.group]))
   const volumes = groups.flatMap(({ group }) => {
     const existing = existingData(view, group, sites)
     const [site] = existing ? [] : fitting(group).sort(byPreference(view, group))
@@ -88,6 +86,16 @@ export function planRebuild(view: View, archives: readonly Archive[], machines: 
     ]
   })
   return { volumes, unmet: unmetConstraints(view) }
+}
+
+/** The bindings of the slots that the services will fill. Parked slots return first. */
+function mountedData(view: View): ReadonlySet<string> {
+  const slots = slotsWithData(view).filter(({ service, specVersion, slot }) => {
+    const replicas = Math.max(1, view.spec(service, specVersion)?.mode.replicas ?? 0)
+    const returning = view.service(service)?.parked?.slice(0, replicas) ?? []
+    return returning.length < replicas || returning.some((each) => each.slot === slot)
+  })
+  return new Set(slots.flatMap((slot) => dataOfTask(view, slot).map(({ name }) => name)))
 }
 
 function siteOf(view: View, node: Node, archives: readonly Archive[], machines: ReadonlyMap<string, Machine>): Site {

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { parkedForBackup } from '../../../lib/control/orchestrator/autoscale/parking.js'
 import {
   countOp,
   decideCount,
@@ -134,6 +135,16 @@ t.test('a restore starts the slot that ran, and not a parked one', async (t) => 
   world.apply(...restoreOps(world.tables, world.id))
   for (const id of world.nodeIds) world.nodeState(id, 'ready')
   t.same(runningSlots(world.run()), [2])
+})
+
+t.test("a restore starts the slots that an operator's scale has left", async (t) => {
+  const world = unready(withData(worldWith()), 2).deploy('v1', { replicas: 2 }).run(10_000)
+  const { id, tables } = world
+  tables.write({ kind: 'service', key: id, record: parkedForBackup(tables, world.web) })
+  world.apply(...restoreOps(tables, id))
+  t.notOk(hasLostItsSlot(tables, { name: '', service: id, slot: 3 }))
+  for (const node of world.nodeIds) world.nodeState(node, 'ready')
+  t.same([runningSlots(world.run()), world.web.parked], [[1, 3], undefined])
 })
 
 t.test('a parked slot waits for its node, and says so, until the node is paused', async (t) => {

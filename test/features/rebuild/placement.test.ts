@@ -100,6 +100,11 @@ const cases: readonly (readonly [string, Scene, Readonly<Record<string, string |
     { '/d@db.1': 'n1', '/d@db.2': 'n2', '/d@db.3': /n1 has other data at that path.*volume rm --force \/d@db.3/ },
   ],
   [
+    'the directory of a slot that is gone does not take the place of one that a task waits for',
+    { nodes: { h2: {} }, services: { db: mounting(1, ['/d']) }, lost: { '/d@db.1': 'h1', '/d@db.2': 'h2' } },
+    { '/d@db.1': 'h2', '/d@db.2': /volume rm --force \/d@db.2/ },
+  ],
+  [
     'a directory does not go into one of another node',
     { nodes: { n1: {} }, lost: { '/d@x.1': 'h1', '/d/in@y.1': 'h2' } },
     { '/d@x.1': /other data at that path/, '/d/in@y.1': 'n1' },

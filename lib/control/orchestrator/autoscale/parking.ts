@@ -8,6 +8,7 @@ import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.j
 import type { Task } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { lastRunOf } from '../../../protocol/store/nouns/volume/queries.js'
+import type { View } from '../../../protocol/store/view.js'
 import type { RolloutContext } from '../rollout/context.js'
 import { slotsOf } from '../slots.js'
 import type { Place } from '../update.js'
@@ -34,6 +35,20 @@ export function parkingOps({ view, service, spec }: RolloutContext, surplus: rea
   const live = [...slotsOf(view, id)].flatMap(({ number }) => (going.has(number) ? [] : withNode(number)))
   const slots = idle.length === 0 ? [] : [...live, ...idle]
   return isDeepStrictEqual(slots, parked) ? [] : [{ op: 'service.parked', id, slots }]
+}
+
+/** A backup has no tasks, so it parks the slots with data unless they count up from 1. The same slots then return. */
+export function parkedForBackup(view: View, service: Service): Service {
+  const { id, parked = [] } = service
+  const spec = view.spec(id, service.specVersion)
+  if (!spec || spec.mode.isGlobal || spec.mode.job || !hasSlotData(service, spec) || levelOf(view.cluster) < 6) return service
+  const live = [...slotsOf(view, id)].filter(({ tasks }) => tasks.some(({ desired }) => desired !== 'remove'))
+  if (parked.length > 0 || live.every(({ number }, at) => number === at + 1)) return service
+  const slots = live.map(({ number: slot }) => {
+    const { node = '', specVersion = 0 } = lastRunOf(view, id, slot) ?? {}
+    return { slot, nodeName: view.node(node)?.name ?? '', specVersion }
+  })
+  return { ...service, parked: slots }
 }
 
 /** True unless an operator has named the present count. A rollback and the end of autoscaling change it as a side effect. */
