@@ -24,6 +24,8 @@ export interface Shell {
   readonly target: string
   /** The server's address at which ssh has arrived. */
   readonly arrival?: string | undefined
+  /** The server's process that ends with this login. */
+  readonly pid?: string | undefined
   /**
    * Runs the script with `sh -e`, and returns its stdout. `args` are its `$1` and so on. Secrets belong in `input`, its stdin.
    * @throws {SkeinError} ERR_SKEIN_SERVER if the script fails, and what `sshFailure` returns
@@ -109,22 +111,20 @@ export async function openShell(target: string, o: SshOptions): Promise<Shell & 
   const ssh = (more: readonly string[], command: string) =>
     spawn('ssh', [...sshArguments(target, o, [...shared, ...more]), command], { signal: o.signal })
   // The connection ends with its stdin, and so with this process.
-  const master = ssh(['-M'], `sh -c 'echo "arrived $SSH_CONNECTION"; exec cat'`)
+  const master = ssh(['-M'], `sh -c 'echo "$$ arrived $SSH_CONNECTION"; exec cat'`)
   const ended = outcomeOf(master)
   const close = async (): Promise<void> => {
     master.kill()
     await ended
     await rm(folder, { recursive: true, force: true })
   }
-  const arrival = await new Promise<string | undefined>((resolve) => {
-    master.stdout.on(
-      'data',
-      (text: string) => text.includes('arrived ') && resolve(/arrived \S+ \d+ (\S+)/.exec(text)?.[1] ?? ''),
-    )
+  const greeting = await new Promise<string | undefined>((resolve) => {
+    master.stdout.on('data', (text: string) => text.includes('arrived ') && resolve(text))
     void ended.then(() => resolve(undefined))
   })
   const start = () => ssh(['-o', 'ControlMaster=no'], starter)
-  if (arrival !== undefined) return { ...shellOf(target, start, o), arrival, [Symbol.asyncDispose]: close }
+  const [, pid, arrival = ''] = /(\d+) arrived (?:\S+ \d+ (\S+))?/.exec(greeting ?? '') ?? []
+  if (greeting !== undefined) return { ...shellOf(target, start, o), arrival, pid, [Symbol.asyncDispose]: close }
   await close()
   o.signal?.throwIfAborted()
   throw sshFailure(target, (await ended).stderr)

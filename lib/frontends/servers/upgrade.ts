@@ -22,7 +22,7 @@ import { upload, uploadAcme } from './install.js'
 import type { NodeOptions } from './node-source.js'
 import { serverError } from './ssh.js'
 import { gateObstacles, holderOf, isVoter, ownHold, restartedTasks, turnOf, weakened } from './upgrade-plan.js'
-import { beginSwitch, endSwitch, type Running, removeOldVersions, runningOn, switchBack } from './upgrade-steps.js'
+import { beginSwitch, claim, endSwitch, type Running, removeOldVersions, runningOn, switchBack } from './upgrade-steps.js'
 
 /** The options of `upgradeServers`. */
 export interface UpgradeOptions extends ChangeOptions, NodeOptions {
@@ -59,6 +59,7 @@ export async function upgradeServers(o: UpgradeOptions): Promise<ServerChange> {
   await using opened = await openServers(o.context.targets, o)
   refuse([...opened.failures.values()])
   const distinct = [...new Map(opened.servers.map((server) => [server.facts.machine, server])).values()]
+  await claim(distinct)
   const servers = await Promise.all(distinct.map(async (server) => ({ ...server, running: await runningOn(server) })))
   // The cluster may have no quorum until an interrupted switch is undone.
   const begun = servers.filter(({ running }) => running.previous !== undefined)
