@@ -39,8 +39,14 @@ export function obstaclesOf(removal: Removal): unknown[] {
       return [serverError(target, 'unreachable', `${why}; if the server is gone for good, add --force`)]
     const other = facts && otherClusterOf(facts, removal.cluster, isKnown)
     if (other) return [serverError(target, 'other-cluster', `it is a node of the cluster ${other}; use that cluster's context`)]
-    return boundData(leaver, removal)
+    const words = 'its cluster cannot be asked which data --purge would delete; start the managers, or add --force'
+    return isBlindPurge(removal) ? [serverError(target, 'data', words)] : boundData(leaver, removal)
   })
+}
+
+/** A removal that was interrupted has passed the check of the data, and has disabled a unit. */
+function isBlindPurge({ cluster, leavers, purge, force }: Removal): boolean {
+  return purge && !force && cluster === undefined && leavers.every(({ facts, isKnown }) => isKnown && facts?.unit?.isEnabled)
 }
 
 /** The directory that a removal has left behind may be deleted from any context. */

@@ -223,6 +223,9 @@ t.test('a removal refuses while data is bound, and replaces a manager', async (t
     [{ volumes, staying: [], force: true }, /^$/],
     [{ leavers: dead }, /no route; .*--force/],
     [{ leavers: dead, volumes, force: true }, /^$/],
+    [{ cluster: undefined, purge: true }, /cannot be asked which data --purge would delete/],
+    [{ cluster: undefined, purge: true, force: true }, /^$/],
+    [{ cluster: undefined, purge: true, leavers: [leaver, { ...leaver, facts: bare(2) }] }, /^$/],
     [{ cluster: 'c2' }, /use that cluster's context/],
   ]
   for (const [more, words] of cases) t.match(obstaclesOf({ ...base, ...more }).join(), words)
