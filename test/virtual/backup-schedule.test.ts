@@ -96,6 +96,8 @@ t.test('a missing mount fails the run, writes nothing, and stays a problem until
   mkdirSync(dir)
   await pass(20_000)
   t.match(await listed(client, 'backup/run'), { detail: /m1 does not see the schedule's skein-marker/ })
+  const finding = (await client.doctor()).findings.find(({ check }) => check === 'backups')
+  t.match(finding, { state: 'watch', text: /^the scheduled backup has failed: .*does not see/ })
   await t.rejects(client.backups.schedule(spec), /does not see/)
   t.same(readdirSync(dir), [])
   t.match(await client.backups.status(), { lastGood: { name: good }, schedule: { state: 'failed' } })

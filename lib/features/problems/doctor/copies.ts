@@ -31,12 +31,15 @@ export function findFailedCopies(cluster: Pick<VolumeTransfers, 'transfers'>, ca
   })
 }
 
-export function findOverdueCopies(cluster: Pick<Cluster, 'problems'>, call: Call): Promise<readonly Finding[]> {
+/** Copies that are overdue, and a schedule of off-site backups that has failed, is overdue or is paused. */
+export function findMissedSchedules(cluster: Pick<Cluster, 'problems'>, call: Call): Promise<readonly Finding[]> {
   return checked(async () => {
-    const overdue = (await cluster.problems(call)).items.filter(({ kind, id }) => kind === 'copies' && id.endsWith('/overdue'))
-    return overdue
-      .slice(0, failuresMax)
-      .map(({ title, detail, remedy }) => warning(`${title.replace('The', 'the')}: ${detail}`, remedy))
+    const { items } = await cluster.problems(call)
+    const overdue = items.filter(({ kind, id }) => kind === 'copies' && id.endsWith('/overdue')).slice(0, failuresMax)
+    return [...overdue, ...items.filter(({ kind }) => kind === 'backup')].map(({ kind, title, detail, remedy }) => ({
+      ...warning(`${title.charAt(0).toLowerCase()}${title.slice(1)}: ${detail}`, remedy),
+      check: kind === 'backup' ? 'backups' : 'copies',
+    }))
   })
 }
 

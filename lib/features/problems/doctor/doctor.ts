@@ -12,7 +12,7 @@ import { headOf, invalidOption } from '../../../protocol/contract/call-options.j
 import type { Cluster } from '../../../protocol/contract/cluster.js'
 import type { Diagnosis, DoctorOptions, Finding } from '../../../protocol/contract/insight/doctor.js'
 import type { HostReport, Node } from '../../../protocol/contract/nodes.js'
-import { findCopies, findFailedCopies, findOverdueCopies, findUnsaved } from './copies.js'
+import { findCopies, findFailedCopies, findMissedSchedules, findUnsaved } from './copies.js'
 import type { Facts } from './findings.js'
 import { findHosts } from './hosts.js'
 import { findSafety } from './safety.js'
@@ -62,7 +62,7 @@ async function findAll(flow: Workflow, everywhere: Everywhere, ref: string | und
         await Promise.all([
           findCopies({ checkBlobs: (o) => calls.call('blobs.check', {}, o) }, call),
           findFailedCopies(everywhere, call),
-          findOverdueCopies(everywhere, call),
+          findMissedSchedules(everywhere, call),
           findUnsaved({ status: (o) => calls.call('backups.status', {}, o) }, call),
         ])
       ).flat()
