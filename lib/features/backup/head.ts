@@ -63,6 +63,6 @@ function factsIn(text: string, file: string): BackupHead {
   }
 }
 
-function checksum(text: string): string {
+export function checksum(text: string): string {
   return crc32(text).toString(16).padStart(8, '0')
 }

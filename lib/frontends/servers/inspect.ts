@@ -52,6 +52,8 @@ export interface Unit extends UnitText {
   /** Whether skein has written the unit, and no drop-in replaces its command. */
   readonly isOwn: boolean
   readonly isActive: boolean
+  /** Also true between the attempts of a peer that keeps failing. */
+  readonly isStarting?: boolean
   readonly isEnabled: boolean
   /** The flags and the environment as the peer receives them. */
   readonly expanded: { readonly flags: readonly string[]; readonly env: UnitText['env'] }
@@ -175,7 +177,8 @@ function chooseUnit(target: string, text: string) {
   const all = text.split(/^@unit /m).flatMap((part) => {
     const [name = '', active, enabled] = part.slice(0, part.indexOf('\n')).split(' ')
     const unit = readUnit(part)
-    return unit === undefined ? [] : { ...unit, name, isActive: active === 'active', isEnabled: enabled === 'enabled' }
+    const state = { isActive: active === 'active', isStarting: active === 'activating', isEnabled: enabled === 'enabled' }
+    return unit === undefined ? [] : { ...unit, name, ...state }
   })
   const used = all.length > 1 ? all.filter(({ isActive, isEnabled }) => isActive || isEnabled) : all
   if (all.length < 2 || used.length === 1) return used[0]

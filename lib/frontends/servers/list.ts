@@ -16,7 +16,7 @@ export interface ListedServer {
   /** The node's state, as the cluster sees it. */
   readonly state: Node['state']
   /** Whether systemd runs the peer. */
-  readonly unit: 'running' | 'stopped' | 'missing' | undefined
+  readonly unit: 'running' | 'starting' | 'stopped' | 'missing' | undefined
   /** The installed version, or else the one that the node has reported. */
   readonly version: string | undefined
   /** Where other servers dial it. */
@@ -53,7 +53,7 @@ export async function listServers(o: SshOptions & { readonly context: ServerCont
     name: node?.name ?? facts?.identity?.name,
     role: node?.role ?? facts?.identity?.role,
     state: node?.state ?? 'unknown',
-    unit: facts && (facts.unit?.isActive ? 'running' : facts.unit ? 'stopped' : 'missing'),
+    unit: facts && (facts.unit?.isActive ? 'running' : facts.unit?.isStarting ? 'starting' : facts.unit ? 'stopped' : 'missing'),
     version: facts?.current ?? node?.description?.software?.version,
     address: node?.address ?? facts?.identity?.address,
     why: why || trouble || (node === undefined ? 'it is no node of the cluster' : node.state === 'ready' ? '' : node.why),

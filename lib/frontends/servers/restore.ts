@@ -30,7 +30,7 @@ export async function openFounding(o: RestoreServersOptions, servers: readonly S
   const run = await openSource('addServers: restore', { ...source, run: earlier ?? asked, signal }, systemClock)
   return {
     summary: `${earlier ? 'go on with the' : 'found a new cluster as a'} ${isRehearsal ? 'rehearsal' : 'rebuild'} of the run ${run.name}`,
-    notes: warningsOf(run),
+    notes: [...warningsOf(run), 'a run holds no settings of servers; give those again, such as --acme-email and --trusted-proxy'],
     /** Fills the first server's directory. */
     async prepare(shell: Shell, dir: string, name: string): Promise<void> {
       const head: RunHead = {

@@ -4,3 +4,6 @@ export const sharedFlags: readonly string[] = [
   ...['http-port', 'https-port', 'http', 'trusted-proxy', 'trusted-network', 'log-keep', 'log-size'],
   ...['allow-privileged', 'address-pool', 'credential-helper'],
 ]
+
+/** The shared flags that may have several values. */
+export const repeatedFlags: readonly string[] = ['trusted-proxy', 'address-pool', 'credential-helper']

@@ -2,6 +2,7 @@ import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
 import { backupBytes } from '../../../lib/features/backup/index.js'
+import { rebuildPrinter } from '../../../lib/frontends/cli/commands/data/rebuild.js'
 import { keyFromPassphrase } from '../../../lib/protocol/security/index.js'
 import { applyCommand } from '../../../lib/protocol/store/apply.js'
 import { Tables } from '../../../lib/protocol/store/index.js'
@@ -42,4 +43,11 @@ t.test('backup writes what the cluster gives, and restore makes a directory from
   const fed = fakeWorld({ cwd, env, readStdin: async () => Buffer.concat(world.state.backup) })
   t.equal(await run(fed, 'restore - --dir piped'), 0, fed.err())
   t.match(fed.out(), /keys 1,/)
+})
+
+t.test("a rebuild's cure for a constraint is quoted for the shell", async (t) => {
+  const lines: string[] = []
+  const print = rebuildPrinter(fakeWorld({}), (line) => lines.push(line))
+  print({ type: 'plan', volumes: [], unmet: [{ service: 'db', constraint: "node.labels.rack==ann's" }] })
+  t.match(lines, ["--constraint-rm 'node.labels.rack==ann'\\''s'"])
 })

@@ -1,11 +1,11 @@
 /** A run's head and manifest. See docs/reference/backup-format.md. Pure. */
-import { crc32 } from 'node:zlib'
 import { SkeinError } from '../../../base/errors.js'
 import { releaseLevel } from '../../../base/version.js'
 import { array, boolean, natural, object, oneOf, optional, type Read, string } from '../../../base/wire/decode.js'
 import { type InNamespace, qualifiedName } from '../../../model/tenants/namespace.js'
 import type { BackupRun } from '../../../protocol/contract/data/off-site.js'
 import { ofNewerRelease } from '../faults.js'
+import { checksum } from '../head.js'
 import { objectName } from './layout.js'
 
 const format = 1
@@ -91,8 +91,4 @@ export function completeRun(manifest: Manifest, sizeBytes: number): BackupRun {
   const lacks = missing.map((each) => `${labelOf(each)} (${each.why})`).join(', ')
   const words = `the run ${name} is incomplete: it lacks ${lacks}; mend that, and back up again`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'incomplete run' })
-}
-
-function checksum(text: string): string {
-  return crc32(text).toString(16).padStart(8, '0')
 }

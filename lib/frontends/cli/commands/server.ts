@@ -2,7 +2,7 @@ import { resolve } from 'node:path'
 import { type Command, Option } from 'commander'
 import { invalidOption } from '../../../model/options.js'
 import type { ChangeOptions, ListedServer, ServerChange, ServerContext, ServerPlan, ServerSettings } from '../../servers/index.js'
-import { sharedFlags } from '../../servers/shared-flags.js'
+import { repeatedFlags, sharedFlags } from '../../servers/shared-flags.js'
 import { type Act, formatOption } from '../command.js'
 import { type Context, checkContextName, chosenContext, readContexts, writeContexts } from '../contexts.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
@@ -97,7 +97,7 @@ function withSettings(command: Command, up: Command): Command {
     )
     const check = (text: string, before: string | readonly string[] = []) => {
       parseArg?.(text, undefined)
-      return description.includes('repeated') ? [before, text].flat() : text
+      return repeatedFlags.includes(name) ? [before, text].flat() : text
     }
     command.addOption(required ? option.argParser(check) : option)
   }
@@ -221,7 +221,7 @@ async function addAll(session: Session, targets: readonly string[], given: Insta
     throw invalidOption('new-context', `new-context: ${flags.newContext} exists already; --context joins its cluster`, undefined)
   const change = await (await servers()).addServers({ ...installOptions(session, flags), ...options, targets, restore })
   const done = restore
-    ? 'the cluster is restored, with all its data'
+    ? 'the cluster is restored, with all the data that the run holds'
     : 'the servers are ready; skein deploy runs your stack on them'
   return report(session, change, flags, done)
 }

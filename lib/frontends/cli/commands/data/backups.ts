@@ -50,7 +50,7 @@ export function addOffSiteCommands(program: Command, act: Act): void {
 
 export async function backUpTo(session: Session, url: string): Promise<ExitCode> {
   const { output, signal } = session
-  const target = { ...targetOf(session, url), passphrase: await passphraseOf(session) }
+  const target = { ...targetAt(session.world, url), passphrase: await passphraseOf(session) }
   let named: readonly string[] = []
   const run = await (await session.cluster()).backups.run(target, {
     signal,
@@ -72,7 +72,7 @@ async function schedule(session: Session, url: string | undefined, flags: Schedu
     throw invalidOption('url', 'url: a schedule is replaced as a whole, so give its URL too', undefined)
   }
   const spec = {
-    ...targetOf(session, url),
+    ...targetAt(session.world, url),
     passphrase: await passphraseOf(session),
     cron,
     timezone,
@@ -117,7 +117,7 @@ async function list(session: Session, url: string | undefined): Promise<ExitCode
   const nowMs = session.world.clock.wallMs()
   const backups = url === undefined ? (await session.cluster()).backups : undefined
   if (backups !== undefined) for (const line of backupLines(await backups.status(call), nowMs)) output.say(line)
-  const items = await (backups?.list(call) ?? listBackups({ ...targetOf(session, url ?? ''), signal }))
+  const items = await (backups?.list(call) ?? listBackups({ ...targetAt(session.world, url ?? ''), signal }))
   const columns: readonly Column<StoredRun>[] = [
     { head: 'RUN', text: ({ name }) => name },
     { head: 'AGE', text: ({ startedAt }) => age(startedAt, nowMs) },
@@ -131,14 +131,19 @@ async function list(session: Session, url: string | undefined): Promise<ExitCode
 async function verify(session: Session, url: string, flags: { readonly run?: string }): Promise<ExitCode> {
   const { verifyBackup } = await import('../../../../features/backup/stored-runs.js')
   const { output, signal } = session
-  const run = await verifyBackup({ ...targetOf(session, url), passphrase: await passphraseOf(session), run: flags.run, signal })
+  const run = await verifyBackup({
+    ...targetAt(session.world, url),
+    passphrase: await passphraseOf(session),
+    run: flags.run,
+    signal,
+  })
   for (const line of lackLines(run)) output.say(line)
   output.value(run, `✔ ${runText(run)}; every byte is as it was written`, run.name)
   return exitCodes.done
 }
 
-function targetOf({ world }: Session, url: string): BackupTarget {
-  return { url, s3: s3From(world.env) }
+export function targetAt({ env }: Session['world'], url: string): BackupTarget {
+  return { url, s3: s3From(env) }
 }
 
 function planLines({ pauses, leftOut }: BackupPlan): readonly string[] {

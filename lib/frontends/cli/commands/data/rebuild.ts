@@ -2,7 +2,7 @@
 
 import { type Command, Option } from 'commander'
 import { isSkeinError } from '../../../../base/errors.js'
-import { s3From } from '../../../../model/data/off-site.js'
+import { commandText } from '../../../../base/text/command-text.js'
 import { shellName } from '../../../../model/data/volume.js'
 import { invalidOption } from '../../../../model/options.js'
 import { qualifiedName } from '../../../../model/tenants/namespace.js'
@@ -13,6 +13,7 @@ import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { amountText } from '../../print/transfer-progress.js'
 import type { Session } from '../../session.js'
 import type { CliWorld } from '../../world.js'
+import { targetAt } from './backups.js'
 
 export interface RestoreFlags {
   readonly restore?: string
@@ -30,10 +31,10 @@ export function addRestoreFlags(command: Command): Command {
 }
 
 /** Undefined without `--restore`. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
-export function targetOf({ env }: CliWorld, { restore: url, run, rehearse }: RestoreFlags) {
+export function targetOf(world: CliWorld, { restore: url, run, rehearse }: RestoreFlags) {
   if (url === undefined && (run ?? rehearse) !== undefined)
     throw invalidOption('restore', 'name the target with --restore URL', url)
-  return url === undefined ? undefined : { url, s3: s3From(env) }
+  return url === undefined ? undefined : targetAt(world, url)
 }
 
 export function cautionOf(isRehearsal: boolean): string {
@@ -63,7 +64,7 @@ export function rebuildPrinter({ clock }: CliWorld, say: (line: string) => void)
     for (const each of event.unmet) {
       // The tasks cannot start yet, so a command that waited for them would fail.
       const remedy = withNamespaceFlag(
-        `skein service update ${each.service} --detach --constraint-rm '${each.constraint}'`,
+        commandText(['skein', 'service', 'update', each.service, '--detach', '--constraint-rm', each.constraint]),
         each.namespace,
       )
       say(`${qualifiedName(each, each.service)}: no node meets ${each.constraint}; add or label such a node, or run ${remedy}`)

@@ -5,7 +5,6 @@ import { resolve } from 'node:path'
 import { type Command, Option } from 'commander'
 import { messageOf } from '../../../../base/errors.js'
 import { memory } from '../../../../base/text/size-text.js'
-import { s3From } from '../../../../model/data/off-site.js'
 import { undoWords } from '../../../../model/data/restore.js'
 import { ageText } from '../../../../model/data/transfer.js'
 import { bindCommand, isCalled } from '../../../../model/data/volume.js'
@@ -20,6 +19,7 @@ import type { Column } from '../../print/print.js'
 import { amountText, TransferProgress } from '../../print/transfer-progress.js'
 import type { Session } from '../../session.js'
 import { removeEach } from '../remove-each.js'
+import { targetAt } from './backups.js'
 
 export function addTransferCommands(add: (usage: string, words: string) => Command, act: Act): void {
   const detach = ['-d, --detach', 'do not wait'] as const
@@ -140,7 +140,7 @@ async function restore(session: Session, name: string, flags: Flags): Promise<Ex
   const { to, copy, all, from: url, run, force = false } = flags
   if (url === undefined && run !== undefined) throw invalidOption('from', 'name the target of the run with --from URL', url)
   if (url !== undefined) {
-    const source = { url, run, s3: s3From(session.world.env), passphrase: await passphraseOf(session) }
+    const source = { ...targetAt(session.world, url), run, passphrase: await passphraseOf(session) }
     const { rebuild } = await session.cluster()
     return await follow(session, flags, (_volumes, o, { onBytes, onWarning }) =>
       rebuild.restoreVolume(name, source, { ...o, to, force, onBytes, onWarning }),
