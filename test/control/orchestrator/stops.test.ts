@@ -147,6 +147,13 @@ t.test("a restore starts the slots that an operator's scale has left", async (t)
   t.same([runningSlots(world.run()), world.web.parked], [[1, 3], undefined])
 })
 
+t.test('a scale to 0 and back returns to the slot whose volume was in use', async (t) => {
+  const task = { driver: 'docker', image: 'db', mounts: [{ type: 'volume', source: 'db-{{.Task.Slot}}', target: '/d' }] } as const
+  const world = unready(new World({ replicas: 2, update, task }, { level: 6, drivers: ['docker'] }), 1)
+  const slots = [1, 0, 1].map((replicas) => runningSlots(world.deploy('v1', { replicas }).run(10_000)))
+  t.same([slots, world.web.parked], [[[2], [], [2]], undefined])
+})
+
 t.test('a parked slot waits for its node, and says so, until the node is paused', async (t) => {
   const task = { command: ['true'], resources: { reserve: { cpus: 5 } } }
   const world = scaled(withData(worldWith({ autoscale, task })), 0)

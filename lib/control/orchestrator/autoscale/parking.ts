@@ -23,7 +23,11 @@ export function hasSlotData({ id, imageVolumesVersion }: Service, spec: Resolved
  */
 export function parkingOps({ view, service, spec }: RolloutContext, surplus: readonly Task[]): readonly Op[] {
   const { id, parked = [] } = service
-  const parks = surplus.length > 0 && !spec.mode.isGlobal && isUnasked(service) && hasSlotData(service, spec)
+  const parks =
+    surplus.length > 0 &&
+    !spec.mode.isGlobal &&
+    (isUnasked(service) || stopsWithGaps(id, spec, surplus)) &&
+    hasSlotData(service, spec)
   if ((!parks && parked.length === 0) || levelOf(view.cluster) < 6) return []
   const withNode = (slot: number): readonly ParkedSlot[] => {
     const { node: on = '', specVersion = 0 } = lastRunOf(view, id, slot) ?? {}
@@ -56,6 +60,14 @@ function isUnasked({ autoscaled, previous, rollout, updatedAtMs }: Service): boo
   return (
     (autoscaled ?? previous?.autoscale) !== undefined || (rollout?.rollback !== undefined && rollout.startedAtMs >= updatedAtMs)
   )
+}
+
+/** A scale to 0 and back would fill the lowest slots. After an earlier scale-down, their bound data may be outdated. */
+function stopsWithGaps(service: string, spec: ResolvedServiceSpec, surplus: readonly Task[]): boolean {
+  if (spec.mode.replicas > 0) return false
+  const count = new Set(surplus.map(({ slot }) => slot)).size
+  const boundBy = (slot: number) => dataOf(spec, service, slot).filter(({ binds }) => binds)
+  return surplus.some(({ slot }) => slot > count) && !isDeepStrictEqual(boundBy(1), boundBy(2))
 }
 
 /** The numbers of the parked slots that are not among `places`, in the order of their return. */
