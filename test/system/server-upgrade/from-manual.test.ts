@@ -38,7 +38,8 @@ async function installByManual(servers: Servers): Promise<void> {
   mkdirSync(old)
   unpack('third', join(old, 'skein'))
   const listed = execFileSync('npm', ['ls', '--omit=dev', '--omit=peer', '--all', '--parseable', '--offline'], { cwd: root })
-  const modules = String(listed).match(/node_modules\/.*/g) ?? []
+  // Release 0.5.0 also loads two packages that are bundled now.
+  const modules = [...(String(listed).match(/node_modules\/.*/g) ?? []), 'node_modules/croner', 'node_modules/msgpackr']
   const inSkein = ['--transform', 's,^node_modules,skein/node_modules,S']
   execFileSync('tar', [
     '-czf',
