@@ -128,12 +128,14 @@ function serviceEntryOf(view: View, id: string): CatalogService | undefined {
   const [service, spec] = [view.service(id), reachableSpecOf(view, id)]
   if (spec === undefined) return undefined
   const { task, ports = [], drainMs } = spec
-  const { namespace, networks, container: { aliases } = {} } = task
+  const { namespace, networks, container: { aliases, hostname = '' } = {} } = task
   const names = namespace === undefined ? namesOf(spec) : { name: id, tenant: { namespace, ...namesOf(spec) } }
   return {
     id,
     ...names,
     ...(aliases && { aliases }),
+    // A name with a dot would hide a public host, and a template differs for each task.
+    ...(/^[-\w]+$/.test(hostname) && { hostname: hostname.toLowerCase() }),
     networks,
     ports,
     ...(service && gaugeEntryOf(service)),

@@ -12,6 +12,8 @@ export interface CatalogService extends InNamespace {
   readonly stack?: string
   /** Further host names, by the name of the network. */
   readonly aliases?: Readonly<Record<string, readonly string[]>>
+  /** The containers' `hostname`, which their engine resolves only on their own node. */
+  readonly hostname?: string
   /**
    * How a namespace's service travels; `name` is then its id. Releases without namespaces would take the real name for a service
    * of `default`. A `Catalog` spreads these fields over the entry.

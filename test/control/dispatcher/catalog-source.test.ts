@@ -6,6 +6,7 @@ import { diedNodeMessage, keptNodeMessage, stoppedNodeMessage } from '../../../l
 import { taskId } from '../../../lib/model/tasks/task.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { Catalog } from '../../../lib/runtime/discovery/index.js'
+import { namesOn } from '../../../lib/runtime/discovery/service-names.js'
 import { found, node, openHarness } from '../../protocol/store/harness.js'
 
 const [id, nodeId] = ['web000000000', 'node00000000']
@@ -60,6 +61,17 @@ t.test('a worker that reads at any pace ends with the ready tasks of the tables'
     t.strictSame([table.services(), table.tasksOf(id), follow()], [[], [], undefined])
   }
   t.ok(readyCount > 100)
+})
+
+t.test("a plain hostname resolves on every node, unless it is another service's name", async (t) => {
+  for (const [hostname, names] of Object.entries({ Shop: ['shop', 'web'], 'example.com': ['web'], 'n{{.Task.Slot}}': ['web'] })) {
+    const { table, follow } = await cluster(1, { image: 'web', container: { hostname } })
+    follow()
+    const web = table.service(id)!
+    const [network, shop] = [web.networks[0]!.id, { ...web, id: 'other', name: 'shop' }]
+    t.same([...namesOn(network, [web]).keys()].sort(), names)
+    t.same(namesOn(network, [web, shop]).get('shop'), [shop])
+  }
 })
 
 t.test('a container stays listed as away while the cluster waits for its peer', async (t) => {
