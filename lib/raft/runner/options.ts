@@ -119,6 +119,7 @@ export function resolveRunnerOptions(options: RaftRunnerOptions): ResolvedRunner
     throw unexpectedOption('dir', resolved.dir, 'the path of a directory')
   if (typeof resolved.random !== 'function')
     throw unexpectedOption('random', resolved.random, 'a function giving numbers in [0, 1)')
+  if (typeof resolved.entriesOf !== 'function') throw unexpectedOption('entriesOf', resolved.entriesOf, 'a function')
   for (const [name, methods] of Object.entries(parts)) part(resolved, name as keyof typeof parts, methods)
   return Object.freeze(resolved)
 }

@@ -88,6 +88,7 @@ t.test('everything else among the options is refused when it is not what it must
     ['transport', [null, 'tcp', {}]],
     ['clock', [null, Date, { now: () => 0 }]],
     ['random', [null, 0.5, {}]],
+    ['entriesOf', [null, {}]],
     ['files', [null, {}, 'node:fs']],
   ]
   for (const [option, values] of rows) {
@@ -112,6 +113,7 @@ t.test('the test tables cover every option', (t) => {
     'transport',
     'clock',
     'random',
+    'entriesOf',
     'files',
   ]
   const known = new Set([...Object.keys(wholeNumbers), ...others, ...flags])
