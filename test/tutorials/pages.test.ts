@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import t, { type Test } from 'tap'
-import { page, root } from '../documents.js'
+import { page, read, root } from '../documents.js'
 import { freePort } from '../support/ports.js'
 import { fits, follow } from './reader.js'
 import { Terminal } from './terminal.js'
@@ -31,6 +31,17 @@ async function openTerminal(t: Test): Promise<{ terminals: Record<string, Termin
   await terminal.type(npmAndNpx)
   return { terminals: { '': terminal }, dir }
 }
+
+t.test("the README's app shares its jobs among three copies, which end on SIGTERM", options, async (t) => {
+  const ports = [await freePort(), await freePort(), await freePort()]
+  const [, section = ''] = /## An app that clusters itself\n(.*?)\n## /s.exec(read('README.md')) ?? []
+  const text = section.replace(/\b700([123])\b/g, (_, number) => String(ports[number - 1]))
+  const { terminals, dir } = await openTerminal(t)
+  await follow(t, text, { terminals, varying: [/mail \S+/g] })
+  await terminals['']?.type('wait')
+  const mails = readFileSync(join(dir, 'app.log'), 'utf8').match(/sends mail \d+/g) ?? []
+  t.ok(new Set(mails).size >= 3)
+})
 
 t.test('app.md: three processes share their state, and outlive their leader', options, async (t) => {
   const { terminals, dir } = await openTerminal(t)
