@@ -1,5 +1,5 @@
 /**
- * peer: the composition root. Wires everything below into one running peer and decides nothing.
+ * peer: the composition root. Wires everything below into one running peer, and founds or joins its cluster.
  *
  * May import: all lower layers. Must never know: the command line.
  * @module

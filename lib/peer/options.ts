@@ -103,7 +103,7 @@ export interface PeerOptions extends ThreadOptions {
   readonly logger?: Logger | undefined
   /** Serves the dashboard; `peer.dashboard.link()` or an access key is the way in. */
   readonly dashboard?: DashboardOptions | undefined
-  /** Serves /metrics, /livez and /readyz on host:port, without authentication. */
+  /** Serves /metrics, /livez, /readyz and /servingz on host:port, without authentication. */
   readonly monitoring?: { readonly listen: string } | undefined
   /** Stops the peer when aborted. */
   readonly signal?: AbortSignal | undefined
