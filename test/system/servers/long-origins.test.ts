@@ -7,6 +7,7 @@ import { outcomeOf, serversObstacle } from '../../support/servers.js'
 import { open } from './support.js'
 
 const oldRelease = fileURLToPath(new URL('../../../../../shared/releases/skein-0.5.0.tgz', import.meta.url))
+const modules = fileURLToPath(new URL('../../../../node_modules', import.meta.url))
 const [skip, timeout] = [serversObstacle() ?? false, 840_000]
 t.setTimeout(timeout)
 
@@ -57,10 +58,11 @@ t.test('an installation by the manual of 0.5.0 is adopted', { skip: skip || lack
   const pack = `import { packSkein } from '${new URL('../../../lib/frontends/servers/parcel.js', import.meta.url)}'
     process.stdout.write(packSkein()[process.argv[1]].archive())`
   const send = `node --input-type=module -e "$1" skein | ssh -F $0 $2 'tar -xz node_modules'
+    tar -C "$3" -c croner msgpackr | ssh -F $0 $2 'tar -x -C node_modules'
     node --input-type=module -e "$1" acme | ssh -F $0 $2 'mkdir node_modules/acme-client; tar -xz -C node_modules/acme-client'`
   for (const n of [1, 2]) {
     await copy(n, oldRelease, '/root/old.tgz')
-    t.match(await outcomeOf(start(['sh', '-ec', send, sshConfig, pack, `root@h${n}`])), { code: 0 })
+    t.match(await outcomeOf(start(['sh', '-ec', send, sshConfig, pack, `root@h${n}`, modules])), { code: 0 })
   }
   await on(
     1,
