@@ -65,7 +65,7 @@ function boundData({ target, node }: Leaver, { volumes, staying, force }: Remova
       commandText(['skein', 'volume', ...words, ...(namespace ? ['--namespace', namespace] : [])])
     if (node.state === 'down') return `start its tasks on a copy with ${command('restore', name)}, or add --force`
     if (staying.length === 0) return `no server is left for it; delete it with ${command('rm', name)}, or add --force`
-    return `move it first: ${command('move', name, to?.name ?? 'NODE')}`
+    return `move it first: ${command('move', name, '--to', to?.name ?? 'NODE')}`
   }
   return boundTo(node, volumes).map((each) => serverError(target, 'data', `${each.name} has its data there; ${remedyOf(each)}`))
 }

@@ -217,7 +217,7 @@ t.test('a removal refuses while data is bound, and replaces a manager', async (t
   const dead = [{ ...leaver, facts: undefined, failure: new Error('no route'), node: { ...nodes[0], state: 'down' } as Node }]
   const cases: readonly (readonly [Partial<Removal>, RegExp])[] = [
     [{}, /^$/],
-    [{ volumes, force: true, purge: true }, /move it first: skein volume move db h2 --namespace shop$/],
+    [{ volumes, force: true, purge: true }, /move it first: skein volume move db --to h2 --namespace shop$/],
     [{ volumes: [{ name: 'site', node: 'id-h1', isUnchanged: true }] }, /^$/],
     [{ volumes, staying: [] }, /skein volume rm db .*--force/],
     [{ volumes, staying: [], force: true }, /^$/],
