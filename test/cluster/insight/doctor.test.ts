@@ -35,9 +35,10 @@ t.test('skein doctor asks a real cluster: no second manager may stop while one i
   t.not(healthy.clocks.state, 'stop', 'one machine, one clock')
 
   await m3.stop()
+  // Gossip and Raft each notice in their own time.
   const heldUp = await eventually('the others notice', async () => {
     const found = await examine()
-    return found.nodes.state === 'watch' && found.quorum.state === 'stop' ? found : undefined
+    return /down/.test(found.nodes.text) && found.quorum.text.startsWith('2 of 3') ? found : undefined
   })
   t.equal(heldUp.safe, false)
   t.match(heldUp.quorum, { text: '2 of 3 managers answer, and 2 are needed', remedy: 'bring back m3' })
@@ -45,6 +46,7 @@ t.test('skein doctor asks a real cluster: no second manager may stop while one i
   t.equal((await examine('m3')).quorum.state, 'fine', 'the one that is away may stay away')
 
   await m2.stop()
+  await eventually('the last one has no leader', async () => (await m1.clusterStatus()).quorum.reachable === 1)
   const alone = await examine('m3')
   t.match(alone.quorum, { state: 'stop', text: '1 of 3 managers answer, and 2 are needed' }, 'without a leader it answers too')
 
