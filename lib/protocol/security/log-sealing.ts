@@ -8,19 +8,17 @@
  * Every command keeps an entry of its own, and takes effect only when that entry is applied. A new leader may cut a batch short.
  */
 import { SkeinError } from '../../base/errors.js'
-import { isSealed, RecordSealer, type RecordSealing } from './record-sealer.js'
+import { isSealed, RecordSealer, type RecordSealing, sealMark } from './record-sealer.js'
 
 /** The first level at which every manager opens a batch. */
 export const sealedBatchLevel = 6
 
-/** No msgpack value, and so no command, starts with this byte. */
-const mark = 0xc1
-const continuation = Buffer.alloc(1, mark)
+const continuation = Buffer.alloc(1, sealMark)
 const lengthBytes = 4
 
 /** Whether the entry's command is stored in an earlier entry. */
 export function isContinuation(data: Uint8Array): boolean {
-  return data.length === 1 && data[0] === mark
+  return data.length === 1 && data[0] === sealMark
 }
 
 export class LogSealing {
@@ -73,13 +71,13 @@ export class LogSealing {
       return own
     }
     const plain = isSealed(data) ? this.#sealer.open(data, `entry ${index} of the raft log`) : data
-    return plain[0] === mark ? split(plain) : [plain]
+    return plain[0] === sealMark ? split(plain) : [plain]
   }
 }
 
 function joined(commands: readonly Uint8Array[]): Uint8Array {
   const whole = Buffer.allocUnsafe(commands.reduce((sum, { length }) => sum + lengthBytes + length, 1))
-  let at = whole.writeUInt8(mark)
+  let at = whole.writeUInt8(sealMark)
   for (const command of commands) {
     at = whole.writeUInt32BE(command.length, at)
     whole.set(command, at)

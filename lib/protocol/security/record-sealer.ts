@@ -13,7 +13,7 @@ import { Slab } from '../../base/slab.js'
 import { sealKeyBytes } from './seal.js'
 
 /** No msgpack value starts with this byte, so it distinguishes sealed records from plaintext ones. */
-const version = 0xc1
+export const sealMark = 0xc1
 const saltBytes = 16
 const counterBytes = 8
 const headBytes = 1 + saltBytes + counterBytes
@@ -37,7 +37,7 @@ export type RecordPurpose = 'raft log' | 'snapshots' | 'tables'
 
 /** False for plaintext records written before sealing was introduced. */
 export function isSealed(bytes: Uint8Array): boolean {
-  return bytes[0] === version
+  return bytes[0] === sealMark
 }
 
 /** A key for one use of the data key. @see RFC 5869 */
@@ -68,7 +68,7 @@ export class RecordSealer {
   /** @param place The record's location, as associated data. `open` needs the same value. Default: empty. */
   seal(plain: Uint8Array, place: Uint8Array = nowhere): Uint8Array {
     const whole = this.#slab.take(sealedExtraBytes + plain.length)
-    whole[0] = version
+    whole[0] = sealMark
     whole.set(this.#salt, 1)
     writeCounter(whole, this.#sealed++)
     const cipher = createCipheriv(algorithm, this.#key, nonceOf(whole))

@@ -82,8 +82,7 @@ export class Draft {
   }
 
   #mustKeep({ kind, key }: Row): boolean {
-    // Nobody asks for one change of each job, and a rollback may as well undo every write. That saves hashing their keys.
-    if (kind === 'queueJob') return true
+    if (kinds[kind].keepsEveryWrite) return true
     const keys = this.#touched.get(kind) ?? new Set()
     if (keys.has(key)) return false
     this.#touched.set(kind, keys.add(key))

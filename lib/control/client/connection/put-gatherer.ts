@@ -34,7 +34,9 @@ interface Waiting {
 
 /**
  * Sends small puts that are made at the same moment as one call, which halves their cost on both ends. A first put that left at
- * once would cost every manager a second sync. Each put stays a command of its own, with its own request id, version and error, and calls keep their order.
+ * once would cost every manager a second sync.
+ *
+ * Each put stays a command of its own, with its own request id, version and error, and calls keep their order.
  */
 export class PutGatherer implements ControlCaller {
   readonly #caller: ControlCaller

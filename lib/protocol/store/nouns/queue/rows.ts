@@ -79,7 +79,14 @@ function unheld(job: JobRecord): JobRecord {
 export const queues = noun({
   kinds: {
     queue: kindOfRow({ code: 36, key: string, form: queueForm, backup: { save: unchanged, restore: unchanged } }),
-    queueJob: kindOfRow({ code: 37, key: string, form: jobForm, backup: { save: unheld, restore: unchanged }, isFlat: true }),
+    queueJob: kindOfRow({
+      code: 37,
+      key: string,
+      form: jobForm,
+      backup: { save: unheld, restore: unchanged },
+      isFlat: true,
+      keepsEveryWrite: true,
+    }),
   },
   open() {
     const all = new QueueTables()
