@@ -60,8 +60,9 @@ export async function imageRows(lab: Lab, megabytes: number, runs: number): Prom
       theirs.push(await secondsOf(() => throughRegistry(laptop, engines, `${registry}/app:${run}`)))
     }
     clearInterval(sampler)
+    const bar = (await laptop.hasContainerdStore()) ? 2 : 1.2
     return [
-      timesRival(`an image of ${megabytes} MB to three nodes, s`, median(ours), median(theirs), 1.2, 'less'),
+      timesRival(`an image of ${megabytes} MB to three nodes, s`, median(ours), median(theirs), bar, 'less'),
       atMost('received by a node when a layer of 1 MB is new', Number(Math.max(...changes).toFixed(2)), 2, 'MB'),
       atMost('images: extra memory of a peer', Math.round(extraMegabytes), 100, 'MB'),
       atMost('images: elections', (await cluster.clusterStatus()).term - term, 0, ''),
