@@ -20,6 +20,16 @@ export const exceptions: readonly Rule[] = [
     covers: (finding, { setting, ledger }) => lacksTask(finding) && setting.shape !== 'start-first' && ledger.replacesLoneTask,
   },
   {
+    name: 'the operator has stopped the service',
+    reason: 'No task is wanted, and the first one after the stop takes its time.',
+    covers: (finding, { ledger }) => lacksTask(finding) && ledger.isStopped,
+  },
+  {
+    name: 'a deploy to a stopped service ends as pending',
+    reason: 'No task could try the version. Its rollout goes on after the start, and its records get no such excuse.',
+    covers: ({ kind }, world) => kind === 'success' && world.ledger.isStopped && world.running().length === 0,
+  },
+  {
     name: 'a canary fails its share',
     reason: 'These errors are the evidence against the version. The judge of shares limits them.',
     covers: ({ kind, version = '' }, { ledger }) => kind === 'error-answer' && ledger.unpromoted.has(version),

@@ -37,7 +37,6 @@ export const exemptions: Readonly<Record<string, readonly Verb[]>> = {
   'They define what a spec may name, which reaches a service only through a deploy.': [
     'networks.create',
     'networks.remove',
-    'secrets.create',
     'secrets.update',
     'secrets.remove',
     'configs.create',
@@ -45,8 +44,6 @@ export const exemptions: Readonly<Record<string, readonly Verb[]>> = {
     'configs.remove',
   ],
   "They change an app's own state, which no planner of tasks reads.": [
-    'kv.put',
-    'kv.puts',
     'kv.delete',
     'kv.transaction',
     'kv.touch',

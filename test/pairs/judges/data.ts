@@ -9,6 +9,8 @@ export class DataJudge {
   readonly #homes = new Map<number, { readonly host: string; readonly data: Data }>()
   /** The contents that restores have named, and on which no container has started yet. */
   readonly restored = new Set<number>()
+  /** A sleeping volume equals its copy. So a task may start on the named content before the restore, and again after it. */
+  readonly #mayReturn = new Set<number>()
 
   constructor(world: World) {
     this.#world = world
@@ -17,8 +19,8 @@ export class DataJudge {
   mounted({ host, containers }: Engine, { slot, source }: Container, data: Data): void {
     this.look()
     const home = this.#homes.get(slot)
-    const isRestored = this.restored.delete(data.content)
-    if (home !== undefined && lastWriteOf(home.data) !== data.content && !isRestored)
+    if (this.restored.delete(data.content)) this.#mayReturn.add(data.content)
+    if (home !== undefined && lastWriteOf(home.data) !== data.content && !this.#mayReturn.delete(data.content))
       this.#lost({
         promise: 'data',
         kind: 'left-behind',

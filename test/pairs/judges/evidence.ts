@@ -13,7 +13,8 @@ export class EvidenceJudge {
   }
 
   succeeded(words: string, doubt: string | undefined): void {
-    if (doubt !== undefined) this.#finds(`${words} reports success, but ${doubt}`)
+    if (doubt !== undefined)
+      this.#world.judge.finds({ promise: 'evidence', kind: 'success', text: `${words} reports success, but ${doubt}` })
   }
 
   /** What speaks against a finished rollout of this spec. */

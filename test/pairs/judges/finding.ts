@@ -5,7 +5,7 @@ export type PromiseName = 'data' | 'serving' | 'settings' | 'evidence' | 'share'
 export interface Finding {
   readonly promise: PromiseName
   readonly text: string
-  readonly kind?: 'no-answer' | 'error-answer' | 'busy-worker' | 'left-behind' | 'command'
+  readonly kind?: 'success' | 'no-answer' | 'error-answer' | 'busy-worker' | 'left-behind' | 'command'
   readonly version?: string
   readonly host?: string
 }

@@ -34,6 +34,18 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     pair: 'image-volume: sleep; grow',
     promise: 'data',
   },
+  'a stop forgets the slots that were in use': {
+    file: 'control/orchestrator/autoscale/parking',
+    returns: ['stopsWithGaps', 'false'],
+    pair: 'named-volume: scale-up; unready + scale-down; stop-start',
+    promise: 'data',
+  },
+  'an external secret means its first value': {
+    file: 'features/stacks/deploy/payloads',
+    returns: ['presentGeneration', 'undefined'],
+    pair: 'start-first: shared-secret + deploy',
+    promise: 'evidence',
+  },
   'no slot is parked': {
     file: 'control/orchestrator/autoscale/parking',
     returns: ['parkingOps', '[]'],

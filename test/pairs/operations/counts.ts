@@ -11,6 +11,20 @@ const countMs = lateMs + 3_000
 export const counts = {
   'scale-up': scaleTo(replicasMax + 1),
   'scale-down': scaleTo(1),
+  'stop-start': {
+    verbs: ['services.scale'],
+    shape: 'named-volume',
+    async play(world, meanwhile) {
+      const slotsInUse = (): readonly number[] => world.running().map(({ slot }) => slot)
+      const [before, { ledger, judge }] = [slotsInUse(), world]
+      ledger.isStopped = true
+      await scaleTo(0).play(world, async () => undefined)
+      await scaleTo(Math.max(1, before.length)).play(world, meanwhile)
+      // An overlapping command may have asked for other slots.
+      if (!ledger.hasOverlap && before.some((slot) => !slotsInUse().includes(slot)))
+        judge.finds({ promise: 'data', text: `the slots ${before.join()} were stopped, and ${slotsInUse().join()} have started` })
+    },
+  },
   grow: {
     verbs: ['services.replace'],
     async play(world, meanwhile) {

@@ -1,4 +1,5 @@
 /** The table of operations. A new entry is crossed with all others. */
+import { apps } from './apps.js'
 import { backups } from './backups.js'
 import { counts } from './counts.js'
 import { faults } from './faults.js'
@@ -10,7 +11,17 @@ import { settings } from './settings.js'
 import { stacks } from './stacks.js'
 import { surroundings } from './surroundings.js'
 
-const operations = { ...rollouts, ...stacks, ...counts, ...settings, ...places, ...restores, ...backups, ...surroundings }
+const operations = {
+  ...rollouts,
+  ...stacks,
+  ...counts,
+  ...settings,
+  ...places,
+  ...restores,
+  ...backups,
+  ...surroundings,
+  ...apps,
+}
 
 export type StepName = keyof typeof operations | keyof typeof faults
 

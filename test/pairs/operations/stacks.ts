@@ -1,6 +1,9 @@
-/** The service as the only member of a stack. */
+/** The service as the only member of a stack, and stacks beside it. */
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { messageOf } from '../../../lib/base/errors.js'
+import { namesUsed } from '../../../lib/features/stacks/compose/generations.js'
+import type { Stack } from '../../../lib/model/stacks/loaded-stack.js'
+import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
 import type { ControlCaller } from '../../../lib/protocol/contract/control.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import type { DeployResult, StackEvent } from '../../../lib/protocol/contract/stacks.js'
@@ -8,7 +11,7 @@ import type { LongCall } from '../../../lib/protocol/contract/waiting.js'
 import { clusterOver } from '../../support/cluster-over.js'
 import type { Given } from '../world/operator.js'
 import { stackOf } from '../world/set-up.js'
-import { names, replicasMax, withVersion } from '../world/shapes.js'
+import { names, replicasMax, sideSpec, withVersion } from '../world/shapes.js'
 import type { World } from '../world/world.js'
 import { follow, type Operation } from './operation.js'
 
@@ -56,6 +59,25 @@ export const stacks = {
       })
     },
   },
+  'shared-secret': {
+    verbs: ['secrets.create'],
+    shape: 'start-first',
+    async play(world, meanwhile) {
+      const [owner, user, secret] = [`owner${world.serial()}`, `user${world.serial()}`, `password${world.serial()}`]
+      const deploy = async (stack: string, value?: string): Promise<string> => {
+        world.tell(`$ stack deploy ${stack}, with ${value ?? 'an external'} secret`)
+        const loaded = stackWithSecret(stack, secret, value)
+        await world.operator.insist(() => world.cluster.stacks.deploy({ loaded }))
+        const { spec } = await world.operator.insist(() => world.cluster.services.get(`${stack}_app`))
+        return namesUsed(spec, 'secret').join()
+      }
+      await deploy(owner, 'the first')
+      await deploy(user)
+      const [changed] = await Promise.all([deploy(owner, 'a new'), meanwhile()])
+      const taken = await deploy(user)
+      world.judge.evidence.succeeded(`stack deploy ${user}`, taken === changed ? undefined : `it keeps ${taken}`)
+    },
+  },
   'stack-rollback': {
     verbs: ['releases.begin', 'releases.report'],
     needs: ['stack', 'history'],
@@ -70,6 +92,13 @@ export const stacks = {
     },
   },
 } satisfies Record<string, Operation>
+
+/** Without a value, the secret is external. */
+function stackWithSecret(name: string, secret: string, value: string | undefined): Stack {
+  const [spec, labels] = [sideSpec(`${name}_app`, 'v0-good'), { [stackLabel]: name }]
+  const secrets = value === undefined ? [] : [{ name: secret, labels, data: Buffer.from(value) }]
+  return { ...stackOf({ ...spec, labels, task: { ...spec.task, secrets: [secret] } }), name, secrets }
+}
 
 /** A stack's command is acknowledged when it begins to wait. */
 function release(

@@ -17,6 +17,8 @@ export class Ledger {
   readonly vacated = new Set<string>()
   /** A command has replaced the task of a lone replica, or has scaled a rollout to one. Rest or growth ends that. */
   replacesLoneTask = false
+  /** A command has scaled the service to 0 since the last rest. */
+  isStopped = false
   /** Containers that turned unready while no other container of a promoted version served. */
   readonly lastUnready = new Set<Container>()
   /** The faults that the cluster has not had time to recover from. */
@@ -34,6 +36,7 @@ export class Ledger {
 
   rests(): void {
     this.replacesLoneTask = false
+    this.isStopped = false
     this.hasOverlap = false
     this.unpromoted.clear()
   }

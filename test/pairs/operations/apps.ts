@@ -1,0 +1,33 @@
+/** An app's own state beside the service. Only a fault can disturb it, so one shape is enough. */
+import { PutGatherer } from '../../../lib/control/client/connection/put-gatherer.js'
+import { clusterOver } from '../../support/cluster-over.js'
+import type { Operation } from './operation.js'
+
+const lifetimesMs = [1_000, 1_500, 2_000, 3_000, 5_000]
+/** A key may be read for a second after its end, and its answer takes some time too. */
+const graceMs = 1_300
+
+export const apps = {
+  sessions: {
+    verbs: ['kv.put', 'kv.puts'],
+    shape: 'start-first',
+    async play(world, meanwhile) {
+      const { operator, judge, terminal, time } = world
+      const { kv } = clusterOver(new PutGatherer(terminal.caller, time.clock), time.clock)
+      const readUntilGone = async (key: string, endMs: number): Promise<void> => {
+        for (; (await operator.insist(() => kv.get(key))) !== undefined; await world.sleep(200))
+          if (time.nowMs > endMs + graceMs) return judge.finds({ promise: 'evidence', text: `${key} is read after its end` })
+      }
+      const visit = async (ttlMs: number) => {
+        const [token, cart] = [`token${world.serial()}`, `cart${world.serial()}`]
+        await operator.insist(() => Promise.all([kv.put(token, 'valid', { ttlMs }), kv.put(cart, cart)]))
+        return { cart, ended: readUntilGone(token, time.nowMs + ttlMs) }
+      }
+      world.tell('an app writes tokens and carts, all at once')
+      const visits = await Promise.all(lifetimesMs.map(visit))
+      await Promise.all([meanwhile(), ...visits.map(({ ended }) => ended)])
+      for (const { cart } of visits)
+        if ((await operator.insist(() => kv.getText(cart))) !== cart) judge.finds({ promise: 'data', text: `${cart} is lost` })
+    },
+  },
+} satisfies Record<string, Operation>
