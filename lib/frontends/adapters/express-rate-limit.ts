@@ -5,6 +5,7 @@
 
 import type { Store } from 'express-rate-limit'
 import { SkeinError } from '../../base/errors.js'
+import { stderrLogger } from '../../base/loggers.js'
 import { ttlMsMax } from '../../model/apps/kv.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { HitCounts, type Hits } from './hit-counts.js'
@@ -51,6 +52,7 @@ export function rateLimitStore(cluster: Pick<Cluster, 'kv'>, options: RateLimitS
     const words = 'rateLimitStore: no limiter has set up this store; pass it to rateLimit(), with a windowMs from 1 ms to a year'
     throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'limiter' })
   }
+  const logger = stderrLogger()
   const store: Store = {
     localKeys: false,
     init(limiter) {
@@ -69,7 +71,14 @@ export function rateLimitStore(cluster: Pick<Cluster, 'kv'>, options: RateLimitS
     },
     get: async (client) => answerFor([...limiters.values()], await onAll((counts) => counts.get(client))),
     increment: async (client) => answerFor([...limiters.values()], await onAll((counts) => counts.increment(client))) as Hits,
-    decrement: async (client) => void (await onAll((counts) => counts.decrement(client))),
+    async decrement(client) {
+      try {
+        await onAll((counts) => counts.decrement(client))
+      } catch (error) {
+        // Older releases of express-rate-limit call this after the response without a catch, so a rejection ends the process.
+        logger.warn({ error }, 'rateLimitStore: a skipped request may stay counted')
+      }
+    },
     resetKey: async (client) => void (await onAll((counts) => counts.reset(client))),
     resetAll: async () => void (await onAll((counts) => counts.resetAll())),
   }

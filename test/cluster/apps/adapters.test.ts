@@ -2,10 +2,11 @@
 
 import { Server } from 'socket.io'
 import t from 'tap'
+import { deferred } from '../../../lib/base/async/deferred.js'
 import { rateLimitStore } from '../../../lib/frontends/adapters/express-rate-limit.js'
 import { sessionStore } from '../../../lib/frontends/adapters/express-session.js'
 import { createAdapter } from '../../../lib/frontends/adapters/socket-io/index.js'
-import type { Peer } from '../../../lib/index.js'
+import type { Peer, Topics } from '../../../lib/index.js'
 import { patienceMs } from '../../support/eventually.js'
 import { eventually, startPeer } from '../support.js'
 import { limitedApp, testOtherUses, testRateLimit } from './adapters/rate-limit.js'
@@ -51,6 +52,24 @@ await t.test('socket.io stops waiting for a server whose peer is gone', slow, as
   t.strictSame(await ask(a.io), ['a'])
 })
 
+await t.test('questions of socket.io that outlast an outage include the forgotten servers', slow, async (t) => {
+  let outage = Promise.resolve()
+  const topics: Topics = {
+    subscribe: (topic, o) => manager.subscribe(topic, o),
+    broadcast: (...message) => outage.then(() => manager.broadcast(...message)),
+  }
+  const options = { prefix: 'outage/', silenceMs: 2_000, deadlineMs: patienceMs }
+  const [a] = await Promise.all([socketServer(t, topics, 'a', options), socketServer(t, topics, 'b', options)])
+  await a.counts(2)
+  const ended = deferred()
+  outage = ended.promise
+  await a.counts(1)
+  const answers = Promise.all([a.names(), ask(a.io), a.io.serverSideEmitWithAck('who')])
+  t.strictSame(await ask(a.io.local), ['a'])
+  ended.resolve()
+  t.strictSame(await answers, [['a', 'b'], ['a', 'b'], ['b']])
+})
+
 await t.test('without a quorum', slow, async (t) => {
   const [, peer] = members
   const deadlineMs = 200
@@ -69,6 +88,7 @@ await t.test('without a quorum', slow, async (t) => {
   t.match(answers, Array(3).fill({ status: 500, cookie: undefined }), 'a request with a session fails, and keeps its cookie')
   for (const { url } of sessions) t.match(await visit(url), { status: 200, text: 'nobody' })
   t.strictSame(await Promise.all([closed.status(), open.status()]), [500, 200], 'a limiter fails, or passes if it is told to')
+  await t.resolves(async () => await open.store.decrement('client'), 'a failed decrement cannot end the process')
 
   a.io.emit('note', 'local')
   await eventually('the own client has the message, and the loss is reported', async () => a.notes[0] && a.errors[0])

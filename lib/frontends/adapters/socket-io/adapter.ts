@@ -25,6 +25,8 @@ const messageBytesMax = (1024 + 16) * 1024
 const socketListBytesMax = 8 * 1024 * 1024
 /** The time that the other servers get to answer a new adapter. A question that is asked earlier would leave them out. */
 const greetingMs = 250
+/** The same after an outage, when the other servers must first find the leader again. */
+const reunionMs = 1_000
 /** Without a leader, `io.close()` waits this long to say goodbye. */
 const closingMs = 1_000
 const heartbeats = [MessageType.INITIAL_HEARTBEAT, MessageType.HEARTBEAT, MessageType.ADAPTER_CLOSE]
@@ -36,13 +38,20 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Listene
   readonly #channel: TopicChannel
   /** Set while the other servers are still being counted. */
   #greeting: Promise<void> | undefined
+  /** After this time without the leader, the base class may have forgotten servers that still run. */
+  readonly #cutOffMs: number
+  /** When the leader last took a message of this adapter. */
+  #reachedMs = systemClock.now()
+  /** socket.io calls `serverCount` right after `broadcastWithAck`, also for a local broadcast. */
+  #isNextCountLocal = false
   #isStarted = false
   #isClosed = false
 
-  constructor(namespace: unknown, channel: TopicChannel, options: ClusterAdapterOptions) {
+  constructor(namespace: unknown, channel: TopicChannel, options: Required<ClusterAdapterOptions>) {
     super(namespace, options)
     this.uid = `${channel.id}/${nanoid(8)}`
     this.#channel = channel
+    this.#cutOffMs = options.heartbeatTimeout - options.heartbeatInterval
   }
 
   /** Idempotent: `createAdapter` calls it, because socket.io up to 4.8.1 does not. */
@@ -96,9 +105,10 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Listene
   override broadcastWithAck(packet: unknown, opts: BroadcastOptions, onCount: (count: number) => void, ack: () => void): void {
     if (opts.flags?.local) {
       super.broadcastWithAck(packet, opts, onCount, ack)
-      // socket.io waits for a count from every server, also for a local broadcast.
-      return void this.serverCount().then((servers) => Array.from({ length: servers - 1 }, () => onCount(0)))
+      this.#isNextCountLocal = true
+      return
     }
+    this.#greetIfCutOff()
     const trial = { ...this.#message(MessageType.BROADCAST, opts, { packet }), requestId: this.uid }
     if (this.#encode(trial) === undefined) return
     // The base class counts the local clients synchronously. That count waits for the leader, so that socket.io reports a
@@ -109,30 +119,35 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Listene
   }
 
   override async serverCount(): Promise<number> {
+    if (this.#isNextCountLocal) {
+      this.#isNextCountLocal = false
+      return 1
+    }
     await this.#greeting
     return await super.serverCount()
   }
 
   override async fetchSockets(opts: BroadcastOptions): Promise<unknown[]> {
     if (opts.flags?.local) return await Adapter.prototype.fetchSockets.call(this, opts)
+    this.#greetIfCutOff()
     // Without a leader the other servers seem to have left, and the list would silently lack their sockets.
     const [sockets] = await Promise.all([super.fetchSockets(opts), this.#channel.probe()])
     return sockets
   }
 
   override async serverSideEmit(packet: unknown[]): Promise<void> {
-    if (this.#greeting !== undefined) await this.#greeting
     const ack = packet.at(-1) as Acknowledge
-    if (typeof ack !== 'function') return await super.serverSideEmit(packet)
+    if (typeof ack !== 'function') return await this.#emitAfterGreeting(packet)
     const event = packet.slice(0, -1)
     try {
       encodeMessage(event, messageBytesMax, `a server-side event of ${this.nsp.name}`)
     } catch (error) {
       return ack(error, [])
     }
+    this.#greetIfCutOff()
     const failure = this.#channel.probe().catch((error: unknown) => error)
     const finish: Acknowledge = (error, answers) => void failure.then((cause) => real.nextTick(ack, cause ?? error, answers))
-    await super.serverSideEmit([...event, finish])
+    await this.#emitAfterGreeting([...event, finish])
   }
 
   protected async doPublish(message: ClusterMessage): Promise<string> {
@@ -144,11 +159,27 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Listene
     this.#send(requester.split('/', 1)[0] as string, response)
   }
 
-  #greet(): void {
+  async #emitAfterGreeting(packet: unknown[]): Promise<void> {
+    if (this.#greeting !== undefined) await this.#greeting
+    await super.serverSideEmit(packet)
+  }
+
+  #greetIfCutOff(): void {
+    if (!this.#isClosed && systemClock.now() - this.#reachedMs > this.#cutOffMs) this.#greet(reunionMs)
+  }
+
+  #noteReached(): void {
+    this.#greetIfCutOff()
+    this.#reachedMs = systemClock.now()
+  }
+
+  #greet(waitMs = greetingMs): void {
     super.init()
+    const earlier = this.#greeting
     const greeting = this.#channel
       .probe()
-      .then(() => pause(systemClock, greetingMs), ignore)
+      .then(() => pause(systemClock, waitMs), ignore)
+      .then(() => earlier)
       .then(() => {
         if (this.#greeting === greeting) this.#greeting = undefined
       })
@@ -169,7 +200,9 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Listene
     if (this.#isClosed) return true
     const bytes = this.#encode(message)
     if (bytes === undefined) return false
-    this.#channel.send(to, bytes).catch(heartbeats.includes(message.type) ? ignore : (error) => this.#channel.report(error))
+    this.#channel
+      .send(to, bytes)
+      .then(() => this.#noteReached(), heartbeats.includes(message.type) ? ignore : (error) => this.#channel.report(error))
     return true
   }
 
