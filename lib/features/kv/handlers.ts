@@ -17,6 +17,9 @@ import type { Store } from '../../protocol/store/store.js'
 import type { View } from '../../protocol/store/view.js'
 
 type KeyOp = Exclude<Extract<Op, { op: `kv.${string}` }>, { op: 'kv.expire' }>
+type Transaction = Params<'kv.transaction'>
+/** Only the writes of a queue can increment. */
+type Write = Transaction['writes'][number] & { readonly increment?: number }
 
 /**
  * A new leader answers reads before it has deleted the keys that ended during an outage, so reads skip keys that are this late.
@@ -55,8 +58,7 @@ export function kvHandlers(store: Store, writer: Writer): Handlers<keyof typeof 
         ...(expiresAtMs !== undefined && { expiresAt: new Date(store.time.onWallClock(expiresAtMs)) }),
       }
     },
-    'kv.transaction': async ({ checks, writes }, context) =>
-      await submit([...checks.map((check): KeyOp => ({ op: 'kv.check', ...check })), ...writes.flatMap(opsOf)], context),
+    'kv.transaction': async (changes, context) => await submit(transactionOps(changes), context),
     'kv.increment': (params, context) => resultOf({ op: 'kv.increment', ...params }, context),
     'kv.touch': async (params, context) => (await resultOf({ op: 'kv.touch', ...params }, context)) === 1,
     'kv.put': (params, context) => submit([{ op: 'kv.put', ...params }], context),
@@ -115,7 +117,12 @@ export function answersOf<Answer>(
   })
 }
 
-function opsOf({ key, value, ...lifetime }: Params<'kv.transaction'>['writes'][number]): readonly KeyOp[] {
+export function transactionOps({ checks, writes }: Transaction): readonly KeyOp[] {
+  return [...checks.map((check): KeyOp => ({ op: 'kv.check', ...check })), ...writes.flatMap(opsOf)]
+}
+
+function opsOf({ key, value, increment, ...lifetime }: Write): readonly KeyOp[] {
+  if (increment !== undefined) return [{ op: 'kv.increment', key, by: increment, ...lifetime }]
   if (value === undefined) return [{ op: 'kv.delete', key }]
   const put: KeyOp = { op: 'kv.put', key, value }
   return lifetime.ttlMs === undefined && lifetime.lease === undefined ? [put] : [put, { op: 'kv.lifetime', key, ...lifetime }]

@@ -23,6 +23,8 @@ export interface Addition extends Weight {
 interface Pending extends Weight {
   readonly addition: Addition
   readonly endMs: number
+  /** The removals of its ids that the app began earlier, and that have not settled. */
+  after: readonly Promise<unknown>[]
   isAlone: boolean
   state: 'unsent' | 'sent' | 'settled'
   settle(outcome: { readonly news: readonly boolean[] } | { readonly error: unknown }): void
@@ -31,6 +33,9 @@ interface Pending extends Weight {
 export class Adder {
   readonly #world: HolderWorld
   readonly #queue: string
+  /** The latest unsettled call of each kind, by the job's id. */
+  readonly #additions = new Map<string, Promise<unknown>>()
+  readonly #removals = new Map<string, Promise<unknown>>()
   #pending: Pending[] = []
   #isSending = false
   #knowsReplace = false
@@ -42,6 +47,17 @@ export class Adder {
 
   /** Resolves with whether each job is new. */
   add(addition: Addition): Promise<readonly boolean[]> {
+    const ids = addition.jobs.map(([id]) => id)
+    const after = this.#removals.size === 0 ? [] : ids.flatMap((id) => this.#removals.get(id) ?? [])
+    return tracked(this.#additions, ids, this.#enqueue(addition, after))
+  }
+
+  /** Removes or cancels a job after the earlier additions of its id, and before the later ones. */
+  inTurn<T>(id: string, remove: () => Promise<T>): Promise<T> {
+    return tracked(this.#removals, [id], this.#additions.get(id)?.then(remove, remove) ?? remove())
+  }
+
+  #enqueue(addition: Addition, after: Pending['after']): Promise<readonly boolean[]> {
     const [{ clock }, { items, bytes, isAlone, head }] = [this.#world, addition]
     return new Promise((resolve, reject) => {
       let unlisten: (() => void) | undefined
@@ -52,9 +68,11 @@ export class Adder {
         if ('news' in outcome) resolve(outcome.news)
         else reject(outcome.error)
       }
-      const pending: Pending = { addition, items, bytes, isAlone, endMs: clock.now() + head.deadlineMs, state: 'unsent', settle }
+      const endMs = clock.now() + head.deadlineMs
+      const pending: Pending = { addition, items, bytes, isAlone, endMs, after, state: 'unsent', settle }
       const cancel = clock.after(head.deadlineMs, () => settle({ error: this.#late(pending) }))
       if (head.signal !== undefined) unlisten = whenAborted(head.signal, () => settle({ error: this.#aborted(head) }))
+      if (after.length > 0) void Promise.allSettled(after).then(() => (pending.after = []))
       this.#pending.push(pending)
       if (this.#isSending) return
       this.#isSending = true
@@ -63,6 +81,8 @@ export class Adder {
   }
 
   async #sendAll(): Promise<void> {
+    const { after } = this.#pending[0] as Pending
+    if (after.length > 0) await Promise.allSettled(after)
     const batch = this.#pending.splice(0, this.#nextLength()).filter(({ state }) => state === 'unsent')
     if (batch.length > 0) await this.#send(batch)
     // The callers that were just answered may add again, and belong into the next call.
@@ -72,7 +92,9 @@ export class Adder {
 
   /** A manager of 0.5.0 refuses a whole call that has `replace`. So other jobs share such a call only after one has succeeded. */
   #nextLength(): number {
-    const length = fitting(this.#pending)
+    const next = this.#pending.slice(0, fitting(this.#pending))
+    const waitingAt = next.findIndex(({ after }) => after.length > 0)
+    const length = waitingAt < 0 ? next.length : waitingAt
     if (this.#knowsReplace) return length
     const kinds = this.#pending.slice(0, length).map(({ addition }) => addition.replaces.includes(true))
     return kinds.includes(!kinds[0]) ? kinds.indexOf(!kinds[0]) : length
@@ -122,6 +144,16 @@ export class Adder {
     const cause: unknown = signal?.reason
     return new SkeinError('ERR_SKEIN_ABORTED', `queue ${this.#queue}: add: aborted`, { what: 'queues.add' }, { cause })
   }
+}
+
+/** Lists a call under its ids until it has settled. */
+function tracked<T>(calls: Map<string, Promise<unknown>>, ids: readonly string[], call: Promise<T>): Promise<T> {
+  const forget = (): void => {
+    for (const id of ids) if (calls.get(id) === call) calls.delete(id)
+  }
+  for (const id of ids) calls.set(id, call)
+  call.then(forget, forget)
+  return call
 }
 
 function positionsToReplace(parts: readonly Pending[]): readonly number[] | undefined {

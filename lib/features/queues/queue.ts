@@ -107,7 +107,7 @@ export function createQueue<Data = unknown, Result = unknown>(
       }
       const weights = jobs.map((job) => ({ items: 1, bytes: bytesOfJob(job) }))
       if (keys !== undefined || fitting(weights) === jobs.length)
-        return jobs.length === 0 ? [] : await send(jobs, replaces, keys, head, o)
+        return jobs.length === 0 && keys === undefined ? [] : await send(jobs, replaces, keys, head, o)
       // The ids of the jobs make a repetition safe, so the parts need no request ids.
       const added: AddedJob<Result>[] = []
       while (added.length < jobs.length) {
@@ -121,8 +121,8 @@ export function createQueue<Data = unknown, Result = unknown>(
     status: (o) => queues.get(name, o),
     get: (id, o) => queues.job(name, id, o) as Promise<QueueJob<Data, Result> | undefined>,
     list: (o) => queues.jobs(name, o),
-    cancel: async (id, o) => (await queues.cancel(name, [nameOf(`${label}: cancel`, 'id', id)], o)) > 0,
-    remove: async (id, o) => (await queues.purge(name, { deadlineMs: 10_000, ...o, ids: [id] })) > 0,
+    cancel: async (id, o) => (await adder.inTurn(nameOf(`${label}: cancel`, 'id', id), () => queues.cancel(name, [id], o))) > 0,
+    remove: async (id, o) => (await adder.inTurn(id, () => queues.purge(name, { deadlineMs: 10_000, ...o, ids: [id] }))) > 0,
     retry: (o) => queues.retry(name, o),
     purge: (o) => queues.purge(name, o),
     pause: (o) => queues.pause(name, o),

@@ -295,3 +295,23 @@ t.test(
     t.hasStrict((await cluster.settle(queue.status())).totals, { dead: 2, lost: 4, failed: 1 })
   },
 )
+
+t.test('an empty list still makes its checks and writes', async (t) => {
+  const { cluster, queue, keyOf } = await open(5)
+  const checks = [{ key: 'cursor', version: 'absent' as const }]
+  const writes = [
+    { key: 'cursor', value: '7' },
+    { key: 'pages', increment: 1, ttlMs: 60_000 },
+  ]
+  t.strictSame(await cluster.settle(queue.addMany([], { checks, writes })), [])
+  await t.rejects(cluster.settle(queue.addMany([], { checks, writes })), { code: 'ERR_SKEIN_VERSION_CONFLICT' })
+  t.strictSame([keyOf('cursor'), keyOf('pages')], ['7', '1'])
+})
+
+t.test('additions and removals of one id keep their order without being awaited', async (t) => {
+  const { cluster, queue, jobOf } = await open()
+  const add = async (data: number) => (await queue.add(data, { id: 'a' })).isNew
+  const calls = [add(1), queue.remove('a'), add(2), queue.cancel('a')]
+  t.strictSame(await cluster.settle(Promise.all(calls)), [true, true, true, true])
+  t.hasStrict(await jobOf('a'), { state: 'cancelled', data: 2 })
+})

@@ -13,7 +13,7 @@ import type { Op } from '../../../protocol/store/command.js'
 import { namespacesSeen } from '../../../protocol/store/nouns/namespace/queries.js'
 import { emptyQueue } from '../../../protocol/store/nouns/queue/moves.js'
 import { hasJobControl } from '../../../protocol/store/nouns/queue/queries.js'
-import { answersOf } from '../../kv/handlers.js'
+import { answersOf, transactionOps } from '../../kv/handlers.js'
 import { pageOfJobs, presentJob, presentQueue, takenJob, takenJobOfLevel5 } from './present.js'
 import type { QueueKeeper } from './queue-keeper.js'
 
@@ -38,6 +38,12 @@ export function queueHandlers(world: QueueWorld): Handlers<keyof typeof queueVer
 
   const add = async (queue: string, { requestId, ...entry }: Params<'queues.add'>['entries'][number], context: CallContext) => {
     const own = { ...context, requestId: requestIdIn(store.view(), context.namespace, requestId) }
+    if (entry.jobs.length === 0 && entry.keys !== undefined) {
+      // `queue.add` takes a list without a new job for a repetition, and would skip the keys.
+      const ops = transactionOps(entry.keys).map((op) => ({ ...op, ...inNamespace(context.namespace) }))
+      await store.submit(ops, submissionOf(own))
+      return []
+    }
     const submitted = submit({ op: 'queue.add', queue, ...entry }, own)
     if (entry.jobs.some(([, , delayMs, , group]) => delayMs === 0 && group === ''))
       keeper()?.proposed(keyIn(context.namespace, queue))
