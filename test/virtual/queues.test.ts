@@ -32,6 +32,18 @@ t.test('a client adds jobs that a worker runs, and awaits their results', async 
   t.strictSame(actions, ['queues.purge echo'], 'only the purge is audited, and only once')
 })
 
+t.test('a client that stops lets its calls finish', async (t) => {
+  const calls: ((own: typeof client) => Promise<unknown>)[] = [
+    (own) => own.kv.put('last', 'words'),
+    (own) => createQueue(own, 'last').add('words'),
+  ]
+  for (const call of calls) {
+    const own = await connect(await m1.invite('worker'))
+    await t.resolves(Promise.all([call(own), own.stop()]))
+  }
+  t.equal(await m1.queues.purge('last', { states: ['waiting'] }), 1)
+})
+
 t.test('the largest jobs, results and commits fit their commands', async (t) => {
   const [data, result] = [new Uint8Array(1024 * 1024 - 5).fill(200), new Uint8Array(256 * 1024 - 5)]
   const writes = Array.from({ length: 1_000 }, (_, at) => ({ key: `big/${at}`, value: new Uint8Array(1_040), ttlMs: 60_000 }))

@@ -1,5 +1,8 @@
 /** The part of a peer or client that runs the app's code: the public calls, and the holders of locks, duties and jobs. */
 
+import type { Clock } from '../../base/clock.js'
+import { pause } from '../../base/pause.js'
+import { setImmediate } from '../../base/timers.js'
 import { CallQueue } from '../../control/client/connection/call-queue.js'
 import { PutGatherer } from '../../control/client/connection/put-gatherer.js'
 import type { Coordinator } from '../../features/coordination/index.js'
@@ -17,17 +20,25 @@ export interface Holders {
   stop(deserted?: AbortSignal): Promise<void>
 }
 
+/** How long a stop waits for calls. Without a quorum, they would hold it up until their deadlines. */
+const finishMs = 1_000
+const lookEveryMs = 5
+
 export class AppSide implements Holders {
   readonly api: Cluster & Replication
   readonly onLeader: Coordinator['onLeader']
   readonly #coordinator: Coordinator
   readonly #namespaces: NamespaceApis
+  readonly #calls: CallQueue
+  readonly #clock: Clock
 
   constructor(world: ApiWorld) {
     const clock = callClockOf(world)
     const caller = new CallQueue(new PutGatherer(world.caller, clock), clock)
     this.#namespaces = new NamespaceApis({ ...world, caller })
     const { api, coordinator } = apiOver({ ...world, caller }, this.#namespaces.get)
+    this.#calls = caller
+    this.#clock = clock
     this.api = api
     this.onLeader = coordinator.onLeader
     this.#coordinator = coordinator
@@ -47,6 +58,14 @@ export class AppSide implements Holders {
 
   finishJobs(withinMs: number): void {
     for (const each of [this.#coordinator, ...this.#namespaces.coordinators()]) void each.finishJobs(withinMs)
+  }
+
+  /** Lets the calls under way finish. It looks between turns of the event loop, when gathered jobs have left. */
+  async finishCalls(signal: AbortSignal | undefined): Promise<void> {
+    if (signal?.aborted) return
+    const endMs = this.#clock.now() + finishMs
+    await setImmediate()
+    while (!this.#calls.isIdle && this.#clock.now() < endMs) await pause(this.#clock, lookEveryMs)
   }
 
   async stop(deserted?: AbortSignal): Promise<void> {

@@ -30,9 +30,11 @@ export async function connect(url: string, o: ClientOptions = {}): Promise<Clien
 export async function connectOver(network: ClientNetwork, url: string, o: ClientOptions = {}): Promise<Client> {
   const { links, world } = clientParts(network, url, o.reread, checkConnect(url, o))
   const app = new AppSide(world)
-  const stop = (): Promise<void> => {
+  const stop = async (): Promise<void> => {
     o.signal?.removeEventListener('abort', stop)
-    return app.stop().then(() => links.stop())
+    await app.stop()
+    await app.finishCalls(o.signal)
+    await links.stop()
   }
   o.signal?.addEventListener('abort', stop, { once: true })
   try {

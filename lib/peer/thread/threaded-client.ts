@@ -18,6 +18,7 @@ export async function connectInThread(url: string, o: ClientOptions, hangMs: num
   const stop = async (): Promise<void> => {
     o.signal?.removeEventListener('abort', stop)
     await app.stop(thread.ended)
+    await app.finishCalls(o.signal)
     await thread.channel.tell('stop')
     await thread.close()
   }
