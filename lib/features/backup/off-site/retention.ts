@@ -23,11 +23,12 @@ const dayMs = 86_400_000
  * @param all Newest first.
  */
 export function expiredRuns(all: readonly ListedRun[], policy: Policy): readonly ListedRun[] {
-  const { cluster, keep, wallMs } = policy
+  const { cluster, wallMs } = policy
   // A run from a clock that was far ahead must not pass for the newest.
   const own = all.filter((run) => run.cluster === cluster && run.startedAt.getTime() <= wallMs)
   const having = (...states: readonly ListedRun['state'][]) => own.filter(({ state }) => states.includes(state))
   const [newest] = having('complete')
+  const sinceComplete = having('incomplete').filter(({ name }) => name > (newest?.name ?? ''))
   // The target's clock may lag, so its newest object tells the time. A full target gets no new objects, so the lag is bounded.
   const nowMs = Math.min(
     wallMs,
@@ -37,9 +38,8 @@ export function expiredRuns(all: readonly ListedRun[], policy: Policy): readonly
     ...keptOf(having('complete'), policy),
     // A damaged run takes no other run's place. Most of its volumes may still be good.
     ...keptOf(having('complete', 'damaged'), policy),
-    ...having('incomplete')
-      .filter(({ name }) => name > (newest?.name ?? ''))
-      .slice(0, keep.last),
+    // These alone hold the recent data. One night's repeats, which may lack a further volume, must not push them all out.
+    ...keptOf(sinceComplete, policy),
     ...having('unfinished').filter((run) => nowMs - writtenAtMs(run) < abandonedMs),
   ])
   return own.filter((run) => !kept.has(run))

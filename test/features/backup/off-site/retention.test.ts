@@ -45,6 +45,11 @@ t.test('each rule keeps its runs', async (t) => {
   t.same(keptOf([[0, 'incomplete'], [hour, 'incomplete'], [day], [2 * day, 'incomplete']]), [0, 2])
 })
 
+t.test("one night's repeats do not push out the incomplete runs of the days before", async (t) => {
+  const incomplete = [0, 25 * minute, 30 * minute, 31 * minute, day, 2 * day].map((ageMs): Sketch => [ageMs, 'incomplete'])
+  t.same(keptOf([...incomplete, [30 * day]], { last: 3, daily: 2 }), [0, 1, 2, 4, 6])
+})
+
 t.test('a run without a manifest goes only after an hour of silence', async (t) => {
   t.same(keptOf([[0], [9 * hour, 'unfinished', cluster, 5 * minute], [2 * hour, 'unfinished']]), [0, 1])
   t.same(
