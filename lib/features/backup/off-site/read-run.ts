@@ -1,6 +1,6 @@
 /** Lists, opens and verifies runs. It needs no cluster. */
 import { assert } from '../../../base/assert.js'
-import { isSkeinError, SkeinError } from '../../../base/errors.js'
+import { isOneOf, isSkeinError, SkeinError } from '../../../base/errors.js'
 import type { BackupRun, RunSource, StoredRun } from '../../../protocol/contract/data/off-site.js'
 import { keyFromPassphrase, type PassphraseKey, unseal } from '../../../protocol/security/index.js'
 import { otherPassphrase } from '../faults.js'
@@ -25,7 +25,7 @@ export interface OpenRun {
   readonly manifest: Manifest
   /** Also opens the state. */
   readonly key: PassphraseKey
-  /** The newer runs of its cluster that lack a volume or a manifest. Empty for a named run. */
+  /** The newer runs that lack a volume or a manifest, of its cluster or of one that may succeed it. Empty for a named run. */
   readonly passedOver: readonly StoredRun[]
   /** An ordinary backup file with images. Like `volume`, it yields only authenticated bytes, and throws ERR_SKEIN_CORRUPT. */
   state(signal?: AbortSignal): AsyncIterable<Uint8Array>
@@ -115,7 +115,7 @@ async function choose(target: Target, runs: readonly ListedRun[], o: Opener): Pr
   const beganAfter = (cluster: string, { name }: ListedRun) => runs.every((run) => run.cluster !== cluster || run.name > name)
   for (const run of newest) {
     const head = await headOf(target, run, o).catch((error: unknown) => {
-      if (found.length === 0 || !isSkeinError(error, 'ERR_SKEIN_CORRUPT')) throw error
+      if (found.length === 0 || !isOneOf(error, ['ERR_SKEIN_CORRUPT', 'ERR_SKEIN_NOT_FOUND'])) throw error
     })
     if (head === undefined || newer.some(({ cluster, origin }) => origin === head.origin && beganAfter(cluster, run))) continue
     newer.push({ cluster: run.cluster, origin: head.origin })
@@ -129,11 +129,19 @@ async function choose(target: Target, runs: readonly ListedRun[], o: Opener): Pr
 }
 
 async function headOf(target: Target, run: ListedRun, { signal }: Opener) {
-  const bytes = await target.get(keyOf(run.name, headName), signal)
+  const bytes = await objectOf(target, run, headName, signal)
   const line = Buffer.from(bytes ?? []).toString()
   const head = headIn(line, `${target.url}/${keyOf(run.name, headName)}`)
   if (head?.run !== run.name) throw damaged(target, run, headName, bytes ? changed : 'is missing')
   return { ...head, line }
+}
+
+/** Undefined if the run has lost the object. A removal deletes the manifest first, which tells it from damage. */
+async function objectOf(target: Target, run: ListedRun, name: string, signal: AbortSignal | undefined, into?: Buffer) {
+  const bytes = await target.get(keyOf(run.name, name), signal, into)
+  if (bytes !== undefined || (await target.get(keyOf(run.name, run.manifest ?? ''), signal)) !== undefined) return bytes
+  const words = `${target.url}: the run ${run.name} was removed while it was read; \`skein backups ls\` lists the others`
+  throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'run', ref: run.name })
 }
 
 async function unlock({ run, salt, check, line }: Awaited<ReturnType<typeof headOf>>, o: Opener): Promise<Keyed | undefined> {
@@ -151,7 +159,7 @@ async function open(
   const keyed = given ?? (await unlock(await headOf(target, run, o), o))
   if (keyed === undefined) throw otherPassphrase(`${target.url}/${keyOf(run.name, '')}`)
   const read = async (name: string, part: string, signal: AbortSignal | undefined, into?: Buffer): Promise<Uint8Array> => {
-    const sealed = await target.get(keyOf(run.name, name), signal, into)
+    const sealed = await objectOf(target, run, name, signal, into)
     const plain = sealed && unsealed(keyed.key, keyed.head + name, sealed, into)
     if (plain === undefined) throw damaged(target, run, name, `${part}${sealed ? changed : 'is missing'}`)
     return plain
@@ -171,14 +179,15 @@ async function open(
   }
   const bytesOf = (stream: Stream, signal?: AbortSignal) =>
     readAhead(objectsOf(stream), (name, over, into) => read(name, partOf(stream), over, into), signal)
-  const newer = runs.slice(0, runs.indexOf(run))
+  const newer = o.run === undefined ? runs.slice(0, runs.indexOf(run)) : []
+  // A rebuilt cluster may never have completed a run. Its data is still newer than the old cluster's.
+  const isUnrelated = ({ cluster }: ListedRun): boolean =>
+    cluster !== run.cluster && runs.some((each) => each.cluster === cluster && each.state === 'complete')
   return {
     name: run.name,
     manifest,
     key: keyed.key,
-    passedOver: newer
-      .filter(({ cluster, state }) => cluster === run.cluster && state !== 'complete' && o.run === undefined)
-      .map(shownRun),
+    passedOver: newer.filter((each) => each.state !== 'complete' && !isUnrelated(each)).map(shownRun),
     state: (signal) => bytesOf(manifest.state, signal),
     volume({ archive, heldBy, name }, signal) {
       assert(archive !== undefined, `${name} is read from the archive of ${heldBy}`)

@@ -188,3 +188,26 @@ t.test('a clone that writes beside its origin does not succeed it', async (t) =>
   const candidates = [(await write(target, shop)).manifest.run, (await write(target, clone)).manifest.run].reverse()
   await t.rejects(openRun(target, { key }), { code: 'ERR_SKEIN_AMBIGUOUS', detail: { candidates } })
 })
+
+t.test("the old cluster's run is not taken in silence while its successor has only incomplete runs", async (t) => {
+  const target = memoryTarget()
+  const { run: name, cluster: origin } = (await write(target, { volumes })).manifest
+  const down = () => {
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', 'h2 is down', { what: 'transfer' })
+  }
+  const { run } = (await write(target, { cluster: 'b'.repeat(12), origin, volumes: { ...volumes, down } })).manifest
+  t.match(await verifyRun(target, { key }), { name, warnings: [`the newer run ${run} is incomplete`] })
+})
+
+t.test('a run that is removed while it is verified is not called damaged', async (t) => {
+  for (const before of ['head', 'manifest-3', '00000002']) {
+    const target = memoryTarget()
+    await write(target, { volumes })
+    const get: Target['get'] = (name) => {
+      if (name.endsWith(before)) target.objects.clear()
+      return target.get(name)
+    }
+    await t.rejects(verifyRun({ ...target, get }, { key }), { code: 'ERR_SKEIN_NOT_FOUND' })
+    t.same(await statesOf(target), [], 'no mark is left')
+  }
+})
