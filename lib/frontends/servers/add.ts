@@ -11,6 +11,7 @@ import { isMember, type Situation } from './draft.js'
 import { addRules, checkVisitors, undialled } from './firewall.js'
 import {
   changeRole,
+  claim,
   connectTo,
   openServers,
   refuse,
@@ -68,6 +69,7 @@ export async function addServers(given: AddOptions): Promise<ServerChange & { re
   const distinct = opened.servers.filter(
     ({ facts }, at, all) => all.findIndex((each) => each.facts.machine === facts.machine) === at,
   )
+  await claim(distinct)
   const founding = o.restore && (await openFounding(o.restore, distinct, o.signal))
   const cluster = await findCluster(distinct, o)
   // A server of the context that was emptied or removed is only added when it is named.

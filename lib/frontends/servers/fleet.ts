@@ -82,6 +82,23 @@ export async function openServers(targets: readonly string[], o: SshOptions) {
   return { servers, failures, [Symbol.asyncDispose]: close }
 }
 
+/**
+ * Claims the servers until the logins end, so a killed run leaves no claim. Every run takes them in the same order, so one wins.
+ * @throws {SkeinError} ERR_SKEIN_SERVER (reason `busy`)
+ */
+export async function claim(servers: readonly Server[]): Promise<void> {
+  // A process id may be used again, so the claim also has the time at which the process began.
+  const script = `began() { sed 's/.*) //' "/proc/$1/stat" 2>/dev/null | grep -v ^Z | cut -d ' ' -f 20; }
+    exec 9>>"$1"; flock 9; read -r pid time <"$1" || true
+    if [ -n "$time" ] && [ "$(began "$pid")" = "$time" ]; then echo "$pid"; else echo "$2 $(began "$2")" >"$1"; fi`
+  const installed = new Map(servers.filter(({ facts }) => facts.unit).map((server) => [server.facts.machine, server]))
+  for (const { shell } of [...installed.values()].sort((a, b) => (a.facts.machine < b.facts.machine ? -1 : 1))) {
+    const holder = (await shell.run(script, { args: ['/run/skein.upgrade', shell.pid ?? '0'] })).trim()
+    const words = `another skein server upgrade, add or rm is running; wait for it. If its machine is gone, run sudo kill ${holder} on this server`
+    if (holder !== '') throw serverError(shell.target, 'busy', words)
+  }
+}
+
 /** Throws one error that names all of them. It has the code of the first. */
 export function refuse(errors: readonly unknown[]): void {
   const [first] = errors

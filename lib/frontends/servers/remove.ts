@@ -8,6 +8,7 @@ import { deleteRules } from './firewall.js'
 import {
   type ChangeOptions,
   changeRole,
+  claim,
   connectTo,
   guessNode,
   hostsOf,
@@ -47,6 +48,7 @@ export async function removeServers(o: RemoveOptions): Promise<ServerChange> {
   const named = [...new Set(o.targets.map((ref) => targetOf(ref, known.servers, stored)))]
   const unstored = named.filter((target) => !stored.includes(target))
   await using further = await openServers(unstored, o)
+  await claim([...known.servers, ...further.servers])
   const serverOf = (target: string) => [...known.servers, ...further.servers].find(({ facts }) => facts.target === target)
   const machineOf = (target: string) => serverOf(target)?.facts.machine ?? target
   const rest = stored.filter((target) => !named.map(machineOf).includes(machineOf(target)))

@@ -2,7 +2,6 @@
 import { messageOf } from '../../base/errors.js'
 import type { Server } from './inspect.js'
 import { restart, setupOf, switchTo, writeFiles } from './install.js'
-import { serverError } from './ssh.js'
 import { paths, unitFiles } from './unit.js'
 
 /** What runs on a server now. */
@@ -19,22 +18,6 @@ export interface Running {
 }
 
 const previousLink = `${paths.versions}/previous`
-
-/**
- * Claims the servers until the logins end, so a killed run leaves no claim. Every run takes them in the same order, so one wins.
- * @throws {SkeinError} ERR_SKEIN_SERVER (reason `busy`)
- */
-export async function claim(servers: readonly Server[]): Promise<void> {
-  // A process id may be used again, so the claim also has the time at which the process began.
-  const script = `began() { sed 's/.*) //' "/proc/$1/stat" 2>/dev/null | grep -v ^Z | cut -d ' ' -f 20; }
-    exec 9>>"$1"; flock 9; read -r pid time <"$1" || true
-    if [ -n "$time" ] && [ "$(began "$pid")" = "$time" ]; then echo "$pid"; else echo "$2 $(began "$2")" >"$1"; fi`
-  for (const { shell } of servers.toSorted((a, b) => (a.facts.machine < b.facts.machine ? -1 : 1))) {
-    const holder = (await shell.run(script, { args: ['/run/skein.upgrade', shell.pid ?? '0'] })).trim()
-    const words = `another skein server upgrade is running; wait for it. If its machine is gone, run sudo kill ${holder} on this server`
-    if (holder !== '') throw serverError(shell.target, 'busy', words)
-  }
-}
 
 /** Waits for a restart that an interrupted run has left to systemd. */
 export async function runningOn({ shell, facts }: Server): Promise<Running> {

@@ -16,13 +16,13 @@ import type { Client } from '../../protocol/contract/cluster.js'
 import type { Node } from '../../protocol/contract/nodes.js'
 import { prepare } from './carry-out.js'
 import { undialled } from './firewall.js'
-import { type ChangeOptions, connectTo, openServers, refuse, type ServerChange, type ServerContext } from './fleet.js'
+import { type ChangeOptions, claim, connectTo, openServers, refuse, type ServerChange, type ServerContext } from './fleet.js'
 import type { Server } from './inspect.js'
 import { upload, uploadAcme } from './install.js'
 import type { NodeOptions } from './node-source.js'
 import { serverError } from './ssh.js'
 import { gateObstacles, holderOf, isVoter, ownHold, restartedTasks, turnOf, weakened } from './upgrade-plan.js'
-import { beginSwitch, claim, endSwitch, type Running, removeOldVersions, runningOn, switchBack } from './upgrade-steps.js'
+import { beginSwitch, endSwitch, type Running, removeOldVersions, runningOn, switchBack } from './upgrade-steps.js'
 
 /** The options of `upgradeServers`. */
 export interface UpgradeOptions extends ChangeOptions, NodeOptions {

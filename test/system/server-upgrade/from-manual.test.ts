@@ -95,7 +95,10 @@ t.test('an upgrade from 0.5.0', { skip: serversObstacle() ?? withoutThirdRelease
     const rule = 'INPUT -i eth0 -p tcp --syn --dport 7470 -j REJECT'
     await onAll(`iptables -I ${rule}`)
     t.match(await skein('doctor'), { code: 0 })
-    const second = async () => t.match(await skein('server upgrade --yes'), { code: 1, text: /another skein server upgrade/ })
+    const second = async () => {
+      for (const verb of ['upgrade', 'add', 'rm h3'])
+        t.match(await skein(`server ${verb} --yes`), { code: 1, text: /another skein server upgrade/ })
+    }
     t.notMatch(await killUpgradeAt(servers, /waiting: .*no dial succeeds between/, second), 'switching')
     await onAll(`iptables -D ${rule}`)
   })
