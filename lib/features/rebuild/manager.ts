@@ -4,6 +4,7 @@ import { managerFeature } from '../../control/manager/feature.js'
 import type { FeatureWorld } from '../../control/manager/feature-list.js'
 import { recovered } from '../../control/manager/problem-answer.js'
 import type { Facts, Found } from '../../control/manager/problem-facts.js'
+import { leftOverData } from '../../control/orchestrator/volumes/left-over.js'
 import { dataWords, isPath, sourceOf } from '../../model/data/volume.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import type { rebuildVerbs } from '../../protocol/contract/data/rebuild.js'
@@ -54,13 +55,14 @@ async function machinesOf({ store, engines }: FeatureWorld): Promise<ReadonlyMap
 
 function* findRebuild({ view }: Facts): Generator<Found> {
   const lost = lostBindings(view).map(({ name }) => dataWords(name))
+  const isAwaited = lost.length > leftOverData(view).size
   if (lost.length > 0)
     yield {
       id: 'rebuild/data',
       kind: 'volume',
-      severity: 'critical',
+      severity: isAwaited ? 'critical' : 'warning',
       title: `Data has yet to return from the backup: ${listOf([...new Set(lost)])}`,
-      detail: 'tasks that mount this data wait',
+      detail: isAwaited ? 'tasks that mount this data wait' : 'removed slots have left it, and new backups leave it out',
       remedy: 'the command with --restore says why; if it has ended, repeat it',
     }
   if (isRehearsal(view))

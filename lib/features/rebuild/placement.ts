@@ -1,8 +1,9 @@
 /** Decides on which node each volume of a rebuild is restored. Pure. */
 
 import { memory } from '../../base/text/size-text.js'
+import { leftOverData } from '../../control/orchestrator/volumes/left-over.js'
 import { absenceOf, unsuitabilityOf } from '../../control/orchestrator/volumes/targets.js'
-import { isLost, oldNodeOf } from '../../model/data/rebuild.js'
+import { isLost, leftOverWords, oldNodeOf } from '../../model/data/rebuild.js'
 import { isWithin, overlaps } from '../../model/data/transfer.js'
 import { bindCommand, dataWords, isPath, shellName, sourceOf, unscopedData } from '../../model/data/volume.js'
 import type { Node } from '../../model/nodes/node.js'
@@ -57,7 +58,7 @@ const reasonsMax = 3
 export function planRebuild(view: View, archives: readonly Archive[], machines: ReadonlyMap<string, Machine>): RebuildPlan {
   const sites = [...view.nodes()].sort((a, b) => (a.name < b.name ? -1 : 1)).map((node) => siteOf(view, node, archives, machines))
   const fitting = (group: Group) => sites.filter((site) => obstacleOf(view, group, site) === undefined)
-  const mounted = mountedData(view)
+  const [mounted, leftOver] = [mountedData(view), leftOverData(view)]
   // What a removed slot or service has left must not take the path or the room of data that a task waits for.
   const turnOf = (group: Group) => (ownNamesOf(group).length === 0 ? 2 : group.names.some((name) => mounted.has(name)) ? 0 : 1)
   // Data that has a node of its own name goes first, then the data with the fewest choices, then the largest. Unchanged files come last.
@@ -72,9 +73,10 @@ export function planRebuild(view: View, archives: readonly Archive[], machines: 
     site?.planned.push(group)
     site?.sources.push(...group.names.map(sourceOf))
     site?.oldNodes.add(group.oldNode)
+    const prefix = group.names.every((name) => leftOver.has(name)) ? leftOverWords : ''
     const outcome = site
       ? { to: site.node.name }
-      : { why: existing ?? `no node can take it: ${[...new Set(reasons)].join('; ')}` }
+      : { why: existing ?? `${prefix}no node can take it: ${[...new Set(reasons)].join('; ')}` }
     const lacking = group.names.filter(
       (name) => !group.archives.some(({ binding }) => isWithin(sourceOf(name), sourceOf(binding))),
     )

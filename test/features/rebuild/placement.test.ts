@@ -2,9 +2,10 @@ import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
 import { waitsFor } from '../../../lib/control/orchestrator/waiting.js'
+import { savedBindings } from '../../../lib/features/backup/leader/plan.js'
 import { type Archive, type Machine, planRebuild } from '../../../lib/features/rebuild/placement.js'
 import { homesNote } from '../../../lib/features/volumes/transfers/homes-note.js'
-import { lostBinding } from '../../../lib/model/data/rebuild.js'
+import { leftOverWords, lostBinding } from '../../../lib/model/data/rebuild.js'
 import { overlaps } from '../../../lib/model/data/transfer.js'
 import { sourceOf } from '../../../lib/model/data/volume.js'
 import { BenchCluster, type NodeShape, type ServiceShape } from '../../control/orchestrator/bench-cluster.js'
@@ -231,4 +232,15 @@ t.test('a plan respects room and paths, and every task runs once all its data is
   }
   fc.assert(fc.property(fc.array(service, { minLength: 1, maxLength: 3 }), nodes, holds), { seed: 63, numRuns: 100 })
   t.ok(placed > 100 && waiting > 20, `${placed} were placed, and ${waiting} waited`)
+})
+
+t.test('only the directory of a slot that was scaled away holds up neither the rebuild nor later backups', async (t) => {
+  for (const replicas of [0, 1, 2]) {
+    const lost = { '/d@db.1': 'h1', '/d@db.2': 'h2' }
+    const { cluster, places, arrive } = rebuilt({ nodes: { n1: {} }, services: { db: mounting(replicas, ['/d']) }, lost })
+    arrive('/d@db.1', 'n1')
+    cluster.plan()
+    t.equal(places()['/d@db.2']?.startsWith(leftOverWords), replicas === 1)
+    t.equal(savedBindings(cluster.tables).includes('/d@db.2'), replicas !== 1)
+  }
 })

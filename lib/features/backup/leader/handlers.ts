@@ -3,6 +3,7 @@
 import { SkeinError } from '../../../base/errors.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
 import type { FeatureWorld } from '../../../control/manager/feature-list.js'
+import { leftOverData } from '../../../control/orchestrator/volumes/left-over.js'
 import { cronFault, timezoneFault } from '../../../model/apps/cron.js'
 import { levelOf } from '../../../model/level.js'
 import { invalidOption } from '../../../model/options.js'
@@ -107,7 +108,10 @@ async function planRun({ store, engines, clock, cluster }: FeatureWorld): Promis
     wallMs: Math.floor(clock.wallMs()),
     bindings: describeBindings(view, names),
     withoutData: [...view.volumes()].flatMap(({ name, node }) => (node === undefined || names.includes(name) ? [] : name)),
-    warnings: wordsOfUses(lost).map((words) => `no node holds ${words}, so the run lacks it; deploy or push it again`),
+    warnings: [
+      ...wordsOfUses(lost).map((words) => `no node holds ${words}, so the run lacks it; deploy or push it again`),
+      ...Array.from(leftOverData(view), (name) => `only the old cluster's runs hold ${name}, which a removed slot has left`),
+    ],
     pauses: pausedTasks(view, names),
     leftOut: leftOutMounts(view, imagePaths),
   }

@@ -1,4 +1,5 @@
 /** Finds what a run saves, pauses and leaves out. Pure. */
+import { leftOverData } from '../../../control/orchestrator/volumes/left-over.js'
 import { isCopyPath } from '../../../model/data/files.js'
 import type { Mount } from '../../../model/data/mount.js'
 import { isWithin } from '../../../model/data/transfer.js'
@@ -21,7 +22,8 @@ export function isSaved(view: View, name: string): boolean {
 }
 
 export function savedBindings(view: View): readonly string[] {
-  return Array.from(view.volumes(), ({ name }) => name).filter((name) => isSaved(view, name))
+  const leftOver = leftOverData(view)
+  return Array.from(view.volumes(), ({ name }) => name).filter((name) => isSaved(view, name) && !leftOver.has(name))
 }
 
 export function describeBindings(view: View, names: readonly string[]): readonly RunBinding[] {

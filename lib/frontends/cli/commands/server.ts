@@ -221,7 +221,7 @@ async function addAll(session: Session, targets: readonly string[], given: Insta
     throw invalidOption('new-context', `new-context: ${flags.newContext} exists already; --context joins its cluster`, undefined)
   const change = await (await servers()).addServers({ ...installOptions(session, flags), ...options, targets, restore })
   const done = restore
-    ? 'the cluster is restored, with all the data that the run holds'
+    ? 'the cluster is restored, and no task waits for data from the run'
     : 'the servers are ready; skein deploy runs your stack on them'
   return report(session, change, flags, done)
 }
