@@ -1,6 +1,6 @@
 /** What the server's connection may see. The cluster refuses what it may not do. */
 import { isOneOf } from '../../base/errors.js'
-import { hiddenValue, isPrivateLabel } from '../../model/tenants/hidden.js'
+import { hiddenValue, isPrivateLabel, withoutValues as withoutSpecValues } from '../../model/tenants/hidden.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 
 export interface Rights {
@@ -31,5 +31,10 @@ export function rightsOf(cluster: Cluster): () => Promise<Rights> {
 /** A replacer for `JSON.stringify`. It searches the whole answer, so that no route can hand a viewer a value by mistake. */
 export function withoutValues(name: string, value: unknown): unknown {
   if (name === 'Env' && Array.isArray(value)) return value.map((pair) => String(pair).replace(/=.*/s, `=${hiddenValue}`))
-  return isPrivateLabel(name) ? hiddenValue : value
+  return isPrivateLabel(name) ? hiddenValue : withoutLogins(name, value)
+}
+
+/** A replacer for `JSON.stringify` that hides the logins among a driver's options. */
+export function withoutLogins(name: string, value: unknown): unknown {
+  return name === 'Options' || name === 'DriverOpts' ? withoutSpecValues(value, 'driverOptions') : value
 }

@@ -188,3 +188,8 @@ t.test('a viewer’s answer has no value of a variable, however deep', async (t)
   const text = JSON.stringify([{ Spec: { Env: ['A=1=\n2', 'B'], Labels: { [label]: 'hash', Env: 'x' } } }], withoutValues)
   t.strictSame(JSON.parse(text), [{ Spec: { Env: ['A=(hidden)', 'B'], Labels: { [label]: '(hidden)', Env: 'x' } } }])
 })
+
+t.test('a viewer’s answer has no login of a driver', async (t) => {
+  const answerWith = (token: string, o: string) => [{ Options: { token, tag: 'a' }, DriverOpts: { o } }, { Options: ['ndots:1'] }]
+  t.strictSame(JSON.parse(JSON.stringify(answerWith('a', 'password=b'), withoutValues)), answerWith('(hidden)', '(hidden)'))
+})

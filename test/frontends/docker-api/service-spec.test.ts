@@ -78,6 +78,18 @@ t.test('a viewer sees the sent spec without values', async (t) => {
   t.strictSame(valueAt(shown(seen), `${container}.Env`), ['B=(hidden)', 'A=(hidden)', 'C'])
 })
 
+t.test("the note hides a driver's login from viewers, and a deployer still reads it back", async (t) => {
+  const DriverConfig = { Name: 'local', Options: { type: 'cifs', o: 'username=me,password=hush' } }
+  const sent = specWith({
+    'TaskTemplate.LogDriver': { Name: 'splunk', Options: { 'splunk-token': 'hush' } },
+    [`${container}.Mounts`]: [{ Type: 'volume', Source: 'share', Target: '/share', VolumeOptions: { DriverConfig } }],
+  })
+  const spec = store(sent)
+  t.notMatch(JSON.stringify(withoutValues(spec)), /hush/)
+  t.hasStrict(shown(spec), sent)
+  t.strictSame(store(sent, spec), spec)
+})
+
 t.test("omitted fields take Swarm's defaults, and Traefik's labels make no route", async (t) => {
   const labels = { 'traefik.enable': 'true', 'traefik.http.routers.a.rule': 'Host(`a.test`)' }
   const pace = { parallelism: 1, onFailure: 'pause', monitorMs: 5_000, order: 'stop-first' }

@@ -1,5 +1,6 @@
 /** The note in which a service keeps the spec that a Docker client has sent. Pure. */
 import type { ServiceSpec } from '../../../model/spec/service.js'
+import { withoutLogins } from '../rights.js'
 import { withValue } from './field.js'
 import { type DockerSpec, readDockerSpec } from './shape.js'
 
@@ -12,7 +13,7 @@ export interface Note {
 const envPath = 'TaskTemplate.ContainerSpec.Env'
 
 /**
- * Viewers can read a note. So the note holds no labels and no values of variables, which the spec has anyway.
+ * Viewers can read a note. So the note holds no labels, no logins and no values of variables, which the spec has anyway.
  * Without the mode, a scale leaves the note alone.
  */
 export function noteText({ sent, echoes }: Note): string {
@@ -21,7 +22,7 @@ export function noteText({ sent, echoes }: Note): string {
     (spec, path) => withValue(spec, path, undefined),
     withValue(sent, envPath, names),
   )
-  return JSON.stringify({ docker, ...(echoes > 0 && { echoes }) })
+  return JSON.stringify({ docker, ...(echoes > 0 && { echoes }) }, withoutLogins)
 }
 
 /** A spec without a note, or with the note of another program, has an empty note. */
