@@ -69,7 +69,7 @@ t.test("a plain hostname resolves on every node, unless it is another service's 
     follow()
     const web = table.service(id)!
     const [network, shop] = [web.networks[0]!.id, { ...web, id: 'other', name: 'shop' }]
-    t.same([...namesOn(network, [web]).keys()].sort(), names)
+    t.same([...namesOn(network, [web]).keys()].sort(), [...names, 'web.default'])
     t.same(namesOn(network, [web, shop]).get('shop'), [shop])
   }
 })
