@@ -6,6 +6,8 @@ import type { Source, SourceEntry, SourceMap } from './source-tree.js'
 const wholes: ReadonlySet<string> = new Set(['command', 'entrypoint', 'test', 'x-skein-pre-deploy', 'before'])
 /** Lists in which a later item replaces an earlier item with the same source. */
 const uses: ReadonlySet<string> = new Set(['secrets', 'configs'])
+/** A service's lists that may be written as their only item. */
+const shortLists: ReadonlySet<string> = new Set(['dns', 'dns_search', 'tmpfs'])
 /** Maps that may be written as lists of `KEY=VALUE` or of names. */
 const pairs: ReadonlySet<string> = new Set([
   'environment',
@@ -20,7 +22,7 @@ const pairs: ReadonlySet<string> = new Set([
 /** Top-level sections in which a later definition replaces an earlier one as a whole. */
 const definitions: ReadonlySet<string> = new Set(['networks', 'volumes', 'secrets', 'configs'])
 
-/** Merges two stack files. The operation is associative. */
+/** Merges two stack files. The operation is associative, except for a change of the log driver. */
 export function mergeStacks(base: SourceMap, over: SourceMap): SourceMap {
   return mergeMaps(base, over, (key, first, second) => {
     if (isNothing(second)) return first
@@ -32,7 +34,7 @@ export function mergeStacks(base: SourceMap, over: SourceMap): SourceMap {
 
 /** Merges two definitions of one service. `extends` uses this too. */
 export function mergeServices(_name: string, base: Source, over: Source): Source {
-  return base.kind === 'map' && over.kind === 'map' ? mergeMaps(base, over, mergeValues) : over
+  return base.kind === 'map' && over.kind === 'map' ? mergeMaps(base, over, mergeSettings) : over
 }
 
 /** Removes the entries tagged `!reset`. Call it after the last merge. */
@@ -66,6 +68,22 @@ function mergeEntries(base: SourceEntry, over: SourceEntry, merge: Merge): Sourc
   // A reset must still hide the values of earlier files when a later file sets the key again.
   if (base.merge === 'reset') return isNothing(over.value) ? base : { ...over, merge: 'override' }
   return { ...over, value: merge(over.key, base.value, over.value), ...(base.merge !== undefined && { merge: base.merge }) }
+}
+
+/** These rules hold only for a service's own keys. A variable or a label may have the same name. */
+function mergeSettings(key: string, base: Source, over: Source): Source {
+  if (shortLists.has(key)) return mergeValues(key, asList(base), asList(over))
+  return key === 'logging' && changesDriver(base, over) ? over : mergeValues(key, base, over)
+}
+
+function asList(value: Source): Source {
+  return textOf(value) === undefined ? value : { kind: 'list', line: value.line, items: [value] }
+}
+
+/** The engine refuses a container with the options of another log driver. */
+function changesDriver(base: Source, over: Source): boolean {
+  const [first, second] = [base, over].map((logging) => textOf(entryOf(logging, 'driver')?.value))
+  return first !== undefined && second !== undefined && first !== second
 }
 
 function mergeValues(key: string, base: Source, over: Source): Source {

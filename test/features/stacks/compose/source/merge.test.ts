@@ -52,6 +52,13 @@ t.test('a later file adds to a service and wins', (t) => {
       ['{secrets: [a, {source: b, target: x}]}', '{secrets: [{source: b, target: y}, c]}'],
       { secrets: ['a', { source: 'b', target: 'y' }, 'c'] },
     ],
+    ['a list written as its only item', ['{tmpfs: a}', '{tmpfs: [b]}', '{tmpfs: c}'], { tmpfs: ['a', 'b', 'c'] }],
+    ['a label with the name of a list', ['{labels: {dns: a}}', '{labels: {dns: b}}'], { labels: { dns: 'b' } }],
+    [
+      'another log driver drops the earlier options',
+      ['{logging: {driver: a, options: {x: 1}}}', '{logging: {driver: b}}', '{logging: {options: {y: 2}}}'],
+      { logging: { driver: 'b', options: { y: 2 } } },
+    ],
     ['!reset', ['{ports: [a], tty: true}', '{ports: !reset []}', '{ports: [b]}'], { ports: ['b'], tty: true }],
     ['!override', ['{ports: [a]}', '{ports: !override [b]}', '{ports: [c]}'], { ports: ['b', 'c'] }],
   ]
