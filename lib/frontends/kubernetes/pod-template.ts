@@ -60,7 +60,7 @@ export function podTemplateOf(parts: Parts, app: App, restartPolicy?: string, ow
     command,
     args,
     workingDir,
-    env: unlessEmpty(variablesOf(draft, payloads, app, env)),
+    env: unlessEmpty([...variablesOf(draft, payloads, app, env), ...mounted.guards]),
     ...rest,
     // Kubernetes refuses two mounts at one path.
     volumeMounts: unlessEmpty([

@@ -4,10 +4,11 @@ import { posix } from 'node:path'
 import type { BindMount, FilesMount, Mount } from '../../model/data/mount.js'
 import { hasTemplate, replaceTemplates } from '../../model/tasks/task-templates.js'
 import { bytesQuantity, plainName } from '../../runtime/drivers/kubernetes/pod-names.js'
-import type { Volume, VolumeMount } from '../../runtime/drivers/kubernetes/pod-types.js'
+import type { EnvVar, Volume, VolumeMount } from '../../runtime/drivers/kubernetes/pod-types.js'
 import type { App, Draft } from './draft.js'
 import { annotationsFrom } from './labels.js'
 import type { Payloads } from './payloads.js'
+import { usesSlot } from './variables.js'
 
 /** A stack states no size. */
 const claimSize = '1Gi'
@@ -20,6 +21,8 @@ export interface Mounted {
   /** The `volumeClaimTemplates` of a StatefulSet. */
   readonly templates: object[]
   readonly folders: DataFolder[]
+  /** Variables that keep the pod from starting on other claims than those of the first export. */
+  readonly guards: EnvVar[]
 }
 
 /** A mounted folder that starts empty, and that Kubernetes creates for root. */
@@ -41,6 +44,13 @@ interface Store {
   /** All replicas of a service see the same data. */
   readonly isCommon: boolean
   claim?: string
+  guard?: Guard
+}
+
+/** A key of a ConfigMap. */
+interface Guard {
+  readonly name: string
+  readonly key: string
 }
 
 export class Storage {
@@ -94,11 +104,11 @@ export class Storage {
 
   /** @param taken The names of the pod's other volumes. */
   mountsOf(app: App, taken: readonly string[]): Mounted {
-    const mounted: Mounted = { volumes: [], mounts: [], templates: [], folders: [] }
+    const mounted: Mounted = { volumes: [], mounts: [], templates: [], folders: [], guards: [] }
     const names = new Map<string, string>(taken.map((name) => [name, '']))
     for (const [index, mount] of (app.resolved.task.mounts ?? []).entries()) {
       const at = `task.mounts[${index}]`
-      const { wanted, source, template, ...settings } = this.#volumeOf(app, mount, at)
+      const { wanted, source, template, guard, ...settings } = this.#volumeOf(app, mount, at)
       const identity = mount.type === 'tmpfs' || mount.source === undefined ? at : JSON.stringify([wanted, source])
       const near = plainName(wanted, 58)
       const name = (names.get(near) ?? identity) === identity ? near : `${near}-${index}`
@@ -108,6 +118,7 @@ export class Storage {
       names.set(name, identity)
       const made = { name, mountPath: mount.target, readOnly: mount.readOnly || undefined, ...settings }
       mounted.mounts.push(made)
+      if (guard !== undefined) mounted.guards.push({ name: `SKEIN_CLAIM_${index}`, valueFrom: { configMapKeyRef: guard } })
       const users = this.#stores.get(this.#storeOf(mount) ?? '')?.users
       const writers = [...(users ?? [])].filter((user) => writes(user, app.promises.mounts[index]?.data))
       if (users !== undefined) mounted.folders.push({ at, mount: made, isClaim: !('hostPath' in source), users, writers })
@@ -189,17 +200,32 @@ export class Storage {
       draft.note(app, at, 'if the pods only read this folder, add :ro, and its files travel in a ConfigMap')
     if (isForEachPod(store)) {
       draft.note(app, at, `each pod gets a claim ${empty}; check the size, and copy the data`)
-      return { wanted, source: {}, subPath, template: { metadata: { annotations }, spec } }
+      store.guard ??= this.#addGuard(mount, store, `${wanted}-${app.name}-${usesSlot(app) ? 1 : 0}`)
+      return { wanted, source: {}, subPath, guard: store.guard, template: { metadata: { annotations }, spec } }
     }
     if (store.claim === undefined) {
       store.claim = draft.take('PersistentVolumeClaim', wanted)
       draft.add('PersistentVolumeClaim', { name: store.claim, annotations }, { spec })
+      store.guard = this.#addGuard(mount, store, store.claim)
       const needs = store.isShared ? 'its StorageClass must offer ReadWriteMany' : 'its pods are kept on one node'
       draft.note(app, at, `${store.claim} is a claim ${empty}; ${needs}; check the size, and copy the data`)
     }
     if (fitsStatefulSet(store)) draft.note(app, at, carryOverWords(app, wanted, store.claim))
     if (!store.isCommon) draft.note(app, at, `the template is not filled in, so all pods share ${store.claim}`)
-    return { wanted: store.claim, source: { persistentVolumeClaim: { claimName: store.claim } }, subPath }
+    return { wanted: store.claim, source: { persistentVolumeClaim: { claimName: store.claim } }, subPath, guard: store.guard }
+  }
+
+  /**
+   * A claim's name depends on its users, and the export cannot see what was applied before. So an immutable ConfigMap records the
+   * first name: `kubectl apply` refuses another, and pods that lack their key wait instead of serving an empty claim.
+   */
+  #addGuard({ type }: Mount, { source }: Store, claim: string): Guard {
+    const draft = this.#draft
+    const data = type === 'volume' ? draft.short(source) : `folder-${plainName(draft.input.paths?.get(source)?.shown ?? source)}`
+    const name = draft.take('ConfigMap', `claim-of-${replaceTemplates(data, '')}`)
+    const comment = `If kubectl refuses this change, the data is in another claim than ${claim}. Save the data. Delete this ConfigMap and the old and new workloads that use it, with --cascade=foreground. Then apply, and copy the data in.`
+    draft.add('ConfigMap', { name, comment }, { immutable: true, data: { [claim]: claim } })
+    return { name, key: claim }
   }
 
   /** `./a/data` and `./b/data` want one name, which would merge their files. @param scope A StatefulSet, or '' for the nodes. */
@@ -256,6 +282,7 @@ interface Translated extends Omit<VolumeMount, 'name' | 'mountPath'> {
   /** What the pod's volume should be called. */
   readonly wanted: string
   readonly source: object
+  readonly guard?: Guard | undefined
   readonly template?: { readonly metadata: object; readonly spec: object }
 }
 

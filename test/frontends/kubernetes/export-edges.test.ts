@@ -110,7 +110,7 @@ t.test('replicas keep sharing a volume, and a single replica keeps its own claim
     dirOf(t, { services: { one: on('a', 1), two: on('b', 2), each: on('c', 2) }, volumes }),
   )
   t.same(
-    ids.filter((id) => !id.startsWith('Service/')),
+    ids.filter((id) => !/^(?:Service|ConfigMap)\//.test(id)),
     ['StatefulSet/one', 'PersistentVolumeClaim/b', 'Deployment/two', 'StatefulSet/each'],
   )
   t.equal(get('StatefulSet/one').spec.volumeClaimTemplates[0].metadata.name, 'a')
@@ -191,4 +191,33 @@ t.test('a pod gets what Docker gives a container unasked, or a note says that it
   )
   t.match(said, '/modules is an emptyDir')
   t.match(said, '/conf/a inside the mount /conf')
+})
+
+t.test("only a file inside a ConfigMap's folder gets the note on nested mounts", async (t) => {
+  const files = ['/conf/file', '/conf-2/file', '/data/file'].map((target) => `./own:${target}:ro`)
+  const a = { image, volumes: ['./conf:/conf:ro', './conf:/conf/folder:ro', './data:/data', ...files] }
+  const { said } = await exportIn(dirOf(t, { services: { a } }, { conf: { a: 'a' }, own: 'b' }))
+  t.strictSame(said.match(/\S+ inside the mount [^;]+/g), ['/conf/file inside the mount /conf'])
+})
+
+t.test('a later export cannot start pods on another claim than the first', async (t) => {
+  const db = { image, volumes: ['data:/data', './files:/files'] }
+  const cases: [what: string, services: object, claims: string[]][] = [
+    ['the first export', { db }, ['data-db-0', 'db-files-db-0']],
+    ['a second user', { dump: db, db }, ['data', 'dump-files']],
+    ['a second replica', { db: { ...db, deploy: { replicas: 2 } } }, ['data', 'db-files']],
+    ['a slot', { db: { ...db, environment: { ID: '{{.Task.Slot}}' } } }, ['data-db-1', 'db-files-db-1']],
+    ['another name', { pg: db }, ['data-pg-0', 'pg-files-pg-0']],
+  ]
+  for (const [what, services, claims] of cases)
+    await t.test(what, async (t) => {
+      const { get, objects } = await exportIn(dirOf(t, { services, volumes: { data: {} } }))
+      const guards = ['claim-of-data', 'claim-of-folder-files'].map((name, at) => ({ name, key: claims[at]! }))
+      for (const { name, key } of guards) t.has(get(`ConfigMap/${name}`), { immutable: true, data: { [key]: key } })
+      for (const { env } of objects.flatMap(({ spec }) => spec?.template?.spec.containers ?? []))
+        t.strictSame(
+          env.flatMap(({ valueFrom }: Json) => valueFrom?.configMapKeyRef ?? []),
+          guards,
+        )
+    })
 })

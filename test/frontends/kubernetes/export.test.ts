@@ -24,7 +24,7 @@ t.test('the shop', async (t) => {
   t.same(
     ids.map((id) => id.replace(/-[\da-f]{8}$/, '')).join(' '),
     'ConfigMap/nginx ConfigMap/page Deployment/web Service/web Ingress/web Job/app-pre-deploy Deployment/app Service/app ' +
-      'CronJob/report StatefulSet/db Service/db StatefulSet/cache Service/cache',
+      'CronJob/report ConfigMap/claim-of-db-data StatefulSet/db Service/db ConfigMap/claim-of-folder-data StatefulSet/cache Service/cache',
   )
   t.equal(podOf(get('Deployment/app')).containers[0].image, 'ghcr.io/team/shop:latest')
   t.equal(
