@@ -1,9 +1,11 @@
 /** The clusters that a user's machine remembers. The file holds keys, so only its owner may read it. */
 import { readFileSync } from 'node:fs'
-import { mkdir } from 'node:fs/promises'
+import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { dirname, isAbsolute, join } from 'node:path'
 import * as v from 'valibot'
+import type { Clock } from '../../base/clock.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
+import { pause } from '../../base/pause.js'
 import { writeWhole } from '../../base/storage/whole-file.js'
 import { namespaceForm } from '../../model/tenants/namespace.js'
 import type { CliWorld } from './world.js'
@@ -24,6 +26,10 @@ export interface Contexts {
 }
 
 type Place = Pick<CliWorld, 'env'>
+
+/** A change takes milliseconds, so a lock that lasts this long was left by a command that has died. */
+const lockAbandonedMs = 10_000
+const lockPollMs = 20
 
 const nameForm = /^[A-Za-z0-9][\w.@-]{0,62}$/
 const fileSchema = v.looseObject({
@@ -59,17 +65,52 @@ export function readContexts(place: Place): Contexts {
   }
 }
 
+/** Reads and writes under a lock, so that two commands at once lose no change. Returns and throws as `writeContexts` does. */
+export async function changeContexts(
+  world: Pick<CliWorld, 'env' | 'clock'>,
+  change: (all: Contexts) => Contexts,
+): Promise<string> {
+  const lock = `${requiredFile(world)}.lock`
+  await takeLock(lock, world.clock)
+  try {
+    return await writeContexts(world, change(readContexts(world)))
+  } finally {
+    await rm(lock, { force: true })
+  }
+}
+
+async function takeLock(lock: string, clock: Clock): Promise<void> {
+  for (const endMs = clock.now() + lockAbandonedMs; clock.now() < endMs; await pause(clock, lockPollMs)) {
+    try {
+      await mkdir(dirname(lock), { recursive: true, mode: 0o700 })
+      return await writeFile(lock, '', { flag: 'wx' })
+    } catch (cause) {
+      const { code, syscall } = cause as NodeJS.ErrnoException
+      if (code !== 'EEXIST' || syscall !== 'open') throw unwritable(lock, cause)
+    }
+  }
+}
+
 /** @returns The file. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_STORAGE */
 export async function writeContexts(place: Place, contexts: Contexts): Promise<string> {
-  const file = contextsFile(place)
-  if (file === undefined) throw invalid('there is no place for the file; set HOME or XDG_CONFIG_HOME')
+  const file = requiredFile(place)
   try {
     await mkdir(dirname(file), { recursive: true, mode: 0o700 })
     await writeWhole(file, `${JSON.stringify(contexts, undefined, 2)}\n`)
   } catch (cause) {
-    throw new SkeinError('ERR_SKEIN_STORAGE', `${file} cannot be written: ${messageOf(cause)}`, { file }, { cause })
+    throw unwritable(file, cause)
   }
   return file
+}
+
+function requiredFile(place: Place): string {
+  const file = contextsFile(place)
+  if (file === undefined) throw invalid('there is no place for the file; set HOME or XDG_CONFIG_HOME')
+  return file
+}
+
+function unwritable(file: string, cause: unknown): SkeinError {
+  return new SkeinError('ERR_SKEIN_STORAGE', `${file} cannot be written: ${messageOf(cause)}`, { file }, { cause })
 }
 
 /** The error does not repeat the text, which may be a key in the wrong place. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */

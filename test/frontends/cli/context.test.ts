@@ -2,7 +2,7 @@ import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { formatAccessString, makeAccessSecret } from '../../../lib/protocol/security/index.js'
-import { fakeWorld, run } from './fake-world.js'
+import { fakeClock, fakeWorld, run } from './fake-world.js'
 
 const keyAt = async (address: string) =>
   formatAccessString({ anchor: 'ab'.repeat(32), ...(await makeAccessSecret()), addresses: [address] })
@@ -63,4 +63,21 @@ t.test('bad input changes nothing, and no error shows a key', async (t) => {
   t.match(await ran('service ls'), { code: 2, text: /no cluster to talk to/ })
   writeFileSync(file, before.replace('"skein:', 'skein:'))
   t.match(await ran('service ls'), { code: 1, text: /contexts.json: it is not a list of contexts/ })
+})
+
+t.test('commands at once lose no context, and an abandoned lock is taken over', async (t) => {
+  const env = { XDG_CONFIG_HOME: t.testdir() }
+  const add = (name: string, stepMs: number) => {
+    const clock = fakeClock()
+    const after = (_delayMs: number, act: () => void) => {
+      clock.advance(stepMs)
+      const next = setImmediate(act)
+      return () => clearImmediate(next)
+    }
+    return run(fakeWorld({ env, clock: { ...clock, after } }), `context add ${name} ${prod}`)
+  }
+  t.strictSame(await Promise.all(['a', 'b', 'c'].map((name) => add(name, 0))), [0, 0, 0])
+  writeFileSync(join(env.XDG_CONFIG_HOME, 'skein/contexts.json.lock'), '')
+  await add('d', 5_000)
+  t.equal((await ran('context ls -q', env)).text, 'a\nb\nc\nd\n')
 })

@@ -4,7 +4,7 @@ import { SkeinError } from '../../../base/errors.js'
 import { isAccessString, parseAccessString } from '../../../protocol/security/access-key.js'
 import { parseJoinString } from '../../../protocol/security/join-token.js'
 import { type Act, formatOption } from '../command.js'
-import { type Context, checkContextName, findContext, readContexts, writeContexts } from '../contexts.js'
+import { type Context, changeContexts, checkContextName, findContext, readContexts } from '../contexts.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { gathered, namespaceName } from '../flags.js'
 import type { Column } from '../print/print.js'
@@ -51,20 +51,22 @@ async function add(session: Session, name: string, given: string | undefined, fl
   const connect = (given === '-' ? undefined : given) ?? options.connect ?? (await keyOfStdin(session))
   const added: Context = { name, connect: connect.trim(), namespace: options.namespace, ssh }
   const facts = factsOf(added.connect)
-  const all = readContexts(world)
-  const others = all.contexts.filter((each) => each.name !== name)
-  if (others.length < all.contexts.length && !flags.force)
-    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', `context ${name} exists already; --force replaces it`, {
-      kind: 'context',
-      name,
-    })
-  const file = await writeContexts(world, { ...all, contexts: [...others, added] })
+  const file = await changeContexts(world, (all) => {
+    const others = all.contexts.filter((each) => each.name !== name)
+    if (others.length < all.contexts.length && !flags.force)
+      throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', `context ${name} exists already; --force replaces it`, {
+        kind: 'context',
+        name,
+      })
+    return { ...all, contexts: [...others, added] }
+  })
   output.value(
     { name, ...facts, namespace: added.namespace, ...(ssh && { ssh }), file },
     `context ${name} is stored in ${file}`,
     name,
   )
-  if (all.current !== name) output.say(`\`skein context use ${name}\` selects it, and --context ${name} does so for one command`)
+  if (readContexts(world).current !== name)
+    output.say(`\`skein context use ${name}\` selects it, and --context ${name} does so for one command`)
   return exitCodes.done
 }
 
@@ -82,12 +84,14 @@ async function keyOfStdin({ world, output }: Session): Promise<string> {
   return Buffer.from(await world.readStdin({ line: true })).toString()
 }
 
-async function use({ world, output }: Session, name: string | undefined, flags: { readonly none?: boolean }): Promise<ExitCode> {
-  if ((name === undefined) !== (flags.none === true))
+async function use(
+  { world, output }: Session,
+  current: string | undefined,
+  flags: { readonly none?: boolean },
+): Promise<ExitCode> {
+  if ((current === undefined) !== (flags.none === true))
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'context use: give either a name or --none', { option: 'context' })
-  const all = readContexts(world)
-  const current = name === undefined ? undefined : findContext(all, name).name
-  await writeContexts(world, { ...all, current })
+  await changeContexts(world, (all) => ({ ...all, current: current === undefined ? undefined : findContext(all, current).name }))
   output.value(
     { current: current ?? null },
     current === undefined ? 'no context is in use' : `context ${current} is in use`,
@@ -119,11 +123,12 @@ async function list({ world, output }: Session): Promise<ExitCode> {
   return exitCodes.done
 }
 
-async function remove({ world, output }: Session, names: readonly string[]): Promise<ExitCode> {
-  const all = readContexts(world)
-  const removed = names.map((name) => findContext(all, name).name)
-  const current = removed.includes(all.current ?? '') ? undefined : all.current
-  await writeContexts(world, { ...all, current, contexts: all.contexts.filter(({ name }) => !removed.includes(name)) })
+async function remove({ world, output }: Session, removed: readonly string[]): Promise<ExitCode> {
+  await changeContexts(world, (all) => {
+    for (const name of removed) findContext(all, name)
+    const current = removed.includes(all.current ?? '') ? undefined : all.current
+    return { ...all, current, contexts: all.contexts.filter(({ name }) => !removed.includes(name)) }
+  })
   output.value({ removed }, removed, removed)
   return exitCodes.done
 }
