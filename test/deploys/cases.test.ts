@@ -142,3 +142,15 @@ t.test('a purge deletes data, and goes on under the next leader', (t) =>
     t.strictSame([site.running(), site.hosts.flatMap(({ engine }) => [...engine.data.keys()])], [[], []])
   }),
 )
+
+t.test('a confirmed prune removes no service that its plan did not show', (t) =>
+  onSite(8, async (site) => {
+    const earlier = await heldAt(site, 'releases.begin', fileOf({ mailer: 'v1' }))
+    const confirmed = await held(site, 'builds.read', (stacks) =>
+      stacks.deploy(fileOf({ built: 'v1' }), { ...prune, confirm: () => true }),
+    )
+    await earlier()
+    await rejects(confirmed(), { code: 'ERR_SKEIN_VERSION_CONFLICT', message: /has changed since the plan/ })
+    t.strictSame(site.running(), ['app_mailer:v1'])
+  }),
+)

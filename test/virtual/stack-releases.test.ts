@@ -167,7 +167,7 @@ t.test('deploys of one stack write in turn, and an overtaken deploy prunes nothi
 
 t.test('a confirmed deploy is refused after an earlier deploy has written, but one with --yes wins', async (t) => {
   const peer = await startPeer(t, { drivers: driversCounting() })
-  const race = async (tag: string, marks: object): Promise<void> => {
+  const race = async (tag: string, o: { readonly acceptsAny?: boolean }): Promise<void> => {
     let later: Promise<unknown> | undefined
     const earlier = peer.stacks.deploy(stackOf({ web: web(`${tag}-earlier`) }), {
       confirm: () =>
@@ -176,7 +176,7 @@ t.test('a confirmed deploy is refused after an earlier deploy has written, but o
             resolve(true)
             return earlier.then(() => true)
           }
-          later = peer.stacks.deploy(stackOf({ web: web(tag) }), { confirm: Object.assign(confirm, marks) })
+          later = peer.stacks.deploy(stackOf({ web: web(tag) }), { ...o, confirm })
         }),
     })
     await earlier
@@ -209,4 +209,31 @@ t.test('an external secret follows the stack that owns it, and a rollback restor
   await stacks.remove('blog')
   await secrets.remove('shop_key')
   t.same(await usedAfter(stacks.deploy(blog)), second, 'the first generation need not exist')
+})
+
+t.test('a removal leaves the secret that another stack uses, and removes the rest', async (t) => {
+  const { stacks } = await startPeer(t, { drivers: driversCounting() })
+  const services = `services: {web: ${web(1, 'secrets: [key]')}}`
+  await stacks.deploy({ name: 'shop', text: `${services}\nsecrets: {key: {content: a}}\nconfigs: {motd: {content: b}}` })
+  await stacks.deploy({ name: 'blog', text: `${services}\nsecrets: {key: {external: true, name: shop_key}}` })
+  const events: unknown[] = []
+  t.match(await stacks.remove('shop', { onProgress: (event) => void events.push(event) }), { configsRemoved: ['shop_motd'] })
+  t.match(JSON.stringify(events), /secret shop_key stays: .* used by blog_web/)
+  t.match(await stacks.remove(['shop', 'blog']), { secretsRemoved: ['shop_key'] })
+})
+
+t.test('a secret that the files have dropped stays, and the refusal of a quota names it', async (t) => {
+  const peer = await startPeer(t, { drivers: driversCounting() })
+  await peer.namespaces.create({ name: 'team', allow: ['process'], quota: { secrets: 3 } })
+  const { stacks, secrets } = peer.namespace('team')
+  const left = async () => (await secrets.list()).items.map(({ name }) => name).sort()
+  const defining = (names: readonly string[], more = '') => ({
+    name: 'shop',
+    text: `services: {web: ${web(1, more)}}\nsecrets: {${names.map((name) => `${name}: {content: x}`)}}`,
+  })
+  await secrets.create({ name: 'other', data: 'x' })
+  await stacks.deploy(defining(['key', 'unused'], 'secrets: [key]'))
+  await stacks.deploy(defining([]), { prune: true })
+  await t.rejects(stacks.deploy(defining(['next'])), /skein secret rm shop_unused makes room/)
+  t.strictSame(await left(), ['other', 'shop_key', 'shop_unused'])
 })

@@ -144,3 +144,21 @@ t.test('a deploy names the services that a node without rights will not find', a
   t.equal(await run(world, 'stack deploy -c file s'), 0, world.err())
   t.match(world.err(), 'only on that node: ip is missing\n  s_web on m2 will not find s_db\n')
 })
+
+t.test('--yes accepts a stack that changes meanwhile, and a typed yes does not', async (t) => {
+  const cwd = t.testdir(files)
+  const accepted: unknown[] = []
+  for (const line of ['deploy --yes', 'deploy']) {
+    const world = answering(cwd, 'y\n')
+    const connect: FakeWorld['connect'] = async (...given) => {
+      const client = await world.connect(...given)
+      const deploy: typeof client.stacks.deploy = (source, o) => {
+        accepted.push(o?.acceptsAny)
+        return client.stacks.deploy(source, o)
+      }
+      return { ...client, stacks: { ...client.stacks, deploy } }
+    }
+    t.equal(await run({ ...world, connect }, line), 0)
+  }
+  t.strictSame(accepted, [true, undefined])
+})

@@ -90,11 +90,10 @@ async function problemsInNamespace(flow: Workflow, writes: Writes): Promise<read
   })
 }
 
-/** Only the user can give up the values of the last good release, or any earlier value below level 6. */
+/** Only the user can give up the values of the last good release, those that the files have dropped, or any earlier value below level 6. */
 function earlierValues(kind: PayloadKind, { spare, outdated }: PayloadPlan): string {
   const [oldest] = spare
-  if (outdated.length === 0) return ''
-  if (oldest === undefined) return `; a new value needs room beside the ${kind} that it replaces`
+  if (oldest === undefined) return outdated.length === 0 ? '' : `; a new value needs room beside the ${kind} that it replaces`
   const names = `${spare.slice(0, 5).join(', ')}${spare.length > 5 ? ' and others' : ''}`
   return `; earlier values are kept for rollbacks and count too (${names}): skein ${kind} rm ${oldest} makes room, and gives up the rollbacks that need it`
 }

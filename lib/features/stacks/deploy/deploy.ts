@@ -30,7 +30,14 @@ const kinds = ['secret', 'config'] as const
 const beginAttemptsMax = 50
 
 export async function deployStack(world: ClientWorld, source: StackSource, o: DeployOptions | undefined): Promise<DeployResult> {
-  const flow = new Workflow<StackEvent>(world, 'stacks.deploy', o, ['prune', 'build', 'wait', 'ifVersion', 'confirm'])
+  const flow = new Workflow<StackEvent>(world, 'stacks.deploy', o, [
+    'prune',
+    'build',
+    'wait',
+    'ifVersion',
+    'confirm',
+    'acceptsAny',
+  ])
   const options = checkDeployOptions(flow, o)
   const place = takePlace(flow)
   // A mistake in the files is reported first, and without a wait for the cluster.
@@ -42,13 +49,13 @@ type CheckedOptions = ReturnType<typeof checkDeployOptions> & PrepareOptions & {
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function checkDeployOptions(flow: Workflow, o: DeployOptions | undefined) {
-  const { prune = false, build = true, wait = true, ifVersion, confirm } = o ?? {}
-  refuseNonFlags(flow.name, { prune, build, wait })
+  const { prune = false, build = true, wait = true, ifVersion, confirm, acceptsAny = false } = o ?? {}
+  refuseNonFlags(flow.name, { prune, build, wait, acceptsAny })
   if (ifVersion !== undefined && !Number.isInteger(ifVersion))
     throw invalidOption('ifVersion', `${flow.name}: ifVersion: expected the version of a plan`, ifVersion)
   if (confirm !== undefined && typeof confirm !== 'function')
     throw invalidOption('confirm', `${flow.name}: confirm: expected a function`, undefined)
-  return { prune, build, wait, ifVersion, confirm }
+  return { prune, build, wait, ifVersion, confirm, acceptsAny }
 }
 
 /** @param target The release that `given` was made from, in a rollback. */
@@ -59,8 +66,7 @@ export async function deployLoaded(
   target?: RollbackTarget,
 ): Promise<DeployResult> {
   const { ifVersion, confirm } = o
-  // `skein deploy --yes` only shows the changes, and agrees to any others too.
-  const isConfirmed = confirm !== undefined && !('acceptsAny' in confirm)
+  const isConfirmed = confirm !== undefined && !o.acceptsAny
   const first = await prepareDeploy(flow, given, o)
   refuseChangedStack(first, ifVersion)
   if (

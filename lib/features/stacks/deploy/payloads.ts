@@ -21,7 +21,7 @@ export interface PayloadPlan extends Pick<ConfigPlan<Stored>, 'create' | 'relabe
   readonly names: ReadonlyMap<string, string>
   /** The other generations. */
   readonly outdated: readonly Stored[]
-  /** The names of the outdated generations that no service uses now, oldest first for each name. */
+  /** What no service uses now: the other generations, oldest first for each name, and then what the files no longer name. */
   readonly spare: readonly string[]
   /** About services outside the stack that stay with an outdated generation. */
   readonly warnings: readonly string[]
@@ -66,7 +66,11 @@ export async function planPayloads(
   }
   const desired = given.map((payload) => asGeneration(payload, names.get(payload.name) ?? payload.name))
   const { create, relabel } = configPlan(kept, { name: stack.name, configs: desired })
-  const spare = outdated.flatMap(({ name }) => (inUse.has(name) ? [] : name)).reverse()
+  const named = new Set([...names.keys(), ...stack.services.flatMap((spec) => namesUsed(spec, kind))])
+  const dropped = stored.filter(
+    ({ name, labels }) => labels[stackLabel] === stack.name && !named.has(labels[generationLabel] ?? name),
+  )
+  const spare = [...dropped, ...outdated].flatMap(({ name }) => (inUse.has(name) ? [] : name)).reverse()
   const others = services.filter(({ spec }) => spec.labels?.[stackLabel] !== stack.name && !isOneOff(spec))
   const warnings = outdated.flatMap(({ name, labels }) => {
     const users = others.flatMap(({ spec }) => (namesUsed(spec, kind).includes(name) ? spec.name : []))

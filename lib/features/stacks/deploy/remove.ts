@@ -50,21 +50,18 @@ export async function removeStacks(
   const ended = await removeInOrder(flow, services, { wait, claim }, (name) => record('service', name)).catch((error: unknown) =>
     failed(undefined, error),
   )
-  for (const kind of ['secret', 'config'] as const)
-    for (const { id, name, labels } of stacks.flatMap((stack) => stack[`${kind}s`])) {
-      await cluster[`${kind}s`].remove(id, writeOf(labels)).catch((error: unknown) => failed(name, error))
-      record(kind, name)
+  for (const kind of ['secret', 'config', 'network'] as const)
+    for (const { id, name, labels } of stacks.flatMap((stack) => [...stack[`${kind}s`]])) {
+      try {
+        await cluster[`${kind}s`].remove(id, writeOf(labels))
+        record(kind, name)
+      } catch (error) {
+        // A service of another stack uses it, or another removal was faster.
+        if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION'))
+          flow.note(kind === 'network' ? kind : 'removal', `${kind} ${name} stays: ${messageOf(error)}`)
+        else if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) failed(name, error)
+      }
     }
-  for (const { id, name, labels } of stacks.flatMap((stack) => stack.networks)) {
-    try {
-      await cluster.networks.remove(id, writeOf(labels))
-      record('network', name)
-    } catch (error) {
-      // A service of another stack uses it, or another removal was faster.
-      if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION')) flow.note('network', `network ${name} stays: ${messageOf(error)}`)
-      else if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
-    }
-  }
   return { removed: done.service, secretsRemoved: done.secret, configsRemoved: done.config, networksRemoved: done.network, ended }
 }
 

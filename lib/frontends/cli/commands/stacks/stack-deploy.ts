@@ -28,9 +28,9 @@ export async function deploy(session: Session, name: string | undefined, flags: 
 export async function deployStack(session: Session, loaded: Stack, flags: DeployFlags): Promise<ExitCode> {
   const { prune, build, ifVersion, detach, isConfirming } = flags
   const { stacks } = await session.cluster()
-  const ask = Object.assign((diff: StackDiff) => confirm(session, diff, flags), flags.yes ? { acceptsAny: true } : {})
+  const ask = isConfirming ? (diff: StackDiff) => confirm(session, diff, flags) : undefined
   return await showDeploy(session, (call) =>
-    stacks.deploy({ loaded }, { ...call, prune, build, ifVersion, wait: !detach, confirm: isConfirming ? ask : undefined }),
+    stacks.deploy({ loaded }, { ...call, prune, build, ifVersion, wait: !detach, confirm: ask, acceptsAny: flags.yes }),
   )
 }
 
