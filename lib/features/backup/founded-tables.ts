@@ -137,14 +137,17 @@ export class FoundedTables {
 
 /** Makes all data wait for its import. Copies that a machine still has are found again by their notes. */
 function loseData(tables: Tables, { volumes, withoutData }: RunFacts): void {
+  const lost = (name: string, nodeName: string): VolumeBinding => {
+    const leftBy = tables.volume(name)?.leftBy
+    return { ...lostBinding(name, nodeName), ...(leftBy && { leftBy }) }
+  }
   for (const { id } of [...tables.spares()]) tables.write({ kind: 'spare', key: id, record: undefined })
   for (const { name, node, nodeName, hasData, awaits } of [...tables.volumes()]) {
     const isEmpty = !hasData || awaits === 'creation' || withoutData.includes(name)
-    if (node !== undefined) tables.write({ kind: 'volume', key: name, record: isEmpty ? undefined : lostBinding(name, nodeName) })
+    if (node !== undefined) tables.write({ kind: 'volume', key: name, record: isEmpty ? undefined : lost(name, nodeName) })
   }
   // Data may have been bound or moved between its copy and the backup of the state.
-  for (const { binding, nodeName } of volumes)
-    tables.write({ kind: 'volume', key: binding, record: lostBinding(binding, nodeName) })
+  for (const { binding, nodeName } of volumes) tables.write({ kind: 'volume', key: binding, record: lost(binding, nodeName) })
 }
 
 /**

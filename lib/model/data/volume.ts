@@ -33,6 +33,8 @@ export interface VolumeBinding {
   readonly awaits?: 'writers' | 'creation' | 'restore'
   /** Of a copy of sent files: at its node's last check, no task had changed it. The binding then ends with the node's loss. */
   readonly isUnchanged?: true
+  /** The slot that had this data when its service was removed, and its place in the order in which the slots return. */
+  readonly leftBy?: { readonly slot: number; readonly turn: number }
 }
 
 /** The node's id and name in a binding whose data a backup does not locate. No node can have this name. */

@@ -32,6 +32,7 @@ import type { View } from '../../view.js'
 import { useBlobs } from '../blob/ops.js'
 import { admitService, behindWall } from '../namespace/admit.js'
 import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
+import { leftSlots, noteLeftSlots } from '../volume/left-slots.js'
 import { countAfterWrite, withCount, withReplicas } from './autoscale.js'
 import { forgetSpecIfUnused } from './forget-spec.js'
 import { unpackSpec } from './forms.js'
@@ -196,6 +197,7 @@ function addService(draft: Draft, id: string, spec: ServiceSpec, resolved: Resol
     scheduledAtMs: undefined,
     preDeployedVersion: undefined,
     ...inNamespace(namespace),
+    ...leftSlots(draft.tables, resolved, id),
   }
   draft.write({ kind: 'service', key: id, record: withCount(record, count) })
   draft.write({ kind: 'spec', key: specKey(id, 1), record: resolved })
@@ -250,6 +252,7 @@ function inheritedImageVolumes(was: Service, specVersion: number): Pick<Service,
 
 function retireService(draft: Draft, { id }: { readonly id: string }): void {
   const was = serviceOf(draft, id)
+  noteLeftSlots(draft, was)
   draft.write({ kind: 'service', key: id, record: undefined })
   forgetSpecsOf(draft, was)
   forgetSlotsIfUnused(draft, id)

@@ -144,11 +144,13 @@ export function assumeImageVolumes(draft: Draft): void {
   }
 }
 
-type Optional = 'mark' | 'awaits' | 'isUnchanged'
+type Optional = 'mark' | 'awaits' | 'isUnchanged' | 'leftBy'
 type Given = Omit<VolumeBinding, Optional> & { readonly [Key in Optional]?: VolumeBinding[Key] | undefined }
 
-/** Gives the record the keys of a decoded row, in their order. */
-export function writeBinding(draft: Draft, { name, node, nodeName, hasData, awaits, mark, isUnchanged }: Given): void {
+/** Gives the record the keys of a decoded row, in their order. `leftBy` outlasts a move or a restore, unless it is given. */
+export function writeBinding(draft: Draft, given: Given): void {
+  const { name, node, nodeName, hasData, awaits, mark, isUnchanged } = given
+  const { leftBy } = { ...draft.tables.volume(name), ...given }
   const record = {
     name,
     node,
@@ -156,6 +158,7 @@ export function writeBinding(draft: Draft, { name, node, nodeName, hasData, awai
     hasData,
     ...(awaits && { awaits }),
     ...(isUnchanged && { isUnchanged }),
+    ...(leftBy && { leftBy }),
     ...(mark !== undefined && { mark }),
   }
   draft.write({ kind: 'volume', key: name, record })

@@ -1,0 +1,44 @@
+/** A scale-down may keep any slot. The bindings remember a removed service's slots, so a new service finds the same data. Pure. */
+
+import { dataOf, type VolumeBinding } from '../../../../model/data/volume.js'
+import { levelOf } from '../../../../model/level.js'
+import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
+import type { Draft } from '../../draft.js'
+import type { View } from '../../view.js'
+import { writeBinding } from './ops.js'
+
+/** Call before the service is removed. Slots that count up from 1 need no record. */
+export function noteLeftSlots(draft: Draft, { id, specVersion, parked = [] }: Service): void {
+  const { tables } = draft
+  const spec = tables.spec(id, specVersion)
+  if (spec === undefined || !hasOwnData(tables, spec, id)) return
+  for (const binding of leftFor(tables, spec, id)) writeBinding(draft, { ...binding, leftBy: undefined })
+  const tasks = [...tables.tasksOfService(id)].filter(({ desired }) => desired !== 'remove')
+  const slots = [...new Set([...parked, ...tasks].map(({ slot }) => slot))]
+  if (slots.every((slot, turn) => slot === turn + 1)) return
+  for (const [turn, slot] of slots.entries())
+    for (const binding of ownData(spec, id, slot).flatMap((name) => tables.volume(name) ?? []))
+      writeBinding(draft, { ...binding, leftBy: { slot, turn } })
+}
+
+/** Parks the slots of a new service whose data a removed service had in use, so that they are filled first. */
+export function leftSlots(view: View, spec: ResolvedServiceSpec, id: string): Pick<Service, 'parked'> {
+  if (!hasOwnData(view, spec, id)) return {}
+  const left = leftFor(view, spec, id).flatMap(({ leftBy }) => leftBy ?? [])
+  const slots = new Set(left.sort((a, b) => a.turn - b.turn).map(({ slot }) => slot))
+  return slots.size === 0 ? {} : { parked: Array.from(slots, (slot) => ({ slot, nodeName: '', specVersion: 0 })) }
+}
+
+function hasOwnData(view: View, spec: ResolvedServiceSpec, id: string): boolean {
+  return levelOf(view.cluster) >= 6 && spec.mode.job === undefined && ownData(spec, id, 1).length > 0
+}
+
+function leftFor(view: View, spec: ResolvedServiceSpec, id: string): readonly VolumeBinding[] {
+  return [...view.volumes()].filter(({ name, leftBy }) => leftBy !== undefined && ownData(spec, id, leftBy.slot).includes(name))
+}
+
+/** The bindings that this slot writes, and shares with no other slot. */
+function ownData(spec: ResolvedServiceSpec, id: string, slot: number): readonly string[] {
+  const shared = dataOf(spec, id, slot + 1).map(({ name }) => name)
+  return dataOf(spec, id, slot).flatMap(({ name, isWritten }) => (isWritten && !shared.includes(name) ? name : []))
+}

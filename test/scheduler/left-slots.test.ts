@@ -1,0 +1,39 @@
+import assert from 'node:assert/strict'
+import t from 'tap'
+import { clusterOfThree, mounting } from './data-cluster.js'
+
+const cases = [
+  [6, '/d', [2, 2, 1]],
+  [6, 'db-{{.Task.Slot}}', [2, 2, 1]],
+  [6, 'shared', [1, 1, 1]],
+  [5, '/d', [1, 1, 1]],
+] as const
+
+for (const [level, source, expected] of cases)
+  t.test(`at level ${level}, a service with ${source} that is removed in slot 2 returns in slot ${expected[0]}`, async (t) => {
+    const { cluster } = clusterOfThree(level)
+    let id = cluster.service('db', mounting(1, [source]))
+    const scaleAway = (slot: number): void => {
+      cluster.update(id, mounting(2, [source]))
+      cluster.settleWithin()
+      const task = cluster.inSlot(id, slot).at(-1)
+      assert(task)
+      cluster.observe(task, 'failed')
+      cluster.update(id, mounting(1, [source]))
+      cluster.settleWithin()
+    }
+    const deployAgain = (): number[] => {
+      cluster.apply({ op: 'service.remove', id })
+      cluster.settleWithin()
+      // A move or a restore also replaces the binding.
+      for (const { name, node = '' } of [...cluster.tables.volumes()])
+        cluster.apply({ op: 'volume.bind', name, node, hasData: true })
+      id = cluster.service('db', mounting(1, [source]))
+      cluster.settleWithin()
+      return cluster.running(id).map(({ slot }) => slot)
+    }
+    scaleAway(1)
+    const slots = [...deployAgain(), ...deployAgain()]
+    scaleAway(2)
+    t.same([...slots, ...deployAgain()], expected)
+  })
