@@ -10,12 +10,13 @@ export function isPrivateLabel(name: string): boolean {
 
 /** The drivers of logs and volumes read no secret, so their options hold logins: `splunk-token`, `o=password=…`, or a URL's user. */
 function isLogin(field: string | undefined, name: string, value: unknown): boolean {
-  if ((field !== 'options' && field !== 'driverOptions') || typeof value !== 'string') return false
+  if (!/^(?:options|driverOptions|Options|DriverOpts)$/.test(field ?? '') || typeof value !== 'string') return false
   return /pass|token|secret|key/i.test(name) || /(?:pass|token|secret|key)\w{0,16}=|:\/\/[^/@]*@/i.test(value)
 }
 
 /** Searches the whole answer, so that no new verb or field can hand out a spec with its values. */
 export function withoutValues(value: unknown, field?: string): unknown {
+  if (field === 'note' && typeof value === 'string') return noteWithoutLogins(value)
   if (Array.isArray(value)) return value.map((item) => withoutValues(item))
   if (typeof value !== 'object' || value === null || value instanceof Date || value instanceof Uint8Array) return value
   const shown = (name: string, inner: unknown): unknown =>
@@ -27,4 +28,13 @@ export function withoutValues(value: unknown, field?: string): unknown {
       ? hiddenValue
       : withoutValues(inner, name)
   return Object.fromEntries(Object.entries(value).map(([name, inner]) => [name, shown(name, inner)]))
+}
+
+/** Release 0.5.0 kept what Docker's clients sent in a note, with the logins. */
+function noteWithoutLogins(note: string): string {
+  try {
+    return /"(?:Options|DriverOpts)":/.test(note) ? JSON.stringify(withoutValues(JSON.parse(note))) : note
+  } catch {
+    return note // another program wrote the note
+  }
 }

@@ -12,3 +12,8 @@ t.test('a viewer sees the options of drivers without their logins', async (t) =>
     taskWith(hiddenValue, hiddenValue, hiddenValue),
   )
 })
+
+t.test('a viewer sees no login in a note of release 0.5.0', async (t) => {
+  const specWith = (token: string) => ({ note: JSON.stringify({ docker: [{ Options: { token } }, { DriverOpts: { token } }] }) })
+  t.strictSame(withoutValues(specWith('a')), specWith(hiddenValue))
+})
