@@ -162,3 +162,14 @@ t.test("a namespace's trail names the groups that were opened, and a key that th
   for await (const entry of peer.namespace('shop').audit()) entries.push(entry)
   t.match(entries, [{ detail: 'allow devices privileged' }, { action: 'access.create' }, { action: 'access.revoke', name: 'ci' }])
 })
+
+t.test("the cluster's admin follows a namespace's trail beyond its removal", async (t) => {
+  const peer = await startPeer(t, {})
+  await peer.namespaces.create({ name: 'shop' })
+  const trail = peer.namespace('shop').audit({ follow: true })[Symbol.asyncIterator]()
+  await trail.next()
+  await peer.namespaces.remove('shop')
+  t.match(await trail.next(), { value: { action: 'namespaces.remove' } })
+  await trail.return?.()
+  await t.rejects(drain(peer.namespace('typo').audit()), { code: 'ERR_SKEIN_NOT_FOUND' })
+})

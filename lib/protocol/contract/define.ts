@@ -57,6 +57,8 @@ interface Read<Params, Result> {
     | (Params extends { readonly stale: boolean } ? 'ifAsked' : never)
   /** The answer may be long, so the leader serves one such read in each turn of the event loop. */
   readonly isList?: true
+  /** The cluster's admin may also ask about a removed namespace, as long as the audit trail has an entry of it. */
+  readonly outlivesNamespace?: true
 }
 
 /** A write needs a quorum. If its answer is lost, its outcome is unknown. */

@@ -174,6 +174,10 @@ export class ControlServer implements ControlCaller {
     const handle = (own: CallContext) =>
       this.audit.before(verb, params, own)?.then(() => handler(params, own)) ?? handler(params, own)
     if (visibility.namespace === defaultNamespace || traitsOf(verb).stale === 'always') return handle(context)
+    if ('outlivesNamespace' in traitsOf(verb) && homeOf(principal) === undefined) {
+      const [entry] = this.#world.store.view().audit.after(0, visibility.namespace)
+      if (entry !== undefined) return handle(context)
+    }
     return this.#handleInNamespace(verb, head, visibility, (requestId) => handle({ ...context, requestId }))
   }
 

@@ -50,6 +50,7 @@ export const auditVerbs = {
     keyRole: 'admin',
     level: 5,
     isList: true,
+    outlivesNamespace: true,
   }),
   /** A manager reports the calls that it has refused. */
   'audit.report': verb({
