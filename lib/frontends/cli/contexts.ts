@@ -92,7 +92,7 @@ async function takeLock(lock: string, clock: Clock): Promise<void> {
 }
 
 /** @returns The file. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_STORAGE */
-export async function writeContexts(place: Place, contexts: Contexts): Promise<string> {
+async function writeContexts(place: Place, contexts: Contexts): Promise<string> {
   const file = requiredFile(place)
   try {
     await mkdir(dirname(file), { recursive: true, mode: 0o700 })

@@ -4,7 +4,7 @@ import { invalidOption } from '../../../model/options.js'
 import type { ChangeOptions, ListedServer, ServerChange, ServerContext, ServerPlan, ServerSettings } from '../../servers/index.js'
 import { repeatedFlags, sharedFlags } from '../../servers/shared-flags.js'
 import { type Act, formatOption } from '../command.js'
-import { type Context, checkContextName, chosenContext, readContexts, writeContexts } from '../contexts.js'
+import { type Context, changeContexts, checkContextName, chosenContext, readContexts } from '../contexts.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { gathered, pair, timeout } from '../flags.js'
 import { passphraseOf } from '../passphrase.js'
@@ -151,13 +151,14 @@ export function serverOptions(
   const name = stored?.name ?? newName ?? free ?? ''
   const connect = stored?.connect ?? direct
   const store = async ({ connect, targets }: ServerContext): Promise<void> => {
-    const all = readContexts(world)
-    const before = all.contexts.find((each) => each.name === name)
+    const before = readContexts(world).contexts.find((each) => each.name === name)
     const after: Context = { ...before, name, connect, ssh: targets.length === 0 ? undefined : { targets, config: sshConfig } }
     if (JSON.stringify(before) === JSON.stringify(after)) return
-    const others = all.contexts.filter((each) => each !== before)
-    const current = connect === '' && all.current === name ? undefined : before === undefined ? name : all.current
-    await writeContexts(world, { ...all, current, contexts: connect === '' ? others : [...others, after] })
+    await changeContexts(world, (all) => {
+      const others = all.contexts.filter((each) => each.name !== name)
+      const current = connect === '' && all.current === name ? undefined : before === undefined ? name : all.current
+      return { ...all, current, contexts: connect === '' ? others : [...others, after] }
+    })
     if (before === undefined || connect === '')
       output.say(`context ${name} is ${connect === '' ? 'removed' : 'stored, and in use'}`)
   }
