@@ -9,6 +9,7 @@ import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
 import { awaitedUntilMs } from '../../model/tasks/outliving.js'
 import { isTerminal, rank, type Task, taskId } from '../../model/tasks/task.js'
+import { fillTemplates } from '../../model/tasks/task-templates.js'
 import type { CatalogService, CatalogTask, CatalogUpdate } from '../../model/traffic/catalog.js'
 import type { Endpoint } from '../../protocol/contract/networks.js'
 import { pemOf } from '../../protocol/store/nouns/service/http-routes.js'
@@ -130,12 +131,13 @@ function serviceEntryOf(view: View, id: string): CatalogService | undefined {
   const { task, ports = [], drainMs } = spec
   const { namespace, networks, container: { aliases, hostname = '' } = {} } = task
   const names = namespace === undefined ? namesOf(spec) : { name: id, tenant: { namespace, ...namesOf(spec) } }
+  const host = fillTemplates(hostname, { 'Service.Name': spec.name, 'Task.Slot': '#' })
   return {
     id,
     ...names,
     ...(aliases && { aliases }),
-    // A name with a dot would hide a public host, and a template differs for each task.
-    ...(/^[-\w]+$/.test(hostname) && { hostname: hostname.toLowerCase() }),
+    // A name with a dot would hide a public host. Only the task's own node can fill in the other templates.
+    ...(/^[-\w#]+$/.test(host) && { hostname: host.toLowerCase() }),
     networks,
     ports,
     ...(service && gaugeEntryOf(service)),

@@ -12,7 +12,7 @@ export interface CatalogService extends InNamespace {
   readonly stack?: string
   /** Further host names, by the name of the network. */
   readonly aliases?: Readonly<Record<string, readonly string[]>>
-  /** The containers' `hostname`, which their engine resolves only on their own node. */
+  /** The containers' `hostname`, which their engine resolves only on their own node. `#` stands for the slot. */
   readonly hostname?: string
   /**
    * How a namespace's service travels; `name` is then its id. Releases without namespaces would take the real name for a service

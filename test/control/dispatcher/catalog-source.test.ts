@@ -63,8 +63,13 @@ t.test('a worker that reads at any pace ends with the ready tasks of the tables'
   t.ok(readyCount > 100)
 })
 
-t.test("a plain hostname resolves on every node, unless it is another service's name", async (t) => {
-  for (const [hostname, names] of Object.entries({ Shop: ['shop', 'web'], 'example.com': ['web'], 'n{{.Task.Slot}}': ['web'] })) {
+t.test("a hostname resolves on every node, unless it is another service's name", async (t) => {
+  for (const [hostname, names] of Object.entries({
+    Shop: ['shop', 'web'],
+    'a.test': ['web'],
+    'n{{.Task.Slot}}': ['n#', 'web'],
+    '{{.Node.ID}}': ['web'],
+  })) {
     const { table, follow } = await cluster(1, { image: 'web', container: { hostname } })
     follow()
     const web = table.service(id)!

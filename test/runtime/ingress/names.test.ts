@@ -67,6 +67,22 @@ await t.test('a name means a service of the networks of the container that asks'
   }
 })
 
+await t.test('a hostname with a slot means the task in that slot', async (t) => {
+  const [db, id] = [service('db', ['back'], { hostname: 's3-#' }), 'abcdefghijkl.2.1']
+  const catalog = new Catalog()
+  catalog.apply({
+    isComplete: true,
+    services: [db],
+    tasks: [{ id, state: 'ready', service: 'db', node: 'n', address: '' }],
+    removed: [],
+  })
+  const networks = [{ names: namesOn('back', [db]), virtualAddressOf: String, containerAddressOf: () => undefined }]
+  t.strictSame(
+    ['s3-2', 's3-1', 's4-2'].map((name) => answerName(name, { networks }, catalog)?.addresses),
+    [[id], [], undefined],
+  )
+})
+
 await t.test('a port number never leads to another fixed port', async (t) => {
   t.strictSame(portByNumber(service('a', [], { ports: [{ ...tcp, target: 3000 }] }), 'tcp', 80), { protocol: 'tcp', target: 80 })
   const chosen = service('a', [], { ports: [{ ...tcp, name: 'http', published: 8080 }] })

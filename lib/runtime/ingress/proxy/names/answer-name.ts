@@ -38,11 +38,24 @@ export function answerName(name: string, asker: Asker, catalog: Catalog): Found 
     return { addresses, ttlSeconds: ttlSeconds.service }
   }
   const listed = name.startsWith(tasksPrefix) ? servicesNamed(name.slice(tasksPrefix.length), asker, catalog) : undefined
-  if (listed === undefined) return undefined
+  if (listed === undefined) return answerSlotName(name, asker, catalog)
   return {
     addresses: listed.services.flatMap((service) => taskAddresses(service, listed.network, catalog)),
     ttlSeconds: ttlSeconds.task,
   }
+}
+
+/** `db-2` means the task in slot 2 of the service with the hostname `db-{{.Task.Slot}}`. */
+function answerSlotName(name: string, asker: Asker, catalog: Catalog): Found | undefined {
+  for (const { 0: slot, index } of name.matchAll(/[1-9]\d*/g)) {
+    const meant = servicesNamed(`${name.slice(0, index)}#${name.slice(index + slot.length)}`, asker, catalog)
+    if (meant === undefined) continue
+    const { network, services } = meant
+    const tasks = services.flatMap(({ id }) => catalog.ready(id)).filter(({ id }) => parseTaskId(id)?.slot === Number(slot))
+    const addresses = tasks.flatMap(({ id }) => network.containerAddressOf(id) ?? network.virtualAddressOf(id) ?? [])
+    return { addresses, ttlSeconds: ttlSeconds.task }
+  }
+  return undefined
 }
 
 /** Two stacks on a shared network may both have a `db`. The asker's own stack wins, and otherwise its first network. */
