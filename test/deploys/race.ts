@@ -11,6 +11,13 @@ import { type DeploySite, fileOf, forever, onSite } from './site.js'
 type Versions = Readonly<Record<string, string>>
 type Ending = 'succeeded' | 'overtaken' | 'failed' | 'killed'
 
+interface Manner {
+  readonly isLast: boolean
+  readonly saysYes: boolean
+}
+
+/** The options of `skein deploy --yes`. */
+const yes = { confirm: () => true, acceptsAny: true }
 const initial: Versions = { web: 'v0', db: 'v0', mailer: 'v0' }
 
 /** Resolves with how the deploys ended. */
@@ -22,7 +29,10 @@ export async function race(seed: number): Promise<readonly Ending[]> {
     let versions = initial
     for (let left = 2 + below(random, 2); left > 0; left--) {
       versions = random() < 0.2 ? initial : changed(site, versions)
-      const { begun, ended } = start(site, `deploy ${endings.length + 1}`, versions, { isLast: left === 1 })
+      const { begun, ended } = start(site, `deploy ${endings.length + 1}`, versions, {
+        isLast: left === 1,
+        saysYes: seed % 2 === 0,
+      })
       endings.push(ended)
       await begun
       if (left > 1) await site.sleep(3_000 * random() ** 2)
@@ -50,7 +60,7 @@ function changed({ time: { random } }: DeploySite, was: Versions): Versions {
 }
 
 /** The last deploy prunes and is not killed. Any client may stall for longer than its claim lasts. */
-function start(site: DeploySite, name: string, versions: Versions, { isLast }: { readonly isLast: boolean }) {
+function start(site: DeploySite, name: string, versions: Versions, { isLast, saysYes }: Manner) {
   const { random } = site.time
   const [begun, killed] = [deferred(), deferred<Ending>()]
   const o = { prune: isLast || random() < 0.7, wait: isLast || random() < 0.85 }
@@ -66,7 +76,7 @@ function start(site: DeploySite, name: string, versions: Versions, { isLast }: {
     if (isWrite) site.tell(`${name}: ${verb}`)
   })
   site.tell(`${name}: ${JSON.stringify({ ...versions, ...o })}`)
-  const ended = stacks.deploy(fileOf(versions), o).then(
+  const ended = stacks.deploy(fileOf(versions), { ...o, ...(saysYes && yes) }).then(
     (): Ending => 'succeeded',
     (error: unknown): Ending => {
       if (!(error instanceof SkeinError)) throw error

@@ -70,7 +70,6 @@ export const exemptions: Readonly<Record<string, readonly Verb[]>> = {
     'queues.configure',
   ],
   'They remove by name what the promises are about.': [
-    'services.remove',
     'namespaces.remove',
     'releases.forget',
     'volumes.remove',

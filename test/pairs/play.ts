@@ -5,6 +5,7 @@ import { withCollectableSignals } from '../drill/simulated/signals.js'
 import { type Case, seedOf } from './case.js'
 import type { Rule } from './exceptions.js'
 import type { Finding } from './judges/finding.js'
+import { judgePrivacy } from './judges/privacy.js'
 import { judgeEnding, judgeSettling } from './judges/settling.js'
 import { faultNames, type StepName, steps } from './operations/index.js'
 import { setUp } from './world/set-up.js'
@@ -67,6 +68,7 @@ async function playGroups(world: World, { groups, seed }: Case, waits: string[])
     await judge.evidence.readHistory()
     if (wait === undefined && group === groups.at(-1)) await judge.candour.expectEmptyList()
   }
+  await judgePrivacy(world)
 }
 
 /** Plays each step during the step before it. Visitors come during the last step. */

@@ -25,7 +25,7 @@ type Duty = keyof typeof accounts
 export class DueJudge {
   readonly #world: World
   readonly #sinceMs = new Map<Duty, number>()
-  #copy: { readonly cron: string; readonly dueAtMs: number } | undefined
+  #copy: { readonly id: string; readonly cron: string; readonly dueAtMs: number } | undefined
 
   constructor(world: World) {
     this.#world = world
@@ -37,7 +37,7 @@ export class DueJudge {
     const needed = spec.autoscale ? Math.min(spec.autoscale.max, visitors.perSecond / requestsPerReplica) : desired
     const promoteAt = rollout?.phase === 'updating' && rollout.canary?.state === 'watching' ? rollout.canary.promoteAt : undefined
     const due: Record<Duty, boolean> = {
-      'a scheduled copy': await this.#isCopyDue(service),
+      'a scheduled copy': (await this.#isCopyDue(service)) && !(await this.#isRestoring()),
       'a job': workers.owed.size > 0 && workers.busy.size === 0,
       'the verdict on a timed canary': promoteAt !== undefined && promoteAt.getTime() < time.clock.wallMs(),
       growth: desired < Math.floor(needed),
@@ -52,12 +52,12 @@ export class DueJudge {
     }
   }
 
-  async #isCopyDue({ spec }: Service): Promise<boolean> {
+  async #isCopyDue({ id, spec }: Service): Promise<boolean> {
     const { time, cluster, operator } = this.#world
     const [cron, wallMs] = [spec.backup?.cron, time.clock.wallMs()]
     if (cron === undefined) return false
-    const next = () => ({ cron, dueAtMs: nextCronMs(cron, 'UTC', wallMs) ?? 0 })
-    const copy = this.#copy?.cron === cron ? this.#copy : next()
+    const next = () => ({ id, cron, dueAtMs: nextCronMs(cron, 'UTC', wallMs) ?? 0 })
+    const copy = this.#copy?.id === id && this.#copy.cron === cron ? this.#copy : next()
     this.#copy = copy
     if (wallMs < copy.dueAtMs) return false
     const { items } = await operator.insist(() => cluster.volumes.copies())
@@ -66,15 +66,14 @@ export class DueJudge {
     return false
   }
 
-  /** A copy waits for restores. Two in a row outlast `lateMs`, which then begins again. skein lists the copy only after 30 s. */
+  /** A copy waits for restores. Two in a row outlast `lateMs`, which so counts from their end. skein lists the copy only after 30 s. */
   async #isRestoring(): Promise<boolean> {
-    const { items } = await this.#world.cluster.volumes.transfers()
+    const { items } = await this.#world.operator.insist(() => this.#world.cluster.volumes.transfers())
     return items.some(({ kind, phase }) => kind === 'restore' && !isFinalPhase(phase))
   }
 
   async #expectProblem(duty: Duty): Promise<void> {
     const { cluster, judge } = this.#world
-    if (duty === 'a scheduled copy' && (await this.#isRestoring())) return
     const finding: Finding = {
       promise: 'due',
       text: `${duty} is ${lateMs / 1_000} s late, and no problem says so`,

@@ -1,5 +1,15 @@
 /** Each promise has the judge of the same name. */
-export type PromiseName = 'data' | 'serving' | 'settings' | 'evidence' | 'share' | 'due' | 'namespaces' | 'settling' | 'candour'
+export type PromiseName =
+  | 'data'
+  | 'serving'
+  | 'settings'
+  | 'evidence'
+  | 'share'
+  | 'due'
+  | 'namespaces'
+  | 'settling'
+  | 'candour'
+  | 'privacy'
 
 /** What a judge holds against a promise. The fields after `text` are facts for the exceptions. */
 export interface Finding {

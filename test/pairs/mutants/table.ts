@@ -40,6 +40,18 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     pair: 'named-volume: scale-up; unready + scale-down; stop-start',
     promise: 'data',
   },
+  'a removal forgets the slots that were in use': {
+    file: 'protocol/store/nouns/volume/left-slots',
+    returns: ['leftSlots', '{}'],
+    pair: 'named-volume: scale-up; unready + scale-down; remove-create',
+    promise: 'data',
+  },
+  "a viewer reads a driver's login": {
+    file: 'model/tenants/hidden',
+    returns: ['isLogin', 'false'],
+    pair: 'start-first: docker-deploy; rollback',
+    promise: 'privacy',
+  },
   'an external secret means its first value': {
     file: 'features/stacks/deploy/payloads',
     returns: ['presentGeneration', 'undefined'],

@@ -14,15 +14,19 @@ export const counts = {
   'stop-start': {
     verbs: ['services.scale'],
     shape: 'named-volume',
+    play: (world, meanwhile) =>
+      returningToSlots(world, async (count) => {
+        await scaleTo(0).play(world, async () => undefined)
+        await scaleTo(count).play(world, meanwhile)
+      }),
+  },
+  'remove-create': {
+    verbs: ['services.remove', 'services.create'],
+    shape: 'named-volume',
     async play(world, meanwhile) {
-      const slotsInUse = (): readonly number[] => world.running().map(({ slot }) => slot)
-      const [before, { ledger, judge }] = [slotsInUse(), world]
-      ledger.isStopped = true
-      await scaleTo(0).play(world, async () => undefined)
-      await scaleTo(Math.max(1, before.length)).play(world, meanwhile)
-      // An overlapping command may have asked for other slots.
-      if (!ledger.hasOverlap && before.some((slot) => !slotsInUse().includes(slot)))
-        judge.finds({ promise: 'data', text: `the slots ${before.join()} were stopped, and ${slotsInUse().join()} have started` })
+      // No other command can do anything to a service that is gone, so the removal only comes between two steps.
+      if (!world.ledger.hasOverlap) await returningToSlots(world, () => world.operator.recreate())
+      await meanwhile()
     },
   },
   grow: {
@@ -61,6 +65,17 @@ export const counts = {
     },
   },
 } satisfies Record<string, Operation>
+
+/** A service that stops and starts must run in the same slots, because the volumes of the others are outdated. */
+async function returningToSlots(world: World, stopAndStart: (count: number) => Promise<void>): Promise<void> {
+  const slotsInUse = (): readonly number[] => world.running().map(({ slot }) => slot)
+  const [before, { ledger, judge }] = [slotsInUse(), world]
+  ledger.isStopped = true
+  await stopAndStart(Math.max(1, before.length))
+  // An overlapping command may have asked for other slots.
+  if (!ledger.hasOverlap && before.length > 0 && slotsInUse().some((slot) => !before.includes(slot)))
+    judge.finds({ promise: 'data', text: `the slots ${before.join()} were stopped, and ${slotsInUse().join()} have started` })
+}
 
 function scaleTo(replicas: number): Operation {
   return {

@@ -17,7 +17,7 @@ export class Ledger {
   readonly vacated = new Set<string>()
   /** A command has replaced the task of a lone replica, or has scaled a rollout to one. Rest or growth ends that. */
   replacesLoneTask = false
-  /** A command has scaled the service to 0 since the last rest. */
+  /** A command has scaled the service to 0, or removed it, since the last rest. */
   isStopped = false
   /** Containers that turned unready while no other container of a promoted version served. */
   readonly lastUnready = new Set<Container>()

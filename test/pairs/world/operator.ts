@@ -31,6 +31,7 @@ export class Operator {
   commands = 0
   readonly #world: World
   #versions = 0
+  #isAway = false
 
   constructor(world: World) {
     this.#world = world
@@ -44,13 +45,23 @@ export class Operator {
     return this.insist(() => this.#world.cluster.services.get(names.service))
   }
 
-  /** Repeats a call that a fault has cut off. */
+  /** Removes the service, and creates it again. */
+  async recreate(): Promise<void> {
+    const [{ spec }, { services }] = [await this.read(), this.#world.cluster]
+    this.#world.tell('$ remove, and create again')
+    this.#isAway = true
+    await services.remove(names.service, { wait: true })
+    await services.create(spec, { wait: true })
+    this.#isAway = false
+  }
+
+  /** Repeats a call that a fault has cut off, or that has missed the service. */
   async insist<T>(call: () => Promise<T>): Promise<T> {
     for (; ; await this.#world.sleep(500)) {
       try {
         return await call()
       } catch (error) {
-        if (this.#world.ledger.faults === 0) throw error
+        if (this.#world.ledger.faults === 0 && !this.#isAway) throw error
       }
     }
   }

@@ -20,6 +20,8 @@ export type Quality = 'good' | 'crashing' | 'never-healthy' | 'deaf' | 'faulty'
 
 export const names = { stack: 'shop', service: 'shop_web', dependency: 'api', queue: 'mail', volume: 'data-1' } as const
 export const route = { host: 'shop.test', port: 80 }
+/** The value of a variable, and a log driver's login. */
+export const password = 'hush-hush'
 export const replicasMax = 3
 export const requestsPerReplica = 40
 /** How long a visitor waits for a task. A sound task starts in half of this time. */
@@ -39,7 +41,11 @@ export function baseSpec({ shape, needs }: Setting): ServiceSpec {
   return {
     name: names.service,
     mode: { replicas: hasVolume ? 1 : replicasMax },
-    task: hasVolume ? { mounts: [{ type: 'volume', source: 'data-{{.Task.Slot}}', target: '/data' }] } : {},
+    task: {
+      env: { PASSWORD: password },
+      container: { logging: { driver: 'splunk', options: { 'splunk-token': password } } },
+      ...(hasVolume && { mounts: [{ type: 'volume', source: 'data-{{.Task.Slot}}', target: '/data' }] }),
+    },
     routes: [route],
     ports: ['8000:80'],
     restart: { delayMs: 500 },
