@@ -63,11 +63,13 @@ await t.test('questions of socket.io that outlast an outage include the forgotte
   await a.counts(2)
   const ended = deferred()
   outage = ended.promise
+  const early = [a.names(), a.io.serverSideEmitWithAck('who')].map((each) => each.catch(() => 'failed'))
   await a.counts(1)
   const answers = Promise.all([a.names(), ask(a.io), a.io.serverSideEmitWithAck('who')])
   t.strictSame(await ask(a.io.local), ['a'])
   ended.resolve()
   t.strictSame(await answers, [['a', 'b'], ['a', 'b'], ['b']])
+  for (const answer of await Promise.all(early)) t.match(String(answer), /^failed$|b$/, 'an earlier question is never partial')
 })
 
 await t.test('without a quorum', slow, async (t) => {

@@ -11,6 +11,8 @@ import {
   MessageType,
   type Room,
 } from 'socket.io-adapter'
+import { deferred } from '../../../base/async/deferred.js'
+import { SkeinError } from '../../../base/errors.js'
 import { pause, settlesWithin } from '../../../base/pause.js'
 import { systemClock } from '../../../base/system.js'
 import { real } from '../../../base/timers.js'
@@ -130,8 +132,8 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Listene
   override async fetchSockets(opts: BroadcastOptions): Promise<unknown[]> {
     if (opts.flags?.local) return await Adapter.prototype.fetchSockets.call(this, opts)
     this.#greetIfCutOff()
-    // Without a leader the other servers seem to have left, and the list would silently lack their sockets.
-    const [sockets] = await Promise.all([super.fetchSockets(opts), this.#channel.probe()])
+    const answered = super.fetchSockets(opts)
+    const [sockets] = await Promise.all([answered, this.#confirm(answered)])
     return sockets
   }
 
@@ -145,8 +147,12 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Listene
       return ack(error, [])
     }
     this.#greetIfCutOff()
-    const failure = this.#channel.probe().catch((error: unknown) => error)
-    const finish: Acknowledge = (error, answers) => void failure.then((cause) => real.nextTick(ack, cause ?? error, answers))
+    const answered = deferred()
+    const failure = this.#confirm(answered.promise).catch((error: unknown) => error)
+    const finish: Acknowledge = (error, answers) => {
+      answered.resolve()
+      void failure.then((cause) => real.nextTick(ack, cause ?? error, answers))
+    }
     await this.#emitAfterGreeting([...event, finish])
   }
 
@@ -164,8 +170,22 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Listene
     await super.serverSideEmit(packet)
   }
 
+  /** Without a leader the other servers seem to have left, and the base class ends a question without them. This rejects then. */
+  async #confirm(answered: Promise<unknown>): Promise<void> {
+    const reached = this.#channel.probe()
+    const isPartial = await Promise.race([reached.then(() => false), answered.then(() => this.#isCutOff)])
+    await reached
+    if (!isPartial) return
+    const words = `the other servers of ${this.nsp.name} were out of reach for too long to answer; ask again`
+    throw new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'broadcast', timeoutMs: this.#cutOffMs })
+  }
+
+  get #isCutOff(): boolean {
+    return !this.#isClosed && systemClock.now() - this.#reachedMs > this.#cutOffMs
+  }
+
   #greetIfCutOff(): void {
-    if (!this.#isClosed && systemClock.now() - this.#reachedMs > this.#cutOffMs) this.#greet(reunionMs)
+    if (this.#isCutOff) this.#greet(reunionMs)
   }
 
   #noteReached(): void {
