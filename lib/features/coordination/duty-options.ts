@@ -3,6 +3,7 @@ import { inspect } from 'node:util'
 import { timerMaxMs } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { cronFault, defaultTimezone, nextCronMs, timezoneFault } from '../../model/apps/cron.js'
+import { leadingMarkWords, losesLeadingMark } from '../../model/apps/leading-mark.js'
 import { type ClaimKind, leaderDuty, leaseMsMax, leaseMsMin, type Timetable } from '../../model/apps/lease.js'
 import type { CronOptions, LeaseOptions } from '../../protocol/contract/apps/leases.js'
 import { claimNameWords, isClaimName } from '../../protocol/contract/apps/leases.js'
@@ -15,6 +16,7 @@ export const leaderTerms: LeaseTerms = { ttlMs: 5_000, mayExtend: true }
 /** Checks the name, and returns the label for messages, such as `lock invoice:42`. */
 export function labelOf(kind: ClaimKind, name: unknown): string {
   if (!isClaimName(name)) throw unexpected(kind, 'name', claimNameWords, name)
+  if (losesLeadingMark(name)) throw unexpected(kind, 'name', leadingMarkWords, name)
   if (name === leaderDuty) throw invalid(kind, 'name', `${leaderDuty} is reserved for onLeader; choose another name`)
   return `${kind} ${name}`
 }

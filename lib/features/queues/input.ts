@@ -3,6 +3,7 @@ import * as v from 'valibot'
 import { toBytes } from '../../base/bytes.js'
 import { SkeinError } from '../../base/errors.js'
 import { packData } from '../../base/wire/job-data.js'
+import { leadingMarkWords, losesLeadingMark } from '../../model/apps/leading-mark.js'
 import { dataBytesMax, isInRange, isName, type NewJob, nameWords, type ranges, rangeWords } from '../../model/apps/queue.js'
 import { keyChangesSchema } from '../../protocol/contract/apps/queues.js'
 import { invalidOption, refuseUnknown } from '../../protocol/contract/call-options.js'
@@ -24,8 +25,9 @@ export function numberOf(label: string, option: keyof typeof ranges, value: unkn
 }
 
 export function nameOf(label: string, option: string, value: unknown): string {
-  if (isName(value)) return value
-  throw unexpected(label, option, nameWords, value)
+  if (!isName(value)) throw unexpected(label, option, nameWords, value)
+  if (losesLeadingMark(value)) throw unexpected(label, option, leadingMarkWords, value)
+  return value
 }
 
 /** @param id The id of a job that names none. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_TOO_LARGE */

@@ -122,7 +122,10 @@ export function createQueue<Data = unknown, Result = unknown>(
     get: (id, o) => queues.job(name, id, o) as Promise<QueueJob<Data, Result> | undefined>,
     list: (o) => queues.jobs(name, o),
     cancel: async (id, o) => (await adder.inTurn(nameOf(`${label}: cancel`, 'id', id), () => queues.cancel(name, [id], o))) > 0,
-    remove: async (id, o) => (await adder.inTurn(id, () => queues.purge(name, { deadlineMs: 10_000, ...o, ids: [id] }))) > 0,
+    remove: async (id, o) =>
+      (await adder.inTurn(nameOf(`${label}: remove`, 'id', id), () =>
+        queues.purge(name, { deadlineMs: 10_000, ...o, ids: [id] }),
+      )) > 0,
     retry: (o) => queues.retry(name, o),
     purge: (o) => queues.purge(name, o),
     pause: (o) => queues.pause(name, o),

@@ -33,7 +33,7 @@ export function topicsClient({ caller, clock }: Pick<Calls, 'caller' | 'clock'>)
 
 function checked(call: string, topic: string): string {
   if (v.is(topicSchema, topic)) return topic
-  throw invalidOption('topic', `${call}: expected a topic of 1 to 256 whole characters`, undefined)
+  throw invalidOption('topic', `${call}: expected a topic of 1 to 256 whole characters, without a byte order mark`, undefined)
 }
 
 function encoded(topic: string, message: unknown): Uint8Array {

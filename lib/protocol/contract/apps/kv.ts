@@ -7,7 +7,8 @@ import type { Call } from '../call.js'
 import { requestIdCharsMax } from '../call.js'
 import { returns, verb } from '../define.js'
 import type { List, Version } from '../objects.js'
-import { bytes, count, key, ref } from '../schemas.js'
+import { bytes, count, ref, key as text } from '../schemas.js'
+import { key } from './key.js'
 
 /** A key with its value, and the version of its last write. */
 export interface KeyEntry {
@@ -230,7 +231,7 @@ export const kvVerbs = {
   'kv.list': verb({
     params: v.strictObject({
       prefix: key,
-      after: v.optional(key),
+      after: v.optional(text),
       afterIn: v.optional(ref),
       start: v.optional(key),
       limit: v.optional(count),

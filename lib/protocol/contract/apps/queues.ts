@@ -24,7 +24,8 @@ import {
 import { type Call, requestIdCharsMax } from '../call.js'
 import { returns, verb } from '../define.js'
 import type { List } from '../objects.js'
-import { bytes, count, key, nothing } from '../schemas.js'
+import { bytes, count, nothing, key as text } from '../schemas.js'
+import { key } from './key.js'
 import { ttlSchema } from './kv.js'
 
 export type { QueueJobState, QueueTotals }
@@ -240,8 +241,8 @@ const end = v.strictObject({
   turn: v.string(),
   outcome: v.picklist(endOutcomes),
   result: v.optional(v.custom<Uint8Array>((value) => value instanceof Uint8Array && value.length <= resultBytesMax)),
-  error: v.optional(v.pipe(key, v.maxLength(errorCharsMax))),
-  stack: v.optional(v.pipe(key, v.maxLength(stackCharsMax))),
+  error: v.optional(v.pipe(text, v.maxLength(errorCharsMax))),
+  stack: v.optional(v.pipe(text, v.maxLength(stackCharsMax))),
   keys: v.optional(keyChangesSchema),
 })
 

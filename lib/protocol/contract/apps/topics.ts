@@ -4,7 +4,8 @@ import * as v from 'valibot'
 import { batchMessagesMax, messageBytesMax, type TopicPage, topicsMax } from '../../../model/apps/topic.js'
 import type { Call } from '../call.js'
 import { returns, verb } from '../define.js'
-import { bytes, count, key } from '../schemas.js'
+import { bytes, count } from '../schemas.js'
+import { key } from './key.js'
 
 /** Ends a subscription by a signal, and reports when it may have missed messages. */
 export interface SubscribeOptions {

@@ -1,0 +1,21 @@
+import t from 'tap'
+import { decode, encode } from '../../../lib/base/wire/codec.js'
+import { labelOf } from '../../../lib/features/coordination/duty-options.js'
+import { keyChangesOf, nameOf } from '../../../lib/features/queues/input.js'
+import { readParams } from '../../../lib/protocol/contract/read-params.js'
+
+t.test('a key or name is refused if the wire would drop its byte order mark', async (t) => {
+  const intact = `\uFEFF${'x'.repeat(61)}`
+  t.equal(decode(encode(intact), 100), intact)
+  const uses: readonly ((key: string) => unknown)[] = [
+    (key) => readParams('kv.put', { key, value: Uint8Array.of(1) }),
+    (key) => readParams('kv.delete', { key }),
+    (key) => keyChangesOf('add', { writes: [{ key, increment: 1 }] }),
+    (id) => nameOf('add', 'id', id),
+    (name) => labelOf('lock', name),
+  ]
+  for (const use of uses) {
+    t.doesNotThrow(() => use(intact))
+    t.throws(() => use(`${intact}x`), { code: 'ERR_SKEIN_INVALID_OPTION', message: /byte order mark/ })
+  }
+})
