@@ -40,7 +40,7 @@ export function encode(value: unknown): Uint8Array {
 /** As `encode`, but the next encoding overwrites the result. Every few megabytes of new buffers cost V8 a full collection. */
 export function encodeLent(value: unknown): Uint8Array {
   try {
-    const packed = packr.pack(value, RESET_BUFFER_MODE)
+    const packed = pack(value)
     if (packed.buffer.byteLength > keptBytesMax) packr.useBuffer(Buffer.allocUnsafeSlow(firstBytes))
     return packed
   } catch (error) {
@@ -71,6 +71,22 @@ export function decode(bytes: Uint8Array, limitBytes: number, valuesMax?: number
 export function countValues(bytes: Uint8Array): number | undefined {
   const tally = { values: 0 }
   return scan(bytes, undefined, tally) === undefined ? tally.values : undefined
+}
+
+/** msgpackr calls a field named `toJSON` unless `constructor` is `Object`. It writes a Map as the same bytes, and calls nothing. */
+function pack(value: unknown): Buffer {
+  try {
+    return packr.pack(value, RESET_BUFFER_MODE)
+  } catch {
+    return packr.pack(withMaps(value), RESET_BUFFER_MODE) // any other fault is thrown again
+  }
+}
+
+function withMaps(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withMaps)
+  if (Object.prototype.toString.call(value) !== '[object Object]') return value
+  const fields = Object.entries(value as object).filter(([, field]) => field !== undefined)
+  return new Map(fields.map(([key, field]) => [key, withMaps(field)]))
 }
 
 function refusal(words: string, cause?: unknown): SkeinError {

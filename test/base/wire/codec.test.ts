@@ -140,3 +140,8 @@ t.test('lent encodings of a transfer share one buffer, and leave earlier results
   t.equal(buffers.size, 1)
   t.equal(decode(kept, 100), 'kept')
 })
+
+t.test('fields named constructor and toJSON are data', async (t) => {
+  const text = '[{"a":{"constructor":"x","toJSON":"y"}},{"constructor":null,"toJSON":{"b":1}}]'
+  t.equal(JSON.stringify(decode(encode(JSON.parse(text)), 100)), text)
+})
