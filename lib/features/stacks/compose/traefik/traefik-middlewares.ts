@@ -12,6 +12,7 @@ import { defined, unlessEmpty } from '../readers.js'
 import type { FileContext } from '../service/file-context.js'
 import type { DesiredPayload } from '../service/payloads.js'
 import type { FileService } from '../service/service.js'
+import { type EntrySetting, entrySettingsOf } from './entry-points.js'
 import { isOff, itemsOf, type Label, type Labels, labelsOf } from './traefik-labels.js'
 import { middlewareKinds, Settings } from './traefik-options.js'
 
@@ -34,6 +35,7 @@ const chainedMax = 64
 export class Middlewares {
   /** The secrets that hold the users of `basicauth.users`, by name. */
   readonly secrets = new Map<string, DesiredPayload>()
+  readonly entrySettings: readonly EntrySetting[]
   readonly #context: Pick<FileContext, 'stack' | 'secrets'>
   readonly #findings: Findings
   /** The labels of each middleware, by its name and by the service that defines it. */
@@ -43,6 +45,7 @@ export class Middlewares {
   readonly #found = new Map<string, Middleware>()
 
   constructor(services: readonly FileService[], context: Pick<FileContext, 'stack' | 'secrets'>, findings: Findings) {
+    this.entrySettings = services.flatMap(entrySettingsOf)
     this.#context = context
     this.#findings = findings
     for (const service of services) {

@@ -7,6 +7,7 @@ import { type Findings, noFindings, refuse, report, warn, withhold } from '../no
 import { defined, unlessEmpty } from '../readers.js'
 import type { FileService } from '../service/service.js'
 import { OverBudget } from '../source/budget.js'
+import { publicEntryPoints, withEntryGuards } from './entry-points.js'
 import { isOff, itemsOf, type Label, type Labels, labelsOf, parseRule } from './traefik-labels.js'
 import { combined, faultOf, type Middleware, type Middlewares } from './traefik-middlewares.js'
 import { middlewareKinds, Settings, stickyOf } from './traefik-options.js'
@@ -17,7 +18,6 @@ const serviceLabel = /^traefik\.http\.services\.([^.]+)\./
 const knownScheme = /^traefik\.http\.services\.[^.]+\.loadbalancer\.server\.scheme=h2c$/
 const otherKnownLabel =
   /^traefik\.(?:enable|http\.routers\.[^.]+\.(?:rule|service|middlewares|entrypoints|tls|tls\.certresolver|tls\.options)|http\.services\.[^.]+\.loadbalancer\.sticky(?:\.cookie(?:\.(?:name|maxage|secure|httponly|samesite|domain))?)?)$/
-const publicEntryPoints = ['web', 'websecure', 'http', 'https']
 const secureEntryPoint = /^(?:websecure|https)$/i
 /** Stands for a path that is not known, which any route may cover. */
 const anyPath = '*'
@@ -55,11 +55,14 @@ interface Reading {
 type Count = (matches: number, place: Place) => void
 
 export function traefikRoutes(service: FileService, middlewares: Middlewares, findings: Findings): readonly Route[] | undefined {
-  const labels = labelsOf(service)
-  if (isOff(labels.get('traefik.enable'))) return undefined
+  const written = labelsOf(service)
+  if (isOff(written.get('traefik.enable'))) return undefined
   // Traefik's own labels describe its dashboard, which it serves itself.
   if (/(?:^|\/)traefik(?:[:@]|$)/.test(service.given.image ?? '')) return undefined
-  const names = [...new Set([...labels.keys()].flatMap((name) => routerLabel.exec(name)?.[1] ?? []))]
+  const names = [...new Set([...written.keys()].flatMap((name) => routerLabel.exec(name)?.[1] ?? []))]
+  const labels = withEntryGuards(written, names, middlewares.entrySettings, (label) =>
+    middlewares.listed(label, service).some(({ obstacle, options }) => obstacle !== undefined || isRestricted(options)),
+  )
   const used = (router: string) => middlewares.listed(labels.get(`${router}.middlewares`), service)
   const read = (notes: Findings): readonly Router[] => {
     const reading = { labels, findings: notes, used, count: counter() }
@@ -145,13 +148,14 @@ function readRouter(service: FileService, name: string, reading: Reading): Route
   ].find((each) => each !== false)
   const { allow, rateLimit, basicAuth, forwardAuth } = options ?? {}
   const priority = Number(labels.get(`${name}.priority`)?.value) || (rule?.value.length ?? 0)
+  const redirect = redirectOf(labels, name, middlewares)
   return {
     name,
     routes: stripped ?? routes,
     restriction:
-      privacyOf(labels, name, requests) ??
+      privacyOf(labels, name, requests, redirect) ??
       (uses && why ? { place: uses.place, why, guarded: hasGuard ? requests : [] } : undefined),
-    redirect: redirectOf(labels, name, middlewares),
+    redirect,
     priority,
     guard:
       uses && hasGuard
@@ -188,17 +192,22 @@ function withRedirectsRestricted(routers: readonly Router[]): readonly Router[] 
   })
 }
 
-function privacyOf(labels: Labels, router: string, matches: readonly Route[]): Restriction | undefined {
+function privacyOf(
+  labels: Labels,
+  router: string,
+  matches: readonly Route[],
+  redirect: Place | undefined,
+): Restriction | undefined {
   const options = labels.get(`${router}.tls.options`)
   // Traefik applies TLS options in the handshake, so they guard every path of the host.
   if (options !== undefined) {
     const guarded = matches.map((match) => ({ ...match, path: anyPath }))
     return { place: options.place, why: 'TLS options may demand a client certificate', guarded }
   }
-  // A router to `noop@internal` is the usual way to close one path of a service. With a middleware, it redirects instead.
+  // A router to `noop@internal` is the usual way to close one path of a service, unless the router redirects.
   const service = labels.get(`${router}.service`)
   const closed = matches.filter(({ path = '/' }) => path !== '/')
-  if (service?.value === 'noop@internal' && closed.length > 0 && !labels.has(`${router}.middlewares`))
+  if (service?.value === 'noop@internal' && closed.length > 0 && redirect === undefined)
     return { place: service.place, why: 'this router keeps requests from the service', guarded: closed }
   const entryPoints = labels.get(`${router}.entrypoints`)
   const other = itemsOf(entryPoints).find((name) => !publicEntryPoints.includes(name.toLowerCase()))

@@ -90,6 +90,10 @@ t.test('a router that serves nothing itself opens nothing', async (t) => {
     [redirect, [{ host: 'a.test' }]],
     [[`${second}.rule=Host("a.test") && PathPrefix("/admin")`, toNoop], undefined],
     [[`${second}.rule=Host("a.test") && Path("/metrics")`, toNoop], undefined],
+    [
+      [`${second}.rule=PathPrefix("/admin")`, toNoop, `${second}.middlewares=z`, 'traefik.http.middlewares.z.compress=true'],
+      undefined,
+    ],
     [[`${second}.rule=HostRegexp(".+")`, `${second}.middlewares=up`, redirect[2] as string, toNoop], [{ host: 'a.test' }]],
   ] as const)
     t.strictSame(labelled('Host(`a.test`)', ...labels).spec.routes, routes, labels.join(' '))
@@ -137,4 +141,24 @@ t.test('x-skein-drain sets the drain time', async (t) => {
   t.equal(read({ 'x-skein-drain': '1m30s' }).spec.drainMs, 90_000)
   t.equal(read({ 'x-skein-drain': '0s' }).spec.drainMs, 0)
   t.match(read({ 'x-skein-drain': '25h' }).notes, /x-skein-drain.*86400000/)
+})
+
+t.test("the guards of Traefik's entry points apply to their routers", async (t) => {
+  const labels = [
+    'traefik.http.middlewares.office.ipallowlist.sourcerange=10.0.0.0/8',
+    'traefik.http.middlewares.z.compress=true',
+  ]
+  const web = { image: 'web', labels: [`${router}.rule=Host("a.test")`, `${router}.entrypoints=websecure`] }
+  const [open, guarded] = [[{ host: 'a.test' }], [{ host: 'a.test', allow: ['10.0.0.0/8'] }]]
+  for (const [keys, routes] of [
+    [{ command: ['--entryPoints.websecure.http.middlewares=z,office@swarm'] }, guarded],
+    [{ environment: { TRAEFIK_ENTRYPOINTS_WEBSECURE_HTTP_MIDDLEWARES: 'office@docker' } }, guarded],
+    [{ command: '--entrypoints.websecure.http.middlewares auth@file' }, undefined],
+    [{ command: '--entrypoints.websecure.http.tls.options=mutual@file' }, undefined],
+    [{ command: '--entrypoints.admin.http.middlewares=auth@file' }, open],
+  ] as const) {
+    const file = { services: { web, proxy: { image: 'traefik:3', labels, ...keys } } }
+    const { services } = parseStack(JSON.stringify(file), { stack: 's', dir: '/', env: {} })
+    t.strictSame(services.find(({ name }) => name === 's_web')?.routes, routes, JSON.stringify(keys))
+  }
 })

@@ -1,0 +1,50 @@
+/** The guards that Traefik's own flags and variables put on an entry point. They apply to every router of that entry point. Pure. */
+
+import { fieldAt } from '../readers.js'
+import type { FileService } from '../service/service.js'
+import { itemsOf, type Label, type Labels } from './traefik-labels.js'
+
+export const publicEntryPoints = ['web', 'websecure', 'http', 'https']
+const flag = /--entrypoints\.(\w+)\.http\.(middlewares|tls\.options)(?:\[\d+\])?[= ]["']?((?:, *|[-\w@.])+)/gi
+
+export interface EntrySetting extends Label {
+  readonly entryPoint: string
+  /** `middlewares` or `tls.options`. */
+  readonly key: string
+}
+
+/** An image of any name may hold Traefik, so the settings of every service count. */
+export function entrySettingsOf({ given, field }: FileService): readonly EntrySetting[] {
+  const environment = Object.entries(given.environment ?? {})
+    .filter(([name]) => name.startsWith('TRAEFIK_'))
+    .map(([name, value]) => `${name.replace('TRAEFIK_', '--').replaceAll('_', '.')}=${value}`)
+  return Object.entries({ entrypoint: given.entrypoint, command: given.command, environment }).flatMap(([at, words = []]) =>
+    [...words.join(' ').toLowerCase().matchAll(flag)].map(([, entryPoint = '', key = '', value = '']) => ({
+      entryPoint,
+      key,
+      value,
+      place: fieldAt(field, at),
+    })),
+  )
+}
+
+/** The labels as if each router named the guards of its entry points itself. */
+export function withEntryGuards(
+  labels: Labels,
+  routers: readonly string[],
+  settings: readonly EntrySetting[],
+  mayGuard: (middleware: Label) => boolean,
+): Labels {
+  const result = new Map(labels)
+  for (const router of routers) {
+    const named = itemsOf(labels.get(`${router}.entrypoints`)).map((name) => name.toLowerCase())
+    const entryPoints = named.length > 0 ? named : publicEntryPoints
+    for (const setting of settings.filter(({ entryPoint }) => entryPoints.includes(entryPoint))) {
+      const { key, place } = setting
+      const guards = itemsOf(setting).filter((value) => key === 'tls.options' || mayGuard({ value, place }))
+      const value = [...new Set([...guards, ...itemsOf(result.get(`${router}.${key}`))])].join()
+      if (guards.length > 0) result.set(`${router}.${key}`, { value, place })
+    }
+  }
+  return result
+}
