@@ -1,11 +1,16 @@
 /** Merges stack files as Docker's `stack deploy -c a -c b` does: a later file extends and overrides earlier ones. */
+import { posix } from 'node:path'
 import { entryOf, isNothing } from './source.js'
 import type { Source, SourceEntry, SourceMap } from './source-tree.js'
 
 /** Lists that a later file replaces as a whole. */
 const wholes: ReadonlySet<string> = new Set(['command', 'entrypoint', 'test', 'x-skein-pre-deploy', 'before'])
-/** Lists in which a later item replaces an earlier item with the same source. */
-const uses: ReadonlySet<string> = new Set(['secrets', 'configs'])
+/** Lists in which a later item replaces an earlier item with the same source or target, and where a relative target starts. */
+const uses = new Map([
+  ['secrets', '/run/secrets'],
+  ['configs', '/'],
+])
+const publishedForm = /^(?:(.*):)?([\d-]+):[\d-]+(?:\/(\w+))?$/
 /** A service's lists that may be written as their only item. */
 const shortLists: ReadonlySet<string> = new Set(['dns', 'dns_search', 'tmpfs'])
 /** Maps that may be written as lists of `KEY=VALUE` or of names. */
@@ -22,7 +27,7 @@ const pairs: ReadonlySet<string> = new Set([
 /** Top-level sections in which a later definition replaces an earlier one as a whole. */
 const definitions: ReadonlySet<string> = new Set(['networks', 'volumes', 'secrets', 'configs'])
 
-/** Merges two stack files. The operation is associative, except for a change of the log driver. */
+/** Merges two stack files. The operation is associative, except for a change of the log driver or of a mounted file. */
 export function mergeStacks(base: SourceMap, over: SourceMap): SourceMap {
   return mergeMaps(base, over, (key, first, second) => {
     if (isNothing(second)) return first
@@ -100,9 +105,8 @@ function mergeValues(key: string, base: Source, over: Source): Source {
     const [first, second] = [asMap(base), asMap(over)]
     if (first !== undefined && second !== undefined) return mergeMaps(first, second, mergeValues)
   }
-  const nameOf = uses.has(key) ? sourceOf : textOf
-  const names = new Set(over.items.map(nameOf))
-  const kept = base.items.filter((item) => nameOf(item) === undefined || !names.has(nameOf(item)))
+  const names = new Set(over.items.flatMap((item) => namesOf(key, item)))
+  const kept = base.items.filter((item) => !namesOf(key, item).some((name) => names.has(name)))
   return { ...base, items: [...kept, ...over.items] }
 }
 
@@ -133,8 +137,22 @@ export function asMap(source: Source): SourceMap | undefined {
   return { kind: 'map', line: source.line, entries: [...entries.values()] }
 }
 
-function sourceOf(item: Source): string | undefined {
-  return textOf(item) ?? textOf(entryOf(item, 'source')?.value)
+/** An item of a list replaces the earlier file's items that share one of these names. */
+function namesOf(list: string, item: Source): readonly string[] {
+  const text = textOf(item)
+  const [folder, source] = [uses.get(list), text ?? textAt(item, 'source')]
+  if (folder !== undefined && source !== undefined) return [source, posix.resolve(folder, textAt(item, 'target') ?? source)]
+  if (list === 'ports') {
+    const longForm = ['host_ip', 'published', 'protocol'].map((key) => textAt(item, key))
+    const [address, published = '0', protocol = 'tcp'] = publishedForm.exec(text ?? '')?.slice(1) ?? longForm
+    if (published !== '0') return [[address, published, protocol].join()]
+  }
+  return text === undefined ? [] : [text]
+}
+
+function textAt(item: Source, key: string): string | undefined {
+  const value = entryOf(item, key)?.value
+  return value?.kind === 'scalar' && !isNothing(value) ? value.text : undefined
 }
 
 function textOf(item: Source | undefined): string | undefined {

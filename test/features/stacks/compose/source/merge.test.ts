@@ -52,6 +52,16 @@ t.test('a later file adds to a service and wins', (t) => {
       ['{secrets: [a, {source: b, target: x}]}', '{secrets: [{source: b, target: y}, c]}'],
       { secrets: ['a', { source: 'b', target: 'y' }, 'c'] },
     ],
+    [
+      'another config at the same target',
+      ['{configs: [a, b]}', '{configs: [{source: c, target: /a}]}'],
+      { configs: ['b', { source: 'c', target: '/a' }] },
+    ],
+    [
+      'another target of a published port',
+      ['{ports: ["80:80", "80:80/udp", "0:1", {published: 90, target: 1}]}', '{ports: ["80:81", "0:2", "90:2/tcp"]}'],
+      { ports: ['80:80/udp', '0:1', '80:81', '0:2', '90:2/tcp'] },
+    ],
     ['a list written as its only item', ['{tmpfs: a}', '{tmpfs: [b]}', '{tmpfs: c}'], { tmpfs: ['a', 'b', 'c'] }],
     ['a label with the name of a list', ['{labels: {dns: a}}', '{labels: {dns: b}}'], { labels: { dns: 'b' } }],
     [
