@@ -4,6 +4,7 @@
  */
 
 import { resolveDependency } from '../../model/spec/order.js'
+import { hasTemplate } from '../../model/tasks/task-templates.js'
 import { updateOrderOf } from '../../model/tasks/update-order.js'
 import type { Protocol, ResolvedPort } from '../../model/traffic/port.js'
 import { isDnsLabel, plainName, unlessEmpty } from '../../runtime/drivers/kubernetes/pod-names.js'
@@ -63,6 +64,10 @@ export class Services {
     for (const alias of this.#aliases.get(app) ?? []) this.#addOne(app, alias, body, inner, `Another name of ${app.name}.`)
     const headless = this.#headless.get(app) ?? app.name
     if (headless !== app.name) this.#addOne(app, headless, { clusterIP: 'None' }, inner)
+    if (hasTemplate(task.container?.hostname ?? '')) {
+      const remedy = this.#headless.has(app) ? `ask for POD.${headless}` : 'only the pods of a StatefulSet have names in DNS'
+      draft.note(app, 'task.container.hostname', `other pods cannot resolve this name; ${remedy}`)
+    }
     this.#publish(app)
   }
 
@@ -149,7 +154,9 @@ export class Services {
   #takeAliases(app: App): readonly string[] {
     const draft = this.#draft
     const own = draft.short(app.spec.name)
-    const lost = [app.spec.name, `tasks.${own}`, `tasks.${app.spec.name}`].filter(
+    const names = [own, app.spec.name, ...this.#aliasesOf(app)]
+    const dotted = app.resolved.task.networks.flatMap((network) => names.map((name) => `${name}.${network.name}`))
+    const lost = [...new Set([app.spec.name, ...dotted, ...[...names, ...dotted].map((name) => `tasks.${name}`)])].filter(
       (name) => name !== own && this.#mentioned.has(name.toLowerCase()),
     )
     const taken: string[] = []

@@ -15,13 +15,16 @@ const setNameCharsMax = 52
 export function addWorkload(parts: Parts, app: App, headlessName: () => string): { kind: Kind; name: string } {
   if (app.isJob) return addJob(parts, app)
   const { draft, storage } = parts
-  const { mode, restart } = app.resolved
+  const { mode, restart, placement, task } = app.resolved
   const { delayMs = 0, monitorMs = 0, progressDeadlineMs, parallelism = 1, order } = app.spec.update ?? {}
   const kind = mode.isGlobal ? 'DaemonSet' : storage.hasTemplates(app) || usesSlot(app) ? 'StatefulSet' : 'Deployment'
   const name = draft.take(kind, app.name, kind === 'StatefulSet' ? setNameCharsMax : undefined)
   const { template, claimTemplates } = podTemplateOf(parts, app)
   const minReadySeconds = seconds(Math.max(delayMs, monitorMs))
-  const startsFirst = updateOrderOf(app.spec, app.resolved) === 'start-first' && app.resolved.placement.maxPerNode !== 1
+  // The new pod would wait for ever for the place or the host's port that the old pod holds.
+  const excludesOld =
+    placement.maxPerNode === 1 || task.ports?.some(({ published }) => published || task.container?.networkMode === 'host')
+  const startsFirst = updateOrderOf(app.spec, app.resolved) === 'start-first' && !excludesOld
   const step = parallelism === 0 ? '100%' : parallelism
   const rolling = {
     type: 'RollingUpdate',

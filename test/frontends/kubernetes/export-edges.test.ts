@@ -221,3 +221,18 @@ t.test('a later export cannot start pods on another claim than the first', async
         )
     })
 })
+
+t.test("a pod with a host's port stops before its successor starts", async (t) => {
+  const deploy = { mode: 'global', update_config: { order: 'start-first' } }
+  const a = { image, deploy, ports: [{ target: 80, published: 80, mode: 'host' }] }
+  const { get } = await exportIn(dirOf(t, { services: { a, b: { image, deploy, ports: ['81:80'] } } }))
+  t.same(get('DaemonSet/a').spec.updateStrategy.rollingUpdate, { maxSurge: 0, maxUnavailable: 1 })
+  t.same(get('DaemonSet/b').spec.updateStrategy.rollingUpdate, { maxSurge: 1, maxUnavailable: 0 })
+})
+
+t.test("Swarm's names that pods cannot resolve get a note", async (t) => {
+  const db = { image, hostname: 'db-{{.Task.Slot}}', environment: { ID: '{{.Task.Slot}}', SEED: 'db.s_default:7000' } }
+  const { said } = await exportIn(dirOf(t, { services: { db } }))
+  t.match(said, 'cannot give it the name db.s_default')
+  t.match(said, 'other pods cannot resolve this name; ask for POD.db')
+})
