@@ -194,6 +194,16 @@ t.test('the tasks of a job belong to its iteration, and a forced update runs the
   }
 })
 
+t.test("a global job's progress shows no task until each has its node", async (t) => {
+  const [mode, command] = [{ job: 'global' } as const, ['true']]
+  await peer.services.create({ name: 'unplaced', mode, task: { command, resources: { reserve: { cpus: 1000 } } } })
+  await eventually('its task waits', async () => (await tasksOf({ service: ['unplaced'] })).length === 1)
+  t.same(await tasksOf({ service: ['unplaced'], '_up-to-date': ['true'] }), [])
+  await peer.services.remove('unplaced')
+  await peer.services.create({ name: 'placed', mode, task: { command } })
+  await eventually('its task shows', async () => (await tasksOf({ service: ['placed'], '_up-to-date': ['true'] })).length === 1)
+})
+
 t.test('a task is starting until its version has accepted a connection', async (t) => {
   const labels = { 'skein.awaited-routes': '0' }
   await peer.services.create({ name: 'deaf', labels, ports: [{}], task: { command: ['sleep', '600'] } })

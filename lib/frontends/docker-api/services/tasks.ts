@@ -1,6 +1,7 @@
 /** `/tasks`. */
 import { isSkeinError } from '../../../base/errors.js'
-import { parseTaskId, taskStates } from '../../../model/tasks/task.js'
+import { modeName } from '../../../model/spec/mode.js'
+import { isTerminal, parseTaskId, taskStates } from '../../../model/tasks/task.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 import { badRequest, notFound } from '../errors.js'
 import { type ApiWorld, json, type Route, route } from '../route.js'
@@ -25,15 +26,21 @@ export function taskRoutes(world: ApiWorld): readonly Route[] {
       // The services are read last, so that they show every rollback that the tasks do.
       const named = await (refs.length === 0 ? services.list() : Promise.all(refs.map((ref) => services.get(ref))))
       const byId = new Map(named.map((shown) => [shown.service.id, shown]))
+      const unplaced = new Set(tasks.filter(awaitsNode).map(({ service }) => service))
       const fits = (task: Task): boolean => {
         const shown = byId.get(task.service)
+        // Docker's command reads a global job's nodes from its first list of tasks, and would await a missing node for ever.
+        const isEarly = unplaced.has(task.service) && modeName(shown?.service.spec.mode) === 'global-job'
         return (
           (nodes.length === 0 || nodes.includes(task.node ?? '')) &&
           filters.some('id', (id) => dockerTaskId(task).startsWith(id)) &&
           filters.some('name', (name) => dockerTaskName(task, shown).startsWith(name)) &&
           filters.labels('label', shown?.service.spec.labels ?? {}) &&
           filters.exact('desired-state', desiredStateOf(task, shown)) &&
-          filters.some('_up-to-date', () => task.current && !(shown && services.awaited.hasUnseenRollback(shown.service))) &&
+          filters.some(
+            '_up-to-date',
+            () => task.current && !isEarly && !(shown && services.awaited.hasUnseenRollback(shown.service)),
+          ) &&
           filters.exact('runtime', 'container')
         )
       }
@@ -47,6 +54,10 @@ export function taskRoutes(world: ApiWorld): readonly Route[] {
       return json(presentTask(task, await services.find(task.service), addressOf(task)))
     }),
   ]
+}
+
+function awaitsNode({ current, node, observed }: Task): boolean {
+  return current && node === undefined && !isTerminal(observed)
 }
 
 /** @param service A name or an id. Default: all services. */
