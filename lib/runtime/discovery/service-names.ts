@@ -19,21 +19,20 @@ export function fullNamesOf(service: CatalogService): readonly string[] {
 export function namesOn(network: string, services: readonly CatalogService[]): ReadonlyMap<string, readonly CatalogService[]> {
   const byName = new Map<string, CatalogService[]>()
   const byHostname = new Map<string, CatalogService[]>()
-  const byNetwork = new Map<string, CatalogService[]>()
+  let domain = ''
   for (const service of services) {
     const joined = service.networks.find(({ id }) => id === network)
     if (joined === undefined) continue
+    domain = joined.name.toLowerCase()
     const { aliases = {}, hostname } = service
     if (hostname !== undefined) byHostname.set(hostname, [...(byHostname.get(hostname) ?? []), service])
     const given = (Object.hasOwn(aliases, joined.name) && aliases[joined.name]) || []
-    for (const name of new Set([...fullNamesOf(service), shortNameOf(service), ...given].map((each) => each.toLowerCase()))) {
-      const named = [...(byName.get(name) ?? []), service]
-      byName.set(name, named)
-      byNetwork.set(`${name}.${joined.name.toLowerCase()}`, named)
-    }
+    for (const name of new Set([...fullNamesOf(service), shortNameOf(service), ...given].map((each) => each.toLowerCase())))
+      byName.set(name, [...(byName.get(name) ?? []), service])
   }
   // A worker often copies the settings of a web service, and must not get a share of its clients.
-  return new Map([...byNetwork, ...byHostname, ...byName])
+  const plain = [...byHostname, ...byName]
+  return new Map([...plain.map(([name, named]) => [`${name}.${domain}`, named] as const), ...plain])
 }
 
 /**

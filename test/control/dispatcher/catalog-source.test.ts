@@ -74,7 +74,10 @@ t.test("a hostname resolves on every node, unless it is another service's name",
     follow()
     const web = table.service(id)!
     const [network, shop] = [web.networks[0]!.id, { ...web, id: 'other', name: 'shop' }]
-    t.same([...namesOn(network, [web]).keys()].sort(), [...names, 'web.default'])
+    t.same(
+      [...namesOn(network, [web]).keys()].sort(),
+      names.flatMap((name) => [name, `${name}.default`]),
+    )
     t.same(namesOn(network, [web, shop]).get('shop'), [shop])
   }
 })
