@@ -207,13 +207,20 @@ function privacyOf(
   // A router to `noop@internal` is the usual way to close one path of a service, unless the router redirects.
   const service = labels.get(`${router}.service`)
   const closed = matches.filter(({ path = '/' }) => path !== '/')
-  if (service?.value === 'noop@internal' && closed.length > 0 && redirect === undefined)
+  if (service !== undefined && leadsElsewhere(labels, service) && closed.length > 0 && redirect === undefined)
     return { place: service.place, why: 'this router keeps requests from the service', guarded: closed }
   const entryPoints = labels.get(`${router}.entrypoints`)
   const other = itemsOf(entryPoints).find((name) => !publicEntryPoints.includes(name.toLowerCase()))
   if (entryPoints === undefined || other === undefined) return undefined
   const why = `entry point ${other} may be private (only ${publicEntryPoints.join(', ')} count as public)`
   return { place: entryPoints.place, why, guarded: matches }
+}
+
+/** A service from Traefik's files is unknown. Only if all routers name it must it be the labelled container. */
+function leadsElsewhere(labels: Labels, { value }: Label): boolean {
+  if (!value.endsWith('@file')) return value === 'noop@internal'
+  const routers = [...labels.keys()].flatMap((name) => routerLabel.exec(name)?.[1] ?? [])
+  return routers.some((router) => labels.get(`${router}.service`)?.value !== value)
 }
 
 /** Whether the route would serve requests that the guarded rule matches. A route below the guarded path is public on purpose. */

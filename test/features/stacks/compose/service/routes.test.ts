@@ -89,6 +89,7 @@ t.test('a router that serves nothing itself opens nothing', async (t) => {
     [[...redirect, ...secure('Host("a.test") && !PathPrefix("/admin")')], undefined],
     [redirect, [{ host: 'a.test' }]],
     [[`${second}.rule=Host("a.test") && PathPrefix("/admin")`, toNoop], undefined],
+    [[`${second}.rule=Host("a.test") && PathPrefix("/admin")`, `${second}.service=deny@file`], undefined],
     [[`${second}.rule=Host("a.test") && Path("/metrics")`, toNoop], undefined],
     [
       [`${second}.rule=PathPrefix("/admin")`, toNoop, `${second}.middlewares=z`, 'traefik.http.middlewares.z.compress=true'],
