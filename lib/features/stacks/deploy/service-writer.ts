@@ -11,6 +11,7 @@ import type { ServiceOutcomes } from '../../../control/client/waiting/service-ou
 import type { Workflow } from '../../../control/client/workflow.js'
 import { isContainer } from '../../../model/nodes/driver-abilities.js'
 import { resolveDependency } from '../../../model/spec/order.js'
+import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import { isScaledOrRelabelled, type ServiceSpec } from '../../../model/spec/service.js'
 import { isUnderWay } from '../../../model/tasks/rollout.js'
 import {
@@ -23,6 +24,8 @@ import {
   setAside,
   yielding,
 } from '../../../model/traffic/handover.js'
+import { routeKey } from '../../../model/traffic/http-route.js'
+import { guardWarnings } from '../../../model/traffic/route-guards.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { StackEvent } from '../../../protocol/contract/stacks.js'
@@ -71,17 +74,22 @@ export class ServiceWriter {
 
   async deploy({ wait }: { readonly wait: boolean }): Promise<void> {
     const { update, unchanged, remove } = this.#plan
-    const waits = wait || remove.length > 0
-    if (!wait && waits) this.#flow.note('prune', 'prune waits until the services work, because only then is anything removed')
+    if (!wait && remove.length > 0)
+      this.#flow.note('prune', 'prune waits until the services work, because only then is anything removed')
     const givers = update.map(({ current }) => current).filter((service) => this.#isInTheWay(service))
+    // If the successor is rolled back, a wider route of the giver would serve the path without its guard.
+    const movesGuard = givers.some(({ name, spec }) => guardWarnings(spec, yielding(spec, this.#wantedBesides(name))).length > 0)
+    if (!wait && movesGuard) this.#flow.note('handover', 'the deploy waits, because a guarded route moves to another service')
+    const waits = wait || remove.length > 0 || movesGuard
     // A service that others depend on must be written before them.
     const late = waits ? givers.filter(({ name }) => !this.#isDependency(name)) : []
+    const early = givers.filter((service) => !late.includes(service))
     const blockers = remove.filter((service) => this.#isInTheWay(service))
     const { ended, release } = this.#record
     try {
       await this.#record.writing(async () => {
         await this.#stopExcluded()
-        await this.#release(givers.filter((service) => !late.includes(service)))
+        await this.#release(early)
         const names = this.#specs.map(({ name }) => name).filter((name) => !late.some((service) => service.name === name))
         await this.#write(names, [...late, ...blockers.filter((service) => !this.#stopped.includes(service))])
         for (const { name } of unchanged) this.#outcomes.add(this.#current.get(name) as Service)
@@ -92,6 +100,10 @@ export class ServiceWriter {
       refuseUntriedSuccessor(this.#outcomes.services, remove)
     } catch (error) {
       await this.#keepOld([...remove, ...late])
+      for (const giver of early)
+        await this.#returnRoutes(giver).catch((cause: unknown) =>
+          this.#flow.note('handover', `${giver.name} did not get its routes back: ${messageOf(cause)}`),
+        )
       throw error
     }
     if (late.length + blockers.length > 0) {
@@ -176,6 +188,26 @@ export class ServiceWriter {
   /** Gives up routes and ports in a write of its own. A rollback of the service then does not ask for them back. */
   async #release(givers: readonly Service[]): Promise<void> {
     for (const { name, spec } of givers) await this.#put(yielding(spec, this.#wantedBesides(name)))
+  }
+
+  /** After a failure, returns the released routes that no service has, because their successor was rolled back or never written. */
+  async #returnRoutes({ id, name, spec: { routes = [] } }: Service): Promise<void> {
+    const wanted = this.#wantedBesides(name).flatMap((claims) => claims.routes)
+    const released = routes.filter((route) => wanted.includes(routeKey(route)))
+    if (released.length === 0) return
+    const { services } = this.#flow.cluster
+    const call = { deadlineMs: restoreWithinMs }
+    const { items } = await services.list({}, call)
+    const held = new Set(items.flatMap(({ spec }) => spec.routes?.map(routeKey) ?? []))
+    const lost = released.filter((route) => !held.has(routeKey(route)))
+    const giver = items.find((service) => service.id === id)
+    if (lost.length === 0 || giver === undefined) return
+    const spec = { ...giver.spec, routes: [...(giver.spec.routes ?? []), ...lost] }
+    const keys = lost.map(routeKey).join(', ')
+    if (!isDeepStrictEqual(resolveServiceSpec(spec).resolved.task, resolveServiceSpec(giver.spec).resolved.task))
+      return this.#flow.note('handover', `no service has ${keys} now; to go back, deploy the earlier files`)
+    await this.#undo(call, (fenced) => services.replace(id, spec, giver.version, fenced))
+    this.#flow.note('handover', `${name} has ${keys} again, until a deploy succeeds`)
   }
 
   /** The options for a write of this service. */

@@ -1,0 +1,34 @@
+import { once } from 'node:events'
+import t from 'tap'
+import { inlineDriver } from '../../../lib/index.js'
+import { startPeer } from '../support.js'
+
+const functions = {
+  async serve({ signal }: { readonly signal: AbortSignal }) {
+    if (!signal.aborted) await once(signal, 'abort')
+  },
+  crash: () => Promise.reject(new Error('no database')),
+}
+const service = (command: string, ...routes: object[]) => ({
+  'x-skein-driver': 'inline',
+  'x-skein-routes': routes,
+  command,
+  deploy: { update_config: { monitor: '100ms', failure_action: 'rollback', 'x-skein-skip-port-check': true } },
+})
+
+t.test('a guarded route stays with its holder if its successor is rolled back', async (t) => {
+  const { stacks, services } = await startPeer(t, { drivers: [inlineDriver({ functions })], httpPort: 0 })
+  const deploy = (web: object, office: object, o = {}) =>
+    stacks.deploy({ name: 'shop', text: JSON.stringify({ services: { web, office } }) }, o)
+  const [site, own] = [{ host: 'shop.test' }, { host: 'office.test' }]
+  const admin = { ...site, path: '/admin', allow: ['10.0.0.0/8'] }
+  const successor = { ...service('serve', own, admin), environment: { TAG: '2' }, 'x-skein-pre-deploy': { command: 'crash' } }
+  await deploy(service('serve', site, admin), service('serve', own))
+  for (const [name, office, wait] of [
+    ['without a wait', successor, false],
+    ['as a dependency', { ...successor, depends_on: ['web'] }, true],
+  ] as const) {
+    await t.rejects(deploy(service('serve', site), office, { wait }), { code: 'ERR_SKEIN_ROLLED_BACK' })
+    t.match((await services.get('shop_web')).spec.routes, [site, admin], name)
+  }
+})
