@@ -237,3 +237,15 @@ t.test('a secret that the files have dropped stays, and the refusal of a quota n
   await t.rejects(stacks.deploy(defining(['next'])), /skein secret rm shop_unused makes room/)
   t.strictSame(await left(), ['other', 'shop_key', 'shop_unused'])
 })
+
+t.test('the history says why a release failed after its deploy had returned', async (t) => {
+  const { stacks, services } = await startPeer(t, { drivers: driversCounting() })
+  const reason = async () => (await stacks.history('shop')).items[0]?.reason
+  await stacks.deploy(stackOf({ web: web(1) }))
+  await stacks.deploy(stackOf({ web: service('', 'crash') }), { wait: false })
+  await eventually('it is rolled back', async () => (await services.get('shop_web')).rollout?.phase === 'rolled-back')
+  t.match(await reason(), /^shop_web has failed: .*no database/)
+  await stacks.deploy(stackOf({ web: web(3).replace('monitor:', 'x-skein-canary: {replicas: 1}, monitor:') }), { wait: false })
+  await services.abortRollout('shop_web')
+  t.match(await reason(), /^shop_web has failed: .*abort/)
+})

@@ -1,6 +1,7 @@
 /** Judges the newest release of a stack from its services, because its deploy may not have waited for them. Pure. */
 
 import { presentService } from '../../control/manager/api/present/present.js'
+import { clipped } from '../../model/event.js'
 import { isClaimed, type Release, type ReleasedService, type ReleaseOutcome } from '../../model/stacks/release.js'
 import { isProven, isUnderWay } from '../../model/tasks/rollout.js'
 import { verdictOnReplaced } from '../../protocol/store/nouns/service/version-verdict.js'
@@ -36,9 +37,22 @@ function judge(view: View, release: Release, nowMs: number, moment: Moment): Rel
   const states = services.map((each) => stateOf(view, each, nowMs, outcome === 'failed' ? 'after-failure' : moment))
   if (stage === 'written' && states.every((state) => state === 'succeeded')) return { outcome: 'succeeded', reason: '' }
   if (outcome === 'failed') return { outcome, reason }
-  const failed = services.filter((_, at) => states[at] === 'failed').map(({ name }) => name)
-  if (failed.length > 0) return { outcome: 'failed', reason: `${failed[0]} has failed${failed.length > 1 ? ', and others' : ''}` }
+  const [failed, ...others] = services.filter((_, at) => states[at] === 'failed')
+  if (failed !== undefined) {
+    const why = whyFailed(view, failed)
+    const words = `${failed.name} has failed${others.length > 0 ? ', and others' : ''}`
+    return { outcome: 'failed', reason: clipped(why ? `${words}: ${why}` : words) }
+  }
   return { outcome: states.includes('superseded') ? 'superseded' : 'under-way', reason: '' }
+}
+
+/** Undefined once a later rollout has replaced the record of the failure. */
+function whyFailed(view: View, { id, specVersion }: Judged): string | undefined {
+  const service = view.service(id)
+  if (service === undefined) return undefined
+  const { rollout, why } = presentService(view, service)
+  if (rollout === undefined || rollout.specVersion <= specVersion) return why ?? rollout?.reason
+  return rollout.rollback?.from === specVersion ? rollout.reason : undefined
 }
 
 function stateOf(view: View, { id, specVersion }: Judged, nowMs: number, moment: Moment): ReleaseOutcome {
