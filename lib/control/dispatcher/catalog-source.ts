@@ -18,6 +18,7 @@ import type { Change } from '../../protocol/store/watch/changes.js'
 import type { OpenSecret } from './assignments.js'
 import { canaryEntryOf, canaryKeyOf, canaryMarksOf } from './canary-entries.js'
 import { standInId, withGuardsHidden } from './guarded-routes.js'
+import { exposedRoutes, routesWith } from './held-guards.js'
 
 /** A worker that is more changes behind than half of this number may receive the whole table again. */
 const journalMax = 8_192
@@ -25,6 +26,8 @@ const journalMax = 8_192
 export class CatalogSource {
   readonly #services = new Map<string, CatalogService>()
   readonly #tasks = new Map<string, CatalogTask>()
+  /** The services that hold guards for old tasks. Their entries also depend on tasks, and on the routes of other services. */
+  readonly #holding = new Set<string>()
   /** The ids of the latest changes, oldest first. The last one made `#version`. */
   #journal: string[] = []
   #version = 0
@@ -47,6 +50,12 @@ export class CatalogSource {
       else if (change.kind === 'task') this.#readTask(view, change.type === 'set' ? change.object : change.was)
       else if (change.kind === 'node' && change.was !== undefined)
         for (const task of view.tasksOfNode(change.was.id)) this.#readTask(view, task)
+    }
+    for (const id of this.#holding) {
+      const isAffected = changes.some(
+        (change) => change.kind === 'service' || (change.kind === 'task' && change.was?.service === id),
+      )
+      if (isAffected) this.#readService(view, id, view.service(id))
     }
     return this.#version > before
   }
@@ -89,7 +98,11 @@ export class CatalogSource {
   #readService(view: View, id: string, was?: Service): void {
     const wasRouted = this.#services.has(id)
     const entry = serviceEntryOf(view, id)
-    const [sent, standIn] = entry === undefined ? [] : withGuardsHidden({ ...entry, ...httpOf(view, id, this.#open) })
+    const exposed = exposedRoutes(view, id)
+    if (exposed.length > 0) this.#holding.add(id)
+    else this.#holding.delete(id)
+    const routes = routesWith(view, id, exposed)
+    const [sent, standIn] = entry === undefined ? [] : withGuardsHidden({ ...entry, ...httpOf(view, id, routes, this.#open) })
     this.#set(this.#services, id, sent)
     this.#set(this.#services, standInId(id), standIn)
     const movesCanaries = canaryKeyOf(was) !== canaryKeyOf(view.service(id))
@@ -164,8 +177,12 @@ function gaugeEntryOf({ spec }: Service): Pick<CatalogService, 'gauge'> {
   return { gauge: { name, path, ...(port !== undefined && { port }) } }
 }
 
-function httpOf(view: View, id: string, open: OpenSecret): Pick<CatalogService, 'routes' | 'certificates' | 'users'> {
-  const routes = view.spec(id, view.service(id)?.specVersion ?? 0)?.routes
+function httpOf(
+  view: View,
+  id: string,
+  routes: CatalogService['routes'],
+  open: OpenSecret,
+): Pick<CatalogService, 'routes' | 'certificates' | 'users'> {
   if (routes === undefined) return {}
   const hostsByPem = new Map<string, readonly string[]>()
   for (const route of routes) {

@@ -112,3 +112,23 @@ t.test('a worker far behind gets the whole table, and then only what changes', a
     ['draining'],
   )
 })
+
+t.test('a path keeps its guard while a task of the guarded version is meant to run', async (t) => {
+  const { submit, tasks, table, follow } = await cluster(1)
+  const [site, admin] = [{ host: 'shop.test' }, { host: 'shop.test', path: '/admin', allow: ['10.0.0.0/8'] }]
+  const guardedAfter = async (op: Op) => {
+    await submit(op)
+    follow()
+    return table.service(id)?.routes?.flatMap(({ path, allow }) => (allow ? path : []))
+  }
+  const update = (changes: object) => guardedAfter({ op: 'service.update', id, spec: { ...spec, ...changes } })
+  await submit({ op: 'cluster.level', level: 6 })
+  await update({ routes: [site, admin] })
+  t.same(await update({ routes: [site] }), [], 'without a new version, a guard comes off at once')
+  await update({ routes: [site, admin] })
+  t.same(await update({ routes: [site], task: { command: ['next'] } }), ['/admin'])
+  const office = { name: 'office', task: spec.task, routes: [admin] }
+  t.same(await guardedAfter({ op: 'service.create', id: 'office000000', spec: office }), [], 'another service has the path')
+  t.same(await guardedAfter({ op: 'service.remove', id: 'office000000' }), ['/admin'])
+  t.same(await guardedAfter({ op: 'tasks.desire', tasks, desired: 'shutdown' }), [])
+})

@@ -1,0 +1,33 @@
+/** Routes apply at once, but old tasks answer until a rollout has replaced them. A path keeps its guards for that long. Pure. */
+import { type ResolvedRoute, RouteIndex, routeKey } from '../../model/traffic/http-route.js'
+import { isGuarded } from '../../model/traffic/route-options.js'
+import { allRoutes } from '../../protocol/store/nouns/service/http-routes.js'
+import { sharesOf } from '../../protocol/store/nouns/task/task-counts.js'
+import type { View } from '../../protocol/store/view.js'
+
+/** The guarded routes of the service's old tasks, whose requests an open route of the service would take now. Oldest first. */
+export function exposedRoutes(view: View, id: string): readonly ResolvedRoute[] {
+  const { rollout, specVersion = 0 } = view.service(id) ?? {}
+  const routes = view.spec(id, specVersion)?.routes
+  if (rollout === undefined || routes === undefined) return []
+  const old = [...sharesOf(view.taskCounts(id))].filter(
+    (share) => share.specVersion < rollout.specVersion && share.meantToRun > 0,
+  )
+  const versions = [...new Set(old.map((share) => share.specVersion))].sort((a, b) => a - b)
+  const index = new RouteIndex(routes)
+  return versions
+    .flatMap((version) => view.spec(id, version)?.routes?.filter(isGuarded) ?? [])
+    .flatMap((route) => {
+      const now = index.find(route.host, route.path)
+      return now === undefined || isGuarded(now) ? [] : { ...route, portIndex: now.portIndex, ...(now.tls && { tls: now.tls }) }
+    })
+}
+
+/** The service's routes, with the exposed routes that no other service has taken. */
+export function routesWith(view: View, id: string, exposed: readonly ResolvedRoute[]): readonly ResolvedRoute[] | undefined {
+  const routes = view.spec(id, view.service(id)?.specVersion ?? 0)?.routes
+  if (routes === undefined || exposed.length === 0) return routes
+  const all = new RouteIndex(allRoutes(view))
+  const held = exposed.filter(({ host, path }) => all.find(host, path)?.service.id === id)
+  return [...new Map([...routes, ...held].map((route) => [routeKey(route), route])).values()]
+}
