@@ -7,7 +7,7 @@ import { evictedWords } from '../../lib/model/tasks/task.js'
 import type { ExecOptions } from '../../lib/model/tasks/task-io.js'
 import type { UnitEnd } from '../../lib/runtime/drivers/driver.js'
 import { blamed } from '../../lib/runtime/drivers/probe-failure.js'
-import { eventually, pass, startCluster, startPeer, type Teardown } from './support.js'
+import { connect, eventually, pass, startCluster, startPeer, type Teardown } from './support.js'
 
 type Exec = (options: ExecOptions) => Promise<number>
 const hang: Exec = ({ signal }) => once(signal, 'abort').then(() => 1)
@@ -130,3 +130,15 @@ for (const stopped of ['leader', 'worker'])
     await (stopped === 'worker' ? worker : managers.find(({ peer }) => peer.id === leader))?.stop()
     t.equal((await ended).includes('a change of leader ended the exec'), stopped === 'leader', await ended)
   })
+
+t.test('an open exec ends with the refusal of its revoked key', async (t) => {
+  const { client, far } = await setUp(t)
+  await client.services.create({ name: 'web', task }, { wait: true })
+  const holder = await connect((await client.access.create({ name: 'ci', role: 'deployer' })).key)
+  t.teardown(() => holder[Symbol.asyncDispose]())
+  far.exec = hang
+  const ended = holder.tasks.exec('web', ['dump']).catch((error: unknown) => error)
+  await pass(1_000)
+  await client.access.revoke('ci')
+  t.match(await ended, { code: 'ERR_SKEIN_BAD_ACCESS_KEY' })
+})

@@ -4,7 +4,7 @@
  */
 import { nanoid } from 'nanoid'
 import * as v from 'valibot'
-import { SkeinError } from '../../base/errors.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { retryClassOf } from '../../base/retry.js'
 import type { TerminalSize } from '../../model/tasks/task-io.js'
 import { refuseUnknown, sharedOptions } from '../../protocol/contract/call-options.js'
@@ -91,7 +91,8 @@ async function explained(
   const before = retryClassOf(cause) && (await leader)
   if (before === undefined) return cause
   // Only a leader answers this call, so it waits for an election.
-  await call('tasks.get', { ref }, { signal, deadlineMs: electionMs }).catch(() => undefined)
+  const answer = await call('tasks.get', { ref }, { signal, deadlineMs: electionMs }).catch((error: unknown) => error)
+  if (isSkeinError(answer, 'ERR_SKEIN_BAD_ACCESS_KEY')) return answer
   if (((await leaderOf(call, signal)) ?? before) === before) return cause
   const { code, detail, message } = cause as SkeinError
   return new SkeinError(
