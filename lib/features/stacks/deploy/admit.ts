@@ -95,7 +95,7 @@ function earlierValues(kind: PayloadKind, { spare, outdated }: PayloadPlan): str
   const [oldest] = spare
   if (oldest === undefined) return outdated.length === 0 ? '' : `; a new value needs room beside the ${kind} that it replaces`
   const names = `${spare.slice(0, 5).join(', ')}${spare.length > 5 ? ' and others' : ''}`
-  return `; earlier values are kept for rollbacks and count too (${names}): skein ${kind} rm ${oldest} makes room, and gives up the rollbacks that need it`
+  return `; earlier values, and those that the files have dropped, count too (${names}): skein ${kind} rm ${oldest} makes room, and gives up that value and the rollbacks that need it`
 }
 
 /**
