@@ -52,6 +52,12 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     pair: 'start-first: docker-deploy; rollback',
     promise: 'privacy',
   },
+  'a guard goes before its version': {
+    file: 'control/dispatcher/held-guards',
+    returns: ['exposedRoutes', '[]'],
+    pair: 'start-first: drop-guard + deploy',
+    promise: 'settings',
+  },
   'an external secret means its first value': {
     file: 'features/stacks/deploy/payloads',
     returns: ['presentGeneration', 'undefined'],

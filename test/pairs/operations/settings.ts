@@ -1,6 +1,7 @@
-/** Changes that make no new version. */
+/** Changes of routes, ports and schedules. */
 import { lateMs } from '../judges/due.js'
-import { route } from '../world/shapes.js'
+import { proxyAt } from '../world/proxy.js'
+import { route, sideSpec } from '../world/shapes.js'
 import type { Operation } from './operation.js'
 
 export const settings = {
@@ -9,6 +10,25 @@ export const settings = {
     async play(world, meanwhile) {
       await world.operator.set('guard the route', { routes: [{ ...route, allow: [`10.${world.operator.commands}.0.0/16`] }] })
       await meanwhile()
+    },
+  },
+  'drop-guard': {
+    verbs: ['services.replace'],
+    shape: 'start-first',
+    async play(world, meanwhile) {
+      const [name, { operator, cluster, hosts }] = [`office${world.serial()}`, world]
+      const site = { ...route, host: `${name}.test` }
+      const guarded = { ...sideSpec(name, 'v0-good'), routes: [site, { ...site, path: '/admin', allow: ['10.0.0.0/8'] }] }
+      await operator.run({ words: `create ${name}`, write: () => cluster.services.create(guarded, { wait: true }) })
+      // This version never serves, so the guarded one answers throughout.
+      await operator.run({
+        words: `deploy ${name} without /admin`,
+        write: () => cluster.services.update(name, () => ({ ...sideSpec(name, 'v1-deaf'), routes: [site] })),
+      })
+      const isOpen = () => hosts.some((host) => proxyAt(host)?.named(name)?.routes?.length === 1)
+      const [wasOpen] = await Promise.all([world.within(3_000, isOpen), meanwhile()])
+      if (wasOpen) world.judge.finds({ promise: 'settings', text: 'the old version serves /admin without its guard' })
+      await operator.run({ words: `remove ${name}`, write: () => cluster.services.remove(name) })
     },
   },
   publish: {

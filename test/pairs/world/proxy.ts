@@ -57,7 +57,11 @@ export class VisitedProxy implements SiteProxy {
 
   /** The service with its routes and their guards, as this node knows it. */
   get service(): CatalogService | undefined {
-    return this.#catalog.named(names.service)
+    return this.named(names.service)
+  }
+
+  named(name: string): CatalogService | undefined {
+    return this.#catalog.named(name)
   }
 
   answer(request: ProxyRequest): ProxyAnswer | undefined {

@@ -42,7 +42,8 @@ export function baseSpec({ shape, needs }: Setting): ServiceSpec {
     name: names.service,
     mode: { replicas: hasVolume ? 1 : replicasMax },
     task: {
-      env: { PASSWORD: password },
+      // The other two names mean something to an encoder.
+      env: { PASSWORD: password, constructor: 'a', toJSON: 'b' },
       container: { logging: { driver: 'splunk', options: { 'splunk-token': password } } },
       ...(hasVolume && { mounts: [{ type: 'volume', source: 'data-{{.Task.Slot}}', target: '/data' }] }),
     },
