@@ -26,6 +26,8 @@ const named = {
     'system/servers/long-',
     'system/rebuild/faults',
     'system/rebuild/servers',
+    'system/engine/off-site',
+    'cluster/upgrade',
     'cluster/thread/chaos-all',
     ...restoreKills,
   ],
