@@ -68,6 +68,8 @@ t.test('only an admin sets or reads the target, and nothing shows its credential
   t.equal((await peer.backups.status()).schedule, undefined)
   const set = await skein(`backups schedule ${url} --cron @yearly --keep-daily 2`)
   t.match(set, { code: 0, out: /target +s3:\/\/vault\/hidden-place\nruns +at @yearly \(UTC\); keeps 3 last, 2 daily, 4 weekly/ })
+  const again = await skein(`backups schedule ${url} --keep-weekly 0`)
+  t.match(again.out, 'at @yearly (UTC); keeps 3 last, 2 daily, 0 weekly', 'settings that are not named stay')
   server.fault = ({ key }, response) =>
     key.includes('/runs/') && refuse(response, 403, 'AccessDenied', `<Message>${url}</Message>`)
   server.sessionToken = 'the-secret-token'

@@ -69,16 +69,23 @@ async function schedule(session: Session, url: string | undefined, flags: Schedu
   const { cron, timezone, keepLast: last, keepDaily: daily, keepWeekly: weekly } = flags
   if (url === undefined) {
     if ((cron ?? timezone ?? last ?? daily ?? weekly) === undefined) return await show(session)
-    throw invalidOption('url', 'url: a schedule is replaced as a whole, so give its URL too', undefined)
+    throw invalidOption(
+      'url',
+      'url: a change of the schedule also stores the credentials and the passphrase, so give its URL too',
+      undefined,
+    )
   }
+  const target = { ...targetAt(session.world, url), passphrase: await passphraseOf(session) }
+  const { backups } = await session.cluster()
+  // The command is repeated for new credentials. The default rules would then delete runs that the present rules keep.
+  const { schedule: was } = await backups.status(session.call)
   const spec = {
-    ...targetAt(session.world, url),
-    passphrase: await passphraseOf(session),
-    cron,
-    timezone,
-    keep: { last, daily, weekly },
+    ...target,
+    cron: cron ?? was?.cron,
+    timezone: timezone ?? was?.timezone,
+    keep: { last: last ?? was?.keep.last, daily: daily ?? was?.keep.daily, weekly: weekly ?? was?.keep.weekly },
   }
-  const { warnings } = await (await session.cluster()).backups.schedule(spec, session.call)
+  const { warnings } = await backups.schedule(spec, session.call)
   for (const text of warnings) session.output.say(`warning: ${text}`)
   return await show(session)
 }
