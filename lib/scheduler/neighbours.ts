@@ -2,13 +2,23 @@
 
 import { boundVolumesOf, isPath, keyOf } from '../model/data/volume.js'
 import { meetsConstraints } from '../model/spec/constraints.js'
-import { dataOfTask, hasMarks, homeOf, lastRunOf, type SlotRef, type VolumeHome } from '../protocol/store/nouns/volume/queries.js'
+import {
+  boundVolumesOfTask,
+  dataOfTask,
+  hasMarks,
+  homeOf,
+  lastRunOf,
+  type SlotRef,
+  type VolumeHome,
+} from '../protocol/store/nouns/volume/queries.js'
 import type { View } from '../protocol/store/view.js'
 
 interface Index {
   readonly version: number
   /** The names of the bound paths, by `keyOf`. */
   readonly paths: ReadonlyMap<string, readonly string[]>
+  /** The bound paths of the slots above 1, by `keyOf` of slot 1. */
+  readonly later: ReadonlySet<string>
   /** The services that may tie volumes together. */
   readonly tying: readonly Omit<SlotRef, 'slot'>[]
 }
@@ -23,14 +33,32 @@ function indexOf(view: View): Index {
   const tying = [...view.services()]
     .filter(({ spec }) => (spec.task.mounts?.length ?? 0) > 1)
     .map(({ id, specVersion }) => ({ service: id, specVersion }))
-  const index = { version: view.version, paths, tying }
+  const later = new Set([...paths.keys()].filter((key) => !key.endsWith('.1')).map(inFirstSlot))
+  const index = { version: view.version, paths, later, tying }
   indexes.set(view, index)
   return index
 }
 
-/** The bindings that the same slot of any service has for a path. */
+/** The bindings that the same slot of any service has for a path. Stand-ins for a removed slot 1 come before its outdated data. */
 export function bindingsOfPath(view: View, name: string): readonly string[] {
-  return indexOf(view).paths.get(keyOf(name)) ?? []
+  const [{ paths, later }, key] = [indexOf(view), keyOf(name)]
+  return [...(later.has(key) ? standInsFor(view, name) : []), ...(paths.get(key) ?? [])]
+}
+
+/** The binding of the lowest slot of each other service that writes this path. Empty if one of them has its slot 1. */
+function standInsFor(view: View, name: string): readonly string[] {
+  const isSamePath = (other: string): boolean => inFirstSlot(other) !== name && keyOf(inFirstSlot(other)) === keyOf(name)
+  const lowest = [...view.services()].flatMap(({ id: service, specVersion, spec, parked }) => {
+    if (spec.task.mounts === undefined) return []
+    const slots = [...view.tasksOfService(service)].flatMap(({ slot, desired }) => (desired === 'remove' ? [] : slot))
+    const [slot = parked?.[0]?.slot ?? 1] = slots.sort((a, b) => a - b)
+    return boundVolumesOfTask(view, { service, specVersion, slot }).filter((each) => isSamePath(each) && view.volume(each))
+  })
+  return lowest.some((each) => each.endsWith('.1')) ? [] : lowest
+}
+
+function inFirstSlot(name: string): string {
+  return name.replace(/\.\d+$/, '.1')
 }
 
 /** Adds to `names` every set that has a name in common with them, directly or through other sets. */
