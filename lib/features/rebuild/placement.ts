@@ -61,10 +61,14 @@ export function planRebuild(view: View, archives: readonly Archive[], machines: 
   const [mounted, leftOver] = [mountedData(view), leftOverData(view)]
   // What a removed slot or service has left must not take the path or the room of data that a task waits for.
   const turnOf = (group: Group) => (ownNamesOf(group).length === 0 ? 2 : group.names.some((name) => mounted.has(name)) ? 0 : 1)
+  const rankOf = (group: Group) => (turnOf(group) === 1 ? Math.min(...group.names.map((name) => returnRank(view, name))) : 0)
   // Data that has a node of its own name goes first, then the data with the fewest choices, then the largest. Unchanged files come last.
   const groups = groupsOf(view, archives)
-    .map((group) => ({ group, choices: view.nodeByName(group.oldNode) ? 0 : fitting(group).length }))
-    .sort((a, b) => turnOf(a.group) - turnOf(b.group) || a.choices - b.choices || bytesOf([b.group]) - bytesOf([a.group]))
+    .map((group) => ({ group, rank: rankOf(group), choices: view.nodeByName(group.oldNode) ? 0 : fitting(group).length }))
+    .sort(
+      (a, b) =>
+        turnOf(a.group) - turnOf(b.group) || a.rank - b.rank || a.choices - b.choices || bytesOf([b.group]) - bytesOf([a.group]),
+    )
   const volumes = groups.flatMap(({ group }) => {
     const existing = existingData(view, group, sites)
     const [site] = existing ? [] : fitting(group).sort(byPreference(view, group))
@@ -98,6 +102,12 @@ function mountedData(view: View): ReadonlySet<string> {
     return returning.length < replicas || returning.some((each) => each.slot === slot)
   })
   return new Set(slots.flatMap((slot) => dataOfTask(view, slot).map(({ name }) => name)))
+}
+
+/** The order in which a removed service that is deployed again needs its data: the noted slots, and then the lowest. */
+function returnRank(view: View, name: string): number {
+  if (view.volume(name)?.leftBy !== undefined) return 0
+  return isPath(name) ? Number(name.slice(name.lastIndexOf('.') + 1)) : 1
 }
 
 function siteOf(view: View, node: Node, archives: readonly Archive[], machines: ReadonlyMap<string, Machine>): Site {

@@ -244,3 +244,12 @@ t.test('only the directory of a slot that was scaled away holds up neither the r
     t.equal(savedBindings(cluster.tables).includes('/d@db.2'), replicas !== 1)
   }
 })
+
+t.test('the directory that a removed service had in use is placed before its outdated one', async (t) => {
+  const inFirst = rebuilt({ nodes: { h2: {} }, lost: { '/d@db.1': 'h1', '/d@db.2': 'h2' } })
+  t.equal(inFirst.places()['/d@db.1'], 'h2')
+  const { cluster, places } = rebuilt({ nodes: { h1: {} }, lost: { '/d@db.1': 'h1', '/d@db.2': 'h2' } })
+  const record = { ...lostBinding('/d@db.2', 'h2'), leftBy: { slot: 2, turn: 0 } }
+  cluster.tables.write({ kind: 'volume', key: record.name, record })
+  t.equal(places()['/d@db.2'], 'h1')
+})
