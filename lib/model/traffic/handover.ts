@@ -1,7 +1,10 @@
 /** Moves published ports and routes from one service to another. The store gives each to only one service. Pure. */
+import { isDeepStrictEqual } from 'node:util'
+import { isSkeinError } from '../../base/errors.js'
 import { copyPathOf } from '../data/files.js'
 import { resolveServiceSpec } from '../spec/resolve-service.js'
 import type { ResolvedServiceSpec, ServiceSpec } from '../spec/service.js'
+import { type Route, routeKey } from './http-route.js'
 import { claimsOfTask, collide, type PortClaim, type ResolvedPort } from './port.js'
 import { ingressClaims } from './resolve-ports.js'
 
@@ -66,6 +69,21 @@ export function yielding(spec: ServiceSpec, others: readonly Claims[]): ServiceS
     ...rest,
     ports: ports.map((port) => (isTaken(port) || port.published === undefined ? unpublished(port) : port)),
     ...(kept.length > 0 && { routes: kept }),
+  }
+}
+
+export function routesWanted({ routes = [] }: ServiceSpec, others: readonly Claims[]): readonly Route[] {
+  return routes.filter((route) => others.some((other) => other.routes.includes(routeKey(route))))
+}
+
+/** Undefined if the spec's tasks cannot serve these routes as they are. */
+export function withRoutes(spec: ServiceSpec, routes: readonly Route[]): ServiceSpec | undefined {
+  const wider = { ...spec, routes: [...(spec.routes ?? []), ...routes] }
+  try {
+    return isDeepStrictEqual(resolveServiceSpec(wider).resolved.task, resolveServiceSpec(spec).resolved.task) ? wider : undefined
+  } catch (error) {
+    if (isSkeinError(error, 'ERR_SKEIN_INVALID_SPEC')) return undefined
+    throw error
   }
 }
 

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import t from 'tap'
-import { inlineDriver } from '../../../lib/index.js'
+import { inlineDriver, type Service } from '../../../lib/index.js'
 import { startPeer } from '../support.js'
 
 const functions = {
@@ -31,4 +31,34 @@ t.test('a guarded route stays with its holder if its successor is rolled back', 
     await t.rejects(deploy(service('serve', site), office, { wait }), { code: 'ERR_SKEIN_ROLLED_BACK' })
     t.match((await services.get('shop_web')).spec.routes, [site, admin], name)
   }
+  const open = { ...site, path: '/admin' }
+  await deploy(service('serve', site, open), service('serve', own))
+  const dependant = { ...successor, ...service('serve', own, open), depends_on: ['web'] }
+  await t.rejects(deploy(service('serve', site), dependant), { code: 'ERR_SKEIN_ROLLED_BACK' })
+  t.match((await services.get('shop_web')).spec.routes, [site, open], 'an open route leaves at once, and returns')
+})
+
+t.test('a dependency is updated first, and its guarded route moves in one write', async (t) => {
+  const peer = await startPeer(t, { drivers: [inlineDriver({ functions })], httpPort: 0 })
+  const deploy = (services: object) => peer.stacks.deploy({ name: 'shop', text: JSON.stringify({ services }) })
+  const site = { host: 'shop.test' }
+  const admin = { ...site, path: '/admin', allow: ['10.0.0.0/8'] }
+  await deploy({ web: service('serve', site, admin) })
+  const { version: since } = await peer.services.list()
+  const files = {
+    web: { ...service('serve', site), environment: { TAG: '2' } },
+    office: { ...service('serve', admin), depends_on: ['web'] },
+  }
+  await deploy(files)
+  const movedAt = new Map<string, number>()
+  for await (const change of peer.watch({ kinds: ['service'], since })) {
+    if (change.type !== 'set') continue
+    const { name, spec } = change.object as Service
+    const holds = spec.routes?.some(({ path }) => path === '/admin') ?? false
+    // The changes of one write share the whole number above their versions.
+    if (holds === (name === 'shop_office') && !movedAt.has(name)) movedAt.set(name, Math.ceil(change.version))
+    if (movedAt.size === 2) break
+  }
+  t.equal(movedAt.get('shop_web'), movedAt.get('shop_office'))
+  t.match(await deploy(files), { unchanged: { length: 2 } })
 })

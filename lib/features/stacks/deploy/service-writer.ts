@@ -11,7 +11,6 @@ import type { ServiceOutcomes } from '../../../control/client/waiting/service-ou
 import type { Workflow } from '../../../control/client/workflow.js'
 import { isContainer } from '../../../model/nodes/driver-abilities.js'
 import { resolveDependency } from '../../../model/spec/order.js'
-import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import { isScaledOrRelabelled, type ServiceSpec } from '../../../model/spec/service.js'
 import { isUnderWay } from '../../../model/tasks/rollout.js'
 import {
@@ -21,7 +20,9 @@ import {
   contest,
   excludes,
   isSetAside,
+  routesWanted,
   setAside,
+  withRoutes,
   yielding,
 } from '../../../model/traffic/handover.js'
 import { routeKey } from '../../../model/traffic/http-route.js'
@@ -77,13 +78,14 @@ export class ServiceWriter {
     if (!wait && remove.length > 0)
       this.#flow.note('prune', 'prune waits until the services work, because only then is anything removed')
     const givers = update.map(({ current }) => current).filter((service) => this.#isInTheWay(service))
-    // If the successor is rolled back, a wider route of the giver would serve the path without its guard.
-    const movesGuard = givers.some(({ name, spec }) => guardWarnings(spec, yielding(spec, this.#wantedBesides(name))).length > 0)
+    const movesGuard = givers.some((service) => this.#givesGuard(service))
     if (!wait && movesGuard) this.#flow.note('handover', 'the deploy waits, because a guarded route moves to another service')
     const waits = wait || remove.length > 0 || movesGuard
     // A service that others depend on must be written before them.
     const late = waits ? givers.filter(({ name }) => !this.#isDependency(name)) : []
-    const early = givers.filter((service) => !late.includes(service))
+    const lenders = givers.filter((service) => !late.includes(service) && this.#stillGuarded(service) !== undefined)
+    const holders = [...late, ...lenders]
+    const early = givers.filter((service) => !holders.includes(service))
     const blockers = remove.filter((service) => this.#isInTheWay(service))
     const { ended, release } = this.#record
     try {
@@ -91,12 +93,12 @@ export class ServiceWriter {
         await this.#stopExcluded()
         await this.#release(early)
         const names = this.#specs.map(({ name }) => name).filter((name) => !late.some((service) => service.name === name))
-        await this.#write(names, [...late, ...blockers.filter((service) => !this.#stopped.includes(service))])
+        await this.#write(names, [...holders, ...blockers.filter((service) => !this.#stopped.includes(service))])
         for (const { name } of unchanged) this.#outcomes.add(this.#current.get(name) as Service)
         this.#record.unchanged.push(...unchanged.map(({ name }) => name))
       })
-      if (waits) await release.rest(remove.length + late.length > 0 ? 'partial' : 'written')
-      if (waits) await this.#outcomes.wait((service) => goalBeside([...remove, ...late], service))
+      if (waits) await release.rest(remove.length + holders.length > 0 ? 'partial' : 'written')
+      if (waits) await this.#outcomes.wait((service) => goalBeside([...remove, ...holders], service))
       refuseUntriedSuccessor(this.#outcomes.services, remove)
     } catch (error) {
       await this.#keepOld([...remove, ...late])
@@ -106,13 +108,13 @@ export class ServiceWriter {
         )
       throw error
     }
-    if (late.length + blockers.length > 0) {
+    if (holders.length + blockers.length > 0) {
       await this.#record.writing(async () => {
         for (const service of this.#outcomes.services) this.#current.set(service.name, service)
-        await this.#takeOver([...blockers, ...late])
+        await this.#takeOver([...blockers, ...holders])
         // The removed services are not waited for here, because a port or route that has not moved yet serves nobody meanwhile.
         await this.#remove(blockers, { wait: false })
-        await this.#release(late)
+        await this.#release([...late, ...lenders.map(({ name }) => this.#current.get(name) as Service)])
         await this.#write(
           this.#specs.map(({ name }) => name).filter((name) => this.#isIncomplete(name)),
           [],
@@ -152,9 +154,22 @@ export class ServiceWriter {
     return this.#wantedBesides(name).some((wanted) => contest(held, wanted))
   }
 
+  /** Until the successor has the route, a wider route of this service would serve the path without its guard. */
+  #givesGuard({ name, spec }: Service): boolean {
+    return guardWarnings(spec, yielding(spec, this.#wantedBesides(name))).length > 0
+  }
+
+  /** The new spec with the routes that move away, for a service that gives a guarded route and no port. */
+  #stillGuarded(giver: Service): ServiceSpec | undefined {
+    const { name, spec, ports } = giver
+    const [next, wanted] = [this.#changes.get(name), this.#wantedBesides(name)]
+    const givesPort = wanted.some((claims) => contest({ ...claimsOf(spec, ports), routes: [] }, claims))
+    return next && this.#givesGuard(giver) && !givesPort ? withRoutes(next, routesWanted(spec, wanted)) : undefined
+  }
+
   /** Dependencies come first. Otherwise a service would meet the old version of its dependency, or that version's failure. */
   async #write(names: readonly string[], holders: readonly Service[], takeFrom?: readonly string[]): Promise<void> {
-    const held = holders.map(({ spec, ports }) => claimsOf(spec, ports))
+    const allHeld = holders.map(({ spec, ports }) => claimsOf(spec, ports))
     for (const name of names) {
       const [spec, current] = [this.#changes.get(name), this.#current.get(name)]
       if (spec === undefined) {
@@ -164,9 +179,12 @@ export class ServiceWriter {
       // Another deploy of the same files may have ended their reservation meanwhile.
       const uploads = this.#files.uploads.filter(({ service }) => service === name)
       await sendFiles(this.#flow, uploads)
-      const isWhole = !held.some((claims) => contest(claims, this.#claimsOf(spec)))
-      this.#outcomes.add(await this.#put(isWhole ? spec : awaiting(spec, held), takeFrom))
-      if (isWhole) this.#complete.add(name)
+      const own = holders.find((holder) => holder.name === name)
+      const held = allHeld.filter((_, at) => holders[at] !== own)
+      const next = (own && this.#stillGuarded(own)) ?? spec
+      const isFree = !held.some((claims) => contest(claims, this.#claimsOf(spec)))
+      this.#outcomes.add(await this.#put(isFree ? next : awaiting(next, held), takeFrom))
+      if (isFree && next === spec) this.#complete.add(name)
       this.#record.add('service', this.#plan.create.includes(spec) ? 'create' : 'update', name)
     }
   }
@@ -191,9 +209,8 @@ export class ServiceWriter {
   }
 
   /** After a failure, returns the released routes that no service has, because their successor was rolled back or never written. */
-  async #returnRoutes({ id, name, spec: { routes = [] } }: Service): Promise<void> {
-    const wanted = this.#wantedBesides(name).flatMap((claims) => claims.routes)
-    const released = routes.filter((route) => wanted.includes(routeKey(route)))
+  async #returnRoutes({ id, name, spec: before }: Service): Promise<void> {
+    const released = routesWanted(before, this.#wantedBesides(name))
     if (released.length === 0) return
     const { services } = this.#flow.cluster
     const call = { deadlineMs: restoreWithinMs }
@@ -202,10 +219,9 @@ export class ServiceWriter {
     const lost = released.filter((route) => !held.has(routeKey(route)))
     const giver = items.find((service) => service.id === id)
     if (lost.length === 0 || giver === undefined) return
-    const spec = { ...giver.spec, routes: [...(giver.spec.routes ?? []), ...lost] }
+    const spec = withRoutes(giver.spec, lost)
     const keys = lost.map(routeKey).join(', ')
-    if (!isDeepStrictEqual(resolveServiceSpec(spec).resolved.task, resolveServiceSpec(giver.spec).resolved.task))
-      return this.#flow.note('handover', `no service has ${keys} now; to go back, deploy the earlier files`)
+    if (spec === undefined) return this.#flow.note('handover', `no service has ${keys} now; to go back, deploy the earlier files`)
     await this.#undo(call, (fenced) => services.replace(id, spec, giver.version, fenced))
     this.#flow.note('handover', `${name} has ${keys} again, until a deploy succeeds`)
   }
