@@ -36,6 +36,10 @@ export class DeployRecord {
     this.#flow.emit({ type: 'change', kind, action, name })
   }
 
+  get isEmpty(): boolean {
+    return this.#changes.size === 0
+  }
+
   has(action: StackChange['action'], service: string): boolean {
     return this.#changes.has(`service ${action} ${service}`)
   }

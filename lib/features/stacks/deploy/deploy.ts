@@ -126,6 +126,7 @@ async function attemptDeploy(
       )
       return { conflict }
     }
+    if (record.isEmpty && release.isDisplacedBy(error)) return { conflict: error }
     flow.emit({ type: 'failed', error, result: record.result() })
     throw error
   }

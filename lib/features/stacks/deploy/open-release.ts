@@ -84,6 +84,13 @@ export class OpenRelease {
     )
   }
 
+  /** A write was so slow that another deploy has claimed the stack meanwhile, without overtaking this one. */
+  isDisplacedBy(error: unknown): boolean {
+    const { stack, place } = this.#attempt
+    if (place === undefined || !isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT')) return false
+    return error.detail.overtakenBy === undefined && (error.detail.current as { id?: string } | undefined)?.id === stack
+  }
+
   async #leave(o: { readonly isUnchanged: boolean }): Promise<void> {
     const { stack, since, place } = this.#attempt
     if (place !== undefined) await releasesOver(this.#flow.calls).leave({ stack, since, place, ...o }, this.#lastCall)
