@@ -153,8 +153,8 @@ const onEachEngine = [
 /** These files run on other versions of Node too, as the pure ones do. They depend on Node's native handles and its HTTP/2. */
 export const onEachNode = ['cluster/traffic/http2', 'cluster/traffic/kept-proxy']
 
-/** These files judge times on a whole cluster, so nothing runs beside them. They run last. */
-export const solitary = ['drill/drill', 'system/one-kubernetes']
+/** These files judge times on a whole cluster, or need both processors, so nothing runs beside them. They run last. */
+export const solitary = ['drill/drill', 'system/one-kubernetes', 'system/server-upgrade/power-cut', 'system/servers/long-kills']
 
 /** The files that run on the second engine. A whole tier repeats only those of images and builds, and `release` runs all. */
 export function onSecondEngine({ names, whole }) {
