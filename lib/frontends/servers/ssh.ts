@@ -1,6 +1,6 @@
 /** Runs scripts as root on a server, through the system's `ssh` with its config, keys and known hosts. */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp } from 'node:fs/promises'
 import { isIPv6 } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -105,9 +105,8 @@ export function serverError(target: string, reason: string, words: string | unde
  */
 export async function openShell(target: string, o: SshOptions): Promise<Shell & AsyncDisposable> {
   parseTarget(target)
-  // The path of a socket may have about 100 bytes, and ssh expands a % in it.
-  const folder = await mkdtemp(join(/^[\w/.-]{1,60}$/.test(tmpdir()) ? tmpdir() : '/tmp', 'skein-ssh-'))
-  const shared = ['-S', join(folder, 's'), '-o', 'ControlPersist=no', '-o', 'ClearAllForwardings=yes']
+  const folder = await socketFolder()
+  const shared = ['-S', join(folder.path, 's'), '-o', 'ControlPersist=no', '-o', 'ClearAllForwardings=yes']
   const ssh = (more: readonly string[], command: string) =>
     spawn('ssh', [...sshArguments(target, o, [...shared, ...more]), command], { signal: o.signal })
   // The connection ends with its stdin, and so with this process.
@@ -116,7 +115,7 @@ export async function openShell(target: string, o: SshOptions): Promise<Shell & 
   const close = async (): Promise<void> => {
     master.kill()
     await ended
-    await rm(folder, { recursive: true, force: true })
+    await folder.remove()
   }
   const greeting = await new Promise<string | undefined>((resolve) => {
     master.stdout.on('data', (text: string) => text.includes('arrived ') && resolve(text))
@@ -128,6 +127,19 @@ export async function openShell(target: string, o: SshOptions): Promise<Shell & 
   await close()
   o.signal?.throwIfAborted()
   throw sshFailure(target, (await ended).stderr)
+}
+
+/** A process outside this one's group removes the folder when its stdin ends, so even a killed command leaves nothing. */
+async function socketFolder(): Promise<{ readonly path: string; remove(): Promise<void> }> {
+  // The path of a socket may have about 100 bytes, and ssh expands a % in it.
+  const path = await mkdtemp(join(/^[\w/.-]{1,60}$/.test(tmpdir()) ? tmpdir() : '/tmp', 'skein-ssh-'))
+  const remover = spawn('/bin/sh', ['-c', 'read -r _; command -p rm -rf -- "$0"', path], { detached: true })
+  const removed = outcomeOf(remover)
+  const remove = async (): Promise<void> => {
+    remover.stdin.end()
+    await removed
+  }
+  return { path, remove }
 }
 
 /** This machine, for `server install`. */
