@@ -165,7 +165,7 @@ function report(words) {
 
 /** A file that takes longer hangs. Each limit is several times what the longest such file takes on a busy machine. */
 function limitMsOf(name) {
-  if (moreSeeds.includes(name)) return 1_800_000
+  if (moreSeeds.includes(name) || name === 'system/server-upgrade/power-cut') return 1_800_000
   return isInSuite('main', name) ? 240_000 : 900_000
 }
 

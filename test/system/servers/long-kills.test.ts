@@ -1,5 +1,5 @@
 /** Kills `server add` after each of its steps, on real servers. */
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { outcomeOf, serversObstacle } from '../../support/servers.js'
@@ -7,13 +7,16 @@ import { open, roles } from './support.js'
 
 const [skip, timeout] = [serversObstacle() ?? false, 840_000]
 t.setTimeout(timeout)
+/** Far more than the command has steps. */
+const killsMax = 100
 
-/** Ends the whole command after each script that it runs for the first time. */
+/** Ends the whole command after each script that it runs for the first time. The claim's process id differs in every run. */
 const killingSsh = `#!/bin/sh
 PATH=\${PATH#*:}
 case "$*" in *base64*) ;; *) exec ssh "$@" ;; esac
 cat >"$HOME/input.$$"; ssh "$@" <"$HOME/input.$$"; code=$?
-mkdir "$HOME/seen.$(cksum <"$HOME/input.$$" | tr -d ' ').$(echo "$*" | grep -o ' -- h.' | tail -c 3)" 2>/dev/null && kill -KILL 0
+sum=$({ head -1 "$HOME/input.$$" | base64 -d | sed 's/skein.upgrade.*//'; tail -n +2 "$HOME/input.$$"; } | cksum | tr -d ' ')
+mkdir "$HOME/seen.$sum.$(echo "$*" | grep -o ' -- h.' | tail -c 3)" 2>/dev/null && kill -KILL 0
 exit $code
 `
 
@@ -36,11 +39,12 @@ t.test('server add goes on after a kill at each step', { skip, timeout }, async 
       if (news.length > 0 && child.pid !== undefined) process.kill(-child.pid, 'SIGKILL')
     })
     const { code, stderr } = await outcomeOf(child)
-    if (code === null) continue
+    if (code === null && kills < killsMax) continue
     t.equal(code, 0, 'the last run succeeds', { stderr })
     break
   }
   t.ok(kills >= 12, `${kills} runs were killed`)
   t.equal(await roles(servers), 'h1 manager ready, h2 manager ready, h3 manager ready')
+  t.notMatch(readdirSync(servers.home).join(), 'skein-ssh-', 'no killed run has left a folder')
   t.equal(JSON.parse(readFileSync(join(servers.home, '.config/skein/contexts.json'), 'utf8')).contexts.length, 1)
 })
