@@ -54,8 +54,14 @@ export async function schedule(world: ClientWorld, spec: BackupScheduleSpec, o: 
   refuseUnknown('backups.schedule', spec, ['url', 's3', 'passphrase', 'cron', 'timezone', 'keep'])
   const { url, s3 } = resolveTarget(spec)
   refuseUnknown('backups.schedule: keep', spec.keep, Object.keys(scheduleDefaults.keep))
-  const { cron = scheduleDefaults.cron, timezone = defaultTimezone, passphrase } = spec
-  const keep = { ...scheduleDefaults.keep, ...withoutUndefined({ ...spec.keep }) }
+  // The call is repeated for new credentials. The default rules would then delete runs that the present rules keep.
+  const { schedule: was = { ...scheduleDefaults, timezone: defaultTimezone } } = await world.call(
+    'backups.status',
+    {},
+    signalOf(o),
+  )
+  const { cron = was.cron, timezone = was.timezone, passphrase } = spec
+  const keep = { ...was.keep, ...withoutUndefined({ ...spec.keep }) }
   const { key, warnings } = await keyFor(world, { url, s3, passphrase }, o)
   await world.call('backups.schedule', { url, s3: withoutUndefined({ ...s3 }), ...key, cron, timezone, keep }, o)
   const expiring = 'a session token expires, and the runs fail from then on; give the schedule a lasting key'

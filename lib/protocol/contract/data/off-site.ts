@@ -80,7 +80,7 @@ export type BackupEvent =
   /** `volume` is absent for the cluster's state. */
   | { readonly type: 'saved'; readonly volume?: string; readonly sizeBytes: number }
 
-/** When the leader writes runs, and which it keeps. */
+/** When the leader writes runs, and which it keeps. A setting that is left out stays as it is, or begins with its default. */
 export interface BackupScheduleSpec extends SealedTarget {
   /** Five fields like `30 3 * * *`, six with seconds first, or a name like `@daily`. Default `0 3 * * *`. */
   readonly cron?: string | undefined
@@ -134,7 +134,7 @@ export interface Backups {
   /** Says what a run would save, pause and leave out. */
   plan(o?: Call): Promise<BackupPlan>
   /**
-   * Sets or replaces the schedule, after the leader has written to the target. The cluster stores the credentials and a key that is
+   * Sets or changes the schedule, after the leader has written to the target. The cluster stores the credentials and a key that is
    * derived from the passphrase. `warnings` name a session token, and a passphrase that does not open the last run.
    * @throws ERR_SKEIN_STORAGE, ERR_SKEIN_PRECONDITION (a manager does not see the same directory)
    */

@@ -76,16 +76,8 @@ async function schedule(session: Session, url: string | undefined, flags: Schedu
     )
   }
   const target = { ...targetAt(session.world, url), passphrase: await passphraseOf(session) }
-  const { backups } = await session.cluster()
-  // The command is repeated for new credentials. The default rules would then delete runs that the present rules keep.
-  const { schedule: was } = await backups.status(session.call)
-  const spec = {
-    ...target,
-    cron: cron ?? was?.cron,
-    timezone: timezone ?? was?.timezone,
-    keep: { last: last ?? was?.keep.last, daily: daily ?? was?.keep.daily, weekly: weekly ?? was?.keep.weekly },
-  }
-  const { warnings } = await backups.schedule(spec, session.call)
+  const spec = { ...target, cron, timezone, keep: { last, daily, weekly } }
+  const { warnings } = await (await session.cluster()).backups.schedule(spec, session.call)
   for (const text of warnings) session.output.say(`warning: ${text}`)
   return await show(session)
 }
