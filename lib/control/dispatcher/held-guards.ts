@@ -1,5 +1,6 @@
 /** Routes apply at once, but old tasks answer until a rollout has replaced them. A path keeps its guards for that long. Pure. */
 import { type ResolvedRoute, RouteIndex, routeKey } from '../../model/traffic/http-route.js'
+import { guardingSpellings } from '../../model/traffic/route-guards.js'
 import { isGuarded } from '../../model/traffic/route-options.js'
 import { allRoutes } from '../../protocol/store/nouns/service/http-routes.js'
 import { sharesOf } from '../../protocol/store/nouns/task/task-counts.js'
@@ -23,11 +24,13 @@ export function exposedRoutes(view: View, id: string): readonly ResolvedRoute[] 
     })
 }
 
-/** The service's routes, with the exposed routes that no other service has taken. */
+/** The service's routes, with the exposed routes. Of a route that another service has taken, the other spellings stay guarded. */
 export function routesWith(view: View, id: string, exposed: readonly ResolvedRoute[]): readonly ResolvedRoute[] | undefined {
   const routes = view.spec(id, view.service(id)?.specVersion ?? 0)?.routes
   if (routes === undefined || exposed.length === 0) return routes
   const all = new RouteIndex(allRoutes(view))
-  const held = exposed.filter(({ host, path }) => all.find(host, path)?.service.id === id)
+  const held = exposed.map((route) =>
+    all.find(route.host, route.path)?.service.id === id ? route : guardingSpellings(route, id),
+  )
   return [...new Map([...routes, ...held].map((route) => [routeKey(route), route])).values()]
 }

@@ -7,6 +7,7 @@ import type { ResolvedServiceSpec, ServiceSpec } from '../spec/service.js'
 import { type Route, routeKey } from './http-route.js'
 import { claimsOfTask, collide, type PortClaim, type ResolvedPort } from './port.js'
 import { ingressClaims } from './resolve-ports.js'
+import { finderOf, guardingSpellings, uncovers } from './route-guards.js'
 
 /** What a service holds, or wants. */
 export interface Claims {
@@ -78,13 +79,33 @@ export function routesWanted({ routes = [] }: ServiceSpec, others: readonly Clai
 
 /** Undefined if the spec's tasks cannot serve these routes as they are. */
 export function withRoutes(spec: ServiceSpec, routes: readonly Route[]): ServiceSpec | undefined {
-  const wider = { ...spec, routes: [...(spec.routes ?? []), ...routes] }
+  const wider = plusRoutes(spec, routes)
   try {
     return isDeepStrictEqual(resolveServiceSpec(wider).resolved.task, resolveServiceSpec(spec).resolved.task) ? wider : undefined
   } catch (error) {
     if (isSkeinError(error, 'ERR_SKEIN_INVALID_SPEC')) return undefined
     throw error
   }
+}
+
+/** Until the successor has the route, a wider route of the old or the next spec would serve its path without the guard. */
+export function givesGuard(spec: ServiceSpec, next: ServiceSpec, others: readonly Claims[]): boolean {
+  return [yielding(spec, others), next].some(({ routes }) => uncovers(routesWanted(spec, others), routes))
+}
+
+/** The next spec with the routes that have yet to move away. If a route's port is gone, it takes the port of the wider route. */
+export function lending(next: ServiceSpec, routes: readonly Route[]): ServiceSpec {
+  const findWider = finderOf(next.routes ?? [])
+  const served = routes.flatMap((route) => {
+    if (withRoutes(next, [route]) !== undefined) return route
+    const [{ port: _gone, ...rest }, wider] = [route, findWider(routeKey(route))]
+    return wider === undefined ? [] : { ...rest, ...(wider.port !== undefined && { port: wider.port }) }
+  })
+  return plusRoutes(next, served)
+}
+
+function plusRoutes(spec: ServiceSpec, routes: readonly Route[]): ServiceSpec {
+  return routes.length === 0 ? spec : { ...spec, routes: [...(spec.routes ?? []), ...routes] }
 }
 
 /** Marks a service that a deploy has stopped for its successor. The value is its scale before that. */
@@ -109,8 +130,12 @@ const awaitedRoutesLabel = 'skein.awaited-routes'
 
 /** Like `yielding`, for the service that will take over. It must accept connections before it gets a route. */
 export function awaiting(spec: ServiceSpec, holders: readonly Claims[]): ServiceSpec {
-  const [interim, indexes] = [yielding(spec, holders), routedIndexesOf(resolveServiceSpec(spec).resolved)]
-  if (indexes.length === 0 || interim.routes?.length === spec.routes?.length) return interim
+  const awaited = routesWanted(spec, holders)
+  const own = spec.routes?.filter((route) => !awaited.includes(route))
+  const standIns = awaited.filter((route) => uncovers([route], own)).map((route) => guardingSpellings(route, spec.name))
+  const interim = yielding(plusRoutes(spec, standIns), holders)
+  const indexes = routedIndexesOf(resolveServiceSpec(spec).resolved)
+  if (indexes.length === 0 || awaited.length === 0) return interim
   return { ...interim, labels: { ...spec.labels, [awaitedRoutesLabel]: indexes.join() } }
 }
 

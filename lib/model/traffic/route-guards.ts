@@ -67,6 +67,19 @@ export function guardingReturned(present: ServiceSpec, restored: ServiceSpec, so
   )
 }
 
+/** Whether one of the `remaining` routes would take the requests of a route that is `gone`, without its guards. */
+export function uncovers(gone: readonly Route[], remaining: readonly Route[] | undefined): boolean {
+  return guardChanges(gone, remaining).some(({ guards }) => guards.length > 0)
+}
+
+/**
+ * Stands in for a guarded route that another service has. Routes guard the other spellings of their path only within their own
+ * service, and `/admin;web` is one of those spellings. So the service's open `/` does not serve `/ADMIN`.
+ */
+export function guardingSpellings<Kind extends Route>(route: Kind, service: string): Kind {
+  return { ...route, path: `${route.path?.replace(/\/$/, '') || '/'};${service}` }
+}
+
 function byKey({ routes }: ServiceSpec): Map<string, Route> {
   return new Map(routes?.map((route) => [routeKey(route), route]))
 }
@@ -91,7 +104,8 @@ function guardChanges(was: readonly Route[] = [], now: readonly Route[] = []): r
   })
 }
 
-function finderOf(routes: readonly Route[]): (key: string) => Route | undefined {
+/** Finds the route that takes the requests for a route's key. */
+export function finderOf(routes: readonly Route[]): (key: string) => Route | undefined {
   const placeOf = (key: string) => ({ host: '*', path: '/', ...shortRoute(key) })
   const index = new RouteIndex(routes.map((route) => ({ ...placeOf(routeKey(route)), route })))
   return (key) => index.find(placeOf(key).host, placeOf(key).path)?.route

@@ -128,7 +128,11 @@ t.test('a path keeps its guard while a task of the guarded version is meant to r
   await update({ routes: [site, admin] })
   t.same(await update({ routes: [site], task: { command: ['next'] } }), ['/admin'])
   const office = { name: 'office', task: spec.task, routes: [admin] }
-  t.same(await guardedAfter({ op: 'service.create', id: 'office000000', spec: office }), [], 'another service has the path')
+  t.same(
+    await guardedAfter({ op: 'service.create', id: 'office000000', spec: office }),
+    [`/admin;${id}`],
+    'another service has the path',
+  )
   t.same(await guardedAfter({ op: 'service.remove', id: 'office000000' }), ['/admin'])
   t.same(await guardedAfter({ op: 'tasks.desire', tasks, desired: 'shutdown' }), [])
 })

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
-import { claimsOf, contest, excludes, yielding } from '../../../lib/model/traffic/handover.js'
+import { claimsOf, contest, excludes, lending, yielding } from '../../../lib/model/traffic/handover.js'
 
 const [process, container] = [{ command: ['x'] }, { image: 'x' }]
 const taskOf = (spec: ServiceSpec) => resolveServiceSpec(spec).resolved.task
@@ -25,6 +25,20 @@ t.test('it keeps what nobody else wants', async (t) => {
   const spec = { name: 'a', task: process, ports: [{ published: 80 }], routes: [{ host: 'a.test', port: 80 }] }
   const rest = claimsOf(yielding(spec, [claimsOf({ name: 'b', task: process, ports: [{ published: 80 }] })]))
   t.strictSame([rest.routes, rest.published], [['a.test/'], []])
+})
+
+t.test('a lent route whose port is gone follows the wider route, and goes if there is none', async (t) => {
+  const site = { host: 'a.test', port: 8080 }
+  const admin = { host: 'a.test', path: '/admin', allow: ['10.0.0.0/8'] }
+  const next = { name: 'a', task: container, routes: [site] }
+  for (const port of [8080, 9000, 'office']) {
+    const lent = lending(next, [
+      { ...admin, port },
+      { ...admin, host: 'b.test', port: 9000 },
+    ])
+    t.strictSame(lent.routes, [site, { ...admin, port: 8080 }])
+    t.strictSame(taskOf(lent), taskOf(next))
+  }
 })
 
 t.test('a port of the node and a writable volume exclude a second service', async (t) => {

@@ -19,14 +19,15 @@ import {
   claimsOf,
   contest,
   excludes,
+  givesGuard,
   isSetAside,
+  lending,
   routesWanted,
   setAside,
   withRoutes,
   yielding,
 } from '../../../model/traffic/handover.js'
 import { routeKey } from '../../../model/traffic/http-route.js'
-import { guardWarnings } from '../../../model/traffic/route-guards.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { StackEvent } from '../../../protocol/contract/stacks.js'
@@ -78,12 +79,15 @@ export class ServiceWriter {
     if (!wait && remove.length > 0)
       this.#flow.note('prune', 'prune waits until the services work, because only then is anything removed')
     const givers = update.map(({ current }) => current).filter((service) => this.#isInTheWay(service))
-    const movesGuard = givers.some((service) => this.#givesGuard(service))
+    const guarding = givers.filter(({ name, spec }) =>
+      givesGuard(spec, this.#changes.get(name) ?? spec, this.#wantedBesides(name)),
+    )
+    const movesGuard = guarding.length > 0
     if (!wait && movesGuard) this.#flow.note('handover', 'the deploy waits, because a guarded route moves to another service')
     const waits = wait || remove.length > 0 || movesGuard
     // A service that others depend on must be written before them.
     const late = waits ? givers.filter(({ name }) => !this.#isDependency(name)) : []
-    const lenders = givers.filter((service) => !late.includes(service) && this.#stillGuarded(service) !== undefined)
+    const lenders = guarding.filter((service) => !late.includes(service))
     const holders = [...late, ...lenders]
     const early = givers.filter((service) => !holders.includes(service))
     const blockers = remove.filter((service) => this.#isInTheWay(service))
@@ -92,8 +96,13 @@ export class ServiceWriter {
       await this.#record.writing(async () => {
         await this.#stopExcluded()
         await this.#release(early)
+        await this.#releasePorts(lenders)
         const names = this.#specs.map(({ name }) => name).filter((name) => !late.some((service) => service.name === name))
-        await this.#write(names, [...holders, ...blockers.filter((service) => !this.#stopped.includes(service))])
+        await this.#write(names, [
+          ...late,
+          ...this.#latest(lenders),
+          ...blockers.filter((service) => !this.#stopped.includes(service)),
+        ])
         for (const { name } of unchanged) this.#outcomes.add(this.#current.get(name) as Service)
         this.#record.unchanged.push(...unchanged.map(({ name }) => name))
       })
@@ -114,7 +123,7 @@ export class ServiceWriter {
         await this.#takeOver([...blockers, ...holders])
         // The removed services are not waited for here, because a port or route that has not moved yet serves nobody meanwhile.
         await this.#remove(blockers, { wait: false })
-        await this.#release([...late, ...lenders.map(({ name }) => this.#current.get(name) as Service)])
+        await this.#release([...late, ...this.#latest(lenders)])
         await this.#write(
           this.#specs.map(({ name }) => name).filter((name) => this.#isIncomplete(name)),
           [],
@@ -133,6 +142,10 @@ export class ServiceWriter {
     const claims = this.#claims.get(spec) ?? claimsOf(spec)
     this.#claims.set(spec, claims)
     return claims
+  }
+
+  #latest(services: readonly Service[]): readonly Service[] {
+    return services.map((service) => this.#current.get(service.name) ?? service)
   }
 
   #isIncomplete(name: string): boolean {
@@ -154,19 +167,6 @@ export class ServiceWriter {
     return this.#wantedBesides(name).some((wanted) => contest(held, wanted))
   }
 
-  /** Until the successor has the route, a wider route of this service would serve the path without its guard. */
-  #givesGuard({ name, spec }: Service): boolean {
-    return guardWarnings(spec, yielding(spec, this.#wantedBesides(name))).length > 0
-  }
-
-  /** The new spec with the routes that move away, for a service that gives a guarded route and no port. */
-  #stillGuarded(giver: Service): ServiceSpec | undefined {
-    const { name, spec, ports } = giver
-    const [next, wanted] = [this.#changes.get(name), this.#wantedBesides(name)]
-    const givesPort = wanted.some((claims) => contest({ ...claimsOf(spec, ports), routes: [] }, claims))
-    return next && this.#givesGuard(giver) && !givesPort ? withRoutes(next, routesWanted(spec, wanted)) : undefined
-  }
-
   /** Dependencies come first. Otherwise a service would meet the old version of its dependency, or that version's failure. */
   async #write(names: readonly string[], holders: readonly Service[], takeFrom?: readonly string[]): Promise<void> {
     const allHeld = holders.map(({ spec, ports }) => claimsOf(spec, ports))
@@ -181,10 +181,10 @@ export class ServiceWriter {
       await sendFiles(this.#flow, uploads)
       const own = holders.find((holder) => holder.name === name)
       const held = allHeld.filter((_, at) => holders[at] !== own)
-      const next = (own && this.#stillGuarded(own)) ?? spec
+      const next = own ? lending(spec, routesWanted(own.spec, this.#wantedBesides(name))) : spec
       const isFree = !held.some((claims) => contest(claims, this.#claimsOf(spec)))
       this.#outcomes.add(await this.#put(isFree ? next : awaiting(next, held), takeFrom))
-      if (isFree && next === spec) this.#complete.add(name)
+      if (isFree && own === undefined) this.#complete.add(name)
       this.#record.add('service', this.#plan.create.includes(spec) ? 'create' : 'update', name)
     }
   }
@@ -206,6 +206,14 @@ export class ServiceWriter {
   /** Gives up routes and ports in a write of its own. A rollback of the service then does not ask for them back. */
   async #release(givers: readonly Service[]): Promise<void> {
     for (const { name, spec } of givers) await this.#put(yielding(spec, this.#wantedBesides(name)))
+  }
+
+  /** Like `#release`, for services that keep their routes until the successor works. */
+  async #releasePorts(lenders: readonly Service[]): Promise<void> {
+    for (const { name, spec, ports } of lenders) {
+      const wanted = this.#wantedBesides(name).map((claims) => ({ ...claims, routes: [] }))
+      if (wanted.some((claims) => contest(claimsOf(spec, ports), claims))) await this.#put(yielding(spec, wanted))
+    }
   }
 
   /** After a failure, returns the released routes that no service has, because their successor was rolled back or never written. */

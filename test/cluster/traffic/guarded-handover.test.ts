@@ -1,0 +1,57 @@
+/** A guarded path stays closed at the proxy while it moves between services, and after a move that has failed. */
+import { get } from 'node:http'
+import t from 'tap'
+import { freePort } from '../../support/ports.js'
+import { startPeer } from '../support.js'
+
+const server = "require('node:http').createServer((_, response) => response.end()).listen(process.env.PORT)"
+const service = (...routes: object[]) => ({
+  'x-skein-driver': 'process',
+  'x-skein-routes': routes,
+  command: [process.execPath, '-e', server],
+  deploy: { update_config: { monitor: '100ms', failure_action: 'rollback' } },
+})
+const [site, own] = [{ host: 'shop.test' }, { host: 'office.test' }]
+const admin = { ...site, path: '/admin', allow: ['10.0.0.0/8'] }
+const failing = { environment: { TAG: '2' }, 'x-skein-pre-deploy': { command: [process.execPath, '-e', 'process.exit(1)'] } }
+const dependant = { ...service(own, admin), depends_on: ['web'] }
+const ports = [{ published: await freePort() }]
+
+for (const [name, before, after] of [
+  [
+    'a dependency gives up a port too',
+    { web: { ...service(site, admin), ports }, office: service(own) },
+    { web: service(site), office: { ...dependant, ports } },
+  ],
+  [
+    'only the next version of a dependency has the wider route',
+    { web: service(admin), office: service(own) },
+    { web: service(site), office: dependant },
+  ],
+  [
+    'the successor has the wider route',
+    { web: service(own, admin), office: service(site) },
+    { web: service(own), office: service(site, admin) },
+  ],
+] as const)
+  t.test(name, async (t) => {
+    const httpPort = await freePort()
+    const peer = await startPeer(t, { httpPort })
+    const deploy = (services: object) => peer.stacks.deploy({ name: 'shop', text: JSON.stringify({ services }) })
+    const statusOf = (path: string) =>
+      new Promise((resolve, reject) => {
+        const request = { host: '127.0.0.1', port: httpPort, path, headers: site, agent: false }
+        get(request, (response) => resolve(response.resume().statusCode)).on('error', reject)
+      })
+    await deploy(before)
+    await t.rejects(deploy({ ...after, office: { ...after.office, ...failing } }), { code: 'ERR_SKEIN_ROLLED_BACK' })
+    t.equal(await statusOf('/admin'), 403)
+    const broken = { ...service(), ...failing }
+    await t.rejects(deploy({ ...after, broken }), 'the successor works, and still waits')
+    t.match((await peer.services.get('shop_web')).spec.routes?.at(-1), admin)
+    t.same(await Promise.all(['/', '/admin', '/ADMIN'].map(statusOf)), [200, 403, 403])
+    await peer.services.remove('shop_broken')
+    await deploy(after)
+    t.equal(await statusOf('/admin'), 403)
+    t.match(await deploy(after), { unchanged: { length: 2 } })
+  })
