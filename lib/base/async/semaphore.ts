@@ -3,14 +3,20 @@ import { BoundedQueue } from './bounded-queue.js'
 /** Runs a limited number of acts at once. Further acts wait, and begin in the order in which they came. */
 export class Semaphore {
   readonly #waiting = new BoundedQueue<() => void>(Number.MAX_SAFE_INTEGER, 'refuse')
+  readonly #atOnce: number
   #free: number
 
   constructor(atOnce: number) {
+    this.#atOnce = atOnce
     this.#free = atOnce
   }
 
   get hasRoom(): boolean {
     return this.#free > 0
+  }
+
+  get isIdle(): boolean {
+    return this.#free === this.#atOnce
   }
 
   get waiting(): number {

@@ -19,7 +19,6 @@ export class CallQueue implements ControlCaller {
   readonly #caller: ControlCaller
   readonly #clock: Clock
   readonly #semaphore = new Semaphore(atOnce)
-  #underWay = 0
   readonly stream: ControlCaller['stream']
   readonly stopping?: AbortSignal
 
@@ -32,23 +31,14 @@ export class CallQueue implements ControlCaller {
 
   /** False while a call on keys, jobs or machines awaits its answer. */
   get isIdle(): boolean {
-    return this.#underWay === 0
+    return this.#semaphore.isIdle
   }
 
   call<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
     if (!traitsOf(verb).isQueued) return this.#caller.call(verb, params, head)
-    if (this.#semaphore.hasRoom) return this.#semaphore.pass(() => this.#send(verb, params, head))
+    if (this.#semaphore.hasRoom) return this.#semaphore.pass(() => this.#caller.call(verb, params, head))
     if (this.#semaphore.waiting < waitingMax) return this.#callLater(verb, withOwnBytes(params), head)
     return pause(this.#clock, busyPauseMs).then(() => Promise.reject(busy(verb, `${waitingMax} calls of this process wait`)))
-  }
-
-  async #send<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
-    this.#underWay++
-    try {
-      return await this.#caller.call(verb, params, head)
-    } finally {
-      this.#underWay--
-    }
   }
 
   /** A call waits for half of its deadline at most. With less time left, its outcome would often be unknown. */
@@ -72,7 +62,7 @@ export class CallQueue implements ControlCaller {
         if (isRefused) return
         cancel()
         unlisten?.()
-        await this.#send(verb, params, { ...head, deadlineMs: Math.max(1, endMs - clock.now()) }).then(resolve, reject)
+        await this.#caller.call(verb, params, { ...head, deadlineMs: Math.max(1, endMs - clock.now()) }).then(resolve, reject)
       })
     })
   }
