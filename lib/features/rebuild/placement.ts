@@ -3,9 +3,9 @@
 import { memory } from '../../base/text/size-text.js'
 import { leftOverData } from '../../control/orchestrator/volumes/left-over.js'
 import { absenceOf, unsuitabilityOf } from '../../control/orchestrator/volumes/targets.js'
-import { isLost, leftOverWords, oldNodeOf } from '../../model/data/rebuild.js'
+import { isLost, oldNodeOf } from '../../model/data/rebuild.js'
 import { isWithin, overlaps } from '../../model/data/transfer.js'
-import { bindCommand, dataWords, isPath, shellName, sourceOf, unscopedData } from '../../model/data/volume.js'
+import { bindCommand, dataWords, isPath, shellName, slotOfPath, sourceOf, unscopedData } from '../../model/data/volume.js'
 import type { Node } from '../../model/nodes/node.js'
 import { meetsConstraints } from '../../model/spec/constraints.js'
 import { defaultNamespace, inNamespace } from '../../model/tenants/namespace.js'
@@ -77,10 +77,14 @@ export function planRebuild(view: View, archives: readonly Archive[], machines: 
     site?.planned.push(group)
     site?.sources.push(...group.names.map(sourceOf))
     site?.oldNodes.add(group.oldNode)
-    const prefix = group.names.every((name) => leftOver.has(name)) ? leftOverWords : ''
+    const isLeftOver = existing === undefined && group.names.every((name) => leftOver.has(name))
+    const prefix = isLeftOver ? 'its slot was removed, so no task waits for it; ' : ''
     const outcome = site
       ? { to: site.node.name }
-      : { why: existing ?? `${prefix}no node can take it: ${[...new Set(reasons)].join('; ')}` }
+      : {
+          why: existing ?? `${prefix}no node can take it: ${[...new Set(reasons)].join('; ')}`,
+          ...(isLeftOver && { isLeftOver }),
+        }
     const lacking = group.names.filter(
       (name) => !group.archives.some(({ binding }) => isWithin(sourceOf(name), sourceOf(binding))),
     )
@@ -107,7 +111,7 @@ function mountedData(view: View): ReadonlySet<string> {
 /** The order in which a removed service that is deployed again needs its data: the noted slots, and then the lowest. */
 function returnRank(view: View, name: string): number {
   if (view.volume(name)?.leftBy !== undefined) return 0
-  return isPath(name) ? Number(name.slice(name.lastIndexOf('.') + 1)) : 1
+  return isPath(name) ? slotOfPath(name) : 1
 }
 
 function siteOf(view: View, node: Node, archives: readonly Archive[], machines: ReadonlyMap<string, Machine>): Site {
@@ -190,7 +194,7 @@ function bytesOf(groups: readonly Group[], isCounted: (archive: Archive) => bool
   return groups.flatMap(({ archives }) => archives.filter(isCounted)).reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
 }
 
-function placementOf(view: View, name: string, outcome: Pick<VolumePlacement, 'to' | 'why' | 'isShared'>): VolumePlacement {
+function placementOf(view: View, name: string, outcome: Omit<VolumePlacement, 'name' | 'from'>): VolumePlacement {
   const [namespace, binding] = [namespaceOfData(view, name), view.volume(name)]
   const shown = namespace === defaultNamespace ? name : unscopedData(name)
   return { name: shown, ...inNamespace(namespace), from: binding ? oldNodeOf(binding) : '', ...outcome }

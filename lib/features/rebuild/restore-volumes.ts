@@ -4,7 +4,6 @@ import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import type { ClientWorld } from '../../control/client/calls.js'
 import { refuseNonFlags, Workflow } from '../../control/client/workflow.js'
-import { leftOverWords } from '../../model/data/rebuild.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import { invalidOption } from '../../model/options.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
@@ -49,7 +48,7 @@ export async function restoreVolumes(world: ClientWorld, o: RestoreVolumesOption
     const due = plan.volumes.filter((each) => each.to && (failures.get(keyOf(each))?.retryAtMs ?? 0) <= flow.clock.now())
     if (JSON.stringify([left, plan.unmet]) !== shown || due.length > 0) flow.emit({ type: 'plan', ...plan })
     shown = JSON.stringify([left, plan.unmet])
-    const awaited = plan.volumes.filter(({ why }) => wait || !why?.startsWith(leftOverWords))
+    const awaited = plan.volumes.filter(({ isLeftOver }) => wait || !isLeftOver)
     if (run === undefined || awaited.length === 0) return restored
     if (due.length === 0 && !wait) throw incomplete(awaited, failures)
     if (due.length === 0) await pause(flow.clock, Math.min(pauseMs.most, pauseMs.first * 2 ** idle), signal)

@@ -95,7 +95,6 @@ async function takeLock(lock: string, clock: Clock): Promise<void> {
 async function writeContexts(place: Place, contexts: Contexts): Promise<string> {
   const file = requiredFile(place)
   try {
-    await mkdir(dirname(file), { recursive: true, mode: 0o700 })
     await writeWhole(file, `${JSON.stringify(contexts, undefined, 2)}\n`)
   } catch (cause) {
     throw unwritable(file, cause)

@@ -12,9 +12,6 @@ export interface Rebuild {
   readonly started?: readonly string[]
 }
 
-/** The prefix of the reason for which a removed slot's directory stays in the run. It does not fail the rebuild. */
-export const leftOverWords = 'its slot was removed, so no task waits for it; '
-
 /** No node can have a name with this ending, so the binding does not pass to a node that joins under the old name. */
 const lostEnding = ' of the old cluster'
 

@@ -166,6 +166,11 @@ export function keyOf(name: string): string {
   return isPath(name) ? `${sourceOf(name)}@${scopeOf(ownerOfData(name))}${name.slice(name.lastIndexOf('.'))}` : name
 }
 
+/** @param name The name of a path's binding. */
+export function slotOfPath(name: string): number {
+  return Number(name.slice(name.lastIndexOf('.') + 1))
+}
+
 /** The name of the binding that a namespace's users know as `plain`. */
 export function scopedData(owner: Scoped, plain: string): string {
   const at = scopeAt(plain)

@@ -5,7 +5,7 @@ import { waitsFor } from '../../../lib/control/orchestrator/waiting.js'
 import { savedBindings } from '../../../lib/features/backup/leader/plan.js'
 import { type Archive, type Machine, planRebuild } from '../../../lib/features/rebuild/placement.js'
 import { homesNote } from '../../../lib/features/volumes/transfers/homes-note.js'
-import { leftOverWords, lostBinding } from '../../../lib/model/data/rebuild.js'
+import { lostBinding } from '../../../lib/model/data/rebuild.js'
 import { overlaps } from '../../../lib/model/data/transfer.js'
 import { sourceOf } from '../../../lib/model/data/volume.js'
 import { BenchCluster, type NodeShape, type ServiceShape } from '../../control/orchestrator/bench-cluster.js'
@@ -237,10 +237,13 @@ t.test('a plan respects room and paths, and every task runs once all its data is
 t.test('only the directory of a slot that was scaled away holds up neither the rebuild nor later backups', async (t) => {
   for (const replicas of [0, 1, 2]) {
     const lost = { '/d@db.1': 'h1', '/d@db.2': 'h2' }
-    const { cluster, places, arrive } = rebuilt({ nodes: { n1: {} }, services: { db: mounting(replicas, ['/d']) }, lost })
+    const { cluster, plan, arrive } = rebuilt({ nodes: { n1: {} }, services: { db: mounting(replicas, ['/d']) }, lost })
     arrive('/d@db.1', 'n1')
     cluster.plan()
-    t.equal(places()['/d@db.2']?.startsWith(leftOverWords), replicas === 1)
+    t.strictSame(
+      plan().volumes.map(({ name, isLeftOver = false }) => [name, isLeftOver]),
+      [['/d@db.2', replicas === 1]],
+    )
     t.equal(savedBindings(cluster.tables).includes('/d@db.2'), replicas !== 1)
   }
 })

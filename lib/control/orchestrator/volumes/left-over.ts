@@ -1,21 +1,20 @@
 /** Tells the data that a rebuild's tasks wait for from the data that removed slots have left. Pure. */
 
-import { isPath } from '../../../model/data/volume.js'
+import { isPath, slotOfPath } from '../../../model/data/volume.js'
 import { lostBindings } from '../../../protocol/store/nouns/cluster/rebuild.js'
-import { boundVolumesOfTask } from '../../../protocol/store/nouns/volume/queries.js'
+import { boundVolumesOfTask, slotsInUse } from '../../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 
 /** The lost directories of slots that an operator has scaled away. A parked slot, or a service at 0, will need its data again. */
 export function leftOverData(view: View): ReadonlySet<string> {
   const paths = lostBindings(view).flatMap(({ name }) => (isPath(name) ? name : []))
   const isScaledAway = (name: string): boolean =>
-    [...view.services()].some(({ id: service, specVersion, parked = [] }) => {
-      const slot = Number(name.slice(name.lastIndexOf('.') + 1))
-      if (!boundVolumesOfTask(view, { service, specVersion, slot }).includes(name)) return false
-      const tasks = [...view.tasksOfService(service)].filter(({ desired }) => desired !== 'remove')
-      const slots = new Set([...parked, ...tasks].map((each) => each.slot))
-      const replicas = view.spec(service, specVersion)?.mode.replicas ?? 0
-      return replicas > 0 && !slots.has(slot) && (slots.size >= replicas || slot > replicas)
+    [...view.services()].some((service) => {
+      const [{ id, specVersion }, slot] = [service, slotOfPath(name)]
+      if (!boundVolumesOfTask(view, { service: id, specVersion, slot }).includes(name)) return false
+      const slots = slotsInUse(view, service)
+      const replicas = view.spec(id, specVersion)?.mode.replicas ?? 0
+      return replicas > 0 && !slots.includes(slot) && (slots.length >= replicas || slot > replicas)
     })
   return new Set(paths.filter(isScaledAway))
 }

@@ -29,6 +29,8 @@ export interface VolumePlacement {
   readonly to?: string
   /** Set for sent files that no task had changed. The slot shares the copy that `to` has already. */
   readonly isShared?: boolean
+  /** Set for a removed slot's directory that fits no node. It stays in the run, and does not fail the rebuild. */
+  readonly isLeftOver?: boolean
   /** Why it waits, with the remedy. */
   readonly why?: string
 }

@@ -6,15 +6,15 @@ import type { ResolvedServiceSpec, Service } from '../../../../model/spec/servic
 import type { Draft } from '../../draft.js'
 import type { View } from '../../view.js'
 import { writeBinding } from './ops.js'
+import { slotsInUse } from './queries.js'
 
 /** Call before the service is removed. Slots that count up from 1 need no record. */
-export function noteLeftSlots(draft: Draft, { id, specVersion, parked = [] }: Service): void {
-  const { tables } = draft
+export function noteLeftSlots(draft: Draft, service: Service): void {
+  const [{ tables }, { id, specVersion }] = [draft, service]
   const spec = tables.spec(id, specVersion)
   if (spec === undefined || !hasOwnData(tables, spec, id)) return
   for (const binding of leftFor(tables, spec, id)) writeBinding(draft, { ...binding, leftBy: undefined })
-  const tasks = [...tables.tasksOfService(id)].filter(({ desired }) => desired !== 'remove')
-  const slots = [...new Set([...parked, ...tasks].map(({ slot }) => slot))]
+  const slots = slotsInUse(tables, service)
   if (slots.every((slot, turn) => slot === turn + 1)) return
   for (const [turn, slot] of slots.entries())
     for (const binding of ownData(spec, id, slot).flatMap((name) => tables.volume(name) ?? []))

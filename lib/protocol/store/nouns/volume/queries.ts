@@ -2,6 +2,7 @@
 
 import { dataOf, isPath, marksLevel, ownerOfData, type SlotData } from '../../../../model/data/volume.js'
 import { levelOf } from '../../../../model/level.js'
+import type { Service } from '../../../../model/spec/service.js'
 import type { Task } from '../../../../model/tasks/task.js'
 import { defaultNamespace } from '../../../../model/tenants/namespace.js'
 import type { View } from '../../view.js'
@@ -60,4 +61,10 @@ export function lastRunOf(view: View, service: string, slot: number): Task | und
     ({ node, desired, observed }) => node !== undefined && desired !== 'remove' && afterStart.has(observed),
   )
   return tasks.findLast(({ observed, desired }) => observed === 'running' && desired === 'running') ?? tasks.at(-1)
+}
+
+/** The slots that are parked or have a task, in the order in which they are filled. */
+export function slotsInUse(view: View, { id, parked = [] }: Service): readonly number[] {
+  const tasks = [...view.tasksOfService(id)].filter(({ desired }) => desired !== 'remove')
+  return [...new Set([...parked, ...tasks].map(({ slot }) => slot))]
 }
