@@ -82,6 +82,24 @@ t.test('1,000 nodes are tried within 100 s, and then cost the whole cluster abou
   t.same(survey.book.undiallable(), ['n999'])
 })
 
+t.test('a worker without trouble dials the managers in every fourth turn, and whenever it is asked', async (t) => {
+  const { survey, counts, closed, pass } = surveyOf(4)
+  await pass(1)
+  const rounds = []
+  for (let round = 0; round < 5; round++) {
+    counts.dials = 0
+    await pass(30)
+    rounds.push(counts.dials)
+  }
+  t.same(rounds, [7, 7, 7, 10, 7], 'six dials between the managers, one of the worker, and three by it')
+  closed.add('n1')
+  await survey.turn('n3')
+  t.equal(survey.book.failures('n3'), 1)
+  closed.clear()
+  await pass(3)
+  t.equal(survey.book.failures('n3'), 0, 'a failed dial is repeated in the next turn')
+})
+
 t.test('a closed node learns so, also through another manager, and a frozen node is not called closed', async (t) => {
   const { survey, closed, unlinked, frozen, told, pass } = surveyOf(6)
   closed.add('n3').add('n4')

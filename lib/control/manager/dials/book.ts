@@ -9,8 +9,17 @@ import type { Node } from '../../../model/nodes/node.js'
 
 export type Site = Pick<Node, 'id' | 'address' | 'state' | 'version'>
 
+interface Turn {
+  readonly stamp: string
+  dueMs: number
+  /** When the node last dialled the hubs. */
+  hubsAtMs: number
+}
+
 /** The shortest time between the turns of a node without trouble. It grows by a second for each node beyond 30. */
 const periodMs = 30_000
+/** The hubs try each other in every turn, so another node's good dials of them last this long. Each costs both ends about 10 ms. */
+const hubDialsLastMs = 150_000
 /** After a failure the turns come this many times as often, so that a repair shows soon. */
 const haste = 3
 /** A new failure is tried again after this time, because a stalled host looks like a firewall. */
@@ -22,7 +31,7 @@ const troubledMax = 200
 
 export class DialBook {
   readonly #dials = new Map<string, Dial>()
-  readonly #turns = new Map<string, { readonly stamp: string; dueMs: number }>()
+  readonly #turns = new Map<string, Turn>()
   #hubs: readonly string[] = []
   #hubStamp = ''
   #sites: ReadonlyMap<string, Site> = new Map()
@@ -116,14 +125,23 @@ export class DialBook {
     return [...hubs, ...first.slice(0, turnsMax.first), ...repeated.slice(0, turnsMax.repeated)].map(({ id }) => id)
   }
 
+  /** Whether a node has no trouble, and its dials of the hubs will last until its next turn. */
+  maySkipHubs(node: string, nowMs: number): boolean {
+    const turn = this.#turns.get(node)
+    if (this.isHub(node) || turn?.stamp !== this.#stampOf(node)) return false
+    const isWell = this.#resultsOf(node).every((dial) => dial !== undefined && dial.fault === undefined)
+    return isWell && nowMs + this.#restMs(node) < turn.hubsAtMs + hubDialsLastMs
+  }
+
   /** Returns the function that ends the turn. */
-  beginTurn(node: string): (nowMs: number, outcome: 'whole' | 'partial') => void {
-    const turn = { stamp: this.#stampOf(node), dueMs: Number.POSITIVE_INFINITY }
+  beginTurn(node: string, { skipsHubs }: { readonly skipsHubs: boolean }): (nowMs: number, outcome: 'whole' | 'partial') => void {
+    const turn = { stamp: this.#stampOf(node), dueMs: Number.POSITIVE_INFINITY, hubsAtMs: this.#turns.get(node)?.hubsAtMs ?? 0 }
     const before = this.failures(node)
     this.#turns.set(node, turn)
     return (nowMs, outcome) => {
       const failures = this.failures(node)
-      const restMs = Math.max(periodMs, 1_000 * (this.isHub(node) ? this.#hubs.length ** 2 / 2 : this.#sites.size))
+      const restMs = this.#restMs(node)
+      if (!skipsHubs) turn.hubsAtMs = nowMs
       turn.dueMs = nowMs + (failures > before ? confirmMs : failures > 0 || outcome === 'partial' ? restMs / haste : restMs)
     }
   }
@@ -132,6 +150,10 @@ export class DialBook {
   hurry(node?: string): void {
     if (node === undefined) this.#turns.clear()
     else this.#turns.delete(node)
+  }
+
+  #restMs(node: string): number {
+    return Math.max(periodMs, 1_000 * (this.isHub(node) ? this.#hubs.length ** 2 / 2 : this.#sites.size))
   }
 
   #resultsOf(node: string): readonly (Dial | undefined)[] {

@@ -147,15 +147,15 @@ export class Survey {
   }
 
   /** Has the node dial the hubs, and dials the node unless it is a hub. Never rejects. */
-  async turn(id: string): Promise<void> {
+  async turn(id: string, { skipsHubs } = { skipsHubs: false }): Promise<void> {
     const { node: self, store, clock } = this.#world
     const [node, { book }] = [store.view().node(id), this]
     if (node === undefined) return
-    const end = book.beginTurn(id)
+    const end = book.beginTurn(id, { skipsHubs })
     const before = book.dialOf(id)?.fault
     const hubs = this.#hubs.filter((hub) => hub.id !== id && (hub.state !== 'down' || this.#world.pool.link(hub.id)))
     const areWhole = await Promise.all([
-      this.#isOlder(id) ? this.#inferLinks(id, hubs) : this.#try(id, hubs),
+      this.#isOlder(id) ? this.#inferLinks(id, hubs) : this.#try(id, skipsHubs ? [] : hubs),
       book.isHub(id) || node.address === '' || this.#try(self, [node]),
     ])
     if (book.dialOf(id)?.fault !== before) void this.#ask(id, [])
@@ -173,7 +173,9 @@ export class Survey {
       book.hurry()
       return
     }
-    for (const id of book.due(this.#world.clock.now())) if (this.#leads || book.isHub(id)) void this.turn(id)
+    const nowMs = this.#world.clock.now()
+    for (const id of book.due(nowMs))
+      if (this.#leads || book.isHub(id)) void this.turn(id, { skipsHubs: book.maySkipHubs(id, nowMs) })
     if (!this.#leads || this.#shared === book.notable) return
     this.#shared = book.notable
     for (const { id } of this.#hubs) void this.#ask(id, [])
