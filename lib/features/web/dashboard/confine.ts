@@ -9,7 +9,12 @@ export function confinedTo(namespace: string, cluster: Cluster): Cluster {
   const confined: typeof own = {
     ...own,
     nodes: { ...own.nodes, drain: refuse, activate: refuse, planDrain: refuse },
-    usage: { ...own.usage, history: (of, o) => (of?.node === undefined ? own.usage.history(of, o) : refuse()) },
+    usage: {
+      ...own.usage,
+      // The nodes' figures include the tasks of other namespaces.
+      get: async (o) => ({ ...(await own.usage.get(o)), nodes: [] }),
+      history: (of, o) => (of?.node === undefined ? own.usage.history(of, o) : refuse()),
+    },
     namespace(name) {
       if (name !== namespace) throw refusal()
       return confined
