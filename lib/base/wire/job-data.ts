@@ -1,7 +1,8 @@
 /** The data and the results of jobs as bytes. Only values that come back unchanged are accepted. */
 
 import { types } from 'node:util'
-import { decode, encode } from './codec.js'
+import { decode } from './codec.js'
+import { encodeKeepingMarks } from './leading-mark.js'
 import { depthMax } from './scan.js'
 
 /** The bytes, or why the value is refused. Undefined becomes no bytes. */
@@ -10,7 +11,7 @@ export function packData(value: unknown, name: string, bytesMax: number): Uint8A
   const budget = { bytes: bytesMax }
   const fault = faultOf(value, 1, budget)
   if (fault !== undefined && budget.bytes >= 0) return { words: `${name}${fault}` }
-  const bytes = fault === undefined ? encode(value) : undefined
+  const bytes = fault === undefined ? encodeKeepingMarks(value) : undefined
   if (bytes !== undefined && bytes.length <= bytesMax) return bytes
   const sizeBytes = bytes?.length ?? bytesMax - budget.bytes
   return { words: `${name}: ${bytes === undefined ? 'at least ' : ''}${sizeBytes} bytes, at most ${bytesMax}`, sizeBytes }

@@ -3,7 +3,7 @@
 import { types } from 'node:util'
 import * as v from 'valibot'
 import { SkeinError } from '../../base/errors.js'
-import { encode } from '../../base/wire/codec.js'
+import { encodeKeepingMarks } from '../../base/wire/leading-mark.js'
 import { scan } from '../../base/wire/scan.js'
 import type { Calls } from '../../control/client/calls.js'
 import { messageBytesMax } from '../../model/apps/topic.js'
@@ -37,7 +37,7 @@ function checked(call: string, topic: string): string {
 }
 
 function encoded(topic: string, message: unknown): Uint8Array {
-  const data = isPlain(message, 0) ? encode(message) : undefined
+  const data = isPlain(message, 0) ? encodeKeepingMarks(message) : undefined
   if (data !== undefined && data.length > messageBytesMax) {
     const words = `broadcast to ${topic}: ${data.length} bytes, at most ${messageBytesMax}; store the data under a key and send the key`
     throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'message', size: data.length, limit: messageBytesMax })

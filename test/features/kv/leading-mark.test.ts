@@ -1,5 +1,6 @@
 import t from 'tap'
 import { decode, encode } from '../../../lib/base/wire/codec.js'
+import { packData, unpackData } from '../../../lib/base/wire/job-data.js'
 import { labelOf } from '../../../lib/features/coordination/duty-options.js'
 import { keyChangesOf, nameOf } from '../../../lib/features/queues/input.js'
 import { readParams } from '../../../lib/protocol/contract/read-params.js'
@@ -18,4 +19,13 @@ t.test('a key or name is refused if the wire would drop its byte order mark', as
     t.doesNotThrow(() => use(intact))
     t.throws(() => use(`${intact}x`), { code: 'ERR_SKEIN_INVALID_OPTION', message: /byte order mark/ })
   }
+})
+
+t.test("a job's texts keep their marks at every length", async (t) => {
+  for (const marks of [1, 2])
+    for (const length of [0, 58, 59, 61, 62, 300, 70_000]) {
+      const text = '\uFEFF'.repeat(marks) + 'x'.repeat(length)
+      const data = { [text]: [text, `x${text}`], at: new Date(1), bytes: Uint8Array.of(0xef, 0xbb, 0xbf) }
+      t.strictSame(unpackData(packData(data, 'data', 1e6) as Uint8Array), data)
+    }
 })

@@ -1,5 +1,5 @@
 import * as v from 'valibot'
-import { leadingMarkWords, losesLeadingMark } from '../../../model/apps/leading-mark.js'
+import { leadingMarkWords, losesLeadingMark } from '../../../base/wire/leading-mark.js'
 import { key as text } from '../schemas.js'
 
 /** A key or topic that reaches every manager unchanged. @internal */
