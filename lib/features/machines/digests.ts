@@ -1,6 +1,6 @@
 /** Digests of what `apply` gave, over any range of the recent commands. Pure. */
 import { crc32 } from 'node:zlib'
-import { encodePlain } from './plain-data.js'
+import { encode } from '../../base/wire/codec.js'
 import type { Result } from './results.js'
 
 /** Keeps running sums, so that copies which restored different checkpoints can compare the commands that both applied. */
@@ -51,8 +51,13 @@ export class Digests {
 /** Leaves out an error's message, which may differ between versions of Node. */
 function hashOf(index: number, result: Result): number {
   const code = result.type === 'threw' ? result.code : ''
-  const sum = crc32(result.type === 'value' ? encodePlain(result.value) : `${result.type} ${code}`, index >>> 0)
+  const sum = crc32(result.type === 'value' ? hashedBytesOf(result.value) : `${result.type} ${code}`, index >>> 0)
   // CRC is linear. Without mixing, the changes of several results could cancel out in the sum.
   const mixed = Math.imul(sum ^ (sum >>> 16), 0x9e3779b1)
   return (mixed ^ (mixed >>> 15)) >>> 0
+}
+
+/** Managers of different releases compare their digests, so these bytes must not change. */
+function hashedBytesOf(value: unknown): Uint8Array {
+  return encode(value === undefined ? [] : [value])
 }

@@ -1,6 +1,7 @@
 /** Plain data is what arrives unchanged in another process. The wire codec would silently alter anything else. Pure. */
 import { types } from 'node:util'
-import { decode, encode } from '../../base/wire/codec.js'
+import { decode } from '../../base/wire/codec.js'
+import { encodeKeepingMarks } from '../../base/wire/leading-mark.js'
 import { messageBytesMax } from '../../model/apps/machine.js'
 
 /** Below the wire's limit, and ends the walk of a cycle. */
@@ -29,7 +30,7 @@ export function copyPlain(value: unknown): Copied {
 
 /** Encodes a value that `copyPlain` accepted. The list keeps `undefined` apart from `null`. */
 export function encodePlain(value: unknown): Uint8Array {
-  return encode(value === undefined ? [] : [value])
+  return encodeKeepingMarks(value === undefined ? [] : [value])
 }
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */

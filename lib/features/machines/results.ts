@@ -1,7 +1,8 @@
 /** What `apply` and `query` gave, and the recent results that answer retried proposals. Pure. */
 
 import { isError } from '../../base/errors.js'
-import { decode, encode } from '../../base/wire/codec.js'
+import { decode } from '../../base/wire/codec.js'
+import { encodeKeepingMarks } from '../../base/wire/leading-mark.js'
 import { messageBytesMax } from '../../model/apps/machine.js'
 import type { MachineAnswer } from '../../protocol/contract/apps/machines.js'
 import { dismissPromise, wordsOf } from './failure.js'
@@ -84,7 +85,7 @@ export class Results {
       if (roomBytes < 0) break
       saved.push([index, { ...result, own: undefined }])
     }
-    return encode(saved.reverse())
+    return encodeKeepingMarks(saved.reverse())
   }
 }
 

@@ -1,5 +1,6 @@
 import { runInNewContext } from 'node:vm'
 import t from 'tap'
+import { Digests } from '../../../lib/features/machines/digests.js'
 import { copyPlain, decodePlain, encodePlain } from '../../../lib/features/machines/plain-data.js'
 import { answerOf, Results, resultOf } from '../../../lib/features/machines/results.js'
 
@@ -78,4 +79,16 @@ t.test('only the newest results are kept, and fewer are saved', async (t) => {
   t.match([results.get(232), results.get(233)], [undefined, { value: 233 }])
   t.match([loaded.get(233), loaded.get(33_000)], [undefined, { value: 33_000 }])
   t.match(answerOf(loaded.get(233)), { type: 'missing', words: /applied once/ })
+})
+
+t.test('a long text keeps its byte order mark in queries, answers and checkpoints', async (t) => {
+  const text = `\uFEFF${'x'.repeat(100)}`
+  const result = resultOf('apply', () => text)
+  const [results, digests] = [new Results(), new Digests(0)]
+  results.add(1, result)
+  digests.add(1, result)
+  t.equal(decodePlain(encodePlain(text)), text)
+  t.ok(encodePlain(text).length <= result.sizeBytes)
+  t.same(Results.load(Results.load(results.save()).save()).get(1), result)
+  t.equal(digests.between(0, 1), 2543556684, 'managers of 0.5.0 compute this digest too')
 })
