@@ -1,7 +1,7 @@
 /** A guarded path stays closed at the proxy while it moves between services, and after a move that has failed. */
-import { get } from 'node:http'
 import t from 'tap'
 import { freePort } from '../../support/ports.js'
+import { get } from '../../support/web.js'
 import { startPeer } from '../support.js'
 
 const server = "require('node:http').createServer((_, response) => response.end()).listen(process.env.PORT)"
@@ -38,11 +38,7 @@ for (const [name, before, after] of [
     const httpPort = await freePort()
     const peer = await startPeer(t, { httpPort })
     const deploy = (services: object) => peer.stacks.deploy({ name: 'shop', text: JSON.stringify({ services }) })
-    const statusOf = (path: string) =>
-      new Promise((resolve, reject) => {
-        const request = { host: '127.0.0.1', port: httpPort, path, headers: site, agent: false }
-        get(request, (response) => resolve(response.resume().statusCode)).on('error', reject)
-      })
+    const statusOf = async (path: string) => (await get('127.0.0.1', `http://${site.host}${path}`, { port: httpPort })).status
     await deploy(before)
     await t.rejects(deploy({ ...after, office: { ...after.office, ...failing } }), { code: 'ERR_SKEIN_ROLLED_BACK' })
     t.equal(await statusOf('/admin'), 403)
