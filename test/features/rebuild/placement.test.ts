@@ -237,9 +237,10 @@ t.test('a plan respects room and paths, and every task runs once all its data is
 t.test('only the directory of a slot that was scaled away holds up neither the rebuild nor later backups', async (t) => {
   for (const replicas of [0, 1, 2]) {
     const lost = { '/d@db.1': 'h1', '/d@db.2': 'h2' }
-    const { cluster, plan, arrive } = rebuilt({ nodes: { n1: {} }, services: { db: mounting(replicas, ['/d']) }, lost })
+    const { cluster, plan, places, arrive } = rebuilt({ nodes: { n1: {} }, services: { db: mounting(replicas, ['/d']) }, lost })
     arrive('/d@db.1', 'n1')
     cluster.plan()
+    t.equal(places()['/d@db.2']?.startsWith('its slot was removed, so no task waits for it; '), replicas === 1)
     t.strictSame(
       plan().volumes.map(({ name, isLeftOver = false }) => [name, isLeftOver]),
       [['/d@db.2', replicas === 1]],
