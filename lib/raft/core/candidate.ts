@@ -27,10 +27,15 @@ export function stepCandidate(raft: Server, m: Message): void {
       if (raft.state === 'StateCandidate') countVote(raft, m)
       return
     case 'MsgPreVoteResp':
-      if (raft.state === 'StatePreCandidate') countVote(raft, m)
+      if (raft.state === 'StatePreCandidate' && !isStaleGrant(raft, m)) countVote(raft, m)
       return
     default:
   }
+}
+
+/** A pre-vote is granted for the next term. A grant for another term answers an earlier campaign. */
+function isStaleGrant(raft: Server, m: Message): boolean {
+  return !m.reject && m.term !== raft.term + 1 && !raft.options.electionsAsInEtcd
 }
 
 function countVote(raft: Server, m: Message): void {

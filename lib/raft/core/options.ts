@@ -58,13 +58,15 @@ export interface RaftOptions {
   /** A leader that is removed or made a learner becomes a follower at once. Default false. */
   readonly stepDownOnRemoval?: boolean | undefined
   /**
-   * Runs elections exactly as etcd/raft does, for its test scripts only. Default false. This disables two fixes:
+   * Runs elections exactly as etcd/raft does, for its test scripts only. Default false. This disables three fixes:
    *
    * 1. etcd sends vote requests before term, vote and log are durable. With asynchronous storage, a crashed candidate can repeat
    * the request in the same term with a shorter log and win on the earlier grants.
    *
    * 2. etcd's vote rejections carry no commit index. Voters that never learn that a joint configuration has ended still need the
    * outgoing voters. Those voters have longer logs but may no longer campaign, so no leader is elected.
+   *
+   * 3. etcd counts a late pre-vote for the present term as one for the next. That can depose a healthy leader.
    */
   readonly electionsAsInEtcd?: boolean | undefined
   /** Uniform in [0, 1): spreads election timeouts. Default: a generator seeded with the id. */

@@ -382,6 +382,17 @@ t.test('a late vote from a lost election does not count as a pre-vote', (t) => {
   t.end()
 })
 
+t.test('a late pre-vote for the present term does not count for the next', (t) => {
+  const peer = new Peer(1, { preVote: true, hardState: { term: 3, vote: 2, commit: 0 } })
+  peer.node.campaign()
+  peer.take()
+  peer.step('MsgPreVoteResp', 3, 3)
+  t.match(peer.node.basicStatus(), { raftState: 'StatePreCandidate', term: 3 })
+  peer.step('MsgPreVoteResp', 3, 4)
+  t.match(peer.node.basicStatus(), { raftState: 'StateCandidate', term: 4 })
+  t.end()
+})
+
 t.test('a vote of an earlier term does not count in a later one', (t) => {
   const candidate = new Peer(1).settle()
   for (const term of [1, 2]) {
