@@ -4,9 +4,10 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { deferred } from '../../lib/base/async/deferred.js'
-import { Raft, type RaftPeerOptions } from '../../lib/raft/index.js'
+import { Raft, type RaftPeerOptions, type RaftPeerStatus } from '../../lib/raft/index.js'
 import { requestsRemembered, TypedMachine } from '../../lib/raft/typed-machine.js'
 import { MemoryFiles } from '../../lib/raft/wal/memory-files.js'
+import { isSettled } from './settled.js'
 
 type Options = RaftPeerOptions<number, unknown>
 type Machine = Options['stateMachine']
@@ -26,6 +27,14 @@ function town(t: Test) {
   const peers = new Map<number, Raft<number, unknown>>()
   const cut = new Set<number>()
   t.teardown(() => Promise.all([...peers.values()].map((peer) => peer.stop())))
+  const statuses = () => [...peers.values()].map((peer) => peer.status())
+  const first = async (fits: (status: RaftPeerStatus) => boolean): Promise<Raft<number, unknown>> => {
+    for (;;) {
+      const found = [...peers.values()].find((peer) => fits(peer.status()))
+      if (found !== undefined) return found
+      await sleep(10)
+    }
+  }
   return {
     peers,
     cut,
@@ -48,13 +57,9 @@ function town(t: Test) {
       peers.set(id, peer)
       return peer
     },
-    async leader(): Promise<Raft<number, unknown>> {
-      for (;;) {
-        const found = [...peers.values()].find((peer) => peer.status().role === 'leader')
-        if (found !== undefined) return found
-        await sleep(10)
-      }
-    },
+    /** The leader, once its election is over for every peer. */
+    founder: () => first((status) => isSettled(status, statuses())),
+    leader: () => first(({ role }) => role === 'leader'),
   }
 }
 
@@ -63,10 +68,10 @@ async function until(holds: () => boolean, withinMs = 20_000): Promise<void> {
 }
 
 t.test('the remaining one of two voters leads alone, even after a crash right after the removal', async (t) => {
-  const { peers, open, leader } = town(t)
+  const { peers, open, founder } = town(t)
   const dir = t.testdir()
   for (const id of [1, 2]) (await open(id, { bootstrap: [1, 2], dir: join(dir, String(id)) })).start()
-  const first = await leader()
+  const first = await founder()
   const other = 3 - first.id
   await first.apply(1)
   await t.rejects(first.remove(first.id), { code: 'ERR_SKEIN_CONF_CHANGE', message: /transferLeadership\(\) first/ })
@@ -103,7 +108,7 @@ t.test('an election during a long, partly compacted backlog stops no peer', asyn
 })
 
 t.test('a leader whose disk hangs hands over to one whose disk does not', async (t) => {
-  const { open, leader } = town(t)
+  const { open, founder, leader } = town(t)
   const hung = new Set<number>()
   const released = deferred()
   for (const id of [1, 2, 3]) {
@@ -120,7 +125,7 @@ t.test('a leader whose disk hangs hands over to one whose disk does not', async 
     }
     ;(await open(id, { bootstrap: [1, 2, 3], files })).start()
   }
-  const first = await leader()
+  const first = await founder()
   await first.apply(1)
   hung.add(first.id)
   void first.apply(2).catch(() => undefined)

@@ -1,5 +1,6 @@
 import { deferred } from '../../lib/base/async/deferred.js'
 import { Raft, type RaftId, type RaftPeerOptions, type RaftTransport, type StateMachine } from '../../lib/raft/index.js'
+import { isSettled } from './settled.js'
 
 export type Act = { readonly add: number } | { readonly boom: string }
 
@@ -72,11 +73,13 @@ export class Group {
     return this.leader()
   }
 
-  /** Resolves with the confirmed leader. */
+  /** Resolves with the confirmed leader, once its election is over for all members that are not cut off. */
   async leader(): Promise<Member> {
+    const linked = () => this.members.map(({ raft }) => raft.status()).filter(({ id }) => !this.#cut.has(id))
+    const leads = ({ raft }: Member) => isSettled(raft.status(), linked())
     for (;;) {
-      await this.until(() => this.members.some(({ raft }) => raft.status().role === 'leader'))
-      for (const member of this.members) {
+      await this.until(() => this.members.some(leads))
+      for (const member of this.members.filter(leads)) {
         const isConfirmed = await member.raft.verifyLeader({ deadlineMs: 1_000 }).then(
           () => true,
           () => false, // somebody else leads, or will

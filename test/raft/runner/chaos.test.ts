@@ -16,7 +16,7 @@ async function storm(seed: number, rounds: number): Promise<{ acknowledged: numb
   try {
     await cluster.found(ids, options)
     for (let round = 0; round < rounds; round++) {
-      const leader = await cluster.leader()
+      const leader = await cluster.announcedLeader()
       const burst = Array.from({ length: 1 + below(random, 12) }, () => {
         const text = `write ${writes++}`
         return leader.runner.propose(bytes(text), { deadlineMs: 2000 }).then(
@@ -32,12 +32,12 @@ async function storm(seed: number, rounds: number): Promise<{ acknowledged: numb
         await cluster.kill(victim)
         cuts++
         disks.set(victim, (disks.get(victim) as FaultyDisk).afterPowerCut(random))
-        if (random() < 0.4) await (await cluster.leader()).runner.propose(bytes(`alone ${round}`)).catch(() => undefined)
+        if (random() < 0.4) await (await cluster.announcedLeader()).runner.propose(bytes(`alone ${round}`)).catch(() => undefined)
         await cluster.start(victim, options)
       } else if (random() < 0.5) {
         cluster.isolate(victim)
         const rest = cluster.peers.filter(({ id }) => id !== victim)
-        const next = await cluster.leader(rest)
+        const next = await cluster.announcedLeader(rest)
         await next.runner.propose(bytes(`without ${victim} ${round}`)).catch(() => undefined)
         cluster.heal()
       }
@@ -63,7 +63,7 @@ async function storm(seed: number, rounds: number): Promise<{ acknowledged: numb
 /** Retries a final write until it is acknowledged. Returns the peer that accepted it. */
 async function writeLast(cluster: Cluster): Promise<Peer> {
   for (let attempt = 1; ; attempt++) {
-    const leader = await cluster.leader()
+    const leader = await cluster.announcedLeader()
     const done = leader.runner.propose(bytes(`the end ${attempt}`)).then(
       () => true,
       () => false, // leadership was lost once more

@@ -15,6 +15,7 @@ import {
   type StateMachine,
 } from '../../../lib/raft/runner/index.js'
 import { nodeFiles, type WalFile, type WalFiles } from '../../../lib/raft/wal/index.js'
+import { isSettled } from '../settled.js'
 
 export const clusterId = 'c1u2s3t4e5r6'
 
@@ -265,20 +266,28 @@ export class Cluster {
     this.#cut.clear()
   }
 
-  /** Resolves with the announced leader that a majority of the live peers follows. */
+  /** Resolves with the leader once its election is over for all these peers. */
   async leader(among: readonly Peer[] = this.peers): Promise<Peer> {
+    const statuses = () => among.map(({ runner }) => runner.status())
+    const leader = await this.announcedLeader(among, (runner) => isSettled(runner.status(), statuses()))
+    await new Promise(setImmediate) // delivers the frames that were sent with the last acknowledgement
+    return leader
+  }
+
+  /** Resolves with the first peer that announces its leadership. A rival may still depose it. */
+  async announcedLeader(among: readonly Peer[] = this.peers, fits = (_: RaftRunner) => true): Promise<Peer> {
     let found: Peer | undefined
     await this.until(() => {
       found = among.find(({ events, runner }) => {
         const last = events.findLast((event) => event.type === 'role')
-        return last?.role === 'leader' && runner.status().role === 'leader'
+        return last?.role === 'leader' && runner.status().role === 'leader' && fits(runner)
       })
       return found !== undefined
     })
     return found as Peer
   }
 
-  /** Resolves once `claim` holds. Checks whenever a peer applies an entry or emits an event. */
+  /** Resolves once `claim` holds. Checks whenever a peer receives a frame, applies an entry or emits an event. */
   until(claim: () => boolean): Promise<void> {
     const { promise, resolve } = deferred()
     const check = () => {
@@ -308,6 +317,7 @@ export class Cluster {
         const bytes = Buffer.from(frame)
         setImmediate(() => {
           if (this.#live.has(from)) reach(to)?.runner.receive(from, bytes)
+          this.#notify()
         })
         return true
       },

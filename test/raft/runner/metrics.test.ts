@@ -89,7 +89,8 @@ t.test('a leader knows how far each of the others is and how long its answers ta
   const leader = await cluster.found([1, 2, 3], slowTicks)
   const others = [1, 2, 3].filter((id) => id !== leader.id).map(String)
   const { runner } = leader
-  while (Object.keys(runner.metrics().peerRoundTripSeconds).length < 2) await runner.read()
+  do await runner.read()
+  while (Object.keys(runner.metrics().peerRoundTripSeconds).length < 2)
   await runner.propose(bytes('one'))
   // A majority is enough for that: the other may have answered heartbeats alone.
   await cluster.until(() => Object.values(runner.metrics().peerState).every((state) => state === 1))

@@ -423,7 +423,11 @@ t.test('peers that know of the death of their leader elect another without waiti
   await first.runner.propose(bytes('before'))
   await cluster.until(() => second.runner.status().leader === 1 && third.runner.status().leader === 1)
   await cluster.kill(1)
-  for (const { runner } of [third, second]) runner.reportUnreachable(1, 'dead')
+  // A transport reports every refused dial. The later reports end a split vote, which a slow sync can cause.
+  const dials = setInterval(() => {
+    for (const { runner } of [third, second]) runner.reportUnreachable(1, 'dead')
+  }, 200)
+  t.teardown(() => clearInterval(dials))
   const next = await cluster.leader()
   await next.runner.propose(bytes('after'))
   t.strictSame(next.machine.texts, ['before', 'after'])
