@@ -87,6 +87,17 @@ t.test("retention removes this cluster's old and abandoned runs, and nothing els
   t.same(await client.backups.list(), await runs())
 })
 
+t.test('copies of an app that set the schedule at once all succeed, and none undoes the rule of another', async (t) => {
+  for (const managers of [1, 3]) {
+    const { client } = await startCluster(t, { managers })
+    const { spec } = targetIn(t)
+    const rules = [{ keep: { daily: 30 } }, { keep: { weekly: 52 } }, { timezone: 'Europe/Berlin' }, {}]
+    await Promise.all(rules.map((rule) => client.backups.schedule({ ...spec, ...rule })))
+    t.has((await client.backups.status()).schedule, { timezone: 'Europe/Berlin', keep: { last: 3, daily: 30, weekly: 52 } })
+    await nextRun(client)
+  }
+})
+
 t.test('a missing mount fails the run, writes nothing, and stays a problem until a run succeeds', async (t) => {
   const { client } = await startCluster(t, { managers: 1 })
   const { dir, spec } = targetIn(t)

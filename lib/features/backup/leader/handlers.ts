@@ -1,38 +1,30 @@
 /** The verbs of off-site backups. */
 
-import { SkeinError } from '../../../base/errors.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
 import type { FeatureWorld } from '../../../control/manager/feature-list.js'
 import { leftOverData } from '../../../control/orchestrator/volumes/left-over.js'
-import { cronFault, timezoneFault } from '../../../model/apps/cron.js'
 import { levelOf } from '../../../model/level.js'
-import { invalidOption } from '../../../model/options.js'
 import type { Service } from '../../../model/spec/service.js'
 import type { Task } from '../../../model/tasks/task.js'
 import type { offSiteVerbs, RunPlan } from '../../../protocol/contract/data/off-site.js'
 import { hasRole, isOperator } from '../../../protocol/contract/principal.js'
 import { levelReached } from '../../../protocol/store/level-reached.js'
-import { noSchedule } from '../../../protocol/store/nouns/backup/ops.js'
 import { blobUses, wordsOfUses } from '../../../protocol/store/nouns/blob/queries.js'
 import { isRehearsal } from '../../../protocol/store/nouns/cluster/rebuild.js'
 import { listWithinMs } from '../../volumes/handlers.js'
 import { shownRun } from '../off-site/layout.js'
-import { idOfTarget, isDirectory, resolveTarget } from '../off-site/open-target.js'
+import { isDirectory } from '../off-site/open-target.js'
 import { listRuns } from '../off-site/read-run.js'
 import { describeBindings, leftOutMounts, pausedTasks, savedBindings } from './plan.js'
 import type { RunData } from './run-data.js'
+import { scheduleHandlers } from './schedule-handlers.js'
 import { backupStatus, unsavedData } from './status.js'
-import { guardedTarget, markerOf, markTarget, sealTarget, targetOf, unsealTarget } from './stored-target.js'
+import { guardedTarget, markerOf, scheduled, targetOf } from './stored-target.js'
 
 export function offSiteHandlers(world: FeatureWorld, data: RunData): Handlers<keyof typeof offSiteVerbs> {
   const [{ store, clock }, { submit, once }] = [world, world.writer]
   const atLevel = ({ signal }: Pick<CallContext, 'signal'>) =>
     levelReached(store, [{ op: 'backups.record', history: {} }], clock, { signal })
-  const scheduled = () => {
-    const schedule = store.view().backupSchedule()
-    if (schedule === undefined) throw noSchedule()
-    return { schedule, stored: unsealTarget(world, schedule) }
-  }
   return {
     'backups.plan': (_, context) => atLevel(context).then(() => planRun(world)),
     async *'backups.data'({ name, mustCopy }, { signal }) {
@@ -44,44 +36,16 @@ export function offSiteHandlers(world: FeatureWorld, data: RunData): Handlers<ke
         const isNewest = facts.atMs > (store.view().backupHistory().good?.atMs ?? 0)
         if (isNewest) await submit([{ op: 'backups.record', history: { good: { run, ...facts }, saved } }], context)
       }),
-    'backups.schedule': ({ cron, timezone, keep, salt, key, ...given }, context) =>
-      once(context, async () => {
-        for (const [option, fault] of Object.entries({ cron: cronFault(cron), timezone: timezoneFault(timezone) }))
-          if (fault !== undefined) throw invalidOption(option, `${option}: ${fault}`, undefined)
-        await atLevel(context)
-        const place = resolveTarget(given, {})
-        const [was, target, updatedAtMs] = [store.view().backupSchedule(), idOfTarget(place), clock.wallMs()]
-        // An app may set its schedule at each start. A missing mount must get no new marker then, and a missed run stays due.
-        const known = was?.target === target && guardedTarget(world, { ...unsealTarget(world, was), ...place })
-        const marker = await markTarget(world, known || targetOf(world, place), context.signal)
-        const isSame = was?.target === target && was.cron === cron && was.timezone === timezone && !was.isPaused
-        const [sealed, sinceMs] = [sealTarget(world, { ...place, salt, key, marker }), isSame ? was.sinceMs : updatedAtMs]
-        await submit(
-          [{ op: 'backups.schedule', schedule: { sealed, target, cron, timezone, keep, sinceMs, updatedAtMs } }],
-          context,
-        )
-      }),
-    'backups.resume': (_, context) =>
-      once(context, async () => {
-        const { schedule, stored } = scheduled()
-        const { id: _, isPaused, ...settings } = schedule
-        if (!isPaused) return
-        const words =
-          'a rehearsal has old data, so it runs no schedule; stop the old cluster, and run `skein rehearsal end` first'
-        if (isRehearsal(store.view())) throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rehearsal' })
-        await markTarget(world, guardedTarget(world, stored), context.signal)
-        const [sinceMs, updatedAtMs] = [clock.wallMs(), clock.wallMs()]
-        await submit([{ op: 'backups.schedule', schedule: { ...settings, sinceMs, updatedAtMs } }], context)
-      }),
-    'backups.unschedule': (_, context) => once(context, () => submit([{ op: 'backups.unschedule' }], context)),
-    'backups.list': async (_, { signal }) => (await listRuns(guardedTarget(world, scheduled().stored), signal)).map(shownRun),
+    ...scheduleHandlers(world),
+    'backups.list': async (_, { signal }) =>
+      (await listRuns(guardedTarget(world, scheduled(world).stored), signal)).map(shownRun),
     'backups.status': async (_, { principal }) => {
       const view = store.view()
       const { schedule, ...status } = backupStatus(view, clock.wallMs())
       if (!isOperator(principal) || !hasRole(principal, 'clusterAdmin')) return { ...status, ...(schedule && { schedule }) }
       const { ended, verified } = view.backupHistory()
       const failure = ended?.failure || verified?.failure
-      const shown = schedule && { url: scheduled().stored.url, ...schedule, ...(failure && { failure }) }
+      const shown = schedule && { url: scheduled(world).stored.url, ...schedule, ...(failure && { failure }) }
       return { ...status, ...(shown && { schedule: shown }), unsaved: unsavedData(view) }
     },
     'backups.marker': async ({ url }, { signal }) => (isDirectory(url) ? await markerOf(targetOf(world, { url }), signal) : ''),

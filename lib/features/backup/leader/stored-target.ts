@@ -8,6 +8,7 @@ import { type ScheduleRecord, scheduleId } from '../../../model/data/off-site.js
 import { headOf } from '../../../protocol/contract/call-options.js'
 import type { BackupTarget } from '../../../protocol/contract/data/off-site.js'
 import type { PassphraseKey } from '../../../protocol/security/index.js'
+import { noSchedule } from '../../../protocol/store/nouns/backup/ops.js'
 import { markerKey, runsFolder } from '../off-site/layout.js'
 import { isDirectory, openTarget } from '../off-site/open-target.js'
 import { type Target, targetFault } from '../off-site/target.js'
@@ -22,6 +23,13 @@ export function sealTarget({ sealSecret }: FeatureWorld, stored: StoredTarget): 
 
 export function unsealTarget({ openSecret }: FeatureWorld, schedule: ScheduleRecord): StoredTarget {
   return decode(openSecret(schedule), 1024 * 1024) as StoredTarget
+}
+
+/** @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
+export function scheduled(world: FeatureWorld): { readonly schedule: ScheduleRecord; readonly stored: StoredTarget } {
+  const schedule = world.store.view().backupSchedule()
+  if (schedule === undefined) throw noSchedule()
+  return { schedule, stored: unsealTarget(world, schedule) }
 }
 
 /** A manager's own environment adds nothing, so that every leader reaches the same target. */

@@ -4,7 +4,6 @@ import { messageOf, SkeinError } from '../../../base/errors.js'
 import { withoutUndefined } from '../../../base/filled.js'
 import type { ClientWorld } from '../../../control/client/calls.js'
 import { Workflow } from '../../../control/client/workflow.js'
-import { defaultTimezone } from '../../../model/apps/cron.js'
 import { scheduleDefaults } from '../../../model/data/off-site.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import { refuseUnknown, signalOf } from '../../../protocol/contract/call-options.js'
@@ -54,16 +53,10 @@ export async function schedule(world: ClientWorld, spec: BackupScheduleSpec, o: 
   refuseUnknown('backups.schedule', spec, ['url', 's3', 'passphrase', 'cron', 'timezone', 'keep'])
   const { url, s3 } = resolveTarget(spec)
   refuseUnknown('backups.schedule: keep', spec.keep, Object.keys(scheduleDefaults.keep))
-  // The call is repeated for new credentials. The default rules would then delete runs that the present rules keep.
-  const { schedule: was = { ...scheduleDefaults, timezone: defaultTimezone } } = await world.call(
-    'backups.status',
-    {},
-    signalOf(o),
-  )
-  const { cron = was.cron, timezone = was.timezone, passphrase } = spec
-  const keep = { ...was.keep, ...withoutUndefined({ ...spec.keep }) }
+  const { cron, timezone, passphrase } = spec
+  const rules = withoutUndefined({ cron, timezone, keep: withoutUndefined({ ...spec.keep }) })
   const { key, warnings } = await keyFor(world, { url, s3, passphrase }, o)
-  await world.call('backups.schedule', { url, s3: withoutUndefined({ ...s3 }), ...key, cron, timezone, keep }, o)
+  await world.call('backups.schedule', { url, s3: withoutUndefined({ ...s3 }), ...key, ...rules }, o)
   const expiring = 'a session token expires, and the runs fail from then on; give the schedule a lasting key'
   return s3.sessionToken === undefined ? warnings : [...warnings, expiring]
 }
