@@ -185,6 +185,13 @@ t.test('kv values in JSON are text, or base64 when they are not UTF-8', async (t
   })
 })
 
+t.test('a kv value in JSON keeps its byte order mark', async (t) => {
+  const world = fullWorld()
+  world.state.kv.set('a', { value: Buffer.from('\uFEFFid,name'), version: 6 })
+  await run(world, 'kv ls --format json')
+  t.equal(JSON.parse(world.out()).items[0].value, '\uFEFFid,name')
+})
+
 t.test('a stale answer says so on stderr, and in JSON', async (t) => {
   for (const format of ['table', 'json', 'jsonl']) {
     const world = fullWorld()

@@ -141,5 +141,6 @@ function jsonValue(this: Readonly<Record<string, unknown>>, key: string, value: 
 
 /** Returns a string for valid UTF-8, otherwise `{ base64 }`. */
 export function bytesAsJson(bytes: Uint8Array): string | { readonly base64: string } {
-  return isUtf8(bytes) ? new TextDecoder().decode(bytes) : { base64: Buffer.from(bytes).toString('base64') }
+  const buffer = Buffer.from(bytes) // `TextDecoder` would drop a byte order mark
+  return isUtf8(buffer) ? buffer.toString() : { base64: buffer.toString('base64') }
 }
