@@ -13,6 +13,13 @@ async function clusterFor(t: Test): Promise<Cluster> {
   return cluster
 }
 
+/** Peer 1 leads three voters whose election timeout is half an hour. So no timer begins or ends an election. */
+async function foundPatient(cluster: Cluster): Promise<Peer> {
+  for (const id of [1, 2, 3]) await cluster.start(id, { bootstrap: voters(1, 2, 3), tickMs: 60_000, electionTicks: 30 })
+  cluster.peer(1).runner.campaign()
+  return await cluster.leader()
+}
+
 function sameTexts(peers: readonly Peer[], count: number): () => boolean {
   return () => peers.every(({ machine }) => machine.texts.length === count)
 }
@@ -204,7 +211,7 @@ t.test('one change of members at a time', async (t) => {
 
 t.test('leadership is handed over on request', async (t) => {
   const cluster = await clusterFor(t)
-  const leader = await cluster.found([1, 2, 3])
+  const leader = await foundPatient(cluster)
   const target = cluster.peers.find(({ id }) => id !== leader.id) as Peer
   await t.rejects(leader.runner.transferLeadership(99), { code: 'ERR_SKEIN_PRECONDITION' })
   await t.rejects(target.runner.transferLeadership(leader.id), {
@@ -226,7 +233,7 @@ t.test('a leader is announced only after applying an entry of its own term', asy
       checks.push(appliedIndex >= 4 && appliedIndex === commitIndex && event.leader === id)
     })
   }
-  const leader = await cluster.leader()
+  const leader = await cluster.announcedLeader()
   t.strictSame(checks, [true])
   const terms = leader.events.flatMap((event) => (event.type === 'role' ? [event.term] : []))
   t.strictSame(
@@ -414,14 +421,9 @@ t.test('without a directory everything lives in memory', async (t) => {
 
 t.test('peers that know of the death of their leader elect another without waiting for the timeout', async (t) => {
   const cluster = await clusterFor(t)
-  // An election timeout of half an hour: only the evidence can bring a new leader.
-  const patient = { tickMs: 60_000, electionTicks: 30 }
-  for (const id of [1, 2, 3]) await cluster.start(id, { bootstrap: voters(1, 2, 3), ...patient })
-  const [first, second, third] = [cluster.peer(1), cluster.peer(2), cluster.peer(3)]
-  first.runner.campaign()
-  await cluster.leader()
+  const first = await foundPatient(cluster)
+  const [second, third] = [cluster.peer(2), cluster.peer(3)]
   await first.runner.propose(bytes('before'))
-  await cluster.until(() => second.runner.status().leader === 1 && third.runner.status().leader === 1)
   await cluster.kill(1)
   // A transport reports every refused dial. The later reports end a split vote, which a slow sync can cause.
   const dials = setInterval(() => {
