@@ -23,6 +23,12 @@ export function refuseUnknown(call: string, given: unknown, known: readonly stri
   }
 }
 
+/** As `refuseUnknown`, for an option that holds options. A number is a mistake there. */
+export function refuseUnknownIn(option: string, given: unknown, known: readonly string[]): void {
+  if (typeof given === 'number') throw invalidOption(option, `${option}: expected an object with ${known.join(', ')}`, undefined)
+  refuseUnknown(option, given, known)
+}
+
 export function invalidOption(option: string, words: string, got: unknown): SkeinError<'ERR_SKEIN_INVALID_OPTION'> {
   return new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option, ...(got !== undefined && { got }) })
 }

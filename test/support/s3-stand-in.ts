@@ -25,6 +25,7 @@ export class S3StandIn {
   pageSize = 1_000
   roomBytes = Number.POSITIVE_INFINITY
   hasObjectLock = false
+  #gate: ((seen: Seen) => Promise<void> | undefined) | undefined
   readonly #server = createServer((request, response) => void this.#serve(request, response).catch(() => response.destroy()))
 
   static async start(t: { teardown(act: () => unknown): void }): Promise<S3StandIn> {
@@ -44,6 +45,17 @@ export class S3StandIn {
     return { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey, AWS_ENDPOINT_URL_S3: endpoint }
   }
 
+  /** Holds back the next request that fits. Resolves when it has come, with a function that lets it go on. */
+  hold(fits: (seen: Seen) => boolean): Promise<() => void> {
+    return new Promise((arrived) => {
+      this.#gate = (seen) => {
+        if (!fits(seen)) return undefined
+        this.#gate = undefined
+        return new Promise<void>((release) => arrived(release))
+      }
+    })
+  }
+
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<unknown> {
     const { method = '', headers } = request
     const url = new URL(request.url ?? '', 'http://s3')
@@ -51,6 +63,7 @@ export class S3StandIn {
     const [seen, body] = [{ method, key: parts.join('/'), request }, await buffer(request)]
     const [{ key }, now] = [seen, new Date(Date.now() + this.aheadMs)]
     this.seen.push(seen)
+    await this.#gate?.(seen)
     response.setHeader('date', now.toUTCString())
     if (this.fault?.(seen, response)) return
     const [, keyId, region] = /Credential=([^/]*)\/\d+\/([^/]*)/.exec(headers.authorization ?? '') ?? []

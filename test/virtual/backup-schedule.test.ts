@@ -129,12 +129,22 @@ t.test('a directory is refused unless every manager confirms it, and so is a bad
   for (const bad of [
     { cron: 'daily' },
     { timezone: 'Mars' },
+    { keep: 30 },
     { keep: { last: 0 } },
     { keep: { monthly: 1 } },
     { passphrase: '' },
   ])
     await t.rejects(client.backups.schedule({ ...spec, ...(bad as object) }), { code: 'ERR_SKEIN_INVALID_OPTION' })
   await t.rejects(client.backups.unschedule(), { code: 'ERR_SKEIN_NOT_FOUND' })
+})
+
+t.test('a scheduled directory can be set again while a manager is away', async (t) => {
+  const { client, managers } = await startCluster(t)
+  const { spec } = targetIn(t)
+  await client.backups.schedule(spec)
+  await (await leaderOf({ managers })).stop()
+  t.has(await client.backups.schedule({ ...spec, keep: { last: 9 } }), { keep: { last: 9 } })
+  await nextRun(client)
 })
 
 t.test('below level 6 a run and a schedule are refused by name, before anything is written', async (t) => {

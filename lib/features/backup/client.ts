@@ -2,6 +2,7 @@ import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { isDisconnect } from '../../base/retry.js'
 import type { ClientWorld } from '../../control/client/calls.js'
 import { refuseNonFlags } from '../../control/client/workflow.js'
+import { scheduleOvertaken } from '../../model/data/off-site.js'
 import type { Call } from '../../protocol/contract/call.js'
 import { refuseUnknown, withoutRequestId } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
@@ -20,8 +21,11 @@ export function backupClient(world: ClientWorld): Pick<Cluster, 'backup' | 'back
   const { caller, call } = world
   const loaded = () => import('./off-site/calls.js')
   const patient = (o: Call | undefined): Call => ({ ...o, deadlineMs: o?.deadlineMs ?? targetWithinMs })
-  const schedule = async (o: Call | undefined) =>
-    (await call('backups.status', {}, withoutRequestId(o))).schedule as BackupSchedule
+  const schedule = async (o: Call | undefined): Promise<BackupSchedule> => {
+    const status = await call('backups.status', {}, withoutRequestId(o))
+    if (status.schedule === undefined) throw scheduleOvertaken()
+    return status.schedule
+  }
   return {
     backup: (o) => backup(caller, o),
     backups: {

@@ -19,7 +19,7 @@ import { describeBindings, leftOutMounts, pausedTasks, savedBindings } from './p
 import type { RunData } from './run-data.js'
 import { scheduleHandlers } from './schedule-handlers.js'
 import { backupStatus, unsavedData } from './status.js'
-import { guardedTarget, markerOf, scheduled, targetOf } from './stored-target.js'
+import { askInTime, guardedTarget, markerOf, scheduled, targetOf } from './stored-target.js'
 
 export function offSiteHandlers(world: FeatureWorld, data: RunData): Handlers<keyof typeof offSiteVerbs> {
   const [{ store, clock }, { submit, once }] = [world, world.writer]
@@ -37,8 +37,10 @@ export function offSiteHandlers(world: FeatureWorld, data: RunData): Handlers<ke
         if (isNewest) await submit([{ op: 'backups.record', history: { good: { run, ...facts }, saved } }], context)
       }),
     ...scheduleHandlers(world),
-    'backups.list': async (_, { signal }) =>
-      (await listRuns(guardedTarget(world, scheduled(world).stored), signal)).map(shownRun),
+    'backups.list': async (_, context) => {
+      const target = guardedTarget(world, scheduled(world).stored)
+      return (await askInTime(world, target.url, context, (signal) => listRuns(target, signal))).map(shownRun)
+    },
     'backups.status': async (_, { principal }) => {
       const view = store.view()
       const { schedule, ...status } = backupStatus(view, clock.wallMs())

@@ -3,16 +3,16 @@
 import { Semaphore } from '../../../base/async/semaphore.js'
 import { SkeinError } from '../../../base/errors.js'
 import { withoutUndefined } from '../../../base/filled.js'
-import type { Handlers } from '../../../control/manager/api/handlers.js'
+import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
 import type { FeatureWorld } from '../../../control/manager/feature-list.js'
 import { cronFault, defaultTimezone, timezoneFault } from '../../../model/apps/cron.js'
-import { type ScheduleRecord, scheduleDefaults } from '../../../model/data/off-site.js'
+import { type ScheduleRecord, scheduleDefaults, scheduleOvertaken } from '../../../model/data/off-site.js'
 import { invalidOption } from '../../../model/options.js'
 import type { BackupScheduleSpec, BackupTarget } from '../../../protocol/contract/data/off-site.js'
 import { levelReached } from '../../../protocol/store/level-reached.js'
 import { isRehearsal } from '../../../protocol/store/nouns/cluster/rebuild.js'
 import { idOfTarget, isDirectory, resolveTarget } from '../off-site/open-target.js'
-import { guardedTarget, markTarget, scheduled, sealTarget, targetOf, unsealTarget } from './stored-target.js'
+import { askInTime, guardedTarget, markTarget, scheduled, sealTarget, targetOf, unsealTarget } from './stored-target.js'
 
 type Rule = 'cron' | 'timezone' | 'keep'
 
@@ -20,16 +20,20 @@ export function scheduleHandlers(world: FeatureWorld): Handlers<'backups.schedul
   const [{ store, clock }, { submit, once }] = [world, world.writer]
   // Each change builds on the one before it. None waits for a target during its turn, because a target may hang.
   const changes = new Semaphore(1)
-  const mark = markingInTurn(world)
+  const markInTurn = markingInTurn(world)
+  const mark = (place: BackupTarget, context: CallContext) =>
+    askInTime(world, place.url, context, (signal) => markInTurn(place, signal))
   return {
     'backups.schedule': ({ url, s3, salt, key, ...named }, context) =>
       once(context, async () => {
         refuseBadTimes(rulesAfter(named, undefined))
         await levelReached(store, [{ op: 'backups.record', history: {} }], clock, { signal: context.signal })
         const place = resolveTarget({ url, s3 }, {})
-        const sealed = sealTarget(world, { ...place, salt, key, marker: await mark(place, context.signal) })
+        const targetBefore = store.view().backupSchedule()?.target
+        const sealed = sealTarget(world, { ...place, salt, key, marker: await mark(place, context) })
         await changes.pass(() => {
           const [was, target, updatedAtMs] = [store.view().backupSchedule(), idOfTarget(place), clock.wallMs()]
+          if (was?.target !== targetBefore && was?.target !== target) throw scheduleOvertaken()
           const rules = rulesAfter(named, was)
           // An app may set its schedule at each start. A missed run stays due then.
           const isSame = was?.target === target && was.cron === rules.cron && was.timezone === rules.timezone && !was.isPaused
@@ -44,7 +48,7 @@ export function scheduleHandlers(world: FeatureWorld): Handlers<'backups.schedul
         const words =
           'a rehearsal has old data, so it runs no schedule; stop the old cluster, and run `skein rehearsal end` first'
         if (isRehearsal(store.view())) throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rehearsal' })
-        await mark(stored, context.signal)
+        await mark(stored, context)
         await changes.pass(async () => {
           const { id: _, isPaused, ...settings } = scheduled(world).schedule
           const [sinceMs, updatedAtMs] = [clock.wallMs(), clock.wallMs()]
@@ -69,17 +73,18 @@ function refuseBadTimes({ cron, timezone }: Pick<ScheduleRecord, Rule>): void {
 }
 
 /** Calls for one directory take turns, or each would give a new directory a marker of its own. */
-function markingInTurn(world: FeatureWorld): (place: BackupTarget, signal: AbortSignal | undefined) => Promise<string> {
+function markingInTurn(world: FeatureWorld): (place: BackupTarget, signal: AbortSignal) => Promise<string> {
   const turns = new Map<string, Semaphore>()
   return async (place, signal) => {
     const [was, id] = [world.store.view().backupSchedule(), idOfTarget(place)]
     // The scheduled directory must get no new marker while its mount is missing.
     const target = was?.target === id ? guardedTarget(world, { ...unsealTarget(world, was), ...place }) : targetOf(world, place)
-    if (!isDirectory(place.url)) return await markTarget(world, target, signal)
+    const mark = () => markTarget(world, target, { isInUse: was?.target === id && !was.isPaused, signal })
+    if (!isDirectory(place.url)) return await mark()
     const turn = turns.get(id) ?? new Semaphore(1)
     turns.set(id, turn)
     try {
-      return await turn.pass(() => markTarget(world, target, signal))
+      return await turn.pass(mark)
     } finally {
       if (turn.isIdle) turns.delete(id)
     }

@@ -98,7 +98,7 @@ class Turn {
 
   /** Complete runs go only after a new complete run, and only after the verification that is due. */
   async look({ mayPrune }: { readonly mayPrune: boolean }): Promise<void> {
-    const { clock, cluster } = this.#world
+    const { store, clock, cluster } = this.#world
     await this.#verify()
     const listed = await listRuns(this.#target, this.#signal).catch(() => undefined) // the next run reports a fault
     if (listed === undefined) return
@@ -107,11 +107,16 @@ class Turn {
     )
     await this.#judge(runs.filter((run) => run.cluster === cluster))
     const isSound = mayPrune && !this.#history.verified?.failure
-    const expired = expiredRuns(runs, { ...this.#schedule, cluster, wallMs: clock.wallMs() })
+    // The rules may have changed during the run. If they change during the removals, the next run removes the rest.
+    const rules = store.view().backupSchedule()
+    if (rules === undefined) return
+    const expired = expiredRuns(runs, { ...rules, cluster, wallMs: clock.wallMs() })
     let failure = ''
     try {
-      for (const { name, state } of expired)
+      for (const { name, state } of expired) {
+        if (store.view().backupSchedule() !== rules) return
         if (isSound || state !== 'complete') await removeRun(this.#target, name, this.#signal)
+      }
     } catch (error) {
       failure = this.#failureOf(error)
     }

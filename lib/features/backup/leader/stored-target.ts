@@ -1,8 +1,10 @@
 /** The sealed part of the schedule, and the marker by which managers know that they see the same directory. */
 import { randomUUID } from 'node:crypto'
+import { abortable } from '../../../base/async/abort.js'
 import { toBytes } from '../../../base/bytes.js'
-import { messageOf, SkeinError } from '../../../base/errors.js'
+import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import { decode, encode } from '../../../base/wire/codec.js'
+import type { CallContext } from '../../../control/manager/api/handlers.js'
 import type { FeatureWorld } from '../../../control/manager/feature-list.js'
 import { type ScheduleRecord, scheduleId } from '../../../model/data/off-site.js'
 import { headOf } from '../../../protocol/contract/call-options.js'
@@ -53,15 +55,42 @@ export function guardedTarget(world: FeatureWorld, stored: StoredTarget): Target
   }
 }
 
+/**
+ * Gives up on a target a little before the call's deadline, so that the reason still reaches the caller.
+ * @throws {SkeinError} ERR_SKEIN_STORAGE
+ */
+export async function askInTime<T>(
+  { clock }: FeatureWorld,
+  url: string,
+  context: CallContext,
+  ask: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const late = new AbortController()
+  const cancel = clock.after(0.9 * context.deadlineMs, () => late.abort())
+  const signal = AbortSignal.any([late.signal, context.signal ?? []].flat())
+  try {
+    return await abortable(ask(signal), signal, 'the request to the target') // a hung mount ignores the signal
+  } catch (error) {
+    throw late.signal.aborted ? targetFault(url, "no answer came within the call's deadline") : error
+  } finally {
+    cancel()
+  }
+}
+
 export async function markerOf(target: Target, signal: AbortSignal | undefined): Promise<string> {
   return Buffer.from((await target.get(markerKey, signal))?.subarray(0, 100) ?? []).toString()
 }
 
 /**
  * Proves that the leader can write and list, and that every manager sees the same directory. Resolves with the marker.
+ * With `isInUse`, a manager may be away: an app must be able to repeat its schedule at each start, and each write checks the marker.
  * @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_PRECONDITION
  */
-export async function markTarget(world: FeatureWorld, target: Target, signal: AbortSignal | undefined): Promise<string> {
+export async function markTarget(
+  world: FeatureWorld,
+  target: Target,
+  { isInUse, signal }: { readonly isInUse: boolean; readonly signal: AbortSignal },
+): Promise<string> {
   const marker = (await markerOf(target, signal)) || `${randomUUID()}\n`
   await target.put(markerKey, [toBytes(marker)], signal)
   await target.list(runsFolder, signal)
@@ -69,7 +98,10 @@ export async function markTarget(world: FeatureWorld, target: Target, signal: Ab
   for (const id of isDirectory(url) ? world.managers().filter((each) => each !== world.node) : []) {
     const why = await world.forward(id, 'backups.marker', { url }, headOf('backups.schedule', { signal })).then(
       (seen) => (seen === marker ? undefined : 'does not see the same directory; mount it there, or use an s3: URL'),
-      (error: unknown) => `cannot confirm that it sees the directory: ${messageOf(error)}`,
+      (error: unknown) =>
+        isInUse && !isSkeinError(error, 'ERR_SKEIN_STORAGE')
+          ? undefined
+          : `cannot confirm that it sees the directory: ${messageOf(error)}`,
     )
     if (why === undefined) continue
     const words = `${url}: any manager may come to lead, and ${world.store.view().node(id)?.name ?? id} ${why}`

@@ -5,6 +5,7 @@ import { withoutUndefined } from '../../../base/filled.js'
 import type { ClientWorld } from '../../../control/client/calls.js'
 import { Workflow } from '../../../control/client/workflow.js'
 import { scheduleDefaults } from '../../../model/data/off-site.js'
+import { refuseUnknownIn } from '../../../model/options.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import { refuseUnknown, signalOf } from '../../../protocol/contract/call-options.js'
 import type { BackupEvent, BackupRun, BackupScheduleSpec, SealedTarget } from '../../../protocol/contract/data/off-site.js'
@@ -52,7 +53,7 @@ export async function run(world: ClientWorld, given: SealedTarget, o?: LongCall<
 export async function schedule(world: ClientWorld, spec: BackupScheduleSpec, o: Call): Promise<readonly string[]> {
   refuseUnknown('backups.schedule', spec, ['url', 's3', 'passphrase', 'cron', 'timezone', 'keep'])
   const { url, s3 } = resolveTarget(spec)
-  refuseUnknown('backups.schedule: keep', spec.keep, Object.keys(scheduleDefaults.keep))
+  refuseUnknownIn('keep', spec.keep, Object.keys(scheduleDefaults.keep))
   const { cron, timezone, passphrase } = spec
   const rules = withoutUndefined({ cron, timezone, keep: withoutUndefined({ ...spec.keep }) })
   const { key, warnings } = await keyFor(world, { url, s3, passphrase }, o)

@@ -4,7 +4,7 @@ import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Clock } from '../../../base/clock.js'
 import { type S3Access, s3From } from '../../../model/data/off-site.js'
-import { invalidOption, refuseUnknown } from '../../../model/options.js'
+import { invalidOption, refuseUnknownIn } from '../../../model/options.js'
 import type { BackupTarget } from '../../../protocol/contract/data/off-site.js'
 import { fileTarget } from './file-target.js'
 import { s3Target } from './s3-target.js'
@@ -35,7 +35,7 @@ export function resolveTarget(given: BackupTarget, env: Env = process.env): { re
   const [, prefix] = /^s3:\/\/[a-z0-9][-\w.]{1,254}((?:\/[^/\p{Cc}\p{Cs}]+)*)$/iu.exec(url) ?? []
   if (prefix === undefined || /\/\.\.?(?:\/|$)/.test(prefix) || Buffer.byteLength(prefix) > prefixBytesMax)
     throw refuse('url', `expected s3://bucket/prefix with a prefix of at most ${prefixBytesMax} bytes, or file:///path`)
-  refuseUnknown('s3', given.s3, ['accessKeyId', 'secretAccessKey', 'sessionToken', 'region', 'endpoint'])
+  refuseUnknownIn('s3', given.s3, ['accessKeyId', 'secretAccessKey', 'sessionToken', 'region', 'endpoint'])
   const s3 = s3From(env, given.s3)
   const { accessKeyId, secretAccessKey, sessionToken = 'none', region = 'none', endpoint = 'https://none' } = s3
   if (accessKeyId === undefined || secretAccessKey === undefined)

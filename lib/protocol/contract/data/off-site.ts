@@ -136,7 +136,8 @@ export interface Backups {
   /**
    * Sets or changes the schedule, after the leader has written to the target. The cluster stores the credentials and a key that is
    * derived from the passphrase. `warnings` name a session token, and a passphrase that does not open the last run.
-   * @throws ERR_SKEIN_STORAGE, ERR_SKEIN_PRECONDITION (a manager does not see the same directory)
+   * @throws ERR_SKEIN_STORAGE, ERR_SKEIN_PRECONDITION (a manager does not see the same directory, or another call has removed or
+   * moved the schedule meanwhile)
    */
   schedule(spec: BackupScheduleSpec, o?: Call): Promise<BackupSchedule & { readonly warnings: readonly string[] }>
   /** Starts a schedule that a restore has paused. It never removes the old cluster's runs. @throws ERR_SKEIN_NOT_FOUND, and as `schedule` */

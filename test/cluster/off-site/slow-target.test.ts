@@ -1,0 +1,55 @@
+/** Changes of the schedule while the leader waits for its target. */
+import t, { type Test } from 'tap'
+import { markerKey } from '../../../lib/features/backup/off-site/layout.js'
+import { S3StandIn, type Seen } from '../../support/s3-stand-in.js'
+import { eventually, startPeer } from '../support.js'
+
+const marks = ({ key }: Seen) => key.endsWith(markerKey)
+
+async function start(t: Test) {
+  const server = await S3StandIn.start(t)
+  const { backups } = await startPeer(t, { name: 'm1' })
+  return { server, backups, target: { url: 's3://vault/a', s3: server.s3, passphrase: 'correct horse' } }
+}
+
+for (const [during, method, removed] of [
+  ['an upload', 'PUT', 0],
+  ['the first removal', 'DELETE', 1],
+] as const)
+  t.test(`a longer retention that is set during ${during} saves the other runs`, async (t) => {
+    const { server, backups, target } = await start(t)
+    const names: string[] = []
+    while (names.length < 3) names.push((await backups.run(target)).name)
+    const held = server.hold((seen) => seen.method === method && !marks(seen))
+    await backups.schedule({ ...target, cron: '* * * * * *', keep: { last: 1, daily: 0, weekly: 0 } })
+    const release = await held
+    await backups.schedule({ ...target, keep: { last: 100 } })
+    release()
+    const isNew = ({ name }: { name: string }) => !names.includes(name)
+    await eventually('a second run begins', async () => (await backups.list()).filter(isNew).length >= 2)
+    t.equal((await backups.list()).filter((run) => !isNew(run)).length, 3 - removed)
+  })
+
+for (const url of [undefined, 's3://vault/b'])
+  t.test(`a slow call does not undo a later ${url === undefined ? 'removal' : 'move'} of the schedule`, async (t) => {
+    const { server, backups, target } = await start(t)
+    await backups.schedule(target)
+    const held = server.hold(marks)
+    const slow = backups.schedule(target)
+    const release = await held
+    await (url === undefined ? backups.unschedule() : backups.schedule({ ...target, url }))
+    release()
+    await t.rejects(slow, { code: 'ERR_SKEIN_PRECONDITION', message: /another call has removed/ })
+    t.equal((await backups.status()).schedule?.url, url)
+  })
+
+t.test("the leader's own calls end at their deadline, and change nothing", async (t) => {
+  const { server, backups, target } = await start(t)
+  const late = { code: 'ERR_SKEIN_STORAGE', message: /within the call's deadline/ }
+  await backups.schedule(target)
+  server.fault = marks
+  await t.rejects(backups.schedule({ ...target, keep: { last: 1 } }, { deadlineMs: 1_000 }), late)
+  server.fault = () => true
+  await t.rejects(backups.list({ deadlineMs: 1_000 }), late)
+  t.equal((await backups.status()).schedule?.keep.last, 3)
+})
