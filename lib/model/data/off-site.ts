@@ -1,5 +1,4 @@
 /** The schedule of off-site backups, and what the cluster remembers of their runs. Times are on the wall clock. Pure. */
-import { SkeinError } from '../../base/errors.js'
 import { nextCronMs } from '../apps/cron.js'
 
 /** How to reach an S3 server. A field that is left out comes from its environment variable. */
@@ -100,9 +99,4 @@ export function isOverdue(schedule: ScheduleRecord, { running, succeeded }: Back
 
 function timeAfter({ cron, timezone, sinceMs, isPaused }: ScheduleRecord, lastMs: number): number {
   return (isPaused ? undefined : nextCronMs(cron, timezone, Math.max(sinceMs, lastMs))) ?? Number.POSITIVE_INFINITY
-}
-
-export function scheduleOvertaken(): SkeinError {
-  const words = 'another call has removed the backup schedule or changed its target meanwhile; `skein backups schedule` shows it'
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'schedule' })
 }

@@ -36,7 +36,7 @@ export function offSiteHandlers(world: FeatureWorld, data: RunData): Handlers<ke
         const isNewest = facts.atMs > (store.view().backupHistory().good?.atMs ?? 0)
         if (isNewest) await submit([{ op: 'backups.record', history: { good: { run, ...facts }, saved } }], context)
       }),
-    ...scheduleHandlers(world),
+    ...scheduleHandlers(world, atLevel),
     'backups.list': async (_, context) => {
       const target = guardedTarget(world, scheduled(world).stored)
       return (await askInTime(world, target.url, context, (signal) => listRuns(target, signal))).map(shownRun)

@@ -6,17 +6,19 @@ import { withoutUndefined } from '../../../base/filled.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
 import type { FeatureWorld } from '../../../control/manager/feature-list.js'
 import { cronFault, defaultTimezone, timezoneFault } from '../../../model/apps/cron.js'
-import { type ScheduleRecord, scheduleDefaults, scheduleOvertaken } from '../../../model/data/off-site.js'
+import { type ScheduleRecord, scheduleDefaults } from '../../../model/data/off-site.js'
 import { invalidOption } from '../../../model/options.js'
-import type { BackupScheduleSpec, BackupTarget } from '../../../protocol/contract/data/off-site.js'
-import { levelReached } from '../../../protocol/store/level-reached.js'
+import { type BackupScheduleSpec, type BackupTarget, scheduleOvertaken } from '../../../protocol/contract/data/off-site.js'
 import { isRehearsal } from '../../../protocol/store/nouns/cluster/rebuild.js'
 import { idOfTarget, isDirectory, resolveTarget } from '../off-site/open-target.js'
 import { askInTime, guardedTarget, markTarget, scheduled, sealTarget, targetOf, unsealTarget } from './stored-target.js'
 
 type Rule = 'cron' | 'timezone' | 'keep'
 
-export function scheduleHandlers(world: FeatureWorld): Handlers<'backups.schedule' | 'backups.resume' | 'backups.unschedule'> {
+export function scheduleHandlers(
+  world: FeatureWorld,
+  atLevel: (context: CallContext) => Promise<unknown>,
+): Handlers<'backups.schedule' | 'backups.resume' | 'backups.unschedule'> {
   const [{ store, clock }, { submit, once }] = [world, world.writer]
   // Each change builds on the one before it. None waits for a target during its turn, because a target may hang.
   const changes = new Semaphore(1)
@@ -27,7 +29,7 @@ export function scheduleHandlers(world: FeatureWorld): Handlers<'backups.schedul
     'backups.schedule': ({ url, s3, salt, key, ...named }, context) =>
       once(context, async () => {
         refuseBadTimes(rulesAfter(named, undefined))
-        await levelReached(store, [{ op: 'backups.record', history: {} }], clock, { signal: context.signal })
+        await atLevel(context)
         const place = resolveTarget({ url, s3 }, {})
         const targetBefore = store.view().backupSchedule()?.target
         const sealed = sealTarget(world, { ...place, salt, key, marker: await mark(place, context) })

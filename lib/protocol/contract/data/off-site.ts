@@ -1,6 +1,7 @@
 /** Backups that leave the cluster. See docs/guides/backup.md. */
 
 import * as v from 'valibot'
+import { SkeinError } from '../../../base/errors.js'
 import type { Retention, S3Access } from '../../../model/data/off-site.js'
 import type { Call } from '../call.js'
 import { returns, verb } from '../define.js'
@@ -242,4 +243,10 @@ export const offSiteVerbs = {
     access: 'managers',
     keyRole: 'none',
   }),
+}
+
+/** @internal */
+export function scheduleOvertaken(): SkeinError {
+  const words = 'another call has removed the backup schedule or changed its target meanwhile; `skein backups schedule` shows it'
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'schedule' })
 }
