@@ -129,7 +129,7 @@ t.test('an upgrade from 0.5.0', { skip: serversObstacle() ?? withoutThirdRelease
     await killUpgradeAt(servers, /switching/)
     await killUpgradeAt(servers, /runs skein.*runs skein/s)
     t.match(await skein('server upgrade --yes'), { code: 0 })
-    t.equal(await versions(), '0.6.0,0.6.0,0.6.0')
+    t.equal(await versions(), '0.7.0,0.7.0,0.7.0')
     await eventually('the level rises', async () => (await skein('level show')).text === 'level 6\n')
     t.match(await skein('server upgrade'), { code: 0, text: /nothing changes/ })
   })
@@ -154,7 +154,7 @@ t.test('an upgrade from 0.5.0', { skip: serversObstacle() ?? withoutThirdRelease
     useBuild(servers, 'process.stdout.write = () => setTimeout(() => process.exit(1), 2000)')
     t.match(await skein('server upgrade --yes'), {
       code: 1,
-      text: /has ended after its start.*was switched back, and runs 0.6.0/s,
+      text: /has ended after its start.*was switched back, and runs 0.7.0/s,
     })
   })
 
