@@ -13,6 +13,8 @@ export type { BindMount, FilesMount, Mount, TmpfsMount, VolumeMount } from './mo
 export type { Retention, S3Access } from './model/data/off-site.js'
 export type { RestoreLeg, TransferKind, TransferPhase } from './model/data/transfer.js'
 export type { VolumeBackup } from './model/data/volume-backup.js'
+export type { NodeReason, NodeReasonCode } from './model/reasons/node.js'
+export type { PlacementObstacle, TaskReason } from './model/reasons/task.js'
 export type { Autoscale, AutoscaleMetric, AutoscaleQueue, ScalingObstacle } from './model/spec/autoscale.js'
 export type { HealthCheck, ReadyCheck } from './model/spec/health.js'
 export type { Schedule, ServiceMode } from './model/spec/mode.js'

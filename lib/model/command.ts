@@ -1,6 +1,7 @@
 /** What a log entry says besides its operations, and what applying it gives. The operations are in `protocol/store/nouns`. */
 
 import type { TaskState } from './tasks/task.js'
+import type { TaskStatus } from './tasks/task-status.js'
 import type { AuditFacts } from './tenants/audit.js'
 
 export interface CommandHead {
@@ -20,10 +21,9 @@ export interface CommandHead {
   readonly audit?: AuditFacts
 }
 
-export interface TaskObservation {
+export interface TaskObservation extends TaskStatus {
   readonly task: number
   readonly state: TaskState
-  readonly message: string
   readonly exitCode?: number
 }
 

@@ -1,7 +1,7 @@
 /**
  * model: the replicated objects as readonly data, and validation of input.
  *
- * May import: base (and valibot, in validate.ts alone). Must never know: who stores or sends them.
+ * May import: base, wire (and valibot, in validate.ts alone). Must never know: who stores or sends them.
  * Source: Docker Swarm's objects.
  * @module
  */

@@ -2,6 +2,8 @@
 
 import { assert } from '../base/assert.js'
 import { dataWords } from '../model/data/volume.js'
+import { parseObstacles } from '../model/legacy-text/tasks.js'
+import { describeTaskReason, type PlacementObstacle, type TaskReason } from '../model/reasons/task.js'
 import type { Resources } from '../model/spec/resources.js'
 import { formatClaim } from '../model/traffic/port.js'
 import type { VolumeHome } from '../protocol/store/nouns/volume/queries.js'
@@ -150,12 +152,40 @@ function reasonOf(tally: Tally, { spec }: Group): PlacementReason {
 }
 
 /** A one-line summary: `no suitable node: 3 nodes lack memory (need 64 MiB, most free 12 MiB); 1 node drained`. */
-export function summaryOf({ evaluated, reasons }: Pick<PlacementReport, 'evaluated' | 'reasons'>): string {
-  if (evaluated === 0) return 'no suitable node: the cluster has no nodes'
-  return `no suitable node: ${reasons.map(describeReason).join('; ')}`
+export function summaryOf(report: Pick<PlacementReport, 'evaluated' | 'reasons'>): string {
+  return describeTaskReason(unschedulableReason(report))
 }
 
-/** One reason in words, with its count. */
+export function unschedulableReason({ evaluated, reasons }: Pick<PlacementReport, 'evaluated' | 'reasons'>): TaskReason {
+  const detail = evaluated === 0 ? 'the cluster has no nodes' : reasons.map(describeReason).join('; ')
+  return { code: 'unschedulable', obstacles: [...new Set(reasons.map(obstacleOf))], detail }
+}
+
+function obstacleOf(reason: PlacementReason): PlacementObstacle {
+  switch (reason.kind) {
+    case 'down':
+    case 'unknown':
+    case 'drained':
+    case 'paused':
+    case 'degraded':
+      return `node-${reason.kind}`
+    case 'release':
+      return 'node-outdated'
+    case 'runtime':
+      return parseObstacles(reason.obstacle)[0] ?? 'driver'
+    case 'with':
+    case 'apartFrom':
+      return 'affinity'
+    case 'maxPerNode':
+      return 'max-per-node'
+    case 'generic':
+      return 'generic-resource'
+    default:
+      return reason.kind
+  }
+}
+
+/** One reason in words, with its count. Clients before 0.7.0 parse the phrases that `parseObstacles` knows. */
 export function describeReason(reason: PlacementReason): string {
   const nodes = reason.nodes === 1 ? '1 node' : `${reason.nodes} nodes`
   const lack = reason.nodes === 1 ? 'lacks' : 'lack'

@@ -3,8 +3,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { gateOf } from '../../lib/control/orchestrator/index.js'
 import { keptRows } from '../../lib/features/backup/kept-rows.js'
-import { dataWaitWords } from '../../lib/model/data/volume.js'
-import { neverStartedMessage, type Task } from '../../lib/model/tasks/task.js'
+import type { Task } from '../../lib/model/tasks/task.js'
 import { boundVolumesOfTask } from '../../lib/protocol/store/nouns/volume/queries.js'
 import { packRow, unpackRow } from '../../lib/protocol/store/row-codec.js'
 import { reportKeyOf, summaryOf } from '../../lib/scheduler/index.js'
@@ -67,7 +66,7 @@ t.test('a task that is stopped before it is prepared leaves no binding', async (
   const { cluster } = clusterOfThree()
   const db = cluster.service('db', shape(1, ['data']))
   cluster.plan()
-  cluster.observe(cluster.tasks(db)[0] as Task, 'shutdown', neverStartedMessage)
+  cluster.observe(cluster.tasks(db)[0] as Task, 'shutdown', 'stopped before it started')
   t.same([...cluster.tables.volumes()], [])
 })
 
@@ -191,7 +190,7 @@ t.test('a task waits for its data as long as it takes, and fails no rollout', as
   cluster.update(db, shape(1, ['data', 'more']))
   cluster.plan()
   const { handle } = cluster.tasks(db).at(-1) as Task
-  cluster.observe(cluster.tables.task(handle) as Task, 'preparing', `${dataWaitWords}the volume more is missing`)
+  cluster.observe(cluster.tables.task(handle) as Task, 'preparing', `waits for its data: the volume more is missing`)
   for (const passedMs of [1_000, 3_600_000]) {
     cluster.nowMs += passedMs
     cluster.plan()
@@ -218,7 +217,7 @@ t.test('a service behind a dependency that waits for its data is stuck, and give
   const db = cluster.service('db', shape(1, ['data']))
   const web = cluster.service('web', { ...shape(1, []), dependsOn: [{ service: 'db' }] })
   cluster.plan()
-  cluster.observe(cluster.tasks(db)[0] as Task, 'preparing', `${dataWaitWords}it is missing`)
+  cluster.observe(cluster.tasks(db)[0] as Task, 'preparing', `waits for its data: it is missing`)
   const [service, spec] = [cluster.tables.service(web), cluster.tables.spec(web, 1)]
   assert(service && spec)
   t.match(gateOf(cluster.tables, service, spec), { isStuck: true, reason: /and db waits for its data: it is missing$/ })

@@ -3,7 +3,6 @@ import { once } from 'node:events'
 import t from 'tap'
 import { deferred } from '../../lib/base/async/deferred.js'
 import { inlineDriver, type RuntimeDriver } from '../../lib/index.js'
-import { evictedWords } from '../../lib/model/tasks/task.js'
 import type { ExecOptions } from '../../lib/model/tasks/task-io.js'
 import type { UnitEnd } from '../../lib/runtime/drivers/driver.js'
 import { blamed } from '../../lib/runtime/drivers/probe-failure.js'
@@ -32,7 +31,7 @@ async function setUp(t: Teardown, size = { managers: 1 }) {
     prepare: async (task, signal) => {
       const unit = await inline.prepare(task, signal)
       const [wait, evicted] = [unit.wait.bind(unit), deferred<UnitEnd>()]
-      far.evict = () => evicted.resolve({ code: 137, why: `${evictedWords}a drain` })
+      far.evict = () => evicted.resolve({ code: 137, why: `evicted: a drain` })
       return Object.assign(unit, {
         wait: () => Promise.race([wait(), evicted.promise]),
         exec: (_: unknown, options: ExecOptions) => far.exec(options),

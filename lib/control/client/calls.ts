@@ -11,6 +11,7 @@ import { readParams } from '../../protocol/contract/read-params.js'
 import type { ServiceLogOptions } from '../../protocol/contract/services.js'
 import type { Goal } from '../../protocol/contract/watch.js'
 import { follow } from './follow/follow.js'
+import { withReasons } from './with-reasons.js'
 
 export type Calls = ReturnType<typeof callsOver>
 
@@ -21,7 +22,8 @@ export interface ClientWorld extends Calls {
   readonly cluster: Cluster
 }
 
-export function callsOver(caller: ControlCaller, clock: Clock, warnings: OptionWarnings) {
+export function callsOver(connection: ControlCaller, clock: Clock, warnings: OptionWarnings) {
+  const caller = withReasons(connection)
   const checkWait = (name: string, o: WaitingCall | undefined): void =>
     warnings.flag(name, 'wait', o?.wait, 'the call does not wait')
   // Parameters are validated before they travel, so that an error names the public call. The function is async so that invalid

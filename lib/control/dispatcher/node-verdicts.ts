@@ -11,7 +11,10 @@
  */
 
 import { earlier } from '../../base/clock.js'
-import { diedNodeMessage, lateDeath, leftNodeMessage, type Node, type NodeState } from '../../model/nodes/node.js'
+import { legacyNodeText } from '../../model/legacy-text/nodes.js'
+import { lateDeathMs, type Node, type NodeState } from '../../model/nodes/node.js'
+import { hasNodeReason } from '../../model/nodes/node-status.js'
+import type { NodeReasonCode } from '../../model/reasons/node.js'
 import type { Evidence } from '../../overlay/transport/transport.js'
 import { graceMs, type HeartbeatSettings, lostAfterMs, provenDeadMs } from './heartbeat.js'
 
@@ -84,21 +87,11 @@ const settledMs = 200
 /** A node that membership reports as alive, but that has no working session, is down after this time. */
 export const sessionlessMs = 300_000
 
-const messages = {
-  ready: 'ready',
-  silent: 'no heartbeat',
-  paused: 'its machine answers, its process does not',
-  sessionless: 'alive, but without a session',
-  dead: diedNodeMessage,
-  failed: 'given up by other members',
-  left: leftNodeMessage,
-  held: 'silent together with many others: nothing is moved until it is clear who is cut off',
-} as const
-
 /** The verdict on one node before the brake is applied. */
 interface Finding {
   readonly state: NodeState | 'same'
-  readonly message: string
+  /** Absent if the state stays the same. */
+  readonly reason?: NodeReasonCode
   /** True if silence is the only evidence. Only such nodes count towards the brake and are held by it. */
   readonly isSilence: boolean
   readonly nextMs: number | undefined
@@ -121,7 +114,7 @@ export function judgeNodes({ nodes, signs, settings, nowMs, listenUntilMs }: Ver
     silent++
     const silentMs = its.silentFromMs + graceMs(settings)
     lastSilentMs = Math.max(lastSilentMs, silentMs)
-    if (node.message === messages.held) lastHeldMs = Math.max(lastHeldMs, silentMs)
+    if (hasNodeReason(node, 'possible-partition')) lastHeldMs = Math.max(lastHeldMs, silentMs)
   }
   const areTogether = silent >= brakeNodesMin && silent * brakeOneIn >= up
   // Held nodes stay held while others return. Otherwise the last few would fall below the threshold and be marked down.
@@ -130,23 +123,23 @@ export function judgeNodes({ nodes, signs, settings, nowMs, listenUntilMs }: Ver
   const held: string[] = []
   let wakeAtMs: number | undefined
   for (const { node, found } of findings) {
-    let { state, message } = found
-    const wasHeld = node.message === messages.held
+    let { state, reason = 'ready' } = found
+    const wasHeld = hasNodeReason(node, 'possible-partition')
     const untilMs = wasHeld ? Math.max(holdUntilMs.all, holdUntilMs.held) : holdUntilMs.all
     const isHeld = found.isSilence && nowMs < untilMs
     if (isHeld) {
       if (state === 'down') held.push(node.id)
       state = 'degraded'
-      message = messages.held
+      reason = 'possible-partition'
       wakeAtMs = earlier(wakeAtMs, untilMs)
     }
     wakeAtMs = earlier(wakeAtMs, found.nextMs)
     // An `unknown` node is already treated as degraded, so keep that state until the node would be down.
     const isUnheard = state === 'degraded' && node.state === 'unknown' && found.state !== 'down'
     // Update the record when the reason for `degraded` changes, because operators read it.
-    const isSaid = state !== 'degraded' || message === node.message
+    const isSaid = state !== 'degraded' || hasNodeReason(node, reason)
     const isSame = state === 'same' || isUnheard || (state === node.state && isHeld === wasHeld && isSaid)
-    if (!isSame) changes.push({ node: node.id, state: state as NodeState, message })
+    if (!isSame) changes.push({ node: node.id, state: state as NodeState, message: legacyNodeText[reason] })
   }
   return { changes, wakeAtMs, held }
 }
@@ -189,26 +182,25 @@ function findingOf(given: Signs, settings: HeartbeatSettings, nowMs: number, lis
     // A node that leaves closes its link. If the link is still open the report may be false, so wait for the next heartbeat.
     const atMs =
       session === 'registered' && signs.ended === undefined ? silentFromMs + 1.5 * settings.heartbeatMs : member.sinceMs
-    if (nowMs >= atMs) return certain('down', messages.left)
-    return { state: 'same', message: '', isSilence: false, nextMs: atMs }
+    if (nowMs >= atMs) return certain('down', 'left')
+    return { state: 'same', isSilence: false, nextMs: atMs }
   }
-  if (nowMs < listenUntilMs) return { state: 'same', message: '', isSilence: false, nextMs: listenUntilMs }
+  if (nowMs < listenUntilMs) return { state: 'same', isSilence: false, nextMs: listenUntilMs }
   const deadAtMs = deathAtMs(signs, settings, isHeardSince)
-  if (deadAtMs !== undefined && nowMs >= deadAtMs) return certain('down', deathMessage(given, nowMs))
+  if (deadAtMs !== undefined && nowMs >= deadAtMs) return certain('down', deathReason(given, nowMs))
   const quiet = silenceOf(signs, settings, nowMs)
   const nextMs = earlier(deadAtMs, quiet.nextMs)
   if (member?.state === 'failed' && !isHeardSince(member.sinceMs)) {
     // Several accusers rule out a fault of the leader's own link. The brake still applies unless the host refused a dial.
     const atMs = member.isRefused ? member.sinceMs + settings.heartbeatMs : lostAtMs(signs, member, settings)
     const isCredible = member.accusers >= 2
-    if (isCredible && nowMs >= atMs) return { state: 'down', message: messages.failed, isSilence: !member.isRefused, nextMs }
+    if (isCredible && nowMs >= atMs) return { state: 'down', reason: 'unreachable', isSilence: !member.isRefused, nextMs }
     const state = quiet.state === 'down' ? 'down' : 'degraded'
-    return { ...quiet, state, message: messages.failed, nextMs: earlier(isCredible ? atMs : undefined, nextMs) }
+    return { ...quiet, state, reason: 'unreachable', nextMs: earlier(isCredible ? atMs : undefined, nextMs) }
   }
   if (quiet.state === 'same' && member?.state === 'degraded' && heardMs <= member.sinceMs)
-    return { state: 'degraded', message: messages.paused, isSilence: false, nextMs }
-  if (quiet.state === 'same' && session === 'registered')
-    return { state: 'ready', message: messages.ready, isSilence: false, nextMs }
+    return { state: 'degraded', reason: 'process-unresponsive', isSilence: false, nextMs }
+  if (quiet.state === 'same' && session === 'registered') return { state: 'ready', reason: 'ready', isSilence: false, nextMs }
   return { ...quiet, nextMs }
 }
 
@@ -235,9 +227,9 @@ function deathAtMs(
 }
 
 /** The time that a new leader has waited for a dead node counts towards the wait for that node's containers. */
-function deathMessage({ session, heardMs, member }: Signs, nowMs: number): string {
-  const hasWaited = member?.state === 'failed' && nowMs - Math.max(member.sinceMs, heardMs) >= lateDeath.afterMs
-  return session === 'expected' && hasWaited ? lateDeath.message : messages.dead
+function deathReason({ session, heardMs, member }: Signs, nowMs: number): NodeReasonCode {
+  const hasWaited = member?.state === 'failed' && nowMs - Math.max(member.sinceMs, heardMs) >= lateDeathMs
+  return session === 'expected' && hasWaited ? 'died-earlier' : 'died'
 }
 
 /** The verdict from silence alone: unchanged within the grace period, then degraded, and down after the pause tolerance. */
@@ -245,16 +237,16 @@ function silenceOf({ session, silentFromMs, member }: Signs, settings: Heartbeat
   const degradedAtMs = silentFromMs + graceMs(settings)
   const isAlive = member?.state === 'alive' && nowMs - member.heardMs < settings.pauseToleranceMs
   const downAtMs = silentFromMs + (isAlive ? sessionlessMs : Math.max(settings.pauseToleranceMs, graceMs(settings)))
-  if (nowMs < degradedAtMs) return { state: 'same', message: '', isSilence: false, nextMs: degradedAtMs }
+  if (nowMs < degradedAtMs) return { state: 'same', isSilence: false, nextMs: degradedAtMs }
   // A silent session counts towards the brake even if membership reports the node alive. A live node without a session may only
   // be waiting to register.
   const isSilence = !isAlive || session === 'registered'
-  if (nowMs >= downAtMs) return { state: 'down', message: messages.silent, isSilence, nextMs: undefined }
-  if (!isAlive) return { state: 'degraded', message: messages.silent, isSilence, nextMs: downAtMs }
+  if (nowMs >= downAtMs) return { state: 'down', reason: 'no-heartbeat', isSilence, nextMs: undefined }
+  if (!isAlive) return { state: 'degraded', reason: 'no-heartbeat', isSilence, nextMs: downAtMs }
   const believedUntilMs = (member?.heardMs ?? nowMs) + settings.pauseToleranceMs
-  return { state: 'degraded', message: messages.sessionless, isSilence, nextMs: Math.min(downAtMs, believedUntilMs) }
+  return { state: 'degraded', reason: 'no-session', isSilence, nextMs: Math.min(downAtMs, believedUntilMs) }
 }
 
-function certain(state: NodeState, message: string): Finding {
-  return { state, message, isSilence: false, nextMs: undefined }
+function certain(state: NodeState, reason: NodeReasonCode): Finding {
+  return { state, reason, isSilence: false, nextMs: undefined }
 }

@@ -31,8 +31,7 @@ export function findInRows(rows: Iterable<ObservedRow>, view: View): readonly Ta
   for (const { owner, key, value } of rows) {
     const task = view.taskById(key)
     if (task === undefined || task.node !== owner || !canAdvance(task.observed, value.state)) continue
-    const { state, message, exitCode } = value
-    updates.push({ task: task.handle, state, message, ...(exitCode !== undefined && { exitCode }) })
+    updates.push({ task: task.handle, ...value })
   }
   return updates
 }

@@ -6,9 +6,10 @@ import { SkeinError } from '../../base/errors.js'
 import type { Random } from '../../base/random.js'
 import { isRefused } from '../../model/cluster.js'
 import type { TaskObservation } from '../../model/command.js'
+import { legacyNodeText } from '../../model/legacy-text/nodes.js'
 import { levelOf } from '../../model/level.js'
 import { checkNodeDescription } from '../../model/nodes/check-node.js'
-import { keptNodeMessage, type NodeDescription, stoppedNodeMessage } from '../../model/nodes/node.js'
+import type { NodeDescription } from '../../model/nodes/node.js'
 import { changesHealth, isDelayed } from '../../model/spec/health.js'
 import { canAdvance, type TaskState, taskId } from '../../model/tasks/task.js'
 import type { Evidence } from '../../overlay/transport/transport.js'
@@ -23,6 +24,7 @@ import {
   type TaskReport,
 } from '../../protocol/contract/peers/session.js'
 import type { Rows, TaskRow } from '../../protocol/contract/peers/worker-rows.js'
+import { taskRowOf } from '../../protocol/contract/peers/worker-rows.js'
 import type { Op } from '../../protocol/store/command.js'
 import type { Change, Store } from '../../protocol/store/index.js'
 import { AssignmentFeed, type OpenSecret } from './assignments.js'
@@ -74,8 +76,6 @@ interface Stream {
 
 /** The deadline of the dispatcher's proposals. A proposal that misses it counts as failed and is retried. */
 const proposeMs = 5_000
-/** Longest message of a task in the log: a thousand reports fit one command with room to spare. */
-const messageLengthMax = 300
 /** Descriptions are large; this many fit one command. */
 const nodesPerProposal = 100
 
@@ -152,7 +152,7 @@ export class Term {
       if (state === 'down') continue
       this.#sessions.expect(id, clock.now())
       if (state === 'ready' && membership?.member(id)?.state !== 'alive')
-        unheard.push([id, { op: 'node.status', id, state: 'unknown', message: 'the new leader has not heard of it yet' }])
+        unheard.push([id, { op: 'node.status', id, state: 'unknown', message: legacyNodeText['new-leader'] }])
     }
     this.#nodes.add(unheard).catch(() => {
       // The nodes then stay recorded as ready, but their silence is still detected.
@@ -201,7 +201,7 @@ export class Term {
       op: 'node.status',
       id: node,
       state: 'ready',
-      message: 'ready',
+      message: legacyNodeText.ready,
       description: this.#recordable(node, session, checked),
       address,
     }
@@ -240,7 +240,9 @@ export class Term {
       }
       const description = this.#recordable(id, session, whole)
       // After a failure the node's next registration brings the fields. Until then the node rejects what it cannot run.
-      this.#nodes.add([[id, { op: 'node.status', id, state: 'ready', message: 'ready', description }]]).catch(() => {})
+      this.#nodes
+        .add([[id, { op: 'node.status', id, state: 'ready', message: legacyNodeText.ready, description }]])
+        .catch(() => {})
     }
   }
 
@@ -302,7 +304,8 @@ export class Term {
     const view = this.#world.store.view()
     const forget: string[] = []
     const updates: [number, TaskObservation][] = []
-    for (const { id, state, message, exitCode } of reports) {
+    for (const report of reports) {
+      const { id, state } = report
       if (!workerStates.has(state)) {
         throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', `report of ${id}: a worker may not report the state ${state}`, {
           path: 'reports.state',
@@ -314,13 +317,11 @@ export class Term {
         forget.push(id)
         continue
       }
+      const update = { task: task.handle, ...taskRowOf(report) }
       // Older managers would skip a change of health, and their tables would diverge.
-      const level = isDelayed(task) || isDelayed({ message }) ? 5 : 3
-      const isHealthChange =
-        levelOf(view.cluster) >= level && changesHealth({ state: task.observed, message: task.message }, { state, message })
-      if (!canAdvance(task.observed, state) && !isHealthChange) continue
-      const update = { task: task.handle, state, message: message.slice(0, messageLengthMax) }
-      updates.push([task.handle, exitCode === undefined ? update : { ...update, exitCode }])
+      const level = isDelayed(task) || isDelayed(update) ? 5 : 3
+      const isHealthChange = levelOf(view.cluster) >= level && changesHealth(task, update)
+      if (canAdvance(task.observed, state) || isHealthChange) updates.push([task.handle, update])
     }
     return { updates, forget }
   }
@@ -331,7 +332,15 @@ export class Term {
     this.#wake(node)
     try {
       await this.#nodes.add([
-        [node, { op: 'node.status', id: node, state: 'down', message: tasks === 'keep' ? keptNodeMessage : stoppedNodeMessage }],
+        [
+          node,
+          {
+            op: 'node.status',
+            id: node,
+            state: 'down',
+            message: legacyNodeText[tasks === 'keep' ? 'stopped-keeping-tasks' : 'stopped'],
+          },
+        ],
       ])
     } catch (error) {
       // The node is still recorded as up, so let the usual silence detection mark it down.

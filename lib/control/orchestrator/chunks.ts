@@ -59,7 +59,8 @@ function bytesPerTask(op: Op): number {
     case 'tasks.remove':
       return 5
     case 'tasks.observe':
-      return op.updates.reduce((most, { message }) => Math.max(most, 32 + 3 * message.length), 0)
+      // A reason repeats at most the message.
+      return op.updates.reduce((most, { message, reason }) => Math.max(most, (32 + 3 * message.length) * (reason ? 2 : 1)), 0)
     default:
       return 0
   }

@@ -9,7 +9,8 @@ import type { TaskObservation } from '../../model/command.js'
 import { type GenericNeeds, scarceKindOf } from '../../model/nodes/generic.js'
 import type { Node } from '../../model/nodes/node.js'
 import { addResources, fits, noResources, type Resources, subtractResources } from '../../model/spec/resources.js'
-import { displacedMessage, isTerminal, type Task } from '../../model/tasks/task.js'
+import { isTerminal, type Task } from '../../model/tasks/task.js'
+import { taskStatus } from '../../model/tasks/task-status.js'
 import type { Op } from '../../protocol/store/command.js'
 import type { View } from '../../protocol/store/view.js'
 import { maySuit, type SpecReader, specReader } from '../../scheduler/index.js'
@@ -80,7 +81,7 @@ function beyondGeneric(node: Node, tasks: readonly Task[], specOf: SpecReader): 
 }
 
 function rejection({ handle }: Task): TaskObservation {
-  return { task: handle, state: 'rejected', message: displacedMessage }
+  return { task: handle, state: 'rejected', ...taskStatus({ code: 'displaced' }) }
 }
 
 /** Picks tasks that reserve an overcommitted resource, newest first, until the remaining tasks fit. */

@@ -1,19 +1,25 @@
 /** Explains why a running task is not updated when no node can take the new version. Pure. */
-import { isTerminal, notReplacedWords, type Task } from '../../model/tasks/task.js'
+
+import type { TaskReason } from '../../model/reasons/task.js'
+import { isTerminal, type Task } from '../../model/tasks/task.js'
 import type { View } from '../../protocol/store/view.js'
 import { obstacleFor, summaryOf } from '../../scheduler/index.js'
 import { freshnessOf } from './update.js'
 import { ViewCache } from './view-cache.js'
 
-/** Returns a human-readable reason, or undefined if the task is current or can be replaced. */
-export function heldUpdate(view: View, task: Task): string | undefined {
+/** Undefined if the task is current or can be replaced. */
+export function heldUpdate(view: View, task: Task): TaskReason | undefined {
   if (isTerminal(task.observed) || task.desired !== 'running' || task.node === undefined) return undefined
   const freshness = freshnessOf(view, task.service)
   if (freshness === undefined || freshness.isCurrent(task) || freshness.canReplace(task)) return undefined
   const obstacle = obstacleOf(view, task.service)
+  if (obstacle === undefined) return undefined
   const rule = task.specVersion === view.service(task.service)?.specVersion ? freshness.brokenRule(task) : undefined
-  const follows = rule && `cannot ${rule.kind === 'with' ? 'follow' : 'move away from'} ${rule.service}`
-  return obstacle && `${follows ?? notReplacedWords}: ${obstacle}`
+  if (rule === undefined) return { code: 'update-blocked', detail: obstacle }
+  return {
+    code: 'move-blocked',
+    detail: `cannot ${rule.kind === 'with' ? 'follow' : 'move away from'} ${rule.service}: ${obstacle}`,
+  }
 }
 
 const cache = new ViewCache<string | undefined>()

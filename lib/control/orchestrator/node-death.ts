@@ -2,7 +2,8 @@
  * Delays a task that may be killing its nodes, for example by exhausting their memory or by throwing inside the peer's process.
  * Tasks that merely ran on failing nodes must still move at once, so a delay needs evidence against the task. Pure.
  */
-import { keptNodeMessage, type Node, stoppedNodeMessage } from '../../model/nodes/node.js'
+import type { Node } from '../../model/nodes/node.js'
+import { hasNodeReason } from '../../model/nodes/node-status.js'
 import type { ResolvedServiceSpec } from '../../model/spec/service.js'
 import { endedWithNode, isTerminal, settledMs, type Task } from '../../model/tasks/task.js'
 import type { View } from '../../protocol/store/view.js'
@@ -36,7 +37,7 @@ export function diedWithNode(view: View, task: Task): boolean {
   // A task that was still waiting to start cannot have killed the node, or its engine.
   if (isTerminal(task.observed)) return endedWithNode(task) && (task.startAfterMs ?? 0) <= task.observedAtMs
   const node = nodeOf(view, task)
-  if (node?.state !== 'down' || node.message === stoppedNodeMessage || node.message === keptNodeMessage) return false
+  if (node?.state !== 'down' || hasNodeReason(node, 'stopped', 'stopped-keeping-tasks')) return false
   return task.desired !== 'ready' && (task.startAfterMs ?? 0) <= node.stateAtMs
 }
 

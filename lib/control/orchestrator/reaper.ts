@@ -7,6 +7,7 @@ import { earlier } from '../../base/clock.js'
 import { defaultClusterSettings } from '../../model/cluster.js'
 import type { ResolvedServiceSpec } from '../../model/spec/service.js'
 import { isTerminal, settledMs, type Task } from '../../model/tasks/task.js'
+import { taskStatus } from '../../model/tasks/task-status.js'
 import type { View } from '../../protocol/store/view.js'
 import { speaksAgainstNode } from '../../scheduler/index.js'
 import { fencedInMs, noSilence, type Silence } from './fencing.js'
@@ -132,8 +133,8 @@ function planOrphans(view: View, id: string, nowMs: number, silence: Silence): P
   const fencedInMsOf = (task: Task): number => fencedInMs(view, task, silence)
   const over = tasks.filter((task) => fencedInMsOf(task) === 0)
   const leftMs = tasks.reduce((most, task) => Math.max(most, fencedInMsOf(task)), 0)
-  const message = `node ${node.name} has been down for 24 hours`
-  const updates = over.map(({ handle }) => ({ task: handle, state: 'orphaned' as const, message }))
+  const status = taskStatus({ code: 'node-lost', detail: `node ${node.name} has been down for 24 hours` })
+  const updates = over.map(({ handle }) => ({ task: handle, state: 'orphaned' as const, ...status }))
   return {
     ops: updates.length > 0 ? [{ op: 'tasks.observe', updates }] : [],
     wakeAtMs: leftMs > 0 ? nowMs + leftMs : undefined,

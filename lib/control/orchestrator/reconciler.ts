@@ -8,6 +8,7 @@ import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { type BackoffOptions, backoffMs } from '../../base/backoff.js'
 import { type Clock, earlier } from '../../base/clock.js'
 import { isSkeinError, messageOf } from '../../base/errors.js'
+import { taskText } from '../../model/tasks/task-status.js'
 import type { Op } from '../../protocol/store/command.js'
 import type { View } from '../../protocol/store/view.js'
 import { type PlacementReport, placementSteps, reportKeyOf, summaryOf } from '../../scheduler/index.js'
@@ -126,7 +127,7 @@ export class Reconciler {
     const deaths = deathsText(view(), record, time.now())
     if (deaths === undefined) return waits
     const report = this.why(task)
-    return `${deaths}; ${waits ?? (report === undefined ? record.message : summaryOf(report))}`
+    return `${deaths}; ${waits ?? (report === undefined ? taskText(record) : summaryOf(report))}`
   }
 
   get #isStopped(): boolean {

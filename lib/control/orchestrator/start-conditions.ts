@@ -10,6 +10,7 @@ import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import { openCanaryOf } from '../../model/tasks/canary.js'
 import { hasEnded, isProven, isUnderWay } from '../../model/tasks/rollout.js'
 import type { Task } from '../../model/tasks/task.js'
+import { taskText } from '../../model/tasks/task-status.js'
 import type { View } from '../../protocol/store/view.js'
 import { desiredOf, isIdle } from './global.js'
 import { preDeployGate } from './jobs/pre-deploy.js'
@@ -64,7 +65,7 @@ function dependencyGate(view: View, waiting: Service, { service: name, condition
   const run = runOf(view, other)
   if (run === undefined) return { state: 'wait', reason: `waits for the first run of ${name}`, isStuck: true }
   const [task] = run.failed
-  if (task !== undefined) return { state: 'failed', reason: `its dependency ${name} failed: ${task.message}`, task }
+  if (task !== undefined) return { state: 'failed', reason: `its dependency ${name} failed: ${taskText(task)}`, task }
   if (run.overdue !== undefined) return { state: 'failed', reason: `its dependency ${name} failed: ${run.overdue.why}` }
   if (wasRolledBackDuring(other, waiting)) return { state: 'failed', reason: `its dependency ${name} was rolled back` }
   if (condition === 'service_completed_successfully' && run.spec.restart.when === 'any') {
@@ -72,7 +73,7 @@ function dependencyGate(view: View, waiting: Service, { service: name, condition
   }
   const reason = `waits for ${name} to ${goals[condition]}`
   const held = waitingForData(view, other)
-  if (held !== undefined) return { state: 'wait', reason: `${reason}, and ${name} ${held.message}`, isStuck: true }
+  if (held !== undefined) return { state: 'wait', reason: `${reason}, and ${name} ${taskText(held)}`, isStuck: true }
   const canaryOf = canaryAhead(view, run, seen)
   if (canaryOf !== undefined) return { state: 'wait', reason: `waits for the promotion of ${canaryOf}`, canaryOf }
   // The dependency's new version may still be rolled back. Its own deadline ends this wait.
@@ -83,7 +84,7 @@ function dependencyGate(view: View, waiting: Service, { service: name, condition
   // No node ends a task that is not ready, so only the waiting service's deadline ends this wait.
   const [unready] = unreadyTasksOf(view, other.id)
   if (unready !== undefined)
-    return { state: 'wait', reason: `${reason}, and ${name}.${unready.slot} is ${unready.message}`, isStuck: true }
+    return { state: 'wait', reason: `${reason}, and ${name}.${unready.slot} is ${taskText(unready)}`, isStuck: true }
   return { state: 'wait', reason, isStuck: isHopeless(ahead) || isTroubled(view, run) }
 }
 
@@ -115,7 +116,7 @@ function wasRolledBackDuring({ rollout }: Service, { rollout: waiting }: Service
 /** Such a task has no deadline, so only an operator ends its wait. */
 function waitingForData(view: View, { id }: Service): Task | undefined {
   for (const slot of view.taskCounts(id).unsteady) {
-    for (const task of view.tasksOfSlot(id, slot)) if (task.observed === 'preparing' && waitsForData(task.message)) return task
+    for (const task of view.tasksOfSlot(id, slot)) if (task.observed === 'preparing' && waitsForData(task)) return task
   }
   return undefined
 }

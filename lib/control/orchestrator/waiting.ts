@@ -22,7 +22,7 @@ export function waitsFor(view: View, task: Task, silence: Silence, nowMs: number
   if (task.observed === 'pending' && task.desired === 'running') return parkedText(view, task)
   if (task.desired !== 'ready' || isTerminal(task.observed)) return undefined
   // Every delay ends by itself, but this wait needs the remedy that the task's message gives.
-  if (task.observed === 'preparing' && waitsForData(task.message)) return undefined
+  if (task.observed === 'preparing' && waitsForData(task)) return undefined
   const before = [...view.tasksOfSlot(task.service, task.slot)].filter(({ generation }) => generation < task.generation)
   if (before.some((each) => isServing(each) && !nodeIsGone(view, each))) return 'waits for its turn to replace the task before it'
   const [unfenced] = before

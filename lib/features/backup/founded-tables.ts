@@ -7,9 +7,9 @@ import { releaseLevel } from '../../base/version.js'
 import { type Cluster, type ClusterSettings, defaultClusterSettings } from '../../model/cluster.js'
 import { lostBinding } from '../../model/data/rebuild.js'
 import { dataOf, isPath, marksLevel, unknownNode, type VolumeBinding } from '../../model/data/volume.js'
+import { legacyNodeText } from '../../model/legacy-text/nodes.js'
 import type { Access, NodeCertificate } from '../../model/nodes/access.js'
 import type { Node } from '../../model/nodes/node.js'
-import { restoredNodeMessage } from '../../model/nodes/restored-node.js'
 import { applyCommand } from '../../protocol/store/apply.js'
 import type { Restoring } from '../../protocol/store/backup-rule.js'
 import type { Op } from '../../protocol/store/command.js'
@@ -185,6 +185,6 @@ function foundingOps(
 function waitingNode({ name, labels, availability }: Node, id: string): readonly Op[] {
   return [
     { op: 'node.create', id, name, role: 'worker', raftId: undefined, availability, labels, address: '', isEphemeral: true },
-    { op: 'node.status', id, state: 'down', message: restoredNodeMessage },
+    { op: 'node.status', id, state: 'down', message: legacyNodeText.restored },
   ]
 }

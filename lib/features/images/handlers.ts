@@ -9,11 +9,12 @@ import type { ControlWorld } from '../../control/manager/api/world.js'
 import type { Writer } from '../../control/manager/api/writer.js'
 import { slotsComingTo } from '../../control/orchestrator/volumes/targets.js'
 import { blobsLevel } from '../../model/data/blob.js'
-import { loginIdOf, loginPlaceOf, parseImage, parseRegistry, pullingWords } from '../../model/data/image.js'
+import { loginIdOf, loginPlaceOf, parseImage, parseRegistry } from '../../model/data/image.js'
 import { nodeLevelOf } from '../../model/level.js'
 import type { Node } from '../../model/nodes/node.js'
 import { newServiceSpec } from '../../model/spec/new-spec.js'
 import { rank, type Task } from '../../model/tasks/task.js'
+import { taskStatus } from '../../model/tasks/task-status.js'
 import { inNamespace, sees, type Visibility } from '../../model/tenants/namespace.js'
 import { scopeOf } from '../../model/tenants/scope.js'
 import { invalid } from '../../model/validate.js'
@@ -49,8 +50,8 @@ export function imageHandlers(world: ControlWorld, { submit, once }: Writer): Ha
     },
     'images.progress': async ({ ref, image, words, tenant }, context) => {
       const tasks = tasksAwaiting(store.view(), ref, image, tenant).map(({ handle }) => handle)
-      if (tasks.length > 0)
-        await submit([{ op: 'tasks.progress', tasks, message: `${pullingWords}${image.split('@')[0]}: ${words}` }], context)
+      const status = taskStatus({ code: 'pulling-image', detail: `${image.split('@')[0]}: ${words}` })
+      if (tasks.length > 0) await submit([{ op: 'tasks.progress', tasks, ...status }], context)
       return null
     },
     'builds.start': async ({ node: asked, settings, registries, store: mayStore }, { requestId, deadlineMs, namespace }) => {

@@ -5,6 +5,7 @@ import type { FeatureWorld } from '../../control/manager/feature-list.js'
 import type { End } from '../../control/manager/problem-answer.js'
 import type { Facts } from '../../control/manager/problem-facts.js'
 import type { Node } from '../../model/nodes/node.js'
+import { describeTaskReason } from '../../model/reasons/task.js'
 import type { ProblemList } from '../../protocol/contract/insight/problems.js'
 import type { UsageWatch } from '../usage/usage-watch.js'
 import { type Audience, type Dated, findAll, listFor } from './list.js'
@@ -118,7 +119,7 @@ export class ProblemCollector {
   }
 
   #find(): readonly Dated[] {
-    const { clock, store, node: self, load, pendingWhy, waitsFor, voters, usage } = this.#world
+    const { clock, store, node: self, load, pendingReason, waitsFor, voters, usage } = this.#world
     const [view, nowMs, wallMs, isSilent] = [store.view(), store.time.peek(), clock.wallMs(), this.#silence()]
     const { all } = voters()
     // A link outlives a frozen peer for a while, so the count of links is too high.
@@ -132,7 +133,11 @@ export class ProblemCollector {
       leaderlessSinceMs: this.isLed ? undefined : (this.#leaderlessSinceMs ?? wallMs),
       isSilent,
       load,
-      waitsFor: (task) => (task.observed === 'pending' ? pendingWhy(task) : waitsFor(task)),
+      waitsFor: (task) => {
+        if (task.observed !== 'pending') return waitsFor(task)
+        const reason = pendingReason(task)
+        return reason && describeTaskReason(reason)
+      },
       requestsOf: (service) => usage.lately(service),
       lastRequestsOf: (service) => usage.lastRequests(service),
       listeningOf: (service) => this.listeners.of(service),

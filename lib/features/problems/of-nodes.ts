@@ -7,6 +7,7 @@ import { closedRemedy, portsOf } from '../../model/nodes/dials.js'
 import { driverTroubles } from '../../model/nodes/driver-status.js'
 import { type HostMeasure, hostMeasures, isPast, listOf, span } from '../../model/nodes/host-measures.js'
 import type { Node } from '../../model/nodes/node.js'
+import { nodeText } from '../../model/nodes/node-status.js'
 
 /** A new leader needs a moment to hear from every node. */
 const newLeaderMs = 3_000
@@ -24,7 +25,7 @@ export function findNodes(facts: Facts): ReadonlyMap<string, Found> {
 }
 
 function ofNode(facts: Facts, node: Node): Found | undefined {
-  const { id, name, state, message, stateAtMs } = node
+  const { id, name, state, stateAtMs } = node
   const isManager = node.role === 'manager'
   const common = { id: nodeProblemId(id), kind: 'node', severity: 'warning', node: id } as const
   const subject = `${isManager ? 'Manager' : 'Node'} ${name}`
@@ -45,7 +46,7 @@ function ofNode(facts: Facts, node: Node): Found | undefined {
     ...(isLast && { severity: 'critical' }),
     title: `${subject} ${state === 'down' ? 'is down' : 'does not answer'}`,
     detail: joined(
-      hasRecord && message,
+      hasRecord && nodeText(node),
       !hasRecord && facts.leaderlessSinceMs !== undefined && 'it may still answer the other managers',
       isLast && 'the loss of one more manager stops all changes',
     ),

@@ -10,9 +10,10 @@ import {
   nodeProblemId,
   tasksProblemId,
 } from '../../control/manager/problem-facts.js'
-import { keptNodeMessage } from '../../model/nodes/node.js'
+import { hasNodeReason } from '../../model/nodes/node-status.js'
 import type { Service } from '../../model/spec/service.js'
 import { taskId } from '../../model/tasks/task.js'
+import { taskText } from '../../model/tasks/task-status.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import type { Service as Shown } from '../../protocol/contract/service-state.js'
 import { rebuildHold } from '../../protocol/store/nouns/cluster/rebuild.js'
@@ -98,7 +99,7 @@ function ofOutage({ view }: Facts, service: Service, { id, name, job, gate, why 
     kind: 'tasks',
     severity: 'critical',
     title: `${qualifiedName(service, name)} has no task that serves`,
-    detail: why ?? (last === undefined ? '' : `${name}.1 is ${last.observed}: ${last.message}`),
+    detail: why ?? (last === undefined ? '' : `${name}.1 is ${last.observed}: ${taskText(last)}`),
     remedy: `see skein service ps ${name}; skein service restart ${name} starts new tasks`,
     scope: namespaceOf(service),
     service: id,
@@ -136,7 +137,7 @@ function awayTasks({ view, isSilent }: Facts, { id }: Service, troubled: Readonl
     const node = troubled.has(at) ? view.node(at) : undefined
     if (node === undefined || (node.state === 'ready' && !isSilent(node))) continue
     away.count += count
-    if (node.state !== 'down' || node.message === keptNodeMessage) away.mayServe += count
+    if (node.state !== 'down' || hasNodeReason(node, 'stopped-keeping-tasks')) away.mayServe += count
     away.nodes.push(at)
   }
   away.nodes.sort()
@@ -151,19 +152,19 @@ function explain(facts: Facts, service: string, { kind, task }: SlotTrouble) {
   const logs = `read its output with skein task logs ${taskId(task)}`
   if (kind === 'exhausted') {
     const remedy = `${logs}; mend the cause, then run skein service restart ${service}`
-    return { reason: `${name} failed${where} and is not restarted: ${task.message}`, remedy, ways: '' }
+    return { reason: `${name} failed${where} and is not restarted: ${taskText(task)}`, remedy, ways: '' }
   }
   if (kind === 'failing' || kind === 'looping')
     return {
-      reason: `${name} ${task.observed === 'rejected' ? 'was rejected' : 'ended'}${where}: ${task.observed === 'complete' ? `${task.message} with code 0, but should keep running` : task.message}`,
+      reason: `${name} ${task.observed === 'rejected' ? 'was rejected' : 'ended'}${where}: ${task.observed === 'complete' ? `${taskText(task)} with code 0, but should keep running` : taskText(task)}`,
       remedy: logs,
       ways: '',
     }
-  if (kind === 'unhealthy') return { reason: `${name}${where}: ${task.message}`, remedy: logs, ways: '' }
+  if (kind === 'unhealthy') return { reason: `${name}${where}: ${taskText(task)}`, remedy: logs, ways: '' }
   const transfer = activeTransferOf(view, boundVolumesOfTask(view, task))
   const why =
     transfer === undefined || transfer.kind === 'copy'
-      ? (facts.waitsFor(task) ?? rebuildHold(view, task) ?? task.message)
+      ? (facts.waitsFor(task) ?? rebuildHold(view, task) ?? taskText(task))
       : `the ${transfer.kind} of its volume to ${transfer.to.nodeName} is under way`
   const notes = (task.observed === 'pending' ? homesNote(view, task, why) : '') + copyNote(view, task, nowMs)
   const reason = `${name} is ${task.observed}${where}${why === task.observed || why === '' ? '' : `: ${why}`}`

@@ -88,7 +88,7 @@ function ofSlot(
   const homes = task.node === undefined || !isLive ? homesOfTask(view, task).map(({ node }) => node) : []
   const node = [task.node, earlier.at(-1)?.node, ...homes].find((each) => each !== undefined && isTroubled(each))
   if (node !== undefined) return { kind: 'node', task, node, sinceMs }
-  if (waitsForData(task.message)) return { kind: 'data', task, sinceMs }
+  if (waitsForData(task)) return { kind: 'data', task, sinceMs }
   if (first !== undefined && last !== undefined && (task.observed !== 'pending' || task.desired === 'ready'))
     return { kind: 'failing', task: last, sinceMs: first.observedAtMs, relapseMs }
   // A task that completes and is restarted repeats on purpose.

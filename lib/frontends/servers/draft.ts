@@ -1,6 +1,6 @@
 /** What one server must look like, and how that differs from what it has. Pure. */
 import { formatHostPort, type HostPort, parseHostPort } from '../../base/host-port.js'
-import { restoredNodeMessage } from '../../model/nodes/restored-node.js'
+import { hasNodeReason } from '../../model/nodes/node-status.js'
 import type { Node } from '../../protocol/contract/nodes.js'
 import type { Facts } from './inspect.js'
 import { setupOf } from './install.js'
@@ -8,7 +8,8 @@ import type { NodeOptions } from './node-source.js'
 import { changeFlags, checkFlags, flagValue, inherited, type ServerSettings, usesAcme, webPorts } from './settings.js'
 import { changeEnv, expand, literal, paths, readEnv, unitFiles } from './unit.js'
 
-export type KnownNode = Pick<Node, 'id' | 'name' | 'role' | 'becoming' | 'state' | 'address'> & { readonly why?: string }
+export type KnownNode = Pick<Node, 'id' | 'name' | 'role' | 'becoming' | 'state' | 'address'> &
+  Partial<Pick<Node, 'why' | 'reason'>>
 
 export interface Situation extends NodeOptions {
   readonly servers: readonly Facts[]
@@ -57,7 +58,7 @@ export function isMember({ identity }: Facts, cluster: Situation['cluster']): bo
 
 /** The nodes without the placeholders of a restore. A server that joins under a placeholder's name gets its labels and data. */
 export function realNodes({ cluster }: Situation): readonly KnownNode[] {
-  return cluster?.nodes?.filter(({ why }) => why !== restoredNodeMessage) ?? []
+  return cluster?.nodes?.filter((node) => !hasNodeReason({ why: '', ...node }, 'restored')) ?? []
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION for settings that a peer would refuse */

@@ -1,4 +1,6 @@
 /** Image references and registry logins. @see The reference grammar of the OCI distribution project */
+
+import { driverPhrases } from '../legacy-text/tasks.js'
 import { type InNamespace, inNamespace } from '../tenants/namespace.js'
 import { invalid } from '../validate.js'
 
@@ -99,9 +101,6 @@ function canonicalHost(given: string): string {
   return hubAliases.has(host) ? dockerHub : host
 }
 
-/** The prefix of a task's message while its node pulls the image. */
-export const pullingWords = 'pulling '
-
 /** Engines reach a registry on their own host without TLS. */
 export function isLoopbackRegistry(registry: string): boolean {
   return /^(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d+)?$/.test(registry)
@@ -113,13 +112,10 @@ export function refusalWords(
   { type, why }: { readonly type: string; readonly why: string },
   login: Pick<Credentials, 'username'> | undefined,
 ): string {
-  if (type === 'missing') return `not found in ${registry}; check the name and the tag (${why})`
+  if (type === 'missing') return `${driverPhrases.imageMissing} in ${registry}; check the name and the tag (${why})`
   if (type !== 'denied') return `the registry ${registry} cannot be reached (${why})`
   const remedy = `run \`skein registry login ${registry}\``
   if (login !== undefined)
-    return `access denied by ${registry} for ${login.username}; check the name, or ${remedy} again (${why})`
-  return `access denied by ${registry}: the image is not found, or needs credentials; check the name, or ${remedy} (${why})`
+    return `${driverPhrases.imageDenied} by ${registry} for ${login.username}; check the name, or ${remedy} again (${why})`
+  return `${driverPhrases.imageDenied} by ${registry}: the image is not found, or needs credentials; check the name, or ${remedy} (${why})`
 }
-
-/** Matches the messages of rejected tasks that waiting will not cure. */
-export const lastingRejection = /^image \S+: (?:not found|access denied|wrong platform)|bind source path does not exist/

@@ -3,6 +3,7 @@
 import { posix } from 'node:path'
 import { oneOffLabel, preDeployLabels } from '../spec/one-off.js'
 import type { ResolvedServiceSpec } from '../spec/service.js'
+import { type Explained, hasReason } from '../tasks/task-status.js'
 import { fillTemplates, hasTemplate, withServiceFacts } from '../tasks/task-templates.js'
 import { ownerOf, type Scoped, scopeOf } from '../tenants/scope.js'
 import { copyNameOf, copyPathOf, filesVolumeOf, isCopyPath } from './files.js'
@@ -43,11 +44,9 @@ export const unknownNode = 'an unknown node'
 /** The mark of a path that the engine has, but that its peer cannot see. */
 export const unseenMark = 'unseen'
 
-/** The prefix of the message of a task that may not start because of its data. */
-export const dataWaitWords = 'waits for its data: '
-
-export function waitsForData(message: string): boolean {
-  return message.startsWith(dataWaitWords)
+/** True while the task's node may not mount its data. */
+export function waitsForData(task: Explained): boolean {
+  return hasReason(task, 'waiting-for-data')
 }
 
 /** The action of the event that names the VOLUME paths of an image whose data does not follow the task. */
@@ -193,7 +192,12 @@ function scopeAt(name: string): number {
 
 /** `volume NAME` or `directory PATH`, for messages. */
 export function dataWords(name: string): string {
-  return `${isPath(name) ? 'directory' : 'volume'} ${namedSourceOf(unscopedData(name))}`
+  return `${isPath(name) ? 'directory' : 'volume'} ${shownSourceOf(name)}`
+}
+
+/** The name of the volume or the path of the directory, as the task's spec has it. */
+export function shownSourceOf(name: string): string {
+  return namedSourceOf(unscopedData(name))
 }
 
 /** The command that binds the data, ready for a shell. */

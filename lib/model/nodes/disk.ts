@@ -22,6 +22,3 @@ export interface Disk {
   readonly sizes: readonly (DataSize & { readonly atMs: number })[]
   readonly holds: readonly WriteHold[]
 }
-
-/** The message of a task that its node has killed to protect the disk. */
-export const filledDiskMessage = "was killed because it was filling its node's disk"

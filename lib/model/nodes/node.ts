@@ -19,16 +19,8 @@ export type Availability = 'active' | 'pause' | 'drain'
 export const nodeStates = ['ready', 'degraded', 'unknown', 'down'] as const
 export type NodeState = (typeof nodeStates)[number]
 
-/** The message of a node that is down because its peer shut down gracefully. */
-export const stoppedNodeMessage = 'stopped'
-/** Like `stoppedNodeMessage`, for a peer that left its containers running. */
-export const keptNodeMessage = 'stopped; its containers keep running'
-/** The message of a node whose orderly stop the leader learned of by gossip. */
-export const leftNodeMessage = 'left the cluster'
-/** The message of a node whose host answers and whose peer is gone. */
-export const diedNodeMessage = 'its process died'
 /** A new leader reports a death only after the grace period, which by default is this long. */
-export const lateDeath = { afterMs: 3_000, message: 'its process died at least 3 s earlier' } as const
+export const lateDeathMs = 3_000
 
 /** The condition of one runtime driver on a node. */
 export interface DriverStatus {
@@ -90,7 +82,7 @@ export interface Node {
   /** The node's key, and the root that last certified it. */
   readonly certificate?: NodeCertificate | undefined
   readonly state: NodeState
-  /** A human-readable reason for the state. */
+  /** The reason for the state as frozen text. Read it with `nodeReason` or `nodeText`. */
   readonly message: string
   readonly description: NodeDescription | undefined
   readonly createdAtMs: number

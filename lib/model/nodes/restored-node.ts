@@ -6,8 +6,6 @@
 import type { ServiceSpec } from '../spec/service.js'
 import type { Availability, Node } from './node.js'
 
-export const restoredNodeMessage = 'known from a backup: has not joined this cluster yet'
-
 /** Only placeholders lack a certificate. A real worker gets one in the command that creates its record. */
 export function isRestoredNode({ isEphemeral, role, certificate }: Pick<Node, 'isEphemeral' | 'role' | 'certificate'>): boolean {
   return isEphemeral === true && role === 'worker' && certificate === undefined

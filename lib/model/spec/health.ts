@@ -1,5 +1,8 @@
 /** How a task's node finds out whether the task works. */
 
+import type { TaskReason } from '../reasons/task.js'
+import { type Explained, hasReason, type TaskStatus, taskReason } from '../tasks/task-status.js'
+
 /** At most one of `command`, `http`, `tcp` and `disabled`. With none, the times apply to the check of the task's image. */
 export interface HealthCheck {
   /** Runs in the task's environment, or inside its container. Exit code 0 means healthy. */
@@ -88,56 +91,43 @@ export function healthDeadlineMs(check: HealthCheck | undefined): number {
   return check === undefined || check.disabled ? 0 : startAllowanceMs(healthTimes(check)) + reportMs
 }
 
-/** The message of a starting task. Only the node knows the check of an image, so the leader reads the time from here. */
-export function startingMessage(check: HealthCheck | undefined): string {
-  return check === undefined
-    ? 'starting'
-    : `starting; its health check allows ${Math.ceil(startAllowanceMs(healthTimes(check)) / 1000)} s`
+/** Only the node knows the check of an image, so it tells the leader how long a start may take, rounded up to seconds. */
+export function startingReason(check: HealthCheck | undefined): TaskReason {
+  if (check === undefined) return { code: 'starting' }
+  return { code: 'starting', allowedMs: Math.ceil(startAllowanceMs(healthTimes(check)) / 1000) * 1000 }
 }
 
 /** Like `healthDeadlineMs`, for the check that a starting task's node has reported. */
-export function reportedDeadlineMs({ message }: Pick<Reported, 'message'>): number {
-  const seconds = /^starting; its health check allows (\d{1,12}) s$/.exec(message)?.[1]
-  return seconds === undefined ? 0 : Number(seconds) * 1000 + reportMs
+export function reportedDeadlineMs(task: Explained): number {
+  const reason = taskReason(task)
+  return reason.code === 'starting' && reason.allowedMs !== undefined ? reason.allowedMs + reportMs : 0
 }
 
-/** The prefix of the message of a running task whose last probe failed. */
-export const failingWords = 'fails its health check'
-
-/** Follows `failingWords` while a driver cleans up after a task, even one without a check. */
-export const programExitedWords = 'its program has exited'
-
-/** The prefix of the message of a starting or running task that fails its ready check. */
-export const unreadyWords = 'not ready: '
-
-/** The prefix of the message of a starting task whose driver has given a reason why it does not run yet. */
-export const delayedWords = 'not started yet: '
-
-interface Reported {
-  readonly state: string
-  readonly message: string
+/**
+ * True if the task fails either check, or has a reason that only a newer release understands. If it is still ready, it gets new
+ * connections while no task of its service is healthy.
+ */
+export function isFailing(task: Explained): boolean {
+  return hasReason(task, 'health-check-failing', 'program-exited', 'not-ready', 'unknown')
 }
 
-/** True if the task fails either check. If it is still ready, it gets new connections while no task of its service is healthy. */
-export function isFailing({ message }: Pick<Reported, 'message'>): boolean {
-  return message.startsWith(failingWords) || isUnready({ message })
+export function isUnready(task: Explained): boolean {
+  return hasReason(task, 'not-ready')
 }
 
-export function isUnready({ message }: Pick<Reported, 'message'>): boolean {
-  return message.startsWith(unreadyWords)
+export function isDelayed(task: Explained): boolean {
+  return hasReason(task, 'start-delayed')
 }
 
-export function isDelayed({ message }: Pick<Reported, 'message'>): boolean {
-  return message.startsWith(delayedWords)
-}
+type Reported = TaskStatus & { readonly state: string }
 
 /**
  * True if a running task has begun or ceased to fail its probes, if a task is not ready for a new reason, or if the delay of its
  * start has changed. Such a report counts although the state does not advance.
  */
-export function changesHealth(was: Reported, next: Reported): boolean {
-  if (was.state !== next.state) return false
-  if (was.state === 'starting') return (isUnready(next) || isDelayed(was) || isDelayed(next)) && was.message !== next.message
-  if (was.state !== 'running') return false
+export function changesHealth(was: Reported | (TaskStatus & { readonly observed: string }), next: Reported): boolean {
+  if (('observed' in was ? was.observed : was.state) !== next.state) return false
+  if (next.state === 'starting') return (isUnready(next) || isDelayed(was) || isDelayed(next)) && was.message !== next.message
+  if (next.state !== 'running') return false
   return isUnready(was) || isUnready(next) ? was.message !== next.message : isFailing(was) !== isFailing(next)
 }

@@ -2,7 +2,8 @@
 
 import { type Abilities, driverOf, isContainer } from '../nodes/driver-abilities.js'
 import { abilitiesOn } from '../nodes/driver-status.js'
-import { diedNodeMessage, keptNodeMessage, lateDeath, type Node } from '../nodes/node.js'
+import { lateDeathMs, type Node } from '../nodes/node.js'
+import { hasNodeReason } from '../nodes/node-status.js'
 import type { ResolvedServiceSpec } from '../spec/service.js'
 import { isTerminal, rank, type Task, type TaskState } from './task.js'
 
@@ -27,7 +28,7 @@ export function awaitedUntilMs(task: Task, template: Template, node: Node | unde
   if (task.desired !== 'running' || !outlivesPeer(template, task.observed, abilitiesOn(node, driverOf(template))))
     return undefined
   if (node?.state !== 'down' || node.availability === 'drain' || node.isEphemeral === true) return undefined
-  if (node.message === keptNodeMessage) return node.stateAtMs + keptWaitMs
-  if (node.message === lateDeath.message) return node.stateAtMs + containerWaitMs - lateDeath.afterMs
-  return node.message === diedNodeMessage ? node.stateAtMs + containerWaitMs : undefined
+  if (hasNodeReason(node, 'stopped-keeping-tasks')) return node.stateAtMs + keptWaitMs
+  if (hasNodeReason(node, 'died-earlier')) return node.stateAtMs + containerWaitMs - lateDeathMs
+  return hasNodeReason(node, 'died') ? node.stateAtMs + containerWaitMs : undefined
 }

@@ -5,6 +5,7 @@
  */
 
 import type { InNamespace } from '../tenants/namespace.js'
+import { hasReason, type TaskStatus } from './task-status.js'
 
 /** A task may only move to a state later in this list. */
 export const taskStates = [
@@ -47,7 +48,7 @@ export function isTerminal(state: TaskState): boolean {
 }
 
 /** The replicated record of one attempt. Small on purpose: the spec is stored once, under (service, specVersion). */
-export interface Task extends InNamespace {
+export interface Task extends InNamespace, TaskStatus {
   /** A sequential number from the store. Log entries refer to the task by this handle. */
   readonly handle: number
   /** Service id. */
@@ -61,8 +62,6 @@ export interface Task extends InNamespace {
   readonly node: string | undefined
   readonly desired: DesiredState
   readonly observed: TaskState
-  /** A human-readable reason for the observed state. */
-  readonly message: string
   readonly exitCode: number | undefined
   /** The leader's time until which a replacement stays in desired state `ready`. Undefined means no delay. */
   readonly startAfterMs: number | undefined
@@ -88,34 +87,12 @@ export function parseTaskId(id: string): { service: string; slot: number; genera
   return { service: parts[1] as string, slot: Number(parts[2]), generation: Number(parts[3]) }
 }
 
-/** The message of a pending task that the scheduler has not examined yet. */
-export const waitingMessage = 'waiting for a node'
+type Observed = Pick<Task, 'observed' | 'message' | 'reason'>
 
-/** The message of a task evicted because its node no longer suits it. The restart policy does not count this as a failure. */
-export const displacedMessage = 'assigned node no longer meets constraints'
-
-/** The message of a task that ended because of its engine. The restart policy does not count this as a failure. */
-export const engineLostMessage = 'its Docker engine stopped or restarted'
-
-/** The prefix of the reason of a task that another system has taken off its host. The task is `shutdown`, and has not failed. */
-export const evictedWords = 'evicted: '
-
-/** True if the task ended because its node was lost or no longer suits it. */
-export function wasDisplaced({ observed, message }: Pick<Task, 'observed' | 'message'>): boolean {
-  return observed === 'orphaned' || (observed === 'rejected' && message === displacedMessage)
+/** True if the task ended because its node was lost or no longer suits it. The restart policy does not count that as a failure. */
+export function wasDisplaced(task: Observed): boolean {
+  return task.observed === 'orphaned' || (task.observed === 'rejected' && hasReason(task, 'displaced'))
 }
-
-/** The message of a task that was running when its peer ended, and that no driver recovered. */
-export const restartedMessage = 'the peer restarted'
-
-/** The prefix of the message for a running task whose replacement fits on no node. */
-export const notReplacedWords = 'not replaced by the new version'
-
-/** The message of a task that was stopped while its driver still prepared it. */
-export const neverStartedMessage = 'stopped before it started'
-
-/** The message of a task that was stopped because its peer shut down. */
-export const stoppedMessage = 'the peer stopped'
 
 /** An upper bound on the task's run time: from its earliest possible start, before placement, to its recorded end. */
 export function ranAtMostMs({ createdAtMs, startAfterMs = 0, observedAtMs }: Task): number {
@@ -128,15 +105,11 @@ export function ranAtMostMs({ createdAtMs, startAfterMs = 0, observedAtMs }: Tas
 export const settledMs = 60_000
 
 /** True if the task's peer or engine died: the peer reported this, or its ephemeral node's record was deleted. */
-export function endedWithNode({ observed, message }: Pick<Task, 'observed' | 'message'>): boolean {
-  return (
-    message === restartedMessage ||
-    message.startsWith(engineLostMessage) ||
-    (observed === 'orphaned' && / is gone(?:,|$)/.test(message))
-  )
+export function endedWithNode(task: Observed): boolean {
+  return hasReason(task, 'peer-restarted', 'engine-lost') || (task.observed === 'orphaned' && hasReason(task, 'node-gone'))
 }
 
 /** True if the task ended because its peer or engine died, or because its peer shut down. */
-export function endedByNodeDeathOrStop(task: Pick<Task, 'observed' | 'message'>): boolean {
-  return endedWithNode(task) || task.message.startsWith(stoppedMessage)
+export function endedByNodeDeathOrStop(task: Observed): boolean {
+  return endedWithNode(task) || hasReason(task, 'peer-stopped')
 }

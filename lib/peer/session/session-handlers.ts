@@ -9,6 +9,7 @@ import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { isDisconnect } from '../../base/retry.js'
 import type { Manager } from '../../control/manager/index.js'
 import { genericCountsSchema } from '../../model/nodes/generic.js'
+import { readTaskReason } from '../../model/reasons/read-task.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
 import { piecesOf } from '../../protocol/contract/peers/assignment-pieces.js'
 import {
@@ -37,6 +38,8 @@ const report = v.object({
   id: short,
   state: v.picklist(reportedStates),
   message: v.pipe(v.string(), v.maxLength(4096)),
+  // A newer worker's reason must not make its whole report invalid.
+  reason: v.optional(v.unknown()),
   exitCode: v.optional(v.pipe(v.number(), v.safeInteger())),
 })
 const helloSchema = v.object({
@@ -184,6 +187,10 @@ function helloOf(params: unknown): SessionHello {
   return { ...hello, reports: hello.reports.map(known) }
 }
 
-function known({ exitCode, ...rest }: v.InferOutput<typeof report>): TaskReport {
-  return { ...rest, ...(exitCode !== undefined && { exitCode }) }
+function known({ exitCode, reason, ...rest }: v.InferOutput<typeof report>): TaskReport {
+  return {
+    ...rest,
+    ...(reason !== undefined && { reason: readTaskReason(reason, rest.message) }),
+    ...(exitCode !== undefined && { exitCode }),
+  }
 }

@@ -4,6 +4,7 @@ import * as v from 'valibot'
 import type { DialReport } from '../../model/nodes/dials.js'
 import type { HostProblem } from '../../model/nodes/host-problem.js'
 import type { Availability, NodeDescription, NodeRole, NodeState } from '../../model/nodes/node.js'
+import type { NodeReason } from '../../model/reasons/node.js'
 import type { DrainedService } from '../../model/tasks/service-plan.js'
 import type { ClosedPort } from '../../model/traffic/closed-port.js'
 import type { Call, WaitingCall } from './call.js'
@@ -28,6 +29,8 @@ export interface Node extends Meta {
   readonly state: NodeState
   /** The reason for the state, or what keeps the node from running some tasks. */
   readonly why: string
+  /** `why` for programs. The client always sets it, also with an older manager. */
+  readonly reason?: NodeReason
   /** True for the leader. */
   readonly leader: boolean
   /** The node's role in Raft. Undefined for workers. */

@@ -1,6 +1,7 @@
 /** Tasks: their states, the reasons for them, and commands that run inside them. */
 
 import * as v from 'valibot'
+import type { TaskReason } from '../../model/reasons/task.js'
 import type { DesiredState, TaskState } from '../../model/tasks/task.js'
 import type { ExecOptions, TerminalSize, UnitStats } from '../../model/tasks/task-io.js'
 import type { Call } from './call.js'
@@ -36,6 +37,8 @@ export interface Task extends Meta {
   readonly observed: TaskState
   /** The reason for the observed state. For a pending task, the reason why it cannot be placed. */
   readonly why: string
+  /** `why` for programs. The client always sets it, also with an older manager. */
+  readonly reason?: TaskReason
   /** Undefined unless the task has ended with a code. */
   readonly exitCode: number | undefined
   /** The task matches the service's current spec. It stays current after a change that needs no task replaced. */

@@ -1,6 +1,7 @@
 /** `watch` and `follow`: changes as they happen, and progress towards goals. */
 
 import * as v from 'valibot'
+import type { TaskReason } from '../../model/reasons/task.js'
 import type { TaskState } from '../../model/tasks/task.js'
 import type { Cursor } from './define.js'
 import { returns, verb } from './define.js'
@@ -66,6 +67,7 @@ export interface Progress {
     readonly state: string
     readonly node: string | undefined
     readonly why: string
+    readonly reason?: TaskReason
   }[]
   /** Tasks that should stop but whose processes may still run. Absent if there are none. */
   readonly ending?: readonly TaskRest[]

@@ -8,7 +8,6 @@ import type { Random } from '../../base/random.js'
 import type { Storage } from '../../base/storage/storage.js'
 import type { GenericIds } from '../../model/nodes/generic.js'
 import type { NodeDescription } from '../../model/nodes/node.js'
-import { stoppedMessage } from '../../model/tasks/task.js'
 import type { LogOptions, UnitLogLine } from '../../model/tasks/task-io.js'
 import type { LogRequest, NodeLine } from '../../protocol/contract/insight/logs.js'
 import {
@@ -32,6 +31,7 @@ import { Reporter, type ReportSink } from './reporter.js'
 import { TaskAccess } from './task-access.js'
 import { noTaskRows, TaskDb, type TaskRows } from './task-db.js'
 import type { TaskFolders } from './task-folders.js'
+import type { HaltReason } from './task-states.js'
 import type { TaskTraffic } from './task-traffic.js'
 import type { TaskWitness } from './task-witness.js'
 import type { MeteredTask } from './usage/task-meter.js'
@@ -102,7 +102,8 @@ const redirectsMax = 3
 const leaveTimeoutMs = 1_000
 /** Time limit for closing a driver, so that a hung driver cannot block shutdown. */
 const driverCloseMs = 15_000
-const removedReason = 'the node was removed from the cluster'
+const removedReason: HaltReason = { code: 'node-lost', detail: 'the node was removed from the cluster' }
+const stoppedReason: HaltReason = { code: 'peer-stopped', detail: '' }
 
 /**
  * The worker's side of a session: connects to the leader, runs the assigned tasks and reports their states. Tasks keep running
@@ -230,7 +231,7 @@ export class Agent implements AsyncDisposable {
 
   /** Announces that `stop` follows soon. A task that exits from now on counts as stopped, not failed. */
   announceStop(): void {
-    this.#worker.end(stoppedMessage)
+    this.#worker.end(stoppedReason)
   }
 
   /** Stops the agent. May be called repeatedly; the options of the first call apply. */
@@ -265,15 +266,15 @@ export class Agent implements AsyncDisposable {
     if (tasks === 'keep') await this.#worker.releaseContainers()
     // Leave the session first, so that no new tasks arrive and replacements start elsewhere while the tasks stop.
     let left = await this.#sendLeave(unheard, tasks)
-    await this.#worker.shutFence(stoppedMessage)
+    await this.#worker.shutFence(stoppedReason)
     // A session may have opened since the first attempt.
     left ??= await this.#sendLeave(unheard, tasks)
     // The leader replaces a self-fencing task as soon as it knows that the task has ended. Only this node can report that.
     if (left !== undefined && this.#worker.hasFenced) await this.#reportFinalStates(left, unheard)
     this.#stopping.abort()
     await this.#ended
-    if (drain === 'leave-tasks') await this.#worker.leave(stoppedMessage)
-    else await this.#worker.halt(stoppedMessage)
+    if (drain === 'leave-tasks') await this.#worker.leave(stoppedReason)
+    else await this.#worker.halt(stoppedReason)
     if (left !== undefined) await this.#reportFinalStates(left, unheard)
     await this.#logs?.close()
     for (const driver of this.#registry.all()) {

@@ -5,6 +5,7 @@
  */
 import type { Clock } from '../../base/clock.js'
 import { earlierBy, type Moment, momentOf, sinceMs } from '../../base/moment.js'
+import type { HaltReason } from './task-states.js'
 
 /** A self-fencing task on this node. */
 export interface FencedTask {
@@ -39,7 +40,7 @@ export interface FenceWorld {
   /** The self-fencing tasks that have not ended and are not being stopped. */
   tasks(): Iterable<FencedTask>
   /** Stops the task permanently. */
-  stop(id: string, why: string): void
+  stop(id: string, why: HaltReason): void
 }
 
 /** Longest time between checks. Timers may pause while the host sleeps, so one long timer could fire too late. */
@@ -49,7 +50,7 @@ const lookMs = 250
 export class Fence {
   readonly #world: FenceWorld
   #contact: Moment | undefined
-  #shut: string | undefined
+  #shut: HaltReason | undefined
   #cancel: (() => void) | undefined
   #isClosed = false
 
@@ -80,7 +81,7 @@ export class Fence {
   }
 
   /** Stops every present and future self-fencing task, as if no manager were reachable. */
-  shut(why: string): void {
+  shut(why: HaltReason): void {
     this.#shut ??= why
     this.look()
   }
@@ -92,9 +93,8 @@ export class Fence {
     this.#cancel = undefined
   }
 
-  #why(afterMs: number): string {
-    return this.#contact === undefined
-      ? 'fenced: no manager since the peer started'
-      : `fenced: no manager for ${afterMs / 1_000} s`
+  #why(afterMs: number): HaltReason {
+    const time = this.#contact === undefined ? 'since the peer started' : `for ${afterMs / 1_000} s`
+    return { code: 'fenced', detail: `no manager ${time}` }
   }
 }

@@ -1,8 +1,8 @@
 /** Decides a task's health from the results of its probes, and when to probe next. Pure. */
 
+import type { TaskReason } from '../../model/reasons/task.js'
 import { type HealthTimes, startAllowanceMs } from '../../model/spec/health.js'
-import { engineLostMessage } from '../../model/tasks/task.js'
-import type { UnitEnd } from '../drivers/driver.js'
+import type { TaskEnd } from './task-states.js'
 
 export type Health =
   /** No probe has passed yet. */
@@ -11,7 +11,7 @@ export type Health =
   /** The task gets no new connections, but may recover. */
   | { readonly state: 'failing'; readonly failures: number }
   /** The task must be replaced. */
-  | { readonly state: 'unhealthy'; readonly why: string }
+  | { readonly state: 'unhealthy'; readonly reason: TaskReason }
 
 const firstDelayMs = 50
 
@@ -22,17 +22,19 @@ export function healthAfter(was: Health, fault: string | undefined, ageMs: numbe
     // Time counts instead of probes, so that the quick probes at the start do not use up the retries.
     const allowedMs = startAllowanceMs(times)
     if (ageMs < allowedMs) return was
-    const why = `not healthy within ${allowedMs} ms: ${fault}; a slow start needs a longer task.health.startPeriodMs`
-    return { state: 'unhealthy', why }
+    return { state: 'unhealthy', reason: { code: 'never-healthy', allowedMs, detail: fault } }
   }
   const failures = was.state === 'failing' ? was.failures + 1 : 1
   if (failures < times.retries) return { state: 'failing', failures }
-  return { state: 'unhealthy', why: `unhealthy after ${failures} failed ${failures === 1 ? 'probe' : 'probes'}: ${fault}` }
+  return { state: 'unhealthy', reason: { code: 'unhealthy', failures, detail: fault } }
 }
 
-/** The message of a task that ended before its first probe passed. A lost engine keeps its message, which planners recognise. */
-export function endedUnhealthyText({ code, why = `exited with code ${code}` }: UnitEnd, goal = 'healthy'): string {
-  return why === engineLostMessage ? why : `${why} before it was ${goal}`
+/** The reason of a task that exited before its first probe passed. A lost engine has nothing to do with the task's checks. */
+export function earlyExitReason(
+  { code, reason = { code: 'exited', exitCode: code } }: TaskEnd,
+  before: 'healthy' | 'ready',
+): TaskReason {
+  return reason.code === 'engine-lost' ? reason : { ...reason, before }
 }
 
 /** At the start the delay grows with the task's age, so that a quick program is found healthy quickly. */

@@ -21,6 +21,7 @@ import {
   refine,
   string,
 } from '../../base/wire/decode.js'
+import { readTaskReason } from '../../model/reasons/read-task.js'
 import { rank, taskStates } from '../../model/tasks/task.js'
 import { defaultNetwork } from '../../model/traffic/network.js'
 import type { AssignedTask, TaskReport } from '../../protocol/contract/peers/session.js'
@@ -230,11 +231,9 @@ const assignedTask: Reader<AssignedTask> = object({
   ),
 })
 
-const taskReport: Reader<TaskReport> = object({
-  id: string,
-  state: oneOf(...taskStates),
-  message: string,
-  exitCode: optional(integer),
-})
+const taskReport: Reader<TaskReport> = refine(
+  object({ id: string, state: oneOf(...taskStates), message: string, reason: optional(anything), exitCode: optional(integer) }),
+  ({ reason, ...report }) => (reason === undefined ? report : { ...report, reason: readTaskReason(reason, report.message) }),
+)
 
 const taskRow: Reader<StoredRow> = object({ task: assignedTask, report: taskReport, isSummed: optional(boolean) })

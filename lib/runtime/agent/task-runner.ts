@@ -8,28 +8,31 @@ import { messageOf, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
 import type { Random } from '../../base/random.js'
+import { parseTaskText } from '../../model/legacy-text/tasks.js'
 import { abilitiesOf, unmetNeed } from '../../model/nodes/driver-abilities.js'
-import {
-  changesHealth,
-  delayedWords,
-  effectiveHealth,
-  failingWords,
-  type HealthCheck,
-  isUnready,
-  programExitedWords,
-  startingMessage,
-  unreadyWords,
-} from '../../model/spec/health.js'
-import { type DesiredState, isTerminal, neverStartedMessage } from '../../model/tasks/task.js'
+import type { TaskReason } from '../../model/reasons/task.js'
+import { changesHealth, effectiveHealth, type HealthCheck, startingReason } from '../../model/spec/health.js'
+import { type DesiredState, isTerminal } from '../../model/tasks/task.js'
 import type { LogOptions, UnitLogLine } from '../../model/tasks/task-io.js'
+import { taskReason, taskStatus, withStatus } from '../../model/tasks/task-status.js'
 import type { AssignedTask, TaskReport } from '../../protocol/contract/peers/session.js'
 import type { Assigned, KeptLog, RuntimeDriver, Unit, UnitEnd } from '../drivers/driver.js'
 import type { GenericPool } from './generic-pool.js'
 import { type HealthResult, watchHealth, watchReadiness } from './health-check.js'
-import { endedUnhealthyText } from './health-rules.js'
+import { earlyExitReason } from './health-rules.js'
 import type { LogCollector } from './kept-logs/collector.js'
 import type { ProbeTroubles } from './probe-troubles.js'
-import { endsFromOutside, isStopWanted, laterDesired, next, type Observation, observe, type StepResult } from './task-states.js'
+import {
+  endsFromOutside,
+  type HaltReason,
+  isStopWanted,
+  laterDesired,
+  next,
+  type Observation,
+  observe,
+  type StepResult,
+  type TaskEnd,
+} from './task-states.js'
 import { type TaskTraffic, withOwnPorts, withServiceVariables } from './task-traffic.js'
 import { filledSpec } from './templates.js'
 import { pauseOrThrow } from './waits.js'
@@ -95,7 +98,7 @@ const sharedSignalCodes: ReadonlySet<number> = new Set(
 )
 
 type Stopped =
-  | { readonly type: 'gone'; readonly end: UnitEnd }
+  | { readonly type: 'gone'; readonly end: TaskEnd }
   | { readonly type: 'never-began' }
   | { readonly type: 'stuck'; readonly why: string }
   | { readonly type: 'left' }
@@ -116,12 +119,12 @@ export class TaskRunner {
   #drained: Promise<void> | undefined
   /** The loop must end, and leave the unit as it is. */
   #isLeaving = false
-  #halted: string | undefined
-  #fenced: string | undefined
+  #halted: HaltReason | undefined
+  #fenced: HaltReason | undefined
   /** Why the health check gave up on the task. */
-  #failedHealth: string | undefined
+  #failedHealth: TaskReason | undefined
   /** Why the last probe of the health check failed. */
-  #healthFault: string | undefined
+  #healthFault: TaskReason | undefined
   /** Why the task is not ready. */
   #unready: string | undefined
   #ended: Promise<void> | undefined
@@ -130,7 +133,8 @@ export class TaskRunner {
     this.#options = options
     this.#report = options.report
     this.#task = options.task
-    if (isUnready(options.report)) this.#unready = options.report.message.slice(unreadyWords.length)
+    const reason = taskReason(options.report)
+    if (reason.code === 'not-ready') this.#unready = reason.detail
     if (isStopWanted(this.#task.desired)) this.#stopWanted.abort()
     if (options.unit !== undefined) this.#hold(options.unit)
   }
@@ -165,7 +169,7 @@ export class TaskRunner {
   }
 
   /** Stops the task because the agent shuts down. This counts neither as a failure nor as a restart attempt. */
-  async halt(why: string): Promise<void> {
+  async halt(why: HaltReason): Promise<void> {
     this.#halted ??= why
     if (this.#beginDrain()) await this.#drained
     const { clock, task } = this.#options
@@ -178,7 +182,7 @@ export class TaskRunner {
   }
 
   /** Stops a self-fencing task permanently, by this node's own decision. */
-  async fence(why: string): Promise<void> {
+  async fence(why: HaltReason): Promise<void> {
     this.#fenced ??= why
     this.#hurry.abort()
     await this.#stopNow()
@@ -243,7 +247,7 @@ export class TaskRunner {
       const act = next(this.#report.state, desired, this.#unit !== undefined)
       switch (act.type) {
         case 'advance':
-          await this.#observed({ state: act.to, message: act.to === 'starting' ? startingMessage(this.#check) : act.to })
+          await this.#observed({ state: act.to, reason: act.to === 'starting' ? startingReason(this.#check) : { code: act.to } })
           break
         case 'prepare':
           await this.#learned(await this.#prepare())
@@ -279,7 +283,7 @@ export class TaskRunner {
       const driver = this.#options.driver(task.spec.driver)
       // Below level 5 the leader places tasks without knowing the declaration.
       const unmet = driver.abilities && unmetNeed(task.spec, abilitiesOf(driver.name, { [driver.name]: driver.abilities }))
-      if (unmet !== undefined) return { type: 'refused', why: unmet }
+      if (unmet !== undefined) return refused(unmet)
       const genericIds = task.spec.reserve.generic && (await this.#options.generic.claim(task, signal))
       if (genericIds !== undefined) this.#task = { ...this.#task, genericIds }
       const { traffic } = this.#options
@@ -291,7 +295,7 @@ export class TaskRunner {
       this.#hold(checkUnit(await abortable(work, signal, 'prepare'), task))
       return { type: 'prepared' }
     } catch (error) {
-      if (!signal.aborted) return { type: 'refused', why: messageOf(error) }
+      if (!signal.aborted) return refused(error)
       void work?.then((unit) => (unit === this.#unit ? undefined : unit.remove())).catch(() => {})
       return undefined
     }
@@ -300,7 +304,7 @@ export class TaskRunner {
   async #start(): Promise<StepResult | undefined> {
     const { signal } = this.#stopWanted
     try {
-      if (this.#unit === undefined) return { type: 'refused', why: 'its unit was lost' }
+      if (this.#unit === undefined) return refused('its unit was lost')
       // A recovered unit already runs.
       if (this.#options.unit === undefined) {
         for (const ended of this.#options.predecessors()) await abortable(ended, signal, 'start')
@@ -315,30 +319,30 @@ export class TaskRunner {
       const end = endOf(health.end)
       return (await this.#endsWithPeer(end))
         ? undefined
-        : { type: 'ended', code: end.code, why: endedUnhealthyText(end, awaitsReady ? 'ready' : 'healthy') }
+        : { type: 'ended', code: end.code, reason: earlyExitReason(end, awaitsReady ? 'ready' : 'healthy') }
     } catch (error) {
-      return signal.aborted ? undefined : { type: 'refused', why: messageOf(error) }
+      return signal.aborted ? undefined : refused(error)
     }
   }
 
   async #startUnit(unit: Unit, signal: AbortSignal): Promise<void> {
     let isStarting = true
-    const onDelay = (reason: string): void => {
-      if (isStarting) this.#reword(`${delayedWords}${reason}`)
+    const onDelay = (why: string): void => {
+      if (isStarting) this.#reportReason({ code: 'start-delayed', detail: messageOf(why) })
     }
     try {
       await abortable(unit.start(signal, onDelay), signal, 'start')
     } finally {
       isStarting = false
     }
-    this.#reword(startingMessage(this.#check))
+    this.#reportReason(startingReason(this.#check))
   }
 
   async #wait(): Promise<StepResult | undefined> {
     const over = new AbortController()
     const { signal } = this.#stopWanted
     try {
-      if (this.#unit === undefined) return { type: 'refused', why: 'its unit was lost' }
+      if (this.#unit === undefined) return refused('its unit was lost')
       if (this.#drained === undefined) this.#options.traffic?.open(this.task, this.#unit)
       if (this.#unready !== undefined) this.#options.traffic?.setHealth(this.#report.id, 'unready')
       if (this.#options.task.spec.ready !== undefined)
@@ -350,7 +354,7 @@ export class TaskRunner {
       if (await this.#endsWithPeer(end)) return undefined
       return { type: 'ended', ...end }
     } catch (error) {
-      return signal.aborted ? undefined : { type: 'refused', why: messageOf(error) }
+      return signal.aborted ? undefined : refused(error)
     } finally {
       over.abort()
     }
@@ -361,7 +365,7 @@ export class TaskRunner {
     if (programExited === undefined) return
     await programExited
     await pause(this.#options.clock, cleanupQuietMs, over.signal)
-    if (!over.signal.aborted) this.#probed(programExitedWords)
+    if (!over.signal.aborted) this.#probed({ code: 'program-exited' })
   }
 
   get #check(): HealthCheck | undefined {
@@ -378,9 +382,11 @@ export class TaskRunner {
     const check = this.#check
     if (check === undefined) return undefined
     const watch = { unit, spec: assignedOf(this.task, node).spec, check, clock, probeTroubles }
-    const onHeldUp = (why: string): void => this.#reword(`${unreadyWords}${why}`)
-    const result = await watchHealth({ ...watch, onHeldUp, onProbe: (fault) => this.#probed(fault) }, from, signal)
-    if (result.state === 'unhealthy') this.#failedHealth = result.why
+    const onHeldUp = (detail: string): void => this.#reportReason({ code: 'not-ready', detail })
+    const onProbe = (detail: string | undefined): void =>
+      this.#probed(detail === undefined ? undefined : { code: 'health-check-failing', detail })
+    const result = await watchHealth({ ...watch, onHeldUp, onProbe }, from, signal)
+    if (result.state === 'unhealthy') this.#failedHealth = result.reason
     return result
   }
 
@@ -402,7 +408,7 @@ export class TaskRunner {
     const onProbe = (fault: string | undefined): void => {
       this.#unready = fault
       traffic?.setHealth(task.id, fault === undefined ? 'healthy' : 'unready')
-      this.#reportChecks('ready again')
+      this.#reportChecks('ready-again')
       if (fault === undefined) onReady?.()
     }
     return watchReadiness(
@@ -412,20 +418,20 @@ export class TaskRunner {
     )
   }
 
-  #probed(fault: string | undefined): void {
+  #probed(fault: TaskReason | undefined): void {
     this.#healthFault = fault
-    this.#reportChecks('healthy again')
+    this.#reportChecks('healthy-again')
   }
 
-  /** @param recovered The message if both checks pass. */
-  #reportChecks(recovered: string): void {
-    const failing = this.#healthFault === undefined ? recovered : `${failingWords}: ${this.#healthFault}`
-    this.#reword(this.#unready === undefined ? failing : `${unreadyWords}${this.#unready}`)
+  /** @param recovered The reason if both checks pass. */
+  #reportChecks(recovered: 'healthy-again' | 'ready-again'): void {
+    const health = this.#healthFault ?? { code: recovered }
+    this.#reportReason(this.#unready === undefined ? health : { code: 'not-ready', detail: this.#unready })
   }
 
-  /** Reports another message for the same state, if the cluster records such a change. */
-  #reword(message: string): void {
-    const report = { ...this.#report, message: message.slice(0, messageMaxChars) }
+  /** Reports another reason for the same state, if the cluster records such a change. */
+  #reportReason(reason: TaskReason): void {
+    const report = withStatus(this.#report, taskStatus(reason, messageMaxChars))
     if (!changesHealth(this.#report, report)) return
     this.#report = report
     this.#options.healthChanged()
@@ -438,7 +444,7 @@ export class TaskRunner {
       // An abort only cuts the wait short.
       await pauseOrThrow(clock, sharedSignalMs, AbortSignal.any([ending, this.#stopWanted.signal])).catch(() => {})
     if (!ending.aborted) return this.#stopWanted.signal.aborted
-    this.#halted ??= String(ending.reason)
+    this.#halted ??= ending.reason as HaltReason
     return true
   }
 
@@ -493,16 +499,17 @@ export class TaskRunner {
     // Do not report a stuck self-fencing task as ended: the leader would replace it, and it would run twice.
     if (stuck !== undefined && this.#options.task.spec.selfFenceAfterMs !== undefined) return this.#leaveUnit()
     // Probes fail while an engine shuts its containers down.
-    if (this.#failedHealth !== undefined && stopped.type === 'gone' && endsFromOutside(stopped.end.why))
+    if (this.#failedHealth !== undefined && stopped.type === 'gone' && endsFromOutside(stopped.end))
       return this.#learned({ type: 'ended', ...stopped.end })
-    if (this.#failedHealth !== undefined) return this.#learned({ type: 'unhealthy', why: this.#failedHealth })
+    if (this.#failedHealth !== undefined) return this.#learned({ type: 'unhealthy', reason: this.#failedHealth })
     const localReason = isStopWanted(this.#task.desired) ? undefined : (this.#fenced ?? this.#halted)
     if (localReason !== undefined && stuck !== undefined) {
-      return this.#observed({ state: 'shutdown', message: `${localReason}; the task ${stuck}` })
+      const detail = `${localReason.detail && `${localReason.detail}; `}the task ${stuck}`
+      return this.#observed({ state: 'shutdown', reason: { ...localReason, detail } })
     }
-    if (stuck !== undefined) return this.#learned({ type: 'stopped', why: stuck })
-    const end = stopped.type === 'gone' ? stopped.end : { why: neverStartedMessage }
-    return this.#learned({ type: 'stopped', ...end, ...(localReason !== undefined && { why: localReason }) })
+    if (stuck !== undefined) return this.#learned({ type: 'stopped', reason: { code: 'other', detail: stuck } })
+    const end = stopped.type === 'gone' ? stopped.end : ({ reason: { code: 'never-started' } } as const)
+    return this.#learned({ type: 'stopped', ...end, ...(localReason !== undefined && { reason: localReason }) })
   }
 
   async #learned(outcome: StepResult | undefined): Promise<void> {
@@ -510,10 +517,10 @@ export class TaskRunner {
     if (observation !== undefined) await this.#observed(observation)
   }
 
-  async #observed(observation: Observation): Promise<void> {
+  async #observed({ reason, ...observation }: Observation): Promise<void> {
     if (this.#isLeaving) return
     // A driver's message may have any length. An oversized message would block all other reports or make the row unreadable.
-    this.#report = { id: this.#report.id, ...observation, message: observation.message.slice(0, messageMaxChars) }
+    this.#report = { id: this.#report.id, ...observation, ...taskStatus(reason, messageMaxChars) }
     const recorded = this.#options.record(this.#report)
     if (this.#report.state !== 'running') return await recorded
     // A slow disk must not delay stopping the task.
@@ -551,11 +558,20 @@ function checkUnit(unit: Unit, { id, spec: { driver } }: AssignedTask): Unit {
 }
 
 /** Validates a driver's result, like `checkUnit`. A missing exit code counts as a failure. */
-function endOf(end: UnitEnd): UnitEnd {
+function endOf(end: UnitEnd): TaskEnd {
   const { code, why }: { readonly code?: unknown; readonly why?: unknown } = end ?? {}
   const exitCode = Number.isSafeInteger(code) ? (code as number) : 1
   if (why === undefined) return { code: exitCode }
-  return { code: exitCode, why: typeof why === 'string' ? why : messageOf(why) }
+  return { code: exitCode, reason: driverReason(why) }
+}
+
+function refused(error: unknown): StepResult {
+  return { type: 'refused', reason: driverReason(error) }
+}
+
+/** The driver interface carries text, of any length. */
+function driverReason(why: unknown): TaskReason {
+  return parseTaskText(messageOf(why).slice(0, messageMaxChars))
 }
 
 /** Converts an assignment to the form that drivers receive. */

@@ -1,13 +1,6 @@
 import { assert, unreachable } from '../../base/assert.js'
-import {
-  canAdvance,
-  type DesiredState,
-  engineLostMessage,
-  evictedWords,
-  isTerminal,
-  rank,
-  type TaskState,
-} from '../../model/tasks/task.js'
+import type { TaskReason } from '../../model/reasons/task.js'
+import { canAdvance, type DesiredState, isTerminal, rank, type TaskState } from '../../model/tasks/task.js'
 
 /**
  * The states of one task. `next` maps the observed and desired states to an action. `observe` maps the action's outcome to
@@ -18,7 +11,7 @@ import {
 /** What to do next. */
 export type Act =
   /** Record this state. Reaching it needs no other work. */
-  | { readonly type: 'advance'; readonly to: TaskState }
+  | { readonly type: 'advance'; readonly to: 'accepted' | 'preparing' | 'starting' }
   | { readonly type: 'prepare' }
   | { readonly type: 'start' }
   /** Wait for the unit to end. */
@@ -55,20 +48,32 @@ export function next(observed: TaskState, desired: DesiredState, hasUnit: boolea
   }
 }
 
+/** Why a node stops a task by its own decision. */
+export interface HaltReason {
+  readonly code: 'peer-stopped' | 'node-lost' | 'fenced'
+  readonly detail: string
+}
+
+/** A unit's exit code, and the reason if its driver gave one. */
+export interface TaskEnd {
+  readonly code: number
+  readonly reason?: TaskReason
+}
+
 /** The result of an action. */
 export type StepResult =
   | { readonly type: 'prepared' }
   | { readonly type: 'started' }
   /** The unit was stopped because it failed its health check. */
-  | { readonly type: 'unhealthy'; readonly why: string }
-  | { readonly type: 'ended'; readonly code: number; readonly why?: string }
-  | { readonly type: 'stopped'; readonly code?: number; readonly why?: string }
-  | { readonly type: 'refused'; readonly why: string }
+  | { readonly type: 'unhealthy'; readonly reason: TaskReason }
+  | { readonly type: 'ended'; readonly code: number; readonly reason?: TaskReason }
+  | { readonly type: 'stopped'; readonly code?: number; readonly reason?: TaskReason }
+  | { readonly type: 'refused'; readonly reason: TaskReason }
 
-/** The state observed after an action. `message` is for people. */
+/** The state observed after an action. */
 export interface Observation {
   readonly state: TaskState
-  readonly message: string
+  readonly reason: TaskReason
   readonly exitCode?: number
 }
 
@@ -96,35 +101,35 @@ export function laterDesired(a: DesiredState, b: DesiredState): DesiredState {
 const desiredOrder: readonly DesiredState[] = ['ready', 'running', 'shutdown', 'remove']
 
 /** True if the reason of a unit's end also explains the probes that failed just before. */
-export function endsFromOutside(why = ''): boolean {
-  return why === engineLostMessage || why.startsWith(evictedWords)
+export function endsFromOutside({ reason }: TaskEnd): boolean {
+  return reason?.code === 'engine-lost' || reason?.code === 'evicted'
 }
 
 function observation(observed: TaskState, outcome: StepResult): Observation {
-  if ((outcome.type === 'ended' || outcome.type === 'refused') && outcome.why?.startsWith(evictedWords))
+  if ((outcome.type === 'ended' || outcome.type === 'refused') && outcome.reason?.code === 'evicted')
     return observation(observed, { ...outcome, type: 'stopped' })
   switch (outcome.type) {
     case 'prepared':
-      return { state: 'ready', message: 'prepared' }
+      return { state: 'ready', reason: { code: 'prepared' } }
     case 'started':
-      return { state: 'running', message: 'started' }
+      return { state: 'running', reason: { code: 'started' } }
     case 'unhealthy':
-      return { state: 'failed', message: outcome.why }
+      return { state: 'failed', reason: outcome.reason }
     case 'ended':
       return {
         // A program may exit with 0 on the signal of an engine that shuts down. Its work is not done.
-        state: outcome.code === 0 && outcome.why !== engineLostMessage ? 'complete' : 'failed',
-        message: outcome.why ?? (outcome.code === 0 ? 'finished' : `exited with code ${outcome.code}`),
+        state: outcome.code === 0 && outcome.reason?.code !== 'engine-lost' ? 'complete' : 'failed',
+        reason: outcome.reason ?? (outcome.code === 0 ? { code: 'finished' } : { code: 'exited', exitCode: outcome.code }),
         exitCode: outcome.code,
       }
     case 'stopped':
       return {
         state: 'shutdown',
-        message: outcome.why ?? 'stopped',
+        reason: outcome.reason ?? { code: 'stopped' },
         ...(outcome.code !== undefined && { exitCode: outcome.code }),
       }
     case 'refused':
-      return { state: refusedState(observed), message: outcome.why }
+      return { state: refusedState(observed), reason: outcome.reason }
     default:
       return unreachable(outcome)
   }

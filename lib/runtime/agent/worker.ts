@@ -4,10 +4,12 @@ import type { Logger } from '../../base/logger.js'
 import type { Moment } from '../../base/moment.js'
 import type { Random } from '../../base/random.js'
 import type { GenericIds } from '../../model/nodes/generic.js'
+import { describeTaskReason } from '../../model/reasons/task.js'
 import { effectiveHealth, isFailing } from '../../model/spec/health.js'
 import type { Resources } from '../../model/spec/resources.js'
 import { outlivesPeer } from '../../model/tasks/outliving.js'
-import { isTerminal, rank, restartedMessage, type TaskState } from '../../model/tasks/task.js'
+import { isTerminal, rank, type TaskState } from '../../model/tasks/task.js'
+import { taskStatus } from '../../model/tasks/task-status.js'
 import { emptyCatalog } from '../../model/traffic/catalog.js'
 import { type AssignedTask, type Assignments, reportedStates, type TaskReport } from '../../protocol/contract/peers/session.js'
 import type { KeptLog, RuntimeDriver, Unit } from '../drivers/driver.js'
@@ -22,7 +24,7 @@ import type { Reporter } from './reporter.js'
 import type { TaskRow, TaskRows } from './task-db.js'
 import type { TaskFolders } from './task-folders.js'
 import { assignedOf, type TaskPayloads, TaskRunner } from './task-runner.js'
-import { isStopWanted } from './task-states.js'
+import { type HaltReason, isStopWanted } from './task-states.js'
 import type { TaskTraffic } from './task-traffic.js'
 import type { TaskWitness } from './task-witness.js'
 import { inTurns } from './turns.js'
@@ -126,7 +128,7 @@ export class Worker {
    * Stops every present and future self-fencing task for a shutdown, and waits for them. A task that cannot be stopped is
    * abandoned and not reported as ended.
    */
-  async shutFence(why: string): Promise<void> {
+  async shutFence(why: HaltReason): Promise<void> {
     this.#fence.shut(why)
     await Promise.all([...this.#fenced.values()].map((runner) => this.#guarded(runner.halt(why))))
   }
@@ -238,12 +240,12 @@ export class Worker {
   }
 
   /** Marks the start of the peer's shutdown. A task that exits from now on has not failed. */
-  end(why: string): void {
+  end(why: HaltReason): void {
     this.#ending.abort(why)
   }
 
   /** Stops all tasks concurrently, each within its grace period. No task starts afterwards. */
-  async halt(why: string): Promise<void> {
+  async halt(why: HaltReason): Promise<void> {
     this.#closing = true
     this.#fence.close()
     const halts: Promise<void>[] = []
@@ -268,7 +270,7 @@ export class Worker {
   }
 
   /** Detaches from all tasks and leaves them running. Only self-fencing tasks are stopped. */
-  async leave(why: string): Promise<void> {
+  async leave(why: HaltReason): Promise<void> {
     this.#closing = true
     await this.shutFence(why)
     this.#fence.close()
@@ -294,11 +296,11 @@ export class Worker {
     }
   }
 
-  #stopFenced(id: string, why: string): void {
+  #stopFenced(id: string, why: HaltReason): void {
     const runner = this.#runners.get(id)
     if (runner === undefined) return
     const { task, report } = runner
-    this.#options.logger.warn({ task: id, why }, 'stopping a task that must not run without a manager')
+    this.#options.logger.warn({ task: id, why: describeTaskReason(why) }, 'stopping a task that must not run without a manager')
     void this.#guarded(runner.fence(why))
     this.#options.witness?.saw({ ...task, desired: 'shutdown' }, report)
   }
@@ -479,9 +481,9 @@ export class Worker {
  * started before this node lost its rows.
  */
 function newReport({ id, ended }: AssignedTask, hasForgotten = false): TaskReport {
-  if (ended === undefined && hasForgotten) return { id, state: 'failed', message: restartedMessage }
-  if (ended === undefined) return { id, state: 'assigned', message: 'assigned' }
-  return { id, state: reportableState(ended), message: 'ended before' }
+  if (ended === undefined && hasForgotten) return { id, state: 'failed', ...taskStatus({ code: 'peer-restarted' }) }
+  if (ended === undefined) return { id, state: 'assigned', ...taskStatus({ code: 'assigned' }) }
+  return { id, state: reportableState(ended), ...taskStatus({ code: 'other', detail: 'ended before' }) }
 }
 
 /**
@@ -513,8 +515,8 @@ function afterRestart({ task, report }: TaskRow, unit: Unit | undefined): TaskRe
   if (!mayRun(report)) return report
   // A recovered task that was never healthy must still pass its checks.
   if (unit && (task.spec.ready ?? effectiveHealth(task.spec.health, unit.imageHealth))) return report
-  if (unit) return report.state === 'running' ? report : { id: report.id, state: 'running', message: 'taken over' }
-  return { id: report.id, state: isStopWanted(task.desired) ? 'shutdown' : 'failed', message: restartedMessage }
+  if (unit) return report.state === 'running' ? report : { id: report.id, state: 'running', ...taskStatus({ code: 'adopted' }) }
+  return { id: report.id, state: isStopWanted(task.desired) ? 'shutdown' : 'failed', ...taskStatus({ code: 'peer-restarted' }) }
 }
 
 function noteServing({ unit, report, isStopping }: TaskRunner): void {

@@ -3,6 +3,7 @@ import { createSocket, type Socket as UdpSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { createServer, isIPv4, type Server } from 'node:net'
 import { messageOf } from '../../base/errors.js'
+import { driverPhrases } from '../../model/legacy-text/tasks.js'
 import { formatClaim, type PortClaim } from '../../model/traffic/port.js'
 import type { Handle } from './handles.js'
 
@@ -36,15 +37,15 @@ export function isTaken(error: unknown): boolean {
 }
 
 export function describeBindError(claim: PortClaim, nodeName: string, error: unknown): string {
-  const where = `port ${formatClaim(claim)} on node ${nodeName}`
+  const port = `port ${formatClaim(claim)}`
   switch ((error as NodeJS.ErrnoException).code) {
     case 'EADDRINUSE':
-      return `${where} is taken: it is in use by another process; stop that process, or choose another port`
+      return `${port} ${driverPhrases.portTaken(nodeName)}: it is in use by another process; stop that process, or choose another port`
     case 'EACCES':
-      return `${where} needs privileges; give the peer CAP_NET_BIND_SERVICE, or choose a port from 1024`
+      return `${port} ${driverPhrases.portPrivileged(nodeName)}; give the peer CAP_NET_BIND_SERVICE, or choose a port from 1024`
     case 'EADDRNOTAVAIL':
-      return `${where} cannot be opened: the node has no such address`
+      return `${port} on node ${nodeName} cannot be opened: the node has no such address`
     default:
-      return `${where} cannot be opened: ${messageOf(error)}`
+      return `${port} on node ${nodeName} cannot be opened: ${messageOf(error)}`
   }
 }

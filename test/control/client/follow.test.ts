@@ -1,6 +1,5 @@
 import t from 'tap'
 import { follow } from '../../../lib/control/client/follow/follow.js'
-import { dataWaitWords } from '../../../lib/model/data/volume.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import type { Followed, FollowOptions, Goal } from '../../../lib/protocol/contract/watch.js'
 import { FakeTables, serviceOf, taskOf } from './tables.js'
@@ -159,7 +158,7 @@ t.test('a rollout whose task waits for its data does not extend the wait, and th
   const { said, all } = following(tables, [converged('db')])
   for (let second = 0; second < 90; second++) await tables.pass(1_000)
   t.same(said, [])
-  tables.tasks = [taskOf('db', 1, { observed: 'preparing', why: `${dataWaitWords}run skein volume bind` })]
+  tables.tasks = [taskOf('db', 1, { observed: 'preparing', why: `waits for its data: run skein volume bind` })]
   for (let second = 0; second < 62; second++) await tables.pass(1_000)
   t.same(said, ['db failed ERR_SKEIN_NOT_CONVERGED', 'end'])
   t.match(all.at(-1), { error: { message: /waits for its data: run skein volume bind/ } })

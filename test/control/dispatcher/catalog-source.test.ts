@@ -2,7 +2,6 @@ import assert from 'node:assert/strict'
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import { CatalogSource } from '../../../lib/control/dispatcher/catalog-source.js'
-import { diedNodeMessage, keptNodeMessage, stoppedNodeMessage } from '../../../lib/model/nodes/node.js'
 import { taskId } from '../../../lib/model/tasks/task.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { Catalog } from '../../../lib/runtime/discovery/index.js'
@@ -84,11 +83,11 @@ t.test("a hostname resolves on every node, unless it is another service's name",
 
 t.test('a container stays listed as away while the cluster waits for its peer', async (t) => {
   for (const [task, message, isListed] of [
-    [{ image: 'web' }, keptNodeMessage, true],
-    [{ image: 'web' }, diedNodeMessage, true],
-    [{ image: 'web' }, stoppedNodeMessage, false],
+    [{ image: 'web' }, 'stopped; its containers keep running', true],
+    [{ image: 'web' }, 'its process died', true],
+    [{ image: 'web' }, 'stopped', false],
     [{ image: 'web' }, 'silent', false],
-    [spec.task, keptNodeMessage, false],
+    [spec.task, 'stopped; its containers keep running', false],
   ] as const) {
     const { submit, tasks, table, follow } = await cluster(1, task)
     await submit({ op: 'tasks.observe', updates: tasks.map((each) => ({ task: each, state: 'running', message: '' })) })

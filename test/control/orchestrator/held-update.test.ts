@@ -1,5 +1,6 @@
 import t from 'tap'
 import { heldUpdate } from '../../../lib/control/orchestrator/index.js'
+import { describeTaskReason } from '../../../lib/model/reasons/task.js'
 import type { Task } from '../../../lib/model/tasks/task.js'
 import { BenchCluster } from './bench-cluster.js'
 
@@ -9,7 +10,10 @@ t.test('a task reports why its replacement fits nowhere, but only while the upda
   const web = cluster.service('web', { replicas: 2 })
   cluster.settle()
   const why = (): readonly (string | undefined)[] =>
-    cluster.tasks(web).map((task: Task) => (task.observed === 'running' ? heldUpdate(cluster.tables, task) : undefined))
+    cluster
+      .tasks(web)
+      .map((task: Task) => (task.observed === 'running' ? heldUpdate(cluster.tables, task) : undefined))
+      .map((reason) => reason && describeTaskReason(reason))
   t.same(why(), [undefined, undefined])
   cluster.update(web, { replicas: 2, placement: { constraints: ['node.labels.zone == nrth'] } })
   cluster.settle()

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { delayText, newTry, slotEnd, waitsFor } from '../../../lib/control/orchestrator/index.js'
 import { deathsText } from '../../../lib/control/orchestrator/node-death.js'
-import { engineLostMessage, restartedMessage, stoppedMessage, type Task } from '../../../lib/model/tasks/task.js'
+import type { Task } from '../../../lib/model/tasks/task.js'
 import { BenchCluster, type ServiceShape } from './bench-cluster.js'
 
 const newest = (cluster: BenchCluster, web: string): Task => cluster.inSlot(web, 1).at(-1) as Task
@@ -24,7 +24,7 @@ function nextStartMs(cluster: BenchCluster, web: string): number {
 /** Restarts a dead node, which reports the end of its tasks. */
 function revive(cluster: BenchCluster, node: string): void {
   for (const task of [...cluster.tables.tasksOfNode(node)])
-    if (task.observed === 'running') cluster.observe(task, 'failed', restartedMessage)
+    if (task.observed === 'running') cluster.observe(task, 'failed', 'the peer restarted')
   cluster.nodeState(node, 'ready')
 }
 
@@ -66,7 +66,7 @@ t.test('attempts that an absent engine ends during their delay do not lengthen i
   const starts = Array.from({ length: 6 }, () => {
     cluster.settle()
     cluster.nowMs += 500
-    cluster.observe(newest(cluster, web), 'failed', engineLostMessage)
+    cluster.observe(newest(cluster, web), 'failed', 'its Docker engine stopped or restarted')
     cluster.settle()
     return newest(cluster, web).startAfterMs
   })
@@ -94,7 +94,7 @@ t.test('a lone node that loses its power again and again runs its task each time
   const waits: number[] = []
   for (let cut = 0; cut < 5; cut++) {
     cluster.nowMs += 7_000
-    cluster.observe(newest(cluster, web), 'failed', restartedMessage)
+    cluster.observe(newest(cluster, web), 'failed', 'the peer restarted')
     const cutMs = cluster.nowMs
     cluster.settleWithin()
     waits.push(cluster.nowMs - cutMs)
@@ -117,7 +117,7 @@ t.test('graceful shutdowns of several peers in a row cause no delay', async (t) 
   cluster.settle()
   for (let stop = 0; stop < 3; stop++) {
     const task = newest(cluster, web)
-    cluster.observe(task, 'shutdown', stoppedMessage)
+    cluster.observe(task, 'shutdown', 'the peer stopped')
     cluster.apply({ op: 'node.status', id: task.node as string, state: 'down', message: 'stopped' })
     cluster.settle()
     t.match(newest(cluster, web), { generation: stop + 2, observed: 'running' })

@@ -1,5 +1,4 @@
 import t from 'tap'
-import { diedNodeMessage, keptNodeMessage, stoppedNodeMessage } from '../../../lib/model/nodes/node.js'
 import type { TaskTemplate } from '../../../lib/model/spec/service.js'
 import { BenchCluster } from './bench-cluster.js'
 
@@ -20,12 +19,12 @@ function afterLoss(task: TaskTemplate, message: string) {
 }
 
 for (const [what, task, message, waitMs] of [
-  ['container', container, diedNodeMessage, 5_000],
-  ['container', container, keptNodeMessage, 60_000],
-  ['container', container, stoppedNodeMessage, 0],
+  ['container', container, 'its process died', 5_000],
+  ['container', container, 'stopped; its containers keep running', 60_000],
+  ['container', container, 'stopped', 0],
   ['container', container, 'no heartbeat', 0],
-  ['process', { command: ['work'] }, keptNodeMessage, 0],
-  ['task of another driver named docker', { driver: 'docker' }, diedNodeMessage, 0],
+  ['process', { command: ['work'] }, 'stopped; its containers keep running', 0],
+  ['task of another driver named docker', { driver: 'docker' }, 'its process died', 0],
 ] as const) {
   t.test(`a ${what} is replaced ${waitMs} ms after "${message}"`, async (t) => {
     const { cluster, web } = afterLoss(task, message)
@@ -39,7 +38,7 @@ for (const [what, task, message, waitMs] of [
 }
 
 t.test('a node that returns within the wait keeps its container', async (t) => {
-  const { cluster, web, node } = afterLoss(container, keptNodeMessage)
+  const { cluster, web, node } = afterLoss(container, 'stopped; its containers keep running')
   cluster.nowMs += 59_999
   cluster.settle()
   cluster.nodeState(node, 'ready')
@@ -48,7 +47,7 @@ t.test('a node that returns within the wait keeps its container', async (t) => {
 })
 
 t.test('draining the node ends the wait', async (t) => {
-  const { cluster, web, node } = afterLoss(container, keptNodeMessage)
+  const { cluster, web, node } = afterLoss(container, 'stopped; its containers keep running')
   cluster.apply({ op: 'node.update', id: node, availability: 'drain' })
   cluster.settle()
   t.strictSame(

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { exhausted, slotEnd } from '../../../lib/control/orchestrator/index.js'
 import type { RestartPolicy } from '../../../lib/model/spec/service.js'
-import { restartedMessage, stoppedMessage, type Task, type TaskState } from '../../../lib/model/tasks/task.js'
+import type { Task, TaskState } from '../../../lib/model/tasks/task.js'
 import { BenchCluster } from './bench-cluster.js'
 import { isExhausted } from './is-exhausted.js'
 
@@ -215,11 +215,11 @@ t.test("restart 'none' lets a task be moved, and does not run again what complet
     'its node is removed': (cluster, id) => cluster.apply({ op: 'node.remove', id }),
     'its peer restarts': (cluster, node) => {
       const [task] = cluster.tables.tasksOfNode(node)
-      if (task !== undefined) cluster.observe(task, 'failed', restartedMessage)
+      if (task !== undefined) cluster.observe(task, 'failed', 'the peer restarted')
     },
     'its peer is stopped': (cluster, node) => {
       const [task] = cluster.tables.tasksOfNode(node)
-      if (task !== undefined) cluster.observe(task, 'shutdown', stoppedMessage)
+      if (task !== undefined) cluster.observe(task, 'shutdown', 'the peer stopped')
     },
   }
   for (const [how, move] of Object.entries(moves)) {

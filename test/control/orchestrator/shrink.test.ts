@@ -58,7 +58,7 @@ function outlookOf({ tables }: BenchCluster, id: string): ReturnType<typeof prog
     leaderNode: () => undefined,
     raftRole: () => undefined,
     load: () => undefined,
-    pendingWhy: () => undefined,
+    pendingReason: () => undefined,
     current: isCurrent,
     slotEnd: (_: unknown, task: Task) => {
       const end = isTerminal(task.observed) ? slotEnd(tables, id, task.slot) : undefined

@@ -1,6 +1,7 @@
 import t from 'tap'
 import { newTry } from '../../../lib/control/orchestrator/index.js'
-import { startingMessage } from '../../../lib/model/spec/health.js'
+import { legacyTaskText } from '../../../lib/model/legacy-text/tasks.js'
+import { startingReason } from '../../../lib/model/spec/health.js'
 import { JobCluster } from './job-cluster.js'
 
 const preDeploy = { command: ['migrate'] }
@@ -32,7 +33,7 @@ await t.test('a service waits for a dependency to exist and to run, and later re
 
 /** Reports the service's newest task as starting, with a check that only its image has. */
 function startSlowly(cluster: JobCluster, id: string): void {
-  const message = startingMessage({ command: ['check'], startPeriodMs: 300_000 })
+  const message = legacyTaskText(startingReason({ command: ['check'], startPeriodMs: 300_000 }))
   cluster.plan()
   cluster.apply({ op: 'tasks.observe', updates: [{ task: cluster.tasks(id).at(-1)!.handle, state: 'starting', message }] })
   cluster.plan()

@@ -11,7 +11,6 @@ import {
 import { judgeStops } from '../../../lib/control/orchestrator/stops/judge.js'
 import { Standings } from '../../../lib/control/orchestrator/stops/standing.js'
 import { hasLostItsSlot } from '../../../lib/features/volumes/volume-keeper.js'
-import { unreadyWords } from '../../../lib/model/spec/health.js'
 import type { Task } from '../../../lib/model/tasks/task.js'
 import { decide } from '../../../lib/protocol/store/nouns/service/decide.js'
 import { restoreOps, World } from './rollout/world.js'
@@ -43,7 +42,7 @@ const taskIn = (world: World, slot: number) => world.running(world.id).find((tas
 const neededIn = ({ tables, web, nowMs }: World) => scalableOf(tables, web, nowMs, undefined)?.needed?.()
 
 function unready(world: World, ...slots: readonly number[]): World {
-  for (const slot of slots) world.observe(taskIn(world, slot), 'running', `${unreadyWords}no database`)
+  for (const slot of slots) world.observe(taskIn(world, slot), 'running', `not ready: no database`)
   return world
 }
 

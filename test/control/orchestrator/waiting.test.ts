@@ -1,7 +1,6 @@
 /** The explanations for a task that is held in desired state `ready`. */
 import t from 'tap'
 import { waitsFor } from '../../../lib/control/orchestrator/index.js'
-import { dataWaitWords } from '../../../lib/model/data/volume.js'
 import type { Task } from '../../../lib/model/tasks/task.js'
 import { BenchCluster, type ServiceShape } from './bench-cluster.js'
 
@@ -66,6 +65,6 @@ t.test('a delay does not hide that a task waits for its data', async (t) => {
   const next = cluster.tasks(web).at(-1) as Task
   cluster.observe(next, 'preparing', 'preparing')
   t.match(told(), /^waits 9 s/)
-  cluster.apply({ op: 'tasks.progress', tasks: [next.handle], message: `${dataWaitWords}it is missing` })
+  cluster.apply({ op: 'tasks.progress', tasks: [next.handle], message: `waits for its data: it is missing` })
   t.equal(told(), undefined)
 })

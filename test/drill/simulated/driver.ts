@@ -4,7 +4,6 @@ import type { Clock } from '../../../lib/base/clock.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { pause } from '../../../lib/base/pause.js'
 import type { DriverStatus } from '../../../lib/model/nodes/node.js'
-import { engineLostMessage } from '../../../lib/model/tasks/task.js'
 import { pauseOrThrow } from '../../../lib/runtime/agent/waits.js'
 import type { Assigned, DriverDescription, DriverHost, RuntimeDriver, Unit } from '../../../lib/runtime/drivers/driver.js'
 import type { EngineStore, EngineStoreHost } from '../../../lib/runtime/drivers/engine-store.js'
@@ -99,7 +98,8 @@ export class PretendedDriver implements RuntimeDriver {
 
   #refuseInTrouble(): void {
     const { trouble } = this.status()
-    if (trouble !== undefined) throw new Error(this.#host.engine.isUp ? trouble : `${engineLostMessage}: ${trouble}`)
+    if (trouble !== undefined)
+      throw new Error(this.#host.engine.isUp ? trouble : `its Docker engine stopped or restarted: ${trouble}`)
   }
 
   async #pull(image: string, signal: AbortSignal): Promise<void> {

@@ -5,7 +5,6 @@ import type { Clock } from '../../../lib/base/clock.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { pause } from '../../../lib/base/pause.js'
 import { containerWaitMs } from '../../../lib/model/tasks/outliving.js'
-import { engineLostMessage } from '../../../lib/model/tasks/task.js'
 import { pauseOrThrow } from '../../../lib/runtime/agent/waits.js'
 import type { Unit, UnitEnd } from '../../../lib/runtime/drivers/driver.js'
 import { blamed } from '../../../lib/runtime/drivers/probe-failure.js'
@@ -23,12 +22,13 @@ export function unitOf(engine: Engine, container: Container, clock: Clock, parts
     parts.release()
     ended.resolve(end)
   }
-  const away = (): Error => new SkeinError('ERR_SKEIN_UNREACHABLE', engineLostMessage, { address: engine.host })
+  const away = (): Error =>
+    new SkeinError('ERR_SKEIN_UNREACHABLE', 'its Docker engine stopped or restarted', { address: engine.host })
   void container.exit.promise.then(async (code) => {
     const untilMs = clock.now() + containerWaitMs
     do await pause(clock, engine.isUp ? 20 : 250)
     while (!engine.isUp && clock.now() < untilMs)
-    finish({ code, ...(container.endedWithEngine && { why: engineLostMessage }) })
+    finish({ code, ...(container.endedWithEngine && { why: 'its Docker engine stopped or restarted' }) })
   })
   const stop = async (): Promise<void> => {
     if (container.state === 'created') finish({ code: 137, why: 'stopped before it started' })
@@ -40,7 +40,7 @@ export function unitOf(engine: Engine, container: Container, clock: Clock, parts
       await parts.awaitPredecessors(signal)
       await pauseOrThrow(clock, 100, signal)
       if (engine.isUp) return engine.start(container)
-      finish({ code: 126, why: engineLostMessage })
+      finish({ code: 126, why: 'its Docker engine stopped or restarted' })
       throw away()
     },
     wait: () => ended.promise,

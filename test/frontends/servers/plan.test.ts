@@ -11,7 +11,6 @@ import { obstaclesOf, type Removal, removalPlan, warningsOf } from '../../../lib
 import { checkSettings, flagValue, letsEncrypt } from '../../../lib/frontends/servers/settings.js'
 import { paths } from '../../../lib/frontends/servers/unit.js'
 import type { Node } from '../../../lib/index.js'
-import { restoredNodeMessage } from '../../../lib/model/nodes/restored-node.js'
 import { bare, build, done, situationOf } from './facts.js'
 
 const plan = (servers: readonly Facts[], more?: Partial<Situation>) => planServers(situationOf(servers, more))
@@ -105,7 +104,7 @@ t.test('a node that none of the servers runs is named, or forbids the plan', asy
 t.test('after a restore, a server joins under its old name', async (t) => {
   const situation = situationOf([...added([bare(1)]), bare(2)])
   const old = { id: 'x', name: 'h2', role: 'worker', becoming: undefined, state: 'down', address: '' } as const
-  const nodes = [...(situation.cluster?.nodes ?? []), { ...old, why: restoredNodeMessage }]
+  const nodes = [...(situation.cluster?.nodes ?? []), { ...old, why: 'known from a backup: has not joined this cluster yet' }]
   const { works, skipped } = planServers({ ...situation, cluster: { id: 'c1', nodes } })
   t.strictSame([works[1]?.name, skipped], ['h2', []])
 })

@@ -180,7 +180,9 @@ t.test('a failed report is resent in the next session, without earlier states', 
   manager.reports.length = 0
   clock.advance(100)
   await manager.until(() => manager.reports.length > 0)
-  t.same(manager.reports[0], [{ id: 'web.1.1', state: 'failed', message: 'exited with code 4', exitCode: 4 }])
+  t.same(manager.reports[0], [
+    { id: 'web.1.1', state: 'failed', message: 'exited with code 4', reason: { code: 'exited', exitCode: 4 }, exitCode: 4 },
+  ])
 })
 
 t.test('an open, a beat or a report without an answer ends the session in bounded time', async (t) => {

@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
+import { parseTaskText } from '../../../lib/model/legacy-text/tasks.js'
 import { canAdvance, type DesiredState, isTerminal, rank, type TaskState, taskStates } from '../../../lib/model/tasks/task.js'
 import { laterDesired, next, type Observation, observe, type StepResult } from '../../../lib/runtime/agent/task-states.js'
 
@@ -39,16 +40,24 @@ t.test('a task that is ready but lost its unit in a restart is prepared again wi
 t.test('an error before the start rejects the task, and a later error fails it', async (t) => {
   for (const state of agentStates) {
     const wanted = rank(state) < rank('starting') ? 'rejected' : 'failed'
-    t.same(observe(state, { type: 'refused', why: 'no' }), { state: wanted, message: 'no' }, state)
+    t.same(
+      observe(state, { type: 'refused', reason: { code: 'other', detail: 'no' } }),
+      { state: wanted, reason: { code: 'other', detail: 'no' } },
+      state,
+    )
   }
 })
 
 t.test('an exit code of 0 completes, every other one fails, both with a reason', async (t) => {
-  t.same(observe('running', { type: 'ended', code: 0 }), { state: 'complete', message: 'finished', exitCode: 0 })
-  t.same(observe('running', { type: 'ended', code: 3 }), { state: 'failed', message: 'exited with code 3', exitCode: 3 })
-  t.same(observe('running', { type: 'ended', code: 137, why: 'killed by SIGKILL' }), {
+  t.same(observe('running', { type: 'ended', code: 0 }), { state: 'complete', reason: { code: 'finished' }, exitCode: 0 })
+  t.same(observe('running', { type: 'ended', code: 3 }), {
     state: 'failed',
-    message: 'killed by SIGKILL',
+    reason: { code: 'exited', exitCode: 3 },
+    exitCode: 3,
+  })
+  t.same(observe('running', { type: 'ended', code: 137, reason: { code: 'other', detail: 'killed by SIGKILL' } }), {
+    state: 'failed',
+    reason: { code: 'other', detail: 'killed by SIGKILL' },
     exitCode: 137,
   })
 })
@@ -82,7 +91,7 @@ const outcome: fc.Arbitrary<StepResult> = fc.oneof(
   fc.constant<StepResult>({ type: 'started' }),
   fc.record({ type: fc.constant('ended' as const), code: fc.integer({ min: 0, max: 255 }) }),
   fc.record({ type: fc.constant('stopped' as const) }),
-  fc.record({ type: fc.constant('refused' as const), why: fc.string() }),
+  fc.record({ type: fc.constant('refused' as const), reason: fc.string().map(parseTaskText) }),
 )
 
 t.test(
@@ -114,10 +123,10 @@ t.test(
             if (found !== undefined && (isTerminal(state) || !canAdvance(state, found.state))) return false
           } else {
             const act = next(state, desired, hasUnit)
-            const refused: StepResult = { type: 'refused', why: 'no' }
+            const refused: StepResult = { type: 'refused', reason: { code: 'other', detail: 'no' } }
             if (act.type === 'advance') {
               if (act.to === 'starting' && desired !== 'running') return false
-              to({ state: act.to, message: '' })
+              to({ state: act.to, reason: { code: act.to } })
             } else if (act.type === 'prepare') {
               to(observe(state, step.goesWell ? { type: 'prepared' } : refused))
               hasUnit = step.goesWell

@@ -4,9 +4,9 @@ import { nanoid } from 'nanoid'
 import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
-import { pullingWords } from '../../../model/data/image.js'
 import { waitsForData } from '../../../model/data/volume.js'
 import { isUnderWay } from '../../../model/tasks/rollout.js'
+import { hasReason } from '../../../model/tasks/task-status.js'
 import { allNamespaces, qualifiedName } from '../../../model/tenants/namespace.js'
 import type { CallHead } from '../../../protocol/contract/call.js'
 import { deadlineMsMax } from '../../../protocol/contract/call.js'
@@ -179,7 +179,7 @@ class GoalTracker {
     if (failure !== undefined) return this.#fail(failure, progress)
     const nowMs = this.#clock.now()
     if (progress.running > this.#bestRunning || progress.ending !== undefined) this.#advancedMs = nowMs
-    const pulls = progress.slots.flatMap(({ why }) => (why?.startsWith(pullingWords) ? [why] : [])).join()
+    const pulls = progress.slots.flatMap((slot) => (hasReason(slot, 'pulling-image') ? [slot.why] : [])).join()
     if (pulls !== this.#pulls && pulls !== '') this.#advancedMs = nowMs
     this.#pulls = pulls
     this.#bestRunning = Math.max(this.#bestRunning, progress.running)
@@ -246,7 +246,7 @@ class GoalTracker {
     const reading = { goal, service, tasks: items, hasSeenRollout: this.#hasSeenRollout, monitorMs }
     const { checked, failure } = await judgeService(this.#caller, reading)
     // The leader ends every rollout, except one that waits for an operator to promote its canary or settle a task's data.
-    const isHeld = awaitsPromotion(service) || items.some(({ observed, why }) => observed === 'preparing' && waitsForData(why))
+    const isHeld = awaitsPromotion(service) || items.some((task) => task.observed === 'preparing' && waitsForData(task))
     if (isUnderWay(service.rollout) && !isHeld && !stale) this.#advancedMs = this.#rollingAtMs = this.#clock.now()
     if (isAtWork(service, items) && !stale) this.#advancedMs = this.#rollingAtMs = this.#clock.now()
     const { progress } = checked

@@ -1,14 +1,11 @@
 import { SkeinError } from '../../../base/errors.js'
-import { lastingRejection } from '../../../model/data/image.js'
+import type { PlacementObstacle, TaskReason } from '../../../model/reasons/task.js'
+import { hasReason, taskReason } from '../../../model/tasks/task-status.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 
-/** Rejections that last although the image and its mounts are fine. Only workers before 0.5.0 need dockerode. */
-const unfitNode = /on node \S+ (?:is taken|needs privileges)|need the package dockerode|no space left on device/
-/** Reasons of the scheduler that last until an operator acts. An engine that is down or slow often recovers by itself. */
-const unfitEngine = /Docker engine is (?:too old|full)/
-/** With one of these reasons, another node may take the task in a moment. */
-const passingObstacle = /not heard of yet|silent or stopped| is (?:down|slow)|lacks? (?:CPU|memory)| is taken on /
+/** With one of these obstacles, another node may take the task in a moment. */
+const passing: readonly PlacementObstacle[] = ['node-unknown', 'node-degraded', 'engine-unavailable', 'cpu', 'memory', 'port']
 
 /**
  * Ends a wait early if a slot cannot start for a reason that only the user can remove, such as a missing image. A slot returns to
@@ -21,10 +18,10 @@ export function lastingRejectionOf({ specVersion }: Service, tasks: readonly Tas
   )
   const seen = new Set<string>()
   for (const task of current) {
-    if (task.observed === 'pending' && unfitEngine.test(task.why) && !passingObstacle.test(task.why))
+    if (task.observed === 'pending' && hasOnlyUnfitEngines(taskReason(task)))
       return new SkeinError('ERR_SKEIN_TASK_REJECTED', `${task.name} cannot start: ${task.why}`, { task: task.id })
     if (task.observed !== 'rejected' || started.has(task.slot)) continue
-    if (!lastingRejection.test(task.why) && !unfitNode.test(task.why)) continue
+    if (!hasReason(task, 'image-unavailable', 'mount-missing', 'port-unavailable', 'node-unfit')) continue
     const place = `${task.slot} ${task.node}`
     if (seen.has(place))
       return new SkeinError('ERR_SKEIN_TASK_REJECTED', `${task.name} was rejected on ${task.nodeName}: ${task.why}`, {
@@ -33,4 +30,10 @@ export function lastingRejectionOf({ specVersion }: Service, tasks: readonly Tas
     seen.add(place)
   }
   return undefined
+}
+
+/** An engine that is too old or full stays so until an operator acts. One that is down or slow often recovers by itself. */
+function hasOnlyUnfitEngines(reason: TaskReason): boolean {
+  const obstacles = reason.code === 'unschedulable' ? reason.obstacles : []
+  return obstacles.includes('engine-unfit') && !obstacles.some((obstacle) => passing.includes(obstacle))
 }

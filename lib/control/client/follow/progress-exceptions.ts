@@ -2,7 +2,7 @@
 
 import { givenReplicas } from '../../../model/spec/service.js'
 import { hasEnded } from '../../../model/tasks/rollout.js'
-import { waitingMessage } from '../../../model/tasks/task.js'
+import { taskReason } from '../../../model/tasks/task-status.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 import { type ProgressCheck, progressOfService } from './progress.js'
@@ -18,8 +18,11 @@ export function progressWithoutHomeless(service: Service, tasks: readonly Task[]
   const wasSkipped =
     hasEnded(rollout) && previous !== undefined && (isAutoscaled || (givenReplicas(previous) ?? desired) >= desired)
   const homeless = slotsWhere(tasks, (ofSlot) => {
-    const { observed, why = '' } = ofSlot.at(-1) ?? {}
-    if (observed !== 'pending' || why === waitingMessage || why.includes('not heard of yet')) return false
+    const newest = ofSlot.at(-1)
+    if (newest?.observed !== 'pending') return false
+    const reason = taskReason(newest)
+    if (reason.code === 'waiting-for-node') return false
+    if (reason.code === 'unschedulable' && reason.obstacles.includes('node-unknown')) return false
     const placed = ofSlot.findLast(({ node }) => node !== undefined)
     return placed === undefined ? wasSkipped : placed.away || placed.observed === 'shutdown' || placed.observed === 'orphaned'
   })

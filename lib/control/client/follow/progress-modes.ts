@@ -30,7 +30,7 @@ export function progressInMode(
 export function isAtWork({ job, gate, portCheck, specVersion, spec }: Service, tasks: readonly Task[]): boolean {
   if (gate !== undefined) return gate.state === 'waiting'
   // No node ends a task that never gets ready.
-  const own = tasks.filter((task) => task.specVersion === specVersion && !task.away && !isUnready({ message: task.why }))
+  const own = tasks.filter((task) => task.specVersion === specVersion && !task.away && !isUnready(task))
   const states = new Set(own.map(({ observed }) => observed))
   if (job !== undefined) return states.has('running') || states.has('starting')
   // The leader ends the wait for a port, unless the task keeps restarting.

@@ -5,7 +5,8 @@ import { testMonitorMs } from '../../../base/test-settings.js'
 import { waitsForData } from '../../../model/data/volume.js'
 import { isFailing } from '../../../model/spec/health.js'
 import { defaultMonitorMs } from '../../../model/tasks/rollout.js'
-import { isTerminal, notReplacedWords, rank } from '../../../model/tasks/task.js'
+import { isTerminal, rank } from '../../../model/tasks/task.js'
+import { hasReason } from '../../../model/tasks/task-status.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 import type { Progress, TaskRest } from '../../../protocol/contract/watch.js'
@@ -33,7 +34,13 @@ export function progressOfService(service: Service, tasks: readonly Task[]): Pro
     desired: service.desired,
     running: running.length,
     phase: running.length === service.desired && !isOutdated ? 'verifying' : 'rolling',
-    slots: newest.map((task) => ({ slot: task.slot, state: task.observed, node: task.nodeName, why: task.why })),
+    slots: newest.map((task) => ({
+      slot: task.slot,
+      state: task.observed,
+      node: task.nodeName,
+      why: task.why,
+      ...(task.reason && { reason: task.reason }),
+    })),
     ...rests,
   }
   // With start-first, an old task runs beside its successor until the successor has proved itself.
@@ -87,9 +94,9 @@ export function notConvergedText(
   timeoutMs: number,
   isStale: boolean,
 ): string {
-  const waiting = slots.find(({ why }) => waitsForData(why ?? '')) ?? slots.find(({ state }) => state !== 'running')
+  const waiting = slots.find(waitsForData) ?? slots.find(({ state }) => state !== 'running')
   const older = tasks.filter((task) => shouldRun(task) && !task.current && task.observed === 'running' && !task.away)
-  const kept = older.find(({ why }) => why.startsWith(notReplacedWords))
+  const kept = older.find((task) => hasReason(task, 'update-blocked'))
   const failed = lastFailure(service, tasks)
   const isOnTrial = !isStale && service.job === undefined && desired > 0 && running === desired && ending.length === 0
   return (
@@ -127,7 +134,7 @@ function newestBySlot(tasks: readonly Task[]): readonly Task[] {
 
 /** True if the task has the current spec and either runs on a live node or has finished for good. */
 function isDone(task: Task): boolean {
-  if (isFailing({ message: task.why })) return false
+  if (isFailing(task)) return false
   return task.current && (task.finished || (task.observed === 'running' && task.desired === 'running' && !task.away))
 }
 

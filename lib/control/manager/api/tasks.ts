@@ -2,6 +2,7 @@
 
 import { isSkeinError } from '../../../base/errors.js'
 import { type Task as TaskRecord, taskId } from '../../../model/tasks/task.js'
+import { taskText } from '../../../model/tasks/task-status.js'
 import type { Visibility } from '../../../model/tenants/namespace.js'
 import type { Params, StreamVerb } from '../../../protocol/contract/control.js'
 import { homeOf, type Principal } from '../../../protocol/contract/principal.js'
@@ -207,7 +208,7 @@ function why(view: View, record: TaskRecord, world: ControlWorld, principal: Pri
   const placement = record.observed === 'pending' ? world.placement(record) : undefined
   const where = task.nodeName === undefined ? '' : ` on ${task.nodeName}`
   const desired = task.desired === 'running' ? '' : ` (desired: ${task.desired})`
-  const reason = world.waitsFor(record) ?? (task.why === '' ? 'no reason recorded' : task.why)
+  const reason = world.waitsFor(record) ?? (taskText(task) || 'no reason recorded')
   const volumes = world.features().offers.dataNote(record, reason)
   const turn = record.observed === 'pending' ? world.turn(record) : undefined
   const line = turn === undefined ? '' : `; ${describeTurn(turn, homeOf(principal) === undefined)}`

@@ -4,6 +4,7 @@ import { clipped, type EventFacts } from '../../../model/event.js'
 import { levelOf } from '../../../model/level.js'
 import { isUnready } from '../../../model/spec/health.js'
 import { type Task, taskId, wasDisplaced } from '../../../model/tasks/task.js'
+import { taskText } from '../../../model/tasks/task-status.js'
 import { inNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
 import type { Change } from '../../../protocol/store/watch/changes.js'
 import { serviceNameOf } from '../api/present/present.js'
@@ -92,7 +93,7 @@ export class EventRecorder {
     const where = inNamespace(first[0]?.namespace)
     const describe = async (task: Task): Promise<EventFacts> => {
       const node = this.#world.store.view().node(task.node ?? '')
-      const detail = clipped(node === undefined ? task.message : `on ${node.name}: ${task.message}`)
+      const detail = clipped(node === undefined ? taskText(task) : `on ${node.name}: ${taskText(task)}`)
       return {
         kind: 'task',
         action: actionOf(task),

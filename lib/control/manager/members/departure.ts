@@ -3,6 +3,7 @@
 import { isOneOf, isSkeinError, messageOf } from '../../../base/errors.js'
 import { makeId } from '../../../base/ids.js'
 import { pause } from '../../../base/pause.js'
+import { legacyNodeText } from '../../../model/legacy-text/nodes.js'
 import { softwareOf } from '../../../model/level.js'
 import type { LinkPool } from '../../../overlay/transport/index.js'
 import type { CallHead } from '../../../protocol/contract/call.js'
@@ -150,7 +151,7 @@ async function installSuccessor(world: DepartureWorld, endMs: number): Promise<v
  */
 async function recordStopped({ store, node: id, clock }: DepartureWorld, endMs: number): Promise<void> {
   if (store.view().node(id)?.state === 'down') return
-  const ops = [{ op: 'node.status', id, state: 'down', message: 'stopped' }] as const
+  const ops = [{ op: 'node.status', id, state: 'down', message: legacyNodeText.stopped }] as const
   await store.submit(ops, { by: 'leader', deadlineMs: Math.max(1, endMs - clock.now()) })
 }
 

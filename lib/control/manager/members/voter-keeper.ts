@@ -1,12 +1,6 @@
 import type { Clock } from '../../../base/clock.js'
-import {
-  diedNodeMessage,
-  keptNodeMessage,
-  lateDeath,
-  leftNodeMessage,
-  type Node,
-  stoppedNodeMessage,
-} from '../../../model/nodes/node.js'
+import type { Node } from '../../../model/nodes/node.js'
+import { hasNodeReason } from '../../../model/nodes/node-status.js'
 import type { Store } from '../../../protocol/store/store.js'
 import {
   type AutopilotView,
@@ -95,14 +89,14 @@ export class VoterKeeper {
     const { clock, store, raft, electionMs } = this.#world
     const [nowMs, storeMs] = [clock.now(), store.time.now()]
     const seen = records.map((record) => {
-      const { id: node, raftId, state, message, createdAtMs } = record
+      const { id: node, raftId, state, createdAtMs } = record
       if (!this.#knownSinceMs.has(raftId)) this.#knownSinceMs.set(raftId, nowMs)
       const heardMs = raft.heardAtMs(raftId) ?? Number.NEGATIVE_INFINITY
       const isSelf = raftId === status.id
       // Leaves out the time during which this leader was stalled.
       const silentMs = nowMs - (health.members.get(raftId)?.heardAtMs ?? nowMs)
-      const hasStopped = state === 'down' && [stoppedNodeMessage, keptNodeMessage, leftNodeMessage].includes(message)
-      const hasDied = state === 'down' && (message === diedNodeMessage || message === lateDeath.message)
+      const hasStopped = state === 'down' && hasNodeReason(record, 'stopped', 'stopped-keeping-tasks', 'left')
+      const hasDied = state === 'down' && hasNodeReason(record, 'died', 'died-earlier')
       // The record tells of the time before this term.
       const downMs = state === 'down' && silentMs > electionMs ? storeMs - record.stateAtMs : 0
       return {

@@ -7,6 +7,7 @@ import type { PreDeploy } from '../../../model/spec/order.js'
 import type { Service } from '../../../model/spec/service.js'
 import { specFields } from '../../../model/spec/spec-fields.js'
 import { isTerminal, rank } from '../../../model/tasks/task.js'
+import { taskStatus, taskText } from '../../../model/tasks/task-status.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import { resolveIn } from '../../../protocol/store/nouns/service/ops.js'
 import type { View } from '../../../protocol/store/view.js'
@@ -43,7 +44,7 @@ export function preDeployGate(view: View, service: Service): Gate {
     // An earlier version's command may be a migration. It is neither interrupted nor run beside the next one.
     return { state: 'wait', reason, ops: failed ? [{ op: 'service.remove', id: job.id }] : [] }
   }
-  if (failed) return { state: 'failed', reason: `the pre-deploy task failed: ${failed.message}`, task: failed }
+  if (failed) return { state: 'failed', reason: `the pre-deploy task failed: ${taskText(failed)}`, task: failed }
   if (run?.succeeded.length) return { state: 'wait', reason, ops: [{ op: 'service.preDeployed', id, specVersion }] }
   const isStuck = view.taskCounts(job.id).pendingCount > 0
   return { state: 'wait', reason: isStuck ? `${reason}, which has no node yet` : reason, isStuck }
@@ -55,8 +56,8 @@ export function overdueStep(view: View, job: Service, nowMs: number): PlanStep |
   if (task === undefined || rank(task.observed) < rank('starting') || isTerminal(task.observed)) return undefined
   const timeoutMs = Number(job.spec.labels?.[preDeployLabels.timeoutMs]) || timeoutDefaultMs
   if (nowMs < task.observedAtMs + timeoutMs) return { ops: [], wakeAtMs: task.observedAtMs + timeoutMs }
-  const message = `did not end within ${timeoutMs} ms (preDeploy.timeoutMs)`
-  return { ops: [{ op: 'tasks.observe', updates: [{ task: task.handle, state: 'failed', message }] }], wakeAtMs: undefined }
+  const status = taskStatus({ code: 'timed-out', detail: `did not end within ${timeoutMs} ms (preDeploy.timeoutMs)` })
+  return { ops: [{ op: 'tasks.observe', updates: [{ task: task.handle, state: 'failed', ...status }] }], wakeAtMs: undefined }
 }
 
 /** Checks everything that the store would refuse, because a refused plan holds up all other services. */

@@ -6,6 +6,7 @@
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import type { RunRecord } from '../../../model/tasks/job-run.js'
 import type { Task } from '../../../model/tasks/task.js'
+import { taskText } from '../../../model/tasks/task-status.js'
 import type { TaskCounts } from '../../../protocol/store/nouns/task/task-counts.js'
 import type { View } from '../../../protocol/store/view.js'
 import { globalPlaces } from '../global.js'
@@ -119,7 +120,7 @@ export function outcomeOf(run: Run): RunOutcome {
   const endedAtMs = [...succeeded, ...failed].reduce((latest, task) => Math.max(latest, task.observedAtMs), service.updatedAtMs)
   const [task] = failed
   if (task === undefined) return { state: 'succeeded', endedAtMs }
-  return { state: 'failed', endedAtMs, why: task.message, exitCode: task.exitCode || 1 }
+  return { state: 'failed', endedAtMs, why: taskText(task), exitCode: task.exitCode || 1 }
 }
 
 /** The slots that may begin now. After a slot has failed for good, the job cannot succeed, so only a global job continues. */

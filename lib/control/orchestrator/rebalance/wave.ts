@@ -4,6 +4,7 @@ import { earlier } from '../../../base/clock.js'
 import { isFailing } from '../../../model/spec/health.js'
 import type { RebalanceRecord } from '../../../model/tasks/rebalance.js'
 import { isTerminal, type Task } from '../../../model/tasks/task.js'
+import { taskText } from '../../../model/tasks/task-status.js'
 import type { View } from '../../../protocol/store/view.js'
 import { nodeIsLost } from '../../../scheduler/index.js'
 import { silentPreparingMs } from '../rollout/failure.js'
@@ -27,7 +28,7 @@ export function waveOf(view: View, { moves }: RebalanceRecord, policy: Policy, n
     const isScaledAway = [from, to].every((task) => task === undefined || task.desired === 'remove')
     if (isScaledAway) continue
     const where = to === undefined ? 'a replacement' : `the replacement on ${view.node(to.node ?? '')?.name ?? 'a removed node'}`
-    if (to === undefined || isTerminal(to.observed)) wave.failure ??= `${where} has ended${to ? `: ${to.message}` : ''}`
+    if (to === undefined || isTerminal(to.observed)) wave.failure ??= `${where} has ended${to ? `: ${taskText(to)}` : ''}`
     else if (nodeIsLost(view, to) || !isMeantToRun(to)) wave.failure ??= `${where} has lost its node`
     else if (isServing(to) && !isFailing(to)) {
       if (from === undefined || isTerminal(from.observed) || nodeIsGone(view, from)) wave.moved++
@@ -36,7 +37,7 @@ export function waveOf(view: View, { moves }: RebalanceRecord, policy: Policy, n
       wave.isOver = false
       wave.wakeAtMs = earlier(wave.wakeAtMs, deadlineOf(to, policy))
     } else {
-      wave.failure ??= `${where} did not get ready in time: ${to.message}`
+      wave.failure ??= `${where} did not get ready in time: ${taskText(to)}`
       if (from !== undefined && isServing(from)) wave.overdue.push(to.handle)
     }
   }

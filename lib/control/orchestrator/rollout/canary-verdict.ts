@@ -5,6 +5,7 @@ import { type OpenCanary, periodOf, promotionAtMs, type VersionCounts } from '..
 import { trafficDoubt, trafficFault, trafficText } from '../../../model/tasks/canary-traffic.js'
 import { trialFromMs } from '../../../model/tasks/rollout.js'
 import type { Task } from '../../../model/tasks/task.js'
+import { taskText } from '../../../model/tasks/task-status.js'
 import { isMeantToRun, isOver, isServing, nodeIsGone } from '../task-facts.js'
 import type { Canaries } from './canary-tasks.js'
 import { hasCanariesBeside, type RolloutContext } from './context.js'
@@ -56,7 +57,7 @@ export function canaryVerdict(
     if (canary.stage === 'watching' && canary.promote === 'manual')
       return {
         type: 'waits',
-        reason: `${promotion}; ${task && isUnready(task) ? `${nameOf(context, task)} is ${task.message}` : 'a canary does not serve'}`,
+        reason: `${promotion}; ${task && isUnready(task) ? `${nameOf(context, task)} is ${taskText(task)}` : 'a canary does not serve'}`,
       }
     // With stop-first, the next canary waits until the last has passed its trial.
     const isMoving =

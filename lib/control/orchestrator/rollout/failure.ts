@@ -1,9 +1,9 @@
 /** Decides whether the version of a rollout has failed in a slot. Pure. */
 
 import { waitsForData } from '../../../model/data/volume.js'
-import { delayedWords, isDelayed, isUnready, unreadyWords } from '../../../model/spec/health.js'
 import type { Rollout } from '../../../model/tasks/rollout.js'
 import { endedByNodeDeathOrStop, type Task } from '../../../model/tasks/task.js'
+import { taskReason, taskText } from '../../../model/tasks/task-status.js'
 import { nextNode } from '../elsewhere.js'
 import { delayAfterDeathsMs } from '../node-death.js'
 import type { Slot } from '../slots.js'
@@ -37,10 +37,12 @@ function faultOf({ view, service, spec, port }: RolloutContext, rollout: Rollout
   const ofRollout = slot.tasks.filter(({ specVersion }) => specVersion >= rollout.specVersion)
   if (delayAfterDeathsMs(view, ofRollout, task, spec.restart) !== undefined) return 'seems to kill the nodes that run it'
   if (!endedByItself(task) || endedByNodeDeathOrStop(task)) return undefined
-  if (task.observed === 'failed') return `failed: ${task.message}`
+  if (task.observed === 'failed') return `failed: ${taskText(task)}`
   const mustRunOn = port !== undefined || (spec.restart.when === 'any' && !isRepeating(rollout, slot))
-  if (task.observed === 'complete') return mustRunOn ? `ended instead of running on: ${task.message}` : undefined
-  return nextNode(view, service, spec, task) === 'now' ? undefined : `was rejected, and no other node can run it: ${task.message}`
+  if (task.observed === 'complete') return mustRunOn ? `ended instead of running on: ${taskText(task)}` : undefined
+  return nextNode(view, service, spec, task) === 'now'
+    ? undefined
+    : `was rejected, and no other node can run it: ${taskText(task)}`
 }
 
 /** True if earlier versions completed in this slot too. The service then relies on restarts to repeat its task. */
@@ -51,7 +53,7 @@ export function isRepeating({ specVersion }: Rollout, { tasks }: Slot): boolean 
 /** When the slot's newest task must have made progress. Undefined if the task waits for the leader or its data, or its node is silent. */
 export function deadlineOf({ view, policy }: RolloutContext, rollout: Rollout, task: Task): number | undefined {
   if (task.node === undefined || view.node(task.node)?.state !== 'ready') return undefined
-  if (task.observed === task.desired || waitsForData(task.message)) return undefined
+  if (task.observed === task.desired || waitsForData(task)) return undefined
   const allowedMs =
     task.observed === 'starting' ? timeToHealthMs(policy, task) : Math.max(policy.progressDeadlineMs, silentPreparingMs)
   return Math.max(task.observedAtMs, rollout.phaseAtMs) + allowedMs
@@ -60,14 +62,13 @@ export function deadlineOf({ view, policy }: RolloutContext, rollout: Rollout, t
 export function missedDeadline(context: RolloutContext, task: Task): Failure {
   const key = context.service.rollout?.rollback === undefined ? 'update' : 'rollback'
   const limit = `within ${timeToHealthMs(context.policy, task) / 1000} s (${key}.progressDeadlineMs)`
-  if (isUnready(task))
-    return { task, reason: `${nameOf(context, task)} was not ready ${limit}: ${task.message.slice(unreadyWords.length)}` }
-  if (isDelayed(task))
-    return { task, reason: `${nameOf(context, task)} did not start ${limit}: ${task.message.slice(delayedWords.length)}` }
+  const own = taskReason(task)
+  if (own.code === 'not-ready') return { task, reason: `${nameOf(context, task)} was not ready ${limit}: ${own.detail}` }
+  if (own.code === 'start-delayed') return { task, reason: `${nameOf(context, task)} did not start ${limit}: ${own.detail}` }
   const words =
     task.observed === 'starting'
       ? `did not get healthy ${limit}`
-      : `has made no progress since it was ${task.observed}: ${task.message}`
+      : `has made no progress since it was ${task.observed}: ${taskText(task)}`
   return { task, reason: `${nameOf(context, task)} ${words}` }
 }
 

@@ -206,7 +206,7 @@ export class Tally implements Counts {
   isOverdue(task: Task): boolean {
     // The move of an old task says nothing about the canary.
     if (task.specVersion < (this.#context.canary?.fromVersion ?? 0)) return false
-    if (task.observed === 'preparing' && waitsForData(task.message)) {
+    if (task.observed === 'preparing' && waitsForData(task)) {
       this.waitingForData ??= task
       this.isMoving = true
     }

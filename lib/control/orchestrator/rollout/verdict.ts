@@ -4,6 +4,7 @@ import { dataWords } from '../../../model/data/volume.js'
 import { isUnready } from '../../../model/spec/health.js'
 import { lastGood, type Rollout, type RolloutStep, restoresGood, untriedReason } from '../../../model/tasks/rollout.js'
 import { type Task, taskId } from '../../../model/tasks/task.js'
+import { taskText } from '../../../model/tasks/task-status.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { rebuildHold } from '../../../protocol/store/nouns/cluster/rebuild.js'
 import { homesOfTask } from '../../../protocol/store/nouns/volume/queries.js'
@@ -67,7 +68,7 @@ export function verdictOn(
   const hasMoves = moves.begun.length + moves.stopped.length + moves.replaced.length > 0
   if (gate.state === 'wait' ? !gate.isStuck : (tally.isMoving && !isOnlyLooping(context, tally)) || hasMoves) {
     const { waitingForData: task } = tally
-    const ownReason = task === undefined ? (port?.why ?? '') : `${nameOf(context, task)} ${task.message}`
+    const ownReason = task === undefined ? (port?.why ?? '') : `${nameOf(context, task)} ${taskText(task)}`
     const reason = gate.state === 'wait' ? gate.reason : ownReason
     return record(context, rollout, { ...step, reason, ...(deadlineAtMs !== undefined && { deadlineAtMs }) })
   }
@@ -104,7 +105,7 @@ function followCanary(
 }
 
 function unreadyIn(context: RolloutContext, task: Task | undefined): Failure | undefined {
-  return task && isUnready(task) ? { task, reason: `${nameOf(context, task)} is ${task.message}` } : undefined
+  return task && isUnready(task) ? { task, reason: `${nameOf(context, task)} is ${taskText(task)}` } : undefined
 }
 
 /** Lets the deadline run, and fails the rollout at its end. */

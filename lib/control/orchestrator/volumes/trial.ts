@@ -1,8 +1,10 @@
 /** Decides whether the tasks have proved healthy with data that has come to their node. Pure. */
 
-import { dataWords, waitsForData } from '../../../model/data/volume.js'
+import { dataWords, shownSourceOf, waitsForData } from '../../../model/data/volume.js'
+import { namesData } from '../../../model/legacy-text/tasks.js'
 import { isFailing } from '../../../model/spec/health.js'
 import { endedWithNode, isTerminal, type Task } from '../../../model/tasks/task.js'
+import { taskReason, taskText } from '../../../model/tasks/task-status.js'
 import { rebuildHold } from '../../../protocol/store/nouns/cluster/rebuild.js'
 import { tasksWithData, usesData } from '../../../protocol/store/nouns/transfer/queries.js'
 import { homeOf, homesOfTask } from '../../../protocol/store/nouns/volume/queries.js'
@@ -48,18 +50,23 @@ export function trialOf(view: View, names: readonly string[], sinceMs: number, n
   const isFault = (task: Task): boolean => endedByItself(task) && task.observed !== 'complete' && !endedWithNode(task)
   const failed = ran.findLast((task) => task.service === unwell.service && task.slot === unwell.slot && isFault(task))
   if (failed !== undefined)
-    return { state: 'open', why: `${nameOfTask(view, failed)} failed on ${node.name}: ${failed.message}`, failed }
-  if (unwell.observed === 'preparing' && waitsForData(unwell.message))
-    return { state: 'open', why: `${nameOfTask(view, unwell)}: ${unwell.message}` }
+    return { state: 'open', why: `${nameOfTask(view, failed)} failed on ${node.name}: ${taskText(failed)}`, failed }
+  if (unwell.observed === 'preparing' && waitsForData(unwell))
+    return { state: 'open', why: `${nameOfTask(view, unwell)}: ${taskText(unwell)}` }
   const state = isTerminal(unwell.observed) ? 'about to start' : unwell.observed
   return { state: 'open', why: `${nameOfTask(view, unwell)} is ${state}` }
 }
 
 /** A binding besides `names` that keeps the task from starting on the node. */
 function otherDataLackedBy(view: View, task: Task, names: readonly string[], node: string): string | undefined {
-  const refusal = task.observed === 'preparing' && waitsForData(task.message) ? task.message.replaceAll(';', ' ') : ''
   const others = homesOfTask(view, task).filter(({ volume }) => !names.includes(volume))
-  return others.find((home) => home.node !== node || refusal.includes(`${dataWords(home.volume)} `))?.volume
+  return others.find((home) => home.node !== node || waitsFor(task, shownSourceOf(home.volume)))?.volume
+}
+
+function waitsFor(task: Task, source: string): boolean {
+  const reason = taskReason(task)
+  if (task.observed !== 'preparing' || reason.code !== 'waiting-for-data') return false
+  return task.reason === undefined ? namesData(reason.detail, source) : reason.source === source
 }
 
 /** A task with a health check is `running` only once it has passed. Any other task has to last as long as in a rollout. */

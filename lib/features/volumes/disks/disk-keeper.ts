@@ -4,8 +4,9 @@ import { isOrdinary } from '../../../control/manager/keepers/health.js'
 import { type KeeperLoop, type KeeperWorld, keeper, type Next, type Round } from '../../../control/manager/keepers/keeper.js'
 import { sourceOf } from '../../../model/data/volume.js'
 import { nodeLevelOf } from '../../../model/level.js'
-import { disksLevel, filledDiskMessage } from '../../../model/nodes/disk.js'
+import { disksLevel } from '../../../model/nodes/disk.js'
 import type { Node } from '../../../model/nodes/node.js'
+import { hasReason } from '../../../model/tasks/task-status.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { knowsDisks, lineageOf } from '../../../protocol/store/nouns/disk/queries.js'
 import { nodeOfSpare } from '../../../protocol/store/nouns/transfer/queries.js'
@@ -50,7 +51,7 @@ export class DiskKeeper {
   }
 
   #notice(change: Change): boolean {
-    const hasFilled = change.kind === 'task' && change.type === 'set' && change.object.message.includes(filledDiskMessage)
+    const hasFilled = change.kind === 'task' && change.type === 'set' && hasReason(change.object, 'filled-disk')
     if (hasFilled) this.#visits.delete(`sizes ${change.object.node}`)
     return hasFilled || change.kind === 'node' || change.kind === 'cluster'
   }

@@ -4,6 +4,7 @@ import { isMeantToRun } from '../../../control/orchestrator/task-facts.js'
 import { isPath, sourceOf, waitsForData } from '../../../model/data/volume.js'
 import type { DataSize, WriteHold } from '../../../model/nodes/disk.js'
 import { isTerminal, type Task, taskId } from '../../../model/tasks/task.js'
+import { taskStatus } from '../../../model/tasks/task-status.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { quotaOf } from '../../../protocol/store/nouns/namespace/quotas.js'
@@ -110,10 +111,10 @@ function stopWriters(
     else {
       // Growth from before the job's start is not its own.
       if (task.observed !== 'running' || own.every(({ was }) => task.observedAtMs >= (was?.atMs ?? 0))) continue
-      const message = `was stopped because ${excessIn(namespaceOf(service))}`
-      ops.push({ op: 'tasks.observe', updates: [{ task: task.handle, state: 'failed', message }] })
+      const status = taskStatus({ code: 'over-quota', detail: excessIn(namespaceOf(service)) ?? '' })
+      ops.push({ op: 'tasks.observe', updates: [{ task: task.handle, state: 'failed', ...status }] })
     }
-    if (isMeantToRun(task) && !isTerminal(task.observed) && !waitsForData(task.message))
+    if (isMeantToRun(task) && !isTerminal(task.observed) && !waitsForData(task))
       ops.push({ op: 'tasks.desire', tasks: [task.handle], desired: 'shutdown' })
   }
   return { held, ops }

@@ -4,10 +4,10 @@ import type { ControlWorld } from '../../../control/manager/api/world.js'
 import { lookUpMs } from '../../../control/manager/engines/engines.js'
 import type { Admission } from '../../../model/data/volume.js'
 import {
-  dataWaitWords,
   dataWords,
   innerWords,
   isPath,
+  shownSourceOf,
   sourceOf,
   unboundAction,
   unboundWords,
@@ -18,6 +18,7 @@ import type { Node } from '../../../model/nodes/node.js'
 import { meetsConstraints } from '../../../model/spec/constraints.js'
 import { isOneOff } from '../../../model/spec/one-off.js'
 import { isTerminal, type Task } from '../../../model/tasks/task.js'
+import { taskStatus } from '../../../model/tasks/task-status.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { occupantOf } from '../../../protocol/store/nouns/transfer/queries.js'
@@ -58,7 +59,7 @@ export async function admitTask(
   if (task?.node !== ref || node === undefined || isTerminal(task.observed)) return waiting()
   if (homesOfTask(view, task).some((home) => home.node !== ref)) return waiting(displaceOps(view, [task]))
   const occupied = occupiedWhy(view, task)
-  if (occupied !== undefined) return waiting(explainOps(view, task, occupied))
+  if (occupied !== undefined) return waiting(explainOps(view, task, occupied.why, occupied.name))
   const { mounts = [] } = view.spec(task.service, task.specVersion)?.task ?? {}
   const mayWrite = imagePaths.length > 0 || mounts.some(({ type, readOnly }) => type !== 'tmpfs' && !readOnly)
   const held = mayWrite ? holdWhy(view, task, 'quota') : undefined
@@ -82,7 +83,7 @@ export async function admitTask(
     })
     const mayMove = mounted.every((each) => !each.binding.hasData)
     const verdict = judgeData({ binding, isWritten, here: { node: ref, nodeName: node.name, finding }, others, mayMove })
-    if (verdict.type === 'wait') return waiting(explainOps(view, task, verdict.why))
+    if (verdict.type === 'wait') return waiting(explainOps(view, task, verdict.why, name))
     if (verdict.type === 'move') {
       const { node: to, finding: found } = verdict.to
       return waiting(rebindOps(view, { op: 'volume.bind', name, node: to, hasData: true, mark: found.mark, awaits: 'writers' }))
@@ -99,12 +100,12 @@ export async function admitTask(
 }
 
 /** A task must not take for its data what a transfer is writing, or has left behind. */
-function occupiedWhy(view: View, task: Task): string | undefined {
+function occupiedWhy(view: View, task: Task): { readonly name: string; readonly why: string } | undefined {
   for (const { name, source } of dataOfTask(view, task)) {
     const occupant = occupantOf(view, task.node ?? '', source)
     if (occupant === undefined) continue
     const remedy = 'phase' in occupant || occupant.isDropped ? 'that ends by itself' : 'see `skein volume copies`'
-    return `a transfer has other data in the place of the ${dataWords(name)} on its node; ${remedy}`
+    return { name, why: `a transfer has other data in the place of the ${dataWords(name)} on its node; ${remedy}` }
   }
   return undefined
 }
@@ -139,12 +140,16 @@ function isCandidate(view: View, task: Task, name: string, node: Node): boolean 
 }
 
 /** Only a preparing task can show a reason. A task that was ready before its peer restarted makes way for a new one. */
-export function explainOps(view: View, task: Task, why: string): readonly Op[] {
+export function explainOps(view: View, task: Task, why: string, binding?: string): readonly Op[] {
   if (task.observed === 'ready') return displaceOps(view, [task])
   const byHand = hasMarks(view) ? '' : '; until all managers are upgraded, create or free the volume by hand'
-  const message = `${dataWaitWords}${why}${byHand}`
-  return task.observed === 'preparing' && task.message !== message
-    ? [{ op: 'tasks.progress', tasks: [task.handle], message }]
+  const status = taskStatus({
+    code: 'waiting-for-data',
+    detail: why + byHand,
+    ...(binding && { source: shownSourceOf(binding) }),
+  })
+  return task.observed === 'preparing' && task.message !== status.message
+    ? [{ op: 'tasks.progress', tasks: [task.handle], ...status }]
     : []
 }
 

@@ -36,7 +36,7 @@ export function homesNote(view: View, task: Task, reason: string): string {
 export function copyNote(view: View, task: Task, nowMs: number): string {
   for (const { volume, node } of homesOfTask(view, task)) {
     const isDown = (view.node(node)?.state ?? 'down') === 'down'
-    if (!isDown && !(task.observed === 'preparing' && waitsForData(task.message) && !holdsOn(view, task).length)) continue
+    if (!isDown && !(task.observed === 'preparing' && waitsForData(task) && !holdsOn(view, task).length)) continue
     const source = [...view.spares()].find((each) => each.kind === 'source' && !each.isDropped && each.names.includes(volume))
     if (source !== undefined && view.node(source.node)?.state === 'ready')
       return `; ${source.nodeName} keeps the ${dataWords(volume)} as it was before its move: \`skein volume move ${shellName(volume)} --back\` starts from it, without the later changes`

@@ -1,7 +1,8 @@
 /** The operations that bind data to a node, and that take waiting tasks off the node where it was bound before. Pure. */
 import { SkeinError } from '../../../base/errors.js'
 import { dataWords } from '../../../model/data/volume.js'
-import { displacedMessage, isTerminal, rank, type Task } from '../../../model/tasks/task.js'
+import { isTerminal, rank, type Task } from '../../../model/tasks/task.js'
+import { taskStatus } from '../../../model/tasks/task-status.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { boundVolumesOfTask, homeOf } from '../../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
@@ -40,7 +41,7 @@ export function displaceOps(view: View, tasks: readonly Task[]): readonly Op[] {
       ({ service, specVersion, observed }) =>
         rank(observed) < rank('starting') || view.spec(service, specVersion)?.task.selfFenceAfterMs === undefined,
     )
-    .map(({ handle }) => ({ task: handle, state: 'rejected' as const, message: displacedMessage }))
+    .map(({ handle }) => ({ task: handle, state: 'rejected' as const, ...taskStatus({ code: 'displaced' }) }))
   return [
     { op: 'tasks.observe', updates },
     { op: 'tasks.desire', tasks: tasks.map(({ handle }) => handle), desired: 'shutdown' },

@@ -6,7 +6,8 @@ import { modeName } from '../../../model/spec/mode.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
 import { plainText } from '../../../model/tasks/log-text.js'
 import { isUnderWay } from '../../../model/tasks/rollout.js'
-import { isTerminal, settledMs, waitingMessage } from '../../../model/tasks/task.js'
+import { isTerminal, settledMs } from '../../../model/tasks/task.js'
+import { hasReason } from '../../../model/tasks/task-status.js'
 import { hiddenValue, isPrivateLabel } from '../../../model/tenants/hidden.js'
 import { qualifiedName } from '../../../model/tenants/namespace.js'
 import type { ClusterEvent } from '../../../protocol/contract/insight/events.js'
@@ -158,7 +159,7 @@ function taskCondition(task: Task, earlier: Task | undefined, wallMs: number): C
   if (desired === 'shutdown' || desired === 'remove') return { state: task.away ? 'lost' : 'stopping', tone: 'off', why: '' }
   if (task.away) return { state: 'unreachable', tone: 'warn', why: 'the node is down' }
   if (state === 'running' && task.ready === false) return { state: 'not ready', tone: 'warn', why }
-  if (state === 'pending' && why !== waitingMessage) return { state, tone: 'warn', why }
+  if (state === 'pending' && !hasReason(task, 'waiting-for-node')) return { state, tone: 'warn', why }
   // A task in a crash loop runs for moments. It must not look healthy during those moments.
   const isSettled = state === 'running' && wallMs - task.updatedAt.getTime() >= settledMs
   if (!isSettled && earlier?.current && hasFailed(earlier))

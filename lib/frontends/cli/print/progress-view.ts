@@ -1,6 +1,6 @@
 /** Shows progress on stderr: a redrawn block on a terminal, otherwise one line per change. */
 
-import { waitingMessage } from '../../../model/tasks/task.js'
+import { hasReason } from '../../../model/tasks/task-status.js'
 import type { Progress } from '../../../protocol/contract/watch.js'
 import type { Session } from '../session.js'
 import { cut, type Paint, paintFor, printable, widthOf } from './print.js'
@@ -76,7 +76,7 @@ export class Lines implements View {
     const { slot, state, node, why } = each
     const said = slots.get(slot) ?? new Set()
     slots.set(slot, said)
-    if (passing.has(state) || why === waitingMessage) {
+    if (passing.has(state) || hasReason(each, 'waiting-for-node')) {
       // An update is replacing the running task, so print the next `running` again.
       if (!troubled.has(slot)) said.clear()
       return

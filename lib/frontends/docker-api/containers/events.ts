@@ -1,7 +1,8 @@
 /** The events of containers, which follow from the changes of their tasks. */
 
 import { constants } from 'node:os'
-import { failingWords, isUnready, programExitedWords, reportedDeadlineMs } from '../../../model/spec/health.js'
+import { isUnready, reportedDeadlineMs } from '../../../model/spec/health.js'
+import { hasReason } from '../../../model/tasks/task-status.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 import type { DockerEvent, ObjectChange } from '../event-json.js'
@@ -30,16 +31,16 @@ export function actionsOf(was: Task | undefined, now: Task | undefined): readonl
   return [...life.slice(before, after), ...(isStopping(now) && !isStopping(was) && !now.away ? ['kill'] : [])]
 }
 
-/** The container's new health, if it has changed. Only the task's messages tell of a check that its image declares. Pure. */
+/** The container's new health, if it has changed. Only the task's reasons tell of a check that its image declares. Pure. */
 export function healthChangeOf(was: Task | undefined, now: Task, { isChecked = false }): 'healthy' | 'unhealthy' | undefined {
   const fails = (task: Task | undefined): boolean =>
     task?.observed === 'failed'
-      ? /^(?:unhealthy after|not healthy within) /.test(task.why)
-      : task?.why.startsWith(failingWords) === true && !task.why.endsWith(programExitedWords)
+      ? hasReason(task, 'unhealthy', 'never-healthy')
+      : task?.observed === 'running' && hasReason(task, 'health-check-failing', 'unknown')
   if (fails(now)) return fails(was) ? undefined : 'unhealthy'
-  if (now.observed !== 'running' || now.desired !== 'running' || now.away || isUnready({ message: now.why })) return undefined
+  if (now.observed !== 'running' || now.desired !== 'running' || now.away || isUnready(now)) return undefined
   if (was?.observed === 'running') return fails(was) ? 'healthy' : undefined
-  return isChecked || reportedDeadlineMs({ message: was?.why ?? '' }) > 0 ? 'healthy' : undefined
+  return isChecked || (was !== undefined && reportedDeadlineMs(was) > 0) ? 'healthy' : undefined
 }
 
 /** Returns a function for one stream, which must get the changes of services too. */

@@ -2,6 +2,7 @@
 
 import type { Mount } from '../../../model/data/mount.js'
 import { isFailing, isUnready } from '../../../model/spec/health.js'
+import { hasReason } from '../../../model/tasks/task-status.js'
 import { shownImage } from '../service-spec/container-fields.js'
 import { type Container, labelsOf } from './identity.js'
 
@@ -105,7 +106,7 @@ export function healthOf(container: Container): 'starting' | 'healthy' | 'unheal
   const { state, task } = container
   if (state !== 'running' || !hasHealthCheck(container)) return 'none'
   if (task.observed === 'starting') return 'starting'
-  return isFailing({ message: task.why }) && !isUnready({ message: task.why }) ? 'unhealthy' : 'healthy'
+  return isFailing(task) && !isUnready(task) ? 'unhealthy' : 'healthy'
 }
 
 /** By name. */
@@ -169,7 +170,7 @@ function stateDetailsOf(container: Container) {
     Running: state === 'running',
     Paused: false,
     Restarting: false,
-    OOMKilled: state === 'exited' && /out of memory/i.test(task.why),
+    OOMKilled: state === 'exited' && hasReason(task, 'out-of-memory'),
     Dead: state === 'dead',
     Pid: 0,
     ExitCode: task.exitCode ?? 0,

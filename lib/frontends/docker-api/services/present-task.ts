@@ -1,7 +1,8 @@
 /** A task as Docker's clients see it. Pure. */
 
 import { modeName } from '../../../model/spec/mode.js'
-import { isTerminal, type TaskState, waitingMessage } from '../../../model/tasks/task.js'
+import { isTerminal, type TaskState } from '../../../model/tasks/task.js'
+import { taskReason } from '../../../model/tasks/task-status.js'
 import type { Network } from '../../../protocol/contract/networks.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 import { stateOf } from '../containers/state.js'
@@ -88,11 +89,13 @@ function containerStatusOf(task: Task) {
   return { ContainerID: hasContainer ? containerIdOf(task) : '', PID: 0, ExitCode: task.exitCode ?? 0 }
 }
 
-function errorOf({ observed, why, exitCode }: Task): string | undefined {
-  if (observed === 'pending')
-    return why === '' || why === waitingMessage ? undefined : `no suitable node (${why.replace(/^no suitable node: /, '')})`
+function errorOf(task: Task): string | undefined {
+  const [{ observed, why }, reason] = [task, taskReason(task)]
+  if (why === '' || reason.code === 'waiting-for-node') return undefined
+  if (observed === 'pending') return `no suitable node (${reason.code === 'unschedulable' ? reason.detail : why})`
   if (observed !== 'failed' && observed !== 'rejected') return undefined
-  return why.replace(`exited with code ${exitCode}`, `task: non-zero exit (${exitCode})`)
+  if (reason.code !== 'exited') return why
+  return `task: non-zero exit (${reason.exitCode})${reason.before === undefined ? '' : ` before it was ${reason.before}`}`
 }
 
 function attachment(network: Network, address: string) {

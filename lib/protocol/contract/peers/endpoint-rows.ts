@@ -102,16 +102,16 @@ export function* taskIdsOf({ service, runs }: Pick<BundleRow, 'service' | 'runs'
 }
 
 /** The row for a running task. Undefined if the task has no endpoint. */
-export function endpointRowOf(task: AssignedTask, { state, message }: TaskReport, address: string): EndpointRow | undefined {
+export function endpointRowOf(task: AssignedTask, report: TaskReport, address: string): EndpointRow | undefined {
   // Tasks on an outbound-only peer cannot be reached.
-  if (state !== 'running' || address === '' || isUnready({ message })) return undefined
+  if (report.state !== 'running' || address === '' || isUnready(report)) return undefined
   const isStopping = task.desired === 'shutdown' || task.desired === 'remove'
   return {
     serviceName: task.serviceName,
     host: hostOf(address),
     ports: portsOf(task),
     state: isStopping ? 'draining' : 'ready',
-    ...(isFailing({ message }) && { isFailing: true }),
+    ...(isFailing(report) && { isFailing: true }),
     ...inNamespace(task.spec.namespace),
   }
 }

@@ -2,6 +2,7 @@ import type { GenericIds } from '../../../model/nodes/generic.js'
 import type { NodeDescription } from '../../../model/nodes/node.js'
 import type { ResolvedServiceSpec } from '../../../model/spec/service.js'
 import type { DesiredState, TaskState } from '../../../model/tasks/task.js'
+import type { TaskStatus } from '../../../model/tasks/task-status.js'
 import type { CatalogUpdate, ServiceVariable } from '../../../model/traffic/catalog.js'
 
 /**
@@ -138,9 +139,8 @@ export const reportedStates = [
   'rejected',
 ] as const satisfies readonly TaskState[]
 
-export interface TaskReport {
+export interface TaskReport extends TaskStatus {
   readonly id: string
   readonly state: TaskState
-  readonly message: string
   readonly exitCode?: number
 }

@@ -1,6 +1,7 @@
 /** The gossip rows that a worker publishes about itself. They are hints and may be stale. Decisions are recorded in Raft. */
 
 import {
+  anything,
   array,
   boolean,
   integer,
@@ -14,8 +15,9 @@ import {
   string,
 } from '../../../base/wire/decode.js'
 import type { TaskState } from '../../../model/tasks/task.js'
+import { reportedStatus, type TaskStatus } from '../../../model/tasks/task-status.js'
 import { type ClosedPort, closedPortsMax } from '../../../model/traffic/closed-port.js'
-import { reportedStates, type TaskReport } from './session.js'
+import { reportedStates } from './session.js'
 
 /** The gossip scope that every manager replicates and to which workers send their rows. */
 export const managersScope = 'managers'
@@ -23,9 +25,8 @@ export const taskTable = 'tasks'
 export const loadTable = 'load'
 
 /** An observed task; its key is the task's id, which names one attempt: `service.slot.generation`. */
-export interface TaskRow {
+export interface TaskRow extends TaskStatus {
   readonly state: TaskState
-  readonly message: string
   readonly exitCode?: number
 }
 
@@ -66,14 +67,17 @@ export interface LoadRow extends OwnHealth {
   readonly wallMs?: number
 }
 
-/** Longest message of a task in a row. */
+/** The longest text in a row. */
 const messageLengthMax = 300
 
 const reported = oneOf(...reportedStates)
 /** The reader truncates too, so that an overlong message from a worker is never stored. */
 const shortened = refine(string, (message) => message.slice(0, messageLengthMax))
 
-export const readTaskRow = object({ state: reported, message: shortened, exitCode: optional(integer) }) as Reader<TaskRow>
+export const readTaskRow = refine(
+  object({ state: reported, message: string, reason: optional(anything), exitCode: optional(integer) }),
+  taskRowOf,
+)
 
 /** The largest valid `Date` value (ECMAScript, section "Time Values"). */
 const latestMs = 8.64e15
@@ -98,8 +102,10 @@ export const readLoadRow = object({
   wallMs: optional(moment),
 }) as Reader<LoadRow>
 
-export function taskRowOf({ state, message, exitCode }: TaskReport): TaskRow {
-  return { state, message: message.slice(0, messageLengthMax), ...(exitCode !== undefined && { exitCode }) }
+/** The part of a report that the cluster stores, validated and truncated. */
+export function taskRowOf(report: Omit<TaskRow, 'reason'> & { readonly reason?: unknown }): TaskRow {
+  const { state, exitCode } = report
+  return { state, ...reportedStatus(report), ...(exitCode !== undefined && { exitCode }) }
 }
 
 /** A manager's view of one gossip table, with the rows of all nodes. */

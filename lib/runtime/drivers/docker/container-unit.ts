@@ -5,9 +5,9 @@ import type Dockerode from 'dockerode'
 import { deferred } from '../../../base/async/deferred.js'
 import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import type { Logger } from '../../../base/logger.js'
+import { driverPhrases, legacyTaskText } from '../../../model/legacy-text/tasks.js'
 import type { HealthCheck } from '../../../model/spec/health.js'
 import { containerWaitMs } from '../../../model/tasks/outliving.js'
-import { engineLostMessage } from '../../../model/tasks/task.js'
 import type { ExecOptions, LogOptions, UnitLogLine, UnitStats } from '../../../model/tasks/task-io.js'
 import type { Assigned, Unit, UnitEnd, UnitUsage } from '../driver.js'
 import type { LogStore } from '../log-store.js'
@@ -48,6 +48,7 @@ export type ContainerPhase = 'starting' | Inspected | 'ended'
 
 const killedCode = 137
 const reconnectMs = 250
+const engineLost = legacyTaskText({ code: 'engine-lost', detail: '' })
 
 export class ContainerUnit implements Unit {
   readonly imageHealth: HealthCheck | undefined
@@ -115,7 +116,7 @@ export class ContainerUnit implements Unit {
 
   async stop(graceMs: number): Promise<void> {
     this.#stopping.abort()
-    if (this.#starting === undefined) await this.#finish({ code: killedCode, why: 'stopped before it started' })
+    if (this.#starting === undefined) await this.#finish({ code: killedCode, why: legacyTaskText({ code: 'never-started' }) })
     await this.#starting?.catch(() => {}) // a failed start has ended the unit
     if (!this.#isSignalled) await this.#kill((this.#inspected?.Config as { StopSignal?: string })?.StopSignal || 'SIGTERM')
     this.#isSignalled = true
@@ -172,7 +173,8 @@ export class ContainerUnit implements Unit {
         if (!unwanted.aborted) throw error
       })
       await inTurn(async () => {
-        if (unwanted.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', 'stopped before it started', { what: 'start' })
+        if (unwanted.aborted)
+          throw new SkeinError('ERR_SKEIN_ABORTED', legacyTaskText({ code: 'never-started' }), { what: 'start' })
         this.#parts.entered('starting')
         // The request gets no signal, because the engine would start the container anyway.
         await engine.call('POST', `${this.#path}/start`)
@@ -182,7 +184,7 @@ export class ContainerUnit implements Unit {
       const isAborted = isSkeinError(cause, 'ERR_SKEIN_ABORTED')
       if (!isAborted) failed()
       this.#isEngineAway = !isAborted && (await engine.isGone(cause))
-      const why = this.#isEngineAway ? engineLostMessage : startFailure(messageOf(cause))
+      const why = this.#isEngineAway ? engineLost : startFailure(messageOf(cause))
       await this.#finish({ code: isAborted ? killedCode : 126, why })
       throw isAborted ? cause : new Error(why, { cause })
     }
@@ -209,7 +211,7 @@ export class ContainerUnit implements Unit {
         if (!found.State.Running) {
           const isLost =
             lostAtMs !== undefined || (!this.#isSignalled && !this.#evictedWhy && (await endedWithHost(engine, found.State)))
-          return isLost ? { code: found.State.ExitCode, why: engineLostMessage } : this.#endOf(found)
+          return isLost ? { code: found.State.ExitCode, why: engineLost } : this.#endOf(found)
         }
         lostAtMs = undefined
       } catch {
@@ -218,7 +220,7 @@ export class ContainerUnit implements Unit {
         lostAtMs ??= performance.now()
         // The container may still run. A self-fencing task must not be replaced on a guess.
         this.#isEngineAway = performance.now() - lostAtMs >= containerWaitMs && task.spec.selfFenceAfterMs === undefined
-        if (this.#isEngineAway) return { code: killedCode, why: engineLostMessage }
+        if (this.#isEngineAway) return { code: killedCode, why: engineLost }
       }
       await sleep(reconnectMs)
     }
@@ -231,7 +233,7 @@ export class ContainerUnit implements Unit {
       return { code, why: `did not stop within ${this.#forcedAfterMs} ms and was killed` }
     const { memoryBytes } = this.#parts.task.spec.limit
     const limit = memoryBytes === undefined ? '' : `; its limit is ${Math.round(memoryBytes / 1024 ** 2)} MiB`
-    if (code !== 0 && OOMKilled) return { code, why: `ran out of memory and was killed${limit}` }
+    if (code !== 0 && OOMKilled) return { code, why: `${driverPhrases.outOfMemory} and was killed${limit}` }
     // The kernel's notice can reach the engine after the exit.
     return code === killedCode && limit !== '' && !this.#stopping.signal.aborted
       ? { code, why: `was killed, possibly for lack of memory${limit}` }

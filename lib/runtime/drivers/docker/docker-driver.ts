@@ -5,10 +5,10 @@ import { abortable } from '../../../base/async/abort.js'
 import { limited } from '../../../base/async/limited.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { silentLogger } from '../../../base/logger.js'
+import { legacyTaskText } from '../../../model/legacy-text/tasks.js'
 import type { HostProblem } from '../../../model/nodes/host-problem.js'
 import type { DriverStatus } from '../../../model/nodes/node.js'
 import type { HealthCheck } from '../../../model/spec/health.js'
-import { engineLostMessage } from '../../../model/tasks/task.js'
 import { type Scoped, withoutScopes } from '../../../model/tenants/scope.js'
 import type { Assigned, DriverDescription, DriverHost, KeptLog, RuntimeDriver, Unit } from '../driver.js'
 import { LogStore } from '../log-store.js'
@@ -331,7 +331,7 @@ class DockerDriver {
       await this.#release(task, id)
       if (!signal.aborted) this.#failed()
       const isGone = !signal.aborted && (await this.#engine.isGone(cause))
-      const why = isGone ? `${engineLostMessage}: ${messageOf(cause)}` : messageOf(cause)
+      const why = isGone ? legacyTaskText({ code: 'engine-lost', detail: messageOf(cause) }) : messageOf(cause)
       throw new SkeinError(
         'ERR_SKEIN_TASK_REJECTED',
         task.spec.namespace === undefined ? why : withoutScopes(why),

@@ -2,6 +2,7 @@ import { assert } from '../../../base/assert.js'
 import { deferred } from '../../../base/async/deferred.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { real } from '../../../base/timers.js'
+import { legacyTaskText } from '../../../model/legacy-text/tasks.js'
 import { refuseUnknown } from '../../../model/options.js'
 import type { LogOptions, UnitLogLine } from '../../../model/tasks/task-io.js'
 import type { Assigned, RecordSink, RuntimeDriver, Unit, UnitEnd } from '../driver.js'
@@ -123,7 +124,7 @@ class InlineUnit implements Unit {
   }
 
   async stop(graceMs: number): Promise<void> {
-    if (this.#state === 'prepared') this.#end({ code: abandonedCode, why: 'stopped before it started' })
+    if (this.#state === 'prepared') this.#end({ code: abandonedCode, why: legacyTaskText({ code: 'never-started' }) })
     if (this.#state === 'ended') return void (await this.#ended.promise)
     this.#stopping.abort(new SkeinError('ERR_SKEIN_ABORTED', 'the task was asked to stop', { what: this.#task.id }))
     const timer = real.setTimeout(() => this.#end({ code: abandonedCode, why: 'did not stop within its grace' }), graceMs)

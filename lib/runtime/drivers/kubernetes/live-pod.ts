@@ -1,4 +1,6 @@
 /** Reads what the API server reports about a task's pod. Pure. */
+
+import { driverPhrases } from '../../../model/legacy-text/tasks.js'
 import type { UnitEnd } from '../driver.js'
 
 interface Reason {
@@ -52,7 +54,10 @@ export function stateOf({ status = {} }: LivePod, container: string): PodState {
     const cause = status.reason === undefined ? disruption : status
     // A job that exits with 0 on an eviction's signal has not done its work.
     if (cause) return { is: 'ended', end: { code: code || killedCode, why: `Kubernetes ended its pod: ${wordsOf(cause)}` } }
-    return { is: 'ended', end: terminated?.reason === 'OOMKilled' ? { code, why: 'ran out of memory and was killed' } : { code } }
+    return {
+      is: 'ended',
+      end: terminated?.reason === 'OOMKilled' ? { code, why: `${driverPhrases.outOfMemory} and was killed` } : { code },
+    }
   }
   if (running !== undefined && status.podIP !== undefined) return { is: 'running' }
   // A node limits its own pulls a second, which many new replicas exceed.

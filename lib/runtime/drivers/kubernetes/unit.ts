@@ -3,7 +3,7 @@
 import { whenAborted } from '../../../base/async/abort.js'
 import { deferred } from '../../../base/async/deferred.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
-import { evictedWords, neverStartedMessage } from '../../../model/tasks/task.js'
+import { legacyTaskText } from '../../../model/legacy-text/tasks.js'
 import type { ExecOptions, LogOptions, UnitLogLine } from '../../../model/tasks/task-io.js'
 import type { Unit, UnitEnd, UnitUsage } from '../driver.js'
 import { blamed } from '../probe-failure.js'
@@ -37,7 +37,7 @@ const cleanupMs = 30_000
 const lostAfterMs = 30_000
 /** Only events tell why a container is not created. Most pods run before the first look. */
 const eventsMs = 5_000
-const unstarted: UnitEnd = { code: killedCode, why: neverStartedMessage }
+const unstarted: UnitEnd = { code: killedCode, why: legacyTaskText({ code: 'never-started' }) }
 
 export class PodUnit implements Unit {
   host: string | undefined
@@ -202,7 +202,11 @@ export class PodUnit implements Unit {
     if (this.#creating !== undefined || this.isCreated)
       await this.#bounded(Promise.resolve(this.#creating).then(() => this.#parts.delete(1)))
     ended()
-    this.#ended.resolve(this.#eviction ? { ...end, why: `${evictedWords}Kubernetes ended its pod: ${this.#eviction}` } : end)
+    this.#ended.resolve(
+      this.#eviction
+        ? { ...end, why: legacyTaskText({ code: 'evicted', detail: `Kubernetes ended its pod: ${this.#eviction}` }) }
+        : end,
+    )
   }
 
   async #bounded(work: Promise<unknown> | undefined): Promise<void> {

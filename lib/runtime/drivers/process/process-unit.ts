@@ -5,6 +5,7 @@ import { assert } from '../../../base/assert.js'
 import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { real } from '../../../base/timers.js'
+import { legacyTaskText } from '../../../model/legacy-text/tasks.js'
 import type { ExecOptions, LogOptions, UnitLogLine, UnitStats } from '../../../model/tasks/task-io.js'
 import type { RecordSink, Unit, UnitEnd, UnitUsage } from '../driver.js'
 import { LineSplitter } from '../line-splitter.js'
@@ -117,7 +118,7 @@ export class ProcessUnit implements Unit {
 
   async stop(graceMs: number): Promise<void> {
     if (this.#state === 'prepared') {
-      this.#end({ code: 128 + osConstants.signals.SIGTERM, why: 'stopped before it started' })
+      this.#end({ code: 128 + osConstants.signals.SIGTERM, why: legacyTaskText({ code: 'never-started' }) })
       await this.#host.notSpawned()
     }
     // Never signal an empty group, because its id may have been reused.

@@ -4,7 +4,6 @@ import { CatalogSource } from '../../../../lib/control/dispatcher/catalog-source
 import { presentService } from '../../../../lib/control/manager/api/present/present.js'
 import { planServices, promotionOps, requestedAbort } from '../../../../lib/control/orchestrator/index.js'
 import { isServing } from '../../../../lib/control/orchestrator/task-facts.js'
-import { keptNodeMessage } from '../../../../lib/model/nodes/node.js'
 import { resolveServiceSpec } from '../../../../lib/model/spec/resolve-service.js'
 import { type CanaryPolicy, periodOf } from '../../../../lib/model/tasks/canary.js'
 import { trafficDoubt, trafficFault } from '../../../../lib/model/tasks/canary-traffic.js'
@@ -221,7 +220,7 @@ t.test('a canary in a container stays while its peer restarts, and is replaced i
   const world = new World(shape, { level: 5, drivers: ['docker'] }).deploy('v2').run()
   const canaries = () => world.tasks(world.id).filter((task) => task.specVersion > 1 && isServing(task))
   const before = canaries()
-  world.apply({ op: 'node.status', id: before[0]?.node ?? '', state: 'down', message: keptNodeMessage })
+  world.apply({ op: 'node.status', id: before[0]?.node ?? '', state: 'down', message: 'stopped; its containers keep running' })
   world.run(2_000)
   t.same(canaries().map(taskId), before.map(taskId))
   world.run()

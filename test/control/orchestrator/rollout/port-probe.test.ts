@@ -1,7 +1,6 @@
 import t from 'tap'
 import { presentService } from '../../../../lib/control/manager/api/present/present.js'
 import { requestedRollback } from '../../../../lib/control/orchestrator/index.js'
-import { unreadyWords } from '../../../../lib/model/spec/health.js'
 import { decide } from '../../../../lib/protocol/store/nouns/service/decide.js'
 import { restoreOps, stopOps, World } from './world.js'
 
@@ -122,7 +121,7 @@ t.test('a version that keeps unready tasks ends, although none can be probed', a
     [{ placement: { maxPerNode: 5 } }, 'rolled-back'],
   ] as const) {
     const world = worldWith()
-    for (const task of world.running(world.id)) world.observe(task, 'running', `${unreadyWords}no database`)
+    for (const task of world.running(world.id)) world.observe(task, 'running', `not ready: no database`)
     t.equal(world.deploy('v1', change).run().rollout.phase, phase)
   }
 })
@@ -137,7 +136,7 @@ t.test('a rollback from a canary waits for no port', async (t) => {
   const world = worldWith({ update: { canary: {} } })
     .deploy('v2')
     .run()
-  for (const task of world.running(world.id)) world.observe(task, 'running', `${unreadyWords}no database`)
+  for (const task of world.running(world.id)) world.observe(task, 'running', `not ready: no database`)
   world.apply(...decide(world.tables, [requestedRollback(world.tables, world.web, undefined)]))
   t.equal(world.run().rollout.phase, 'rolled-back')
 })

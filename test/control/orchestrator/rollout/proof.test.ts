@@ -1,7 +1,7 @@
 import t from 'tap'
 import { presentService } from '../../../../lib/control/manager/api/present/present.js'
 import { requestedRollback } from '../../../../lib/control/orchestrator/index.js'
-import { restartedMessage, type Task } from '../../../../lib/model/tasks/task.js'
+import type { Task } from '../../../../lib/model/tasks/task.js'
 import { restoreOps, served, stopOps, World } from './world.js'
 
 const level = 5
@@ -36,7 +36,7 @@ t.test('the time for which a new leader has not heard of a node proves nothing',
   const world = new World({}, { nodes: 1, level }).deploy('v2').run(1_000)
   world.silence = Object.assign(() => 0, { isUnheard: () => true })
   t.equal(world.run(20_000).rollout.phase, 'updating')
-  world.observe(world.running(world.id)[0] as Task, 'failed', restartedMessage)
+  world.observe(world.running(world.id)[0] as Task, 'failed', 'the peer restarted')
   world.silence = () => 0
   t.strictSame([world.run(2_000).rollout.phase, world.run().rollout.phase], ['updating', 'completed'])
 })

@@ -1,6 +1,4 @@
 import t from 'tap'
-import { keptNodeMessage } from '../../../../lib/model/nodes/node.js'
-import { failingWords } from '../../../../lib/model/spec/health.js'
 import type { Task } from '../../../../lib/model/tasks/task.js'
 import { running, served, stopOps, World } from './world.js'
 
@@ -97,7 +95,7 @@ t.test('a new task that fails its probes has not proved itself', async (t) => {
   for (const shape of Object.values(orders)) {
     const world = new World(shape).deploy('v2').run(1_000)
     const task = world.inSlot(world.id, 1)[1] as Task
-    world.observe(task, 'running', failingWords)
+    world.observe(task, 'running', 'fails its health check')
     t.match([world.run(20_000).rollout.done, world.inSlot(world.id, 2).length], [0, 1])
     world.observe(task, 'running', 'healthy')
     t.equal(world.run().rollout.phase, 'completed')
@@ -200,7 +198,7 @@ t.test('a container that outlives its peer stays during the first trial, and dur
     const world = new World({ replicas: 2, task: { image: 'web' } }, { level: 5, drivers: ['docker'] }).deploy('hangs').run(1_000)
     const [{ id }, [kept]] = [world.named('n2'), world.running(world.id)]
     if (isPaused) world.steer('pause')
-    world.apply({ op: 'node.status', id, state: 'down', message: keptNodeMessage })
+    world.apply({ op: 'node.status', id, state: 'down', message: 'stopped; its containers keep running' })
     world.run(2_000).apply({ op: 'node.status', id, state: 'ready', message: '' })
     t.equal(kept?.node, id)
     t.strictSame(world.run(2_000).running(world.id), [kept])

@@ -10,11 +10,11 @@ import {
   portProbeOf,
 } from '../../../../lib/control/orchestrator/index.js'
 import { isMeantToRun, isServing } from '../../../../lib/control/orchestrator/task-facts.js'
-import { type Node, stoppedNodeMessage } from '../../../../lib/model/nodes/node.js'
-import { isUnready, unreadyWords } from '../../../../lib/model/spec/health.js'
+import type { Node } from '../../../../lib/model/nodes/node.js'
+import { isUnready } from '../../../../lib/model/spec/health.js'
 import type { Service } from '../../../../lib/model/spec/service.js'
 import type { Rollout } from '../../../../lib/model/tasks/rollout.js'
-import { isTerminal, stoppedMessage, type Task, type TaskState } from '../../../../lib/model/tasks/task.js'
+import { isTerminal, type Task, type TaskState } from '../../../../lib/model/tasks/task.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
 import { decide } from '../../../../lib/protocol/store/nouns/service/decide.js'
 import { portWaitOf } from '../../../../lib/protocol/store/nouns/service/port-wait.js'
@@ -42,7 +42,7 @@ export function nextReport(view: View, task: Task): Report | undefined {
   if (task.observed === 'assigned') return after(kind === 'pulls' ? 300_000 : 100, kind === 'missing' ? 'rejected' : 'ready')
   if (task.observed === 'ready') return task.desired === 'running' ? after(0, 'starting') : undefined
   const unready = (ms: number): Report | undefined =>
-    isUnready(task) ? undefined : { ...after(ms, task.observed), message: `${unreadyWords}no database` }
+    isUnready(task) ? undefined : { ...after(ms, task.observed), message: `not ready: no database` }
   if (kind === 'unready') return unready(100)
   if (kind === 'wavers' && task.observed === 'running') return unready(1_000)
   if (task.observed === 'starting') return kind === 'hangs' ? undefined : after(100, 'running')
@@ -55,11 +55,11 @@ export function stopOps(view: View, node: string): readonly Op[] {
   const updates = [...view.tasksOfNode(node)].map(({ handle }) => ({
     task: handle,
     state: 'shutdown' as const,
-    message: stoppedMessage,
+    message: 'the peer stopped',
   }))
   return [
     { op: 'tasks.observe', updates },
-    { op: 'node.status', id: node, state: 'down', message: stoppedNodeMessage },
+    { op: 'node.status', id: node, state: 'down', message: 'stopped' },
   ]
 }
 

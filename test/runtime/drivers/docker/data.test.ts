@@ -1,7 +1,9 @@
 import t from 'tap'
 import { seccompFileOf, seccompOptionOf } from '../../../../lib/features/stacks/compose/values/seccomp.js'
 import { imagePathsOf } from '../../../../lib/model/data/volume.js'
-import { endedWithNode, engineLostMessage } from '../../../../lib/model/tasks/task.js'
+import { parseTaskText } from '../../../../lib/model/legacy-text/tasks.js'
+import { endedWithNode } from '../../../../lib/model/tasks/task.js'
+import { taskStatus } from '../../../../lib/model/tasks/task-status.js'
 import { observe } from '../../../../lib/runtime/agent/task-states.js'
 import { markOf } from '../../../../lib/runtime/drivers/docker/inspect-data.js'
 import { endedBeforeEngineStart } from '../../../../lib/runtime/drivers/docker/network/host-end.js'
@@ -23,8 +25,12 @@ t.test('a container ended with its engine only if it began under an earlier one 
 })
 
 t.test('a clean exit on the signal of a stopping engine completes nothing and uses no attempt', async (t) => {
-  const { state = 'new', message = '', exitCode } = observe('running', { type: 'ended', code: 0, why: engineLostMessage }) ?? {}
-  t.same([state, exitCode, endedWithNode({ observed: state, message })], ['failed', 0, true])
+  const {
+    state = 'new',
+    reason = { code: 'finished' } as const,
+    exitCode,
+  } = observe('running', { type: 'ended', code: 0, reason: parseTaskText('its Docker engine stopped or restarted') }) ?? {}
+  t.same([state, exitCode, endedWithNode({ observed: state, ...taskStatus(reason) })], ['failed', 0, true])
 })
 
 t.test('a volume is known by its labels, and without skein’s id also by its time or its directory', async (t) => {

@@ -1,15 +1,19 @@
 /** Replicated records as the public API shows them. Pure. */
 
 import type { KeyValue } from '../../../../model/apps/kv.js'
+import { legacyNodeText } from '../../../../model/legacy-text/nodes.js'
 import { driverTroubles } from '../../../../model/nodes/driver-status.js'
 import { amountOf, ofKind } from '../../../../model/nodes/generic.js'
 import type { Node as NodeRecord } from '../../../../model/nodes/node.js'
+import { nodeReason } from '../../../../model/nodes/node-status.js'
+import type { TaskReason } from '../../../../model/reasons/task.js'
 import type { Autoscaled } from '../../../../model/spec/autoscale.js'
-import { isUnready } from '../../../../model/spec/health.js'
+import { isFailing, isUnready } from '../../../../model/spec/health.js'
 import type { Service as ServiceRecord } from '../../../../model/spec/service.js'
 import { openCanaryOf } from '../../../../model/tasks/canary.js'
 import type { RebalanceRecord } from '../../../../model/tasks/rebalance.js'
 import { isTerminal, rank, type Task as TaskRecord, taskId } from '../../../../model/tasks/task.js'
+import { taskStatus, taskText } from '../../../../model/tasks/task-status.js'
 import { defaultNamespace, inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Network as NetworkRecord } from '../../../../model/traffic/network.js'
 import type { KeyEntry } from '../../../../protocol/contract/apps/kv.js'
@@ -34,7 +38,7 @@ export interface LiveFacts {
   /** Set while no leader can record a node's silence: whether the node does not answer this manager. */
   readonly isSilent?: ((node: NodeRecord) => boolean) | undefined
   /** Why a pending task is not placed; known on the leader. */
-  pendingWhy(task: TaskRecord): string | undefined
+  pendingReason(task: TaskRecord): TaskReason | undefined
   current(view: View, task: TaskRecord): boolean
   /** How the slot ended, if this task is its final attempt. */
   slotEnd(view: View, task: TaskRecord): 'exhausted' | 'finished' | undefined
@@ -91,13 +95,15 @@ function presentReadiness(view: View, { id, spec }: ServiceRecord, running: numb
   const unready = unreadyTasksOf(view, id)
   const [first] = unready
   const ready = Math.max(0, running - unready.filter(({ observed }) => observed === 'running').length)
-  return { ready, ...(first && { why: `${spec.name}.${first.slot} is ${first.message}` }) }
+  return { ready, ...(first && { why: `${spec.name}.${first.slot} is ${taskText(first)}` }) }
 }
 
 export function presentTask(view: View, task: TaskRecord, facts: LiveFacts): Task {
   const serviceName = serviceNameOf(view, task)
   const end = facts.slotEnd(view, task)
   const node = task.node === undefined || isTerminal(task.observed) ? undefined : view.node(task.node)
+  const live = liveReasonOf(view, task, facts)
+  const { message, reason } = live === undefined ? task : taskStatus(live)
   return {
     id: taskId(task),
     name: `${serviceName}.${task.slot}`,
@@ -116,8 +122,9 @@ export function presentTask(view: View, task: TaskRecord, facts: LiveFacts): Tas
     // The tasks of a very large service are marked for removal only after the service is gone.
     desired: view.service(task.service) === undefined ? 'remove' : task.desired,
     observed: task.observed,
-    why:
-      (task.observed === 'pending' ? facts.pendingWhy(task) : (heldUpdate(view, task) ?? delayText(view, task))) ?? task.message,
+    // Older clients parse this text. Newer ones render their own from the reason.
+    why: message,
+    ...(reason && { reason }),
     exitCode: task.exitCode,
     current: facts.current(view, task),
     exhausted: end === 'exhausted',
@@ -127,6 +134,15 @@ export function presentTask(view: View, task: TaskRecord, facts: LiveFacts): Tas
     ...readyOf(view, task),
     ...(isCanary(view, task) && { canary: true }),
   }
+}
+
+/** What the manager knows beyond the task's last report. It never hides a failing check. */
+function liveReasonOf(view: View, task: TaskRecord, facts: LiveFacts): TaskReason | undefined {
+  if (task.observed === 'pending') return facts.pendingReason(task)
+  const held = heldUpdate(view, task)
+  if (held !== undefined && !isFailing(task)) return held
+  const detail = delayText(view, task)
+  return detail === undefined ? undefined : { code: 'restart-delayed', detail }
 }
 
 function isCanary(view: View, task: TaskRecord): boolean {
@@ -198,9 +214,10 @@ function presentLoad(load: ReportedLoad | undefined): ReportedLoad | undefined {
   return figures
 }
 
-const silentNode = { state: 'unknown', why: 'does not answer, and no leader can record that', load: undefined } as const
+const silentNode = { state: 'unknown', why: legacyNodeText['no-leader'], reason: { code: 'no-leader' }, load: undefined } as const
 
 export function presentNode(view: View, node: NodeRecord, facts: LiveFacts): Node {
+  const troubles = node.state === 'ready' ? driverTroubles(node) : undefined
   return {
     id: node.id,
     name: node.name,
@@ -212,7 +229,8 @@ export function presentNode(view: View, node: NodeRecord, facts: LiveFacts): Nod
     availability: node.availability,
     ...(node.drain && { drain: { until: new Date(node.drain.untilMs), stopped: node.drain.stopped } }),
     state: node.state,
-    why: (node.state === 'ready' && driverTroubles(node)) || node.message,
+    why: troubles ?? node.message,
+    reason: troubles === undefined ? nodeReason(node) : { code: 'driver-problem', detail: troubles },
     leader: facts.leaderNode() === node.id,
     raft: node.raftId === undefined ? undefined : facts.raftRole(node.raftId),
     address: node.address,

@@ -14,6 +14,8 @@ import {
   string,
 } from '../../../../base/wire/decode.js'
 import { isRefused } from '../../../../model/cluster.js'
+import { legacyNodeText } from '../../../../model/legacy-text/nodes.js'
+import { orphanText } from '../../../../model/legacy-text/tasks.js'
 import type { NodeCertificate } from '../../../../model/nodes/access.js'
 import { checkNodeDescription, checkNodeName } from '../../../../model/nodes/check-node.js'
 import {
@@ -26,6 +28,7 @@ import {
   nodesMax,
 } from '../../../../model/nodes/node.js'
 import { isTerminal } from '../../../../model/tasks/task.js'
+import { withStatus } from '../../../../model/tasks/task-status.js'
 import type { Draft } from '../../draft.js'
 import { labelChange, mergeLabels } from '../../labels.js'
 import { type Operation, operation } from '../../operation.js'
@@ -85,7 +88,7 @@ export const nodeOps = {
         raftId,
         certificate: undefined,
         state: 'unknown',
-        message: 'has not reported yet',
+        message: legacyNodeText['not-registered'],
         description: undefined,
         createdAtMs: draft.atMs,
         stateAtMs: draft.atMs,
@@ -188,7 +191,7 @@ export const nodeOps = {
       draft.write({ kind: 'node', key: id, record: { ...record, ...about } })
       // A worker may send a description that exceeds the size limit. Drop it, but keep the state and the command's other reports.
       if (was.role === 'worker' && isOvergrown(draft.tables, wasBytes))
-        draft.write({ kind: 'node', key: id, record: { ...record, message: noRoom } })
+        draft.write({ kind: 'node', key: id, record: { ...record, message: legacyNodeText['description-too-large'] } })
     },
   ),
   /** The node's unfinished tasks become orphaned, and its id is refused permanently. */
@@ -197,7 +200,7 @@ export const nodeOps = {
   'nodes.forget': operation({ level: 1, readsWallClock: true, fields: { nodes: array(string) } }, (draft, { nodes }) => {
     const known = Array.from(new Set(nodes), (id) => draft.tables.node(id))
     const gone = known.filter((node) => node !== undefined).filter(isGone)
-    for (const node of gone) dropNode(draft, node, `node ${node.name} is gone`)
+    for (const node of gone) dropNode(draft, node, orphanText.gone(node.name))
     keepOut(draft, gone)
   }),
 }
@@ -212,7 +215,7 @@ function makeRoom(draft: Draft): void {
   const dropped: Node[] = []
   for (const node of gone) {
     if (hasRoom()) break
-    dropNode(draft, node, `node ${node.name} is gone`)
+    dropNode(draft, node, orphanText.gone(node.name))
     dropped.push(node)
   }
   keepOut(draft, dropped)
@@ -265,7 +268,7 @@ function inheritName(draft: Draft, name: string): string {
       what: node.state === 'ready' ? heldName.alive : heldName.silent,
     })
   }
-  dropNode(draft, node, `node ${name} is gone, and another has its name`)
+  dropNode(draft, node, orphanText.replaced(name))
   keepOut(draft, [node])
   return name
 }
@@ -295,14 +298,12 @@ function availabilityBy(by: string, was: Node, availability: Availability): Pick
   throw new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role: 'worker', verb: 'control.nodes.availability' })
 }
 
-const noRoom = 'no room for what it says of itself: remove nodes, or labels of nodes'
-
 function removeNode(draft: Draft, { id }: { readonly id: string }): void {
   const node = nodeOf(draft, id)
   const { cluster } = draft.tables
   if (cluster === undefined)
     throw new SkeinError('ERR_SKEIN_PRECONDITION', 'there is no cluster yet; found one first', { what: 'cluster' })
-  dropNode(draft, node, `node ${node.name} was removed`)
+  dropNode(draft, node, orphanText.removed(node.name))
   const record = {
     ...cluster,
     removedNodes: [...cluster.removedNodes, id],
@@ -335,7 +336,12 @@ function keepOut(draft: Draft, gone: readonly Node[]): void {
 function dropNode(draft: Draft, { id }: Node, message: string): void {
   for (const task of [...draft.tables.tasksOfNode(id)]) {
     if (isTerminal(task.observed)) continue
-    const record = { ...task, observed: 'orphaned' as const, message, observedAtMs: draft.atMs, version: draft.version }
+    const record = {
+      ...withStatus(task, { message }),
+      observed: 'orphaned' as const,
+      observedAtMs: draft.atMs,
+      version: draft.version,
+    }
     draft.write({ kind: 'task', key: task.handle, record })
   }
   draft.write({ kind: 'node', key: id, record: undefined })

@@ -3,7 +3,8 @@
 import { boolean, oneOf, string } from '../../../../base/wire/decode.js'
 import { holdLabel } from '../../../../model/level.js'
 import type { NodeCertificate } from '../../../../model/nodes/access.js'
-import { type Node, type NodeDescription, nodeStates, type Software, stoppedNodeMessage } from '../../../../model/nodes/node.js'
+import { type Node, type NodeDescription, nodeStates, type Software } from '../../../../model/nodes/node.js'
+import { hasNodeReason } from '../../../../model/nodes/node-status.js'
 import { changedKeys } from '../../changed-keys.js'
 import { NamedTable } from '../../collections/named-table.js'
 import { count, type Form, fields, labels, maybe, openFields, plain, text, texts } from '../../forms.js'
@@ -100,7 +101,7 @@ function describeNode(was: Node | undefined, now: Node | undefined, note: Note):
     return
   }
   const { name, state, message, role, becoming, availability } = now
-  if (state === 'down' && was.state !== 'down') note('node', message === stoppedNodeMessage ? 'left' : 'lost', name, message)
+  if (state === 'down' && was.state !== 'down') note('node', hasNodeReason(now, 'stopped') ? 'left' : 'lost', name, message)
   if (state !== 'down' && was.state === 'down') note('node', 'found', name)
   if (becoming !== undefined && becoming !== was.becoming) note('node', 'updated', name, `becoming ${becoming}`)
   if (role !== was.role) note('node', role === 'manager' ? 'promoted' : 'demoted', name)

@@ -4,10 +4,13 @@ import { SkeinError } from '../../../../base/errors.js'
 import { array, integer, natural, number, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
 import type { TaskObservation } from '../../../../model/command.js'
 import { dataWords } from '../../../../model/data/volume.js'
+import { legacyTaskText } from '../../../../model/legacy-text/tasks.js'
 import { levelOf } from '../../../../model/level.js'
+import { readTaskReason } from '../../../../model/reasons/read-task.js'
 import { changesHealth, isDelayed, isUnready } from '../../../../model/spec/health.js'
 import { replicasMax } from '../../../../model/spec/mode.js'
-import { canAdvance, isTerminal, rank, type Task, taskStates, waitingMessage } from '../../../../model/tasks/task.js'
+import { canAdvance, isTerminal, rank, type Task, taskStates } from '../../../../model/tasks/task.js'
+import { reasonLevel, type TaskStatus, withStatus } from '../../../../model/tasks/task-status.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
@@ -19,6 +22,7 @@ import { homesOfTask } from '../volume/queries.js'
 
 const desired = oneOf('ready', 'running', 'shutdown', 'remove')
 const handles = array(natural)
+const status = { message: string, reason: optional((value) => Object.freeze(readTaskReason(value, ''))) }
 
 export const taskOps = {
   /** Creates one `pending` task in each slot of the inclusive range, with the slot's next generation. */
@@ -65,7 +69,7 @@ export const taskOps = {
           node: undefined,
           desired,
           observed: 'pending',
-          message: waitingMessage,
+          message: legacyTaskText({ code: 'waiting-for-node' }),
           exitCode: undefined,
           startAfterMs,
           createdAtMs: draft.atMs,
@@ -95,7 +99,7 @@ export const taskOps = {
       if (node === undefined || node.state !== 'ready' || node.availability !== 'active') continue
       const [home] = homesOfTask(draft.tables, task)
       if (!claimVolumes(draft, task, node)) continue
-      const message = `placed on ${node.name}${home === undefined ? '' : `, which has the ${dataWords(home.volume)}`}`
+      const message = legacyTaskText({ code: 'placed', node: node.name, ...(home && { data: dataWords(home.volume) }) })
       observed(draft, task, { state: 'assigned', message }, node.id)
     }
   }),
@@ -115,19 +119,20 @@ export const taskOps = {
     {
       level: 1,
       fields: {
-        updates: array(object({ task: natural, state: oneOf(...taskStates), message: string, exitCode: optional(integer) })),
+        updates: array(object({ task: natural, state: oneOf(...taskStates), ...status, exitCode: optional(integer) })),
       },
     },
     (draft, { updates }) => {
-      for (const update of updates) {
+      for (const reported of updates) {
+        const update = atLevel(draft, reported)
         if (update.state === 'remove') throw badOption('state', 'remove can be desired, never observed', update.state)
         const task = draft.tables.task(update.task)
-        if (task !== undefined && changesHealth({ state: task.observed, message: task.message }, update)) {
+        if (task !== undefined && changesHealth(task, update)) {
           // `observedAtMs` stays the time since which the task runs. The time to get ready begins when the task is healthy.
           // A new reason for a delay is no progress, and must not extend a rollout's deadline.
           const isProgress = task.observed === 'starting' && !isUnready(task) && !isDelayed(update)
           const observedAtMs = isProgress ? draft.atMs : task.observedAtMs
-          const record = { ...task, message: update.message, observedAtMs, version: draft.version }
+          const record = { ...withStatus(task, update), observedAtMs, version: draft.version }
           draft.write({ kind: 'task', key: task.handle, record })
         }
         if (task === undefined || !canAdvance(task.observed, update.state)) continue
@@ -149,12 +154,17 @@ export const taskOps = {
     for (const service of services) forgetSlotsIfUnused(draft, service)
   }),
   /** Records that the preparation of these tasks advances. Skips tasks that are not `preparing`. */
-  'tasks.progress': operation({ level: 3, fields: { tasks: handles, message: string } }, (draft, { tasks, message }) => {
+  'tasks.progress': operation({ level: 3, fields: { tasks: handles, ...status } }, (draft, { tasks, ...progress }) => {
     for (const handle of tasks) {
       const task = draft.tables.task(handle)
-      if (task?.observed === 'preparing') observed(draft, task, { state: 'preparing', message })
+      if (task?.observed === 'preparing') observed(draft, task, { state: 'preparing', ...atLevel(draft, progress) })
     }
   }),
+}
+
+/** Older managers drop `reason` when they decode an entry. While the cluster may have one, all managers go by the text. */
+function atLevel<T extends TaskStatus>({ tables }: Draft, update: T): T {
+  return levelOf(tables.cluster) >= reasonLevel ? update : withStatus(update, { message: update.message })
 }
 
 /** The other task of an exchange waits for this task to end. That wait must count from the stop, not from its own creation. */
@@ -163,13 +173,12 @@ function isBeingRelieved({ tables }: Draft, task: Task): boolean {
   return [...tables.tasksOfSlot(task.service, task.slot)].some((other) => other !== task && !isTerminal(other.observed))
 }
 
-function observed(draft: Draft, task: Task, { state, message, exitCode }: Omit<TaskObservation, 'task'>, node = task.node): void {
+function observed(draft: Draft, task: Task, update: Omit<TaskObservation, 'task'>, node = task.node): void {
   const record: Task = {
-    ...task,
+    ...withStatus(task, update),
     node,
-    observed: state,
-    message,
-    exitCode: exitCode ?? task.exitCode,
+    observed: update.state,
+    exitCode: update.exitCode ?? task.exitCode,
     observedAtMs: draft.atMs,
     version: draft.version,
   }

@@ -5,7 +5,8 @@ import { boolean, natural, oneOf, optional, string } from '../../../../base/wire
 import { isPath, type VolumeBinding } from '../../../../model/data/volume.js'
 import type { Node } from '../../../../model/nodes/node.js'
 import type { Service } from '../../../../model/spec/service.js'
-import { isTerminal, neverStartedMessage, type Task, wasDisplaced } from '../../../../model/tasks/task.js'
+import { isTerminal, type Task, wasDisplaced } from '../../../../model/tasks/task.js'
+import { hasReason } from '../../../../model/tasks/task-status.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { beforeRebinding } from '../transfer/ends.js'
@@ -85,7 +86,7 @@ export function claimVolumes(draft: Draft, task: Task, { id, name: nodeName }: N
 /** Called after a task's state changed. An empty volume must not tie a service to a node that cannot run it. */
 export function settleVolumes(draft: Draft, task: Task): void {
   const { tables } = draft
-  const neverRan = task.observed === 'rejected' ? !wasDisplaced(task) : task.message === neverStartedMessage
+  const neverRan = task.observed === 'rejected' ? !wasDisplaced(task) : hasReason(task, 'never-started')
   for (const { name, isWritten } of boundDataOfTask(tables, task)) {
     const binding = tables.volume(name)
     if (binding === undefined || task.node === undefined || binding.node !== task.node) continue

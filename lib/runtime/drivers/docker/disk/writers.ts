@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import type Dockerode from 'dockerode'
 import { isOnNodeDisk } from '../../../../model/data/volume.js'
-import { filledDiskMessage } from '../../../../model/nodes/disk.js'
+import { legacyTaskText } from '../../../../model/legacy-text/tasks.js'
 import type { Assigned } from '../../driver.js'
 import { processesOf, writtenBytesOf } from '../container-usage.js'
 import type { Engine } from '../engine.js'
@@ -66,7 +66,7 @@ export async function writerOf(
     sources: [container, ...trees.map(({ source }) => source)],
     writtenBytes: sumOfRises(() => (unit.pid === undefined ? 0 : writtenBytesOf(container, unit.pid))),
     pids: () => (unit.pid === undefined ? [] : processesOf(container, unit.pid)),
-    kill: () => unit.evict(filledDiskMessage),
+    kill: () => unit.evict(legacyTaskText({ code: 'filled-disk' })),
     hasEnded: false,
   }
 }

@@ -1,6 +1,7 @@
 /** Pulls one image and reports the progress. */
 
 import { type Credentials, parseImage, refusalWords } from '../../../../model/data/image.js'
+import { driverPhrases } from '../../../../model/legacy-text/tasks.js'
 import type { EngineStoreHost } from '../../engine-store.js'
 import type { Engine } from '../engine.js'
 import { authHeader, type EngineEvent, eventsOf, failureOf } from './image-requests.js'
@@ -77,7 +78,7 @@ export async function pull(
 /** Explains a failed pull or push. */
 export function transferFailureWords(error: unknown, registry: string, credentials: Credentials | undefined): string {
   const { type, why } = failureOf(error)
-  if (type === 'platform') return `wrong platform for this node (${why})`
+  if (type === 'platform') return `${driverPhrases.wrongPlatform} for this node (${why})`
   if (type === 'disk') return `the engine's disk is full (${why})`
   return type === 'other' ? why : refusalWords(registry, { type, why }, credentials)
 }

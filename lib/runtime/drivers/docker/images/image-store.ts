@@ -4,6 +4,7 @@ import { abortable } from '../../../../base/async/abort.js'
 import { messageOf, SkeinError } from '../../../../base/errors.js'
 import { type LocalImage, parseImage } from '../../../../model/data/image.js'
 import { engineNameOf } from '../../../../model/data/stored-image.js'
+import { driverPhrases } from '../../../../model/legacy-text/tasks.js'
 import type { HostProblem } from '../../../../model/nodes/host-problem.js'
 import { type Scoped, scopedImage, scopedOf } from '../../../../model/tenants/scope.js'
 import type { Assigned } from '../../driver.js'
@@ -170,9 +171,11 @@ export class DockerStore implements EngineStore {
       this.#ledger.hold(ready.info.Id, untilCreatedMs)
       if (fitOf(ready.info, wanted) !== 'none') return ready
       const remedy = 'use an image for that platform, or set the task’s platform on a node that emulates it'
-      throw new Error(`wrong platform: it is built for ${ready.info.Os}/${ready.info.Architecture}, not for ${wanted}; ${remedy}`)
+      throw new Error(
+        `${driverPhrases.wrongPlatform}: it is built for ${ready.info.Os}/${ready.info.Architecture}, not for ${wanted}; ${remedy}`,
+      )
     } catch (error) {
-      throw new SkeinError('ERR_SKEIN_TASK_REJECTED', `image ${image}: ${failureOf(error).why}`, { task: id })
+      throw new SkeinError('ERR_SKEIN_TASK_REJECTED', driverPhrases.image(image, failureOf(error).why), { task: id })
     }
   }
 

@@ -1,0 +1,58 @@
+/** Gives every task and node in a response its typed reason, and renders `why` from it, whichever release the manager runs. */
+import { nodeReason } from '../../model/nodes/node-status.js'
+import { describeNodeReason } from '../../model/reasons/node.js'
+import { readTaskReason } from '../../model/reasons/read-task.js'
+import { describeTaskReason } from '../../model/reasons/task.js'
+import { taskReason } from '../../model/tasks/task-status.js'
+import type { ControlCaller, Result, StreamVerb, Verb } from '../../protocol/contract/control.js'
+import type { Node } from '../../protocol/contract/nodes.js'
+import type { Task } from '../../protocol/contract/tasks.js'
+import type { Change } from '../../protocol/contract/watch.js'
+
+const completions: { readonly [V in Verb | StreamVerb]?: (result: Result<V>) => Result<V> } = {
+  'tasks.get': completeTask,
+  'tasks.list': (page) => ({ ...page, items: page.items.map(completeTask) }),
+  'tasks.why': (why) => ({ ...why, task: completeTask(why.task), history: why.history.map(completeTask) }),
+  'nodes.get': completeNode,
+  'nodes.list': (list) => ({ ...list, items: list.items.map(completeNode) }),
+  'nodes.availability': completeNode,
+  'nodes.label': completeNode,
+  'nodes.role': completeNode,
+  watch: completeChange,
+}
+
+export function withReasons(caller: ControlCaller): ControlCaller {
+  return {
+    ...(caller.stopping && { stopping: caller.stopping }),
+    call(verb, params, head) {
+      const [result, complete] = [caller.call(verb, params, head), completions[verb]]
+      return complete === undefined ? result : result.then(complete)
+    },
+    stream(verb, params, signal, head) {
+      const [items, complete] = [caller.stream(verb, params, signal, head), completions[verb]]
+      return complete === undefined ? items : completeEach(items, complete)
+    },
+  }
+}
+
+function completeTask(task: Task): Task {
+  const reason = task.reason === undefined ? taskReason(task) : readTaskReason(task.reason, task.why)
+  // On Node 20, a spread with a further key would give every task a hidden class of its own.
+  return Object.assign({}, task, { why: describeTaskReason(reason), reason })
+}
+
+function completeNode(node: Node): Node {
+  const reason = nodeReason(node)
+  return { ...node, why: describeNodeReason(reason), reason }
+}
+
+async function* completeEach<T>(items: AsyncIterable<T>, complete: (item: T) => T): AsyncGenerator<T> {
+  for await (const item of items) yield complete(item)
+}
+
+function completeChange(change: Change): Change {
+  if (!('kind' in change) || (change.kind !== 'task' && change.kind !== 'node')) return change
+  const complete = (object: unknown) => (change.kind === 'task' ? completeTask(object as Task) : completeNode(object as Node))
+  const was = change.was && complete(change.was)
+  return (change.type === 'set' ? { ...change, object: complete(change.object), was } : { ...change, was }) as Change
+}

@@ -1,0 +1,19 @@
+/** The reason of a node, from its record or from a manager's response. Pure. */
+import { parseNodeText } from '../legacy-text/nodes.js'
+import { describeNodeReason, type NodeReason, readNodeReason } from '../reasons/node.js'
+
+type Explained = { readonly message: string } | { readonly state?: string; readonly why: string; readonly reason?: NodeReason }
+
+export function nodeReason(node: Explained): NodeReason {
+  if ('message' in node) return parseNodeText(node.message)
+  return node.reason === undefined ? parseNodeText(node.why, node.state) : readNodeReason(node.reason, node.why)
+}
+
+export function hasNodeReason(node: Explained, ...codes: readonly NodeReason['code'][]): boolean {
+  return codes.includes(nodeReason(node).code)
+}
+
+/** The reason as a sentence for people. */
+export function nodeText(node: Explained): string {
+  return describeNodeReason(nodeReason(node))
+}

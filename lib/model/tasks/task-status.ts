@@ -1,0 +1,80 @@
+/** How a task's reason is sent and stored: as frozen text that every release reads, with the typed reason beside it. Pure. */
+import { legacyTaskText, parseTaskText } from '../legacy-text/tasks.js'
+import { readTaskReason } from '../reasons/read-task.js'
+import { describeTaskReason, type TaskReason } from '../reasons/task.js'
+
+/** Read it with `taskReason` or `taskText`, and write it with `taskStatus`. */
+export interface TaskStatus {
+  readonly message: string
+  /** Absent for routine reasons, in reports of older peers, and in records written below `reasonLevel`. */
+  readonly reason?: TaskReason
+}
+
+/** A task's record, a worker's report, or a task as the API returns it. */
+export type Explained = TaskStatus | { readonly why: string; readonly reason?: TaskReason }
+
+export const reasonLevel = 7
+
+/** The longest message that the cluster stores. */
+const storedCharsMax = 300
+
+/** Every task passes through these. Their text identifies them, which saves an object in each of 100,000 records. */
+const routine: ReadonlySet<TaskReason['code']> = new Set([
+  'waiting-for-node',
+  'placed',
+  'assigned',
+  'accepted',
+  'preparing',
+  'prepared',
+  'starting',
+  'started',
+  'adopted',
+  'finished',
+  'stopped',
+] as const)
+
+/** @param charsMax The detail is truncated so that the message has at most this length. */
+export function taskStatus(reason: TaskReason, charsMax = Number.POSITIVE_INFINITY): TaskStatus {
+  const message = legacyTaskText(reason)
+  const excess = message.length - charsMax
+  if (excess > 0 && 'detail' in reason) return taskStatus({ ...reason, detail: reason.detail.slice(0, -excess) })
+  return routine.has(reason.code) ? { message: message.slice(0, charsMax) } : { message, reason }
+}
+
+export function taskReason(task: Explained): TaskReason {
+  return task.reason ?? parseTaskText('message' in task ? task.message : task.why)
+}
+
+export function hasReason(task: Explained, ...codes: readonly TaskReason['code'][]): boolean {
+  return codes.includes(taskReason(task).code)
+}
+
+/** The reason as a sentence for people. */
+export function taskText(task: Explained): string {
+  return describeTaskReason(taskReason(task))
+}
+
+/** Validates and truncates what a worker of any release has reported. */
+export function reportedStatus(report: {
+  readonly state: string
+  readonly message: string
+  readonly reason?: unknown
+}): TaskStatus {
+  const message = report.message.slice(0, storedCharsMax)
+  if (report.reason === undefined) return { message }
+  const reason = readTaskReason(report.reason, message)
+  // Only the leader gives these reasons, and their fields have no size limit.
+  if (reason.code === 'unschedulable' || reason.code === 'waiting-for-data') return { message }
+  const status = taskStatus(reason, storedCharsMax)
+  if (reason.code !== 'unknown' || report.state !== 'running') return status
+  // Older managers and clients read only the text, and must not count the task as healthy either.
+  return { ...status, message: taskStatus({ code: 'health-check-failing', detail: reason.detail }, storedCharsMax).message }
+}
+
+/** The record or report with another status. Its former reason never survives. */
+export function withStatus<T extends TaskStatus>(target: T, { message, reason }: TaskStatus): T {
+  if (reason !== undefined) return Object.assign({}, target, { message, reason })
+  if (target.reason === undefined) return { ...target, message }
+  const { reason: _, ...rest } = target
+  return { ...rest, message } as T
+}
