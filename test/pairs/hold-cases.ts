@@ -5,13 +5,18 @@ import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import t, { type Test } from 'tap'
 
-/** @param check Further assertions on the output. */
-export function holdCases(what: string, flags: readonly string[], check?: (t: Test, output: string) => void): void {
+interface Options {
+  /** Further assertions on the output. */
+  readonly check?: (t: Test, output: string) => void
+  readonly nodeFlags?: readonly string[]
+}
+
+export function holdCases(what: string, flags: readonly string[], { check, nodeFlags = [] }: Options = {}): void {
   const timeout = 890_000
   t.setTimeout(timeout)
   t.test(`no promise breaks in ${what}`, { timeout }, async (t) => {
     const main = fileURLToPath(new URL('main.js', import.meta.url))
-    const pairs = spawn(process.execPath, ['--min-semi-space-size=32', main, ...flags])
+    const pairs = spawn(process.execPath, ['--min-semi-space-size=32', ...nodeFlags, main, ...flags])
     const [output, errors, [code]] = await Promise.all([text(pairs.stdout), text(pairs.stderr), once(pairs, 'close')])
     t.equal(code, 0, 'the pairs exit 0', { report: `${output.slice(-6_000)}${errors}` })
     const [counts] = /^\d+ cases: .*/m.exec(output) ?? []

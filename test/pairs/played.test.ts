@@ -9,7 +9,14 @@ const repeated = 'named-volume: busy-worker + crash-leader + deploy; move'
 const cases = [repeated, repeated, ...sample].join('\n')
 
 // One process plays all, because its first cases are the slowest.
-holdCases('a fixed sample, and the cases that once failed', ['--story', '--case', cases, '--replay', onceFailed], (t, output) => {
-  const [first, second] = output.split('\n\n')
-  t.equal(first, second, 'a case gives the same story each time')
-})
+holdCases(
+  'a fixed sample, and the cases that once failed, with scrambled messages',
+  ['--story', '--case', cases, '--replay', onceFailed],
+  {
+    nodeFlags: ['--import', new URL('scramble.js', import.meta.url).href],
+    check(t, output) {
+      const [first, second] = output.split('\n\n')
+      t.equal(first, second, 'a case gives the same story each time')
+    },
+  },
+)
