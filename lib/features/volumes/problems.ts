@@ -7,7 +7,9 @@ import { endsOf } from '../../control/orchestrator/volumes/work.js'
 import { isRunCopy } from '../../model/data/copy-volume.js'
 import { ageText, coversNames, isActive, sharesName, type Transfer } from '../../model/data/transfer.js'
 import { dataWords, shellName } from '../../model/data/volume.js'
+import { transferReasonOf } from '../../model/legacy-text/transfer.js'
 import { listOf } from '../../model/nodes/host-measures.js'
+import { describeTransferReason, isPlannedWait } from '../../model/reasons/transfer.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
 import { activeTransferOf, copiesOf, newestGoodCopyOf, nodeOfSpare } from '../../protocol/store/nouns/transfer/queries.js'
 import { homeOf, namespaceOfData } from '../../protocol/store/nouns/volume/queries.js'
@@ -69,7 +71,9 @@ function newestCopyWords(view: Facts['view'], name: string, nowMs: number): stri
 }
 
 function ofTransfer({ view, nowMs }: Facts, transfer: Transfer, schedules: readonly Schedule[]): Found | undefined {
-  const { kind, phase, names, to, reason, phaseAtMs, scheduledAtMs } = transfer
+  const { kind, phase, names, to, phaseAtMs, scheduledAtMs } = transfer
+  const cause = transferReasonOf(transfer)
+  const reason = cause === undefined ? '' : describeTransferReason(cause)
   const [name = ''] = names
   const data = `${dataWords(name)}${transfer.namespace === undefined ? '' : ` in namespace ${transfer.namespace}`}`
   const common = { severity: 'warning', scope: namespaceOf(transfer), sinceMs: phaseAtMs, detail: reason } as const
@@ -96,7 +100,7 @@ function ofTransfer({ view, nowMs }: Facts, transfer: Transfer, schedules: reado
   const absent = endsOf(transfer).filter(({ node }) => view.node(node)?.state === 'down')
   if (!isActive(transfer)) return undefined
   if (absent.length === 0) {
-    const isHeld = phase === 'copying' && reason.startsWith('waits') && nowMs - phaseAtMs >= heldTransferMs
+    const isHeld = phase === 'copying' && isPlannedWait(cause) && nowMs - phaseAtMs >= heldTransferMs
     if (!isHeld || !schedules.some((each) => sharesName(each, transfer))) return undefined
     return { ...volume, title: `The ${kind} of the ${data} to ${to.nodeName} waits, and holds up its scheduled copies` }
   }

@@ -5,6 +5,8 @@ import { retryClassOf } from '../../base/retry.js'
 import type { Calls } from '../../control/client/calls.js'
 import { undoWords } from '../../model/data/restore.js'
 import { shellName } from '../../model/data/volume.js'
+import { transferReasonOf } from '../../model/legacy-text/transfer.js'
+import { describeTransferReason } from '../../model/reasons/transfer.js'
 import type { Call } from '../../protocol/contract/call.js'
 import { headOf, signalOf } from '../../protocol/contract/call-options.js'
 import type { TransferCall, VolumeTransfer, VolumeTransfers } from '../../protocol/contract/data/transfers.js'
@@ -103,7 +105,8 @@ async function awaitTransfer(calls: Calls, first: VolumeTransfer, o: TransferCal
         : transfer.undo
           ? `; ${undoWords(transfer.undo)}`
           : ''
-    if (failedTask !== undefined && reason.includes(' failed on ')) throw ended(`${name} is on ${to} now, but ${reason}${back}`)
+    const cause = transfer.cause ?? transferReasonOf(transfer)
+    if (failedTask !== undefined && cause?.code === 'task-failed') throw ended(`${name} is on ${to} now, but ${reason}${back}`)
     if (clock.now() >= endMs)
       throw new SkeinError('ERR_SKEIN_TIMEOUT', `${what} is still ${phase}, and goes on`, {
         what: kind,
@@ -117,6 +120,7 @@ async function poll({ call, clock }: Calls, last: VolumeTransfer, o: Call | unde
   await pause(clock, pollMs, o?.signal)
   return await call('volumes.transfer', { id: last.id }, signalOf(o)).catch((error: unknown) => {
     if (retryClassOf(error) === undefined || (error as SkeinError).code === 'ERR_SKEIN_STOPPED') throw error
-    return { ...last, reason: `waits for the cluster: ${(error as SkeinError).code}` }
+    const cause = { code: 'cluster-unavailable', error: (error as SkeinError).code } as const
+    return { ...last, reason: describeTransferReason(cause), cause }
   })
 }

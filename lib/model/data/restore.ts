@@ -33,11 +33,6 @@ export function canRevert(transfer: Transfer): boolean {
   return isMidway(transfer) && transfer.leg === 'write' && (transfer.safeguards?.saved.length ?? 0) > 0
 }
 
-/** Nodes report a refusal only as text, in every release. */
-export function saysDiskIsFull(why: string): boolean {
-  return /the disk is full|no space left/.test(why)
-}
-
 export function noUndoWarning(why: string): string {
   return `the data that is replaced cannot be kept, so this cannot be undone: ${why}`
 }

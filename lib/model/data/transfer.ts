@@ -80,7 +80,7 @@ export interface Transfer extends TransferPlan, InNamespace {
   readonly interruptions: number
   readonly copiedBytes: number
   readonly totalBytes: number
-  /** Why it waits or has failed. */
+  /** Why it waits or has failed, in the form of `legacy-text/transfer`. */
   readonly reason: string
   /** What the tasks see, and the last pass has left out. */
   readonly omissions?: readonly string[]

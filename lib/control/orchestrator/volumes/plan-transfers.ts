@@ -6,6 +6,8 @@
 import { canRevert, legIdOf, warnedMs } from '../../../model/data/restore.js'
 import { isActive, isHolding, type Transfer } from '../../../model/data/transfer.js'
 import { dataWords, shellName } from '../../../model/data/volume.js'
+import { legacyTransferText, transferReasonOf } from '../../../model/legacy-text/transfer.js'
+import { isPlannedWait, type TransferReason } from '../../../model/reasons/transfer.js'
 import { isUnderWay } from '../../../model/tasks/rollout.js'
 import { isTerminal, type Task, taskId } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
@@ -49,9 +51,9 @@ function activeOps(view: View, transfer: Transfer, nowMs: number): readonly Op[]
   // Nothing is lost by a step back until the last pass overwrites data.
   if (absent !== undefined && isHolding(transfer) && (phase === 'stopping' || hasEarlyPasses(transfer)))
     return opsToResume(transfer, absent)
-  if (absent !== undefined) return waits(transfer, `waits: ${absent}`)
+  if (absent !== undefined) return waits(transfer, { code: 'blocked', why: absent })
   if (isHolding(transfer)) return holdingOps(view, transfer)
-  if (waitsForTurn(view, transfer)) return waits(transfer, 'waits for other transfers of its nodes')
+  if (waitsForTurn(view, transfer)) return waits(transfer, { code: 'queued' })
   if (phase !== 'copying' || (hasEarlyPasses(transfer) && !transfer.isCaughtUp)) return waits(transfer, undefined)
   if (kind === 'copy') return [{ op: 'transfer.step', id, from: phase, to: 'syncing' }]
   const obstacle = obstacleToStop(view, transfer, nowMs)
@@ -81,7 +83,7 @@ function holdingOps(view: View, transfer: Transfer): readonly Op[] {
   const tasks = live.filter((task) => isMeantToRun(task) && !(isJobTask(view, task) && hasBegun(task) && awaited.includes(task)))
   if (tasks.length > 0) return [{ op: 'tasks.desire', tasks: tasks.map(({ handle }) => handle), desired: 'shutdown' }]
   const [first] = awaited
-  if (first !== undefined) return waits(transfer, `waits for ${nameOfTask(view, first)} to end`)
+  if (first !== undefined) return waits(transfer, { code: 'awaiting-task-exit', task: nameOfTask(view, first) })
   return phase === 'stopping' ? [{ op: 'transfer.step', id, from: phase, to: 'syncing' }] : waits(transfer, undefined)
 }
 
@@ -93,26 +95,32 @@ function warnedUntil({ warnings, safeguards, phase, phaseAtMs }: Transfer, nowMs
   return warnings && safeguards && phase === 'copying' && nowMs < phaseAtMs + warnedMs ? phaseAtMs + warnedMs : undefined
 }
 
-function obstacleToStop(view: View, transfer: Transfer, nowMs: number): string | undefined {
+function obstacleToStop(view: View, transfer: Transfer, nowMs: number): TransferReason | undefined {
   const { id, kind, names } = transfer
   if (warnedUntil(transfer, nowMs) !== undefined)
-    return `waits ${warnedMs / 1000} s after its warning; \`skein volume move ${shellName(names[0] ?? '')} --cancel\` ends it`
-  if (view.spare(legIdOf(id, 'save'))?.isDropped) return 'waits for the room that an incomplete copy takes'
+    return {
+      code: 'grace-period',
+      seconds: warnedMs / 1000,
+      cancelCommand: `skein volume move ${shellName(names[0] ?? '')} --cancel`,
+    }
+  if (view.spare(legIdOf(id, 'save'))?.isDropped) return { code: 'awaiting-cleanup' }
   const running = tasksWithData(view, names).filter((task) => isServing(task) && view.node(task.node ?? '')?.state !== 'down')
   const job = running.find((task) => isJobTask(view, task))
-  if (job !== undefined) return `waits for ${nameOfTask(view, job)} to end`
+  if (job !== undefined) return { code: 'awaiting-task-exit', task: nameOfTask(view, job) }
   if (kind !== 'move') return undefined
   // A rollout would take the stop for a failure of its version.
   const updated = running.find(({ service }) => isUnderWay(view.service(service)?.rollout))
-  if (updated !== undefined) return `waits for the rollout of ${nameOfTask(view, updated)}`
-  const obstacle = stopObstacleOf(view, names, nowMs)
-  return obstacle && `waits: ${obstacle.why}`
+  if (updated !== undefined) return { code: 'awaiting-rollout', task: nameOfTask(view, updated) }
+  const why = stopObstacleOf(view, names, nowMs)?.why
+  return why === undefined ? undefined : { code: 'blocked', why }
 }
 
-/** The planner's reasons begin with `waits`. It leaves the keeper's reasons alone, unless it has one of its own. */
-function waits({ id, pass, reason: was }: Transfer, reason: string | undefined): readonly Op[] {
-  const isKnown = reason === undefined ? !was.startsWith('waits') : reason === was
-  return isKnown ? [] : [{ op: 'transfer.report', id, pass, reason: reason ?? '' }]
+/** The planner leaves the keeper's reasons alone, unless it has one of its own. */
+function waits(transfer: Transfer, cause: TransferReason | undefined): readonly Op[] {
+  const { id, pass } = transfer
+  const reason = cause === undefined ? '' : legacyTransferText(cause)
+  const isKnown = cause === undefined ? !isPlannedWait(transferReasonOf(transfer)) : reason === transfer.reason
+  return isKnown ? [] : [{ op: 'transfer.report', id, pass, reason }]
 }
 
 function planAfter(view: View, transfer: Transfer, nowMs: number): PlanStep {

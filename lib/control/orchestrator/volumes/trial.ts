@@ -2,6 +2,7 @@
 
 import { dataWords, shownSourceOf, waitsForData } from '../../../model/data/volume.js'
 import { namesData } from '../../../model/legacy-text/tasks.js'
+import { legacyTransferText } from '../../../model/legacy-text/transfer.js'
 import { isFailing } from '../../../model/spec/health.js'
 import { endedWithNode, isTerminal, type Task } from '../../../model/tasks/task.js'
 import { taskReason, taskText } from '../../../model/tasks/task-status.js'
@@ -36,7 +37,8 @@ export function trialOf(view: View, names: readonly string[], sinceMs: number, n
   if (wanted.length === 0) return { state: ran.some(({ observed }) => observed === 'complete') ? 'healthy' : 'idle' }
   const home = homeOf(view, names[0] ?? '')
   const node = view.node(home?.node ?? '')
-  if (node?.state !== 'ready') return { state: 'open', why: `waits: ${home?.nodeName} is ${node?.state ?? 'gone'}` }
+  if (node?.state !== 'ready')
+    return { state: 'open', why: legacyTransferText({ code: 'blocked', why: `${home?.nodeName} is ${node?.state ?? 'gone'}` }) }
   const unwell = wanted.find((task) => !isServing(task) || isFailing(task) || !ran.includes(task))
   if (unwell === undefined) {
     const wakeAtMs = Math.max(...wanted.map((task) => task.observedAtMs + watchMs(view, task)))
@@ -44,17 +46,29 @@ export function trialOf(view: View, names: readonly string[], sinceMs: number, n
   }
   const lacking = otherDataLackedBy(view, unwell, names, node.id)
   if (lacking !== undefined) {
-    const why = `${nameOfTask(view, unwell)} still waits for its ${dataWords(lacking)}; restore or import that too`
+    const why = legacyTransferText({ code: 'task-lacks-data', task: nameOfTask(view, unwell), data: dataWords(lacking) })
     return { state: 'open', why, lacksOtherData: true }
   }
   const isFault = (task: Task): boolean => endedByItself(task) && task.observed !== 'complete' && !endedWithNode(task)
   const failed = ran.findLast((task) => task.service === unwell.service && task.slot === unwell.slot && isFault(task))
   if (failed !== undefined)
-    return { state: 'open', why: `${nameOfTask(view, failed)} failed on ${node.name}: ${taskText(failed)}`, failed }
+    return {
+      state: 'open',
+      why: legacyTransferText({
+        code: 'task-failed',
+        task: nameOfTask(view, failed),
+        nodeName: node.name,
+        why: taskText(failed),
+      }),
+      failed,
+    }
   if (unwell.observed === 'preparing' && waitsForData(unwell))
-    return { state: 'open', why: `${nameOfTask(view, unwell)}: ${taskText(unwell)}` }
+    return {
+      state: 'open',
+      why: legacyTransferText({ code: 'task-blocked', task: nameOfTask(view, unwell), why: taskText(unwell) }),
+    }
   const state = isTerminal(unwell.observed) ? 'about to start' : unwell.observed
-  return { state: 'open', why: `${nameOfTask(view, unwell)} is ${state}` }
+  return { state: 'open', why: legacyTransferText({ code: 'task-starting', task: nameOfTask(view, unwell), state }) }
 }
 
 /** A binding besides `names` that keeps the task from starting on the node. */

@@ -1,7 +1,8 @@
 /** What the nodes have to do for a transfer now, and what follows from their answers. The leader's keeper carries it out. Pure. */
 
-import { canRevert, isMidway, noUndoWarning, saysDiskIsFull } from '../../../model/data/restore.js'
+import { canRevert, isMidway, noUndoWarning } from '../../../model/data/restore.js'
 import { isActive, type Transfer } from '../../../model/data/transfer.js'
+import { legacyTransferText, saysDiskIsFull } from '../../../model/legacy-text/transfer.js'
 import { isTerminal } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { tasksWithData } from '../../../protocol/store/nouns/transfer/queries.js'
@@ -83,7 +84,7 @@ export function opsAfterSetback(transfer: Transfer, { why, isFinal, errorsInARow
   if (!mustGoOn && (isFinal || errorsInARow >= errorsInARowMax))
     return [{ op: 'transfer.abandon', id, as: 'failed', reason: why }]
   if (phase === 'syncing' && hasEarlyPasses(transfer)) return opsToResume(transfer, why)
-  return [{ op: 'transfer.report', id, pass, reason: `tries again: ${why}` }]
+  return [{ op: 'transfer.report', id, pass, reason: legacyTransferText({ code: 'retrying', why }) }]
 }
 
 /** Lets the tasks run on the source again. */

@@ -6,8 +6,8 @@ import type { FeatureWorld } from '../../../control/manager/feature-list.js'
 import { type KeeperLoop, keeper } from '../../../control/manager/keepers/keeper.js'
 import { copyPlan, copyTargetFor } from '../../../control/orchestrator/volumes/plan-copies.js'
 import { isRunCopy, runCopyPrefix } from '../../../model/data/copy-volume.js'
-import { saysDiskIsFull } from '../../../model/data/restore.js'
 import { isActive, type Spare, sharesName, type Transfer } from '../../../model/data/transfer.js'
+import { transferReasonOf } from '../../../model/legacy-text/transfer.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { isTerminal, taskId } from '../../../model/tasks/task.js'
 import { withoutScopes } from '../../../model/tenants/scope.js'
@@ -133,7 +133,7 @@ export class RunData {
       if (spare !== undefined && !spare.isDropped) return { spare, omissions: transfer?.omissions }
       if (transfer?.phase !== 'failed') throw again('its copy was cancelled')
       reason = transfer.reason
-      if (!saysDiskIsFull(reason)) break
+      if (transferReasonOf(transfer)?.code !== 'disk-full') break
     }
     throw refusal(`its copy has failed: ${reason}`)
   }

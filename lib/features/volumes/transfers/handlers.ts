@@ -13,10 +13,12 @@ import { absenceOf } from '../../../control/orchestrator/volumes/targets.js'
 import { holdsCopy, isRunCopy } from '../../../model/data/copy-volume.js'
 import { volumeNameForm } from '../../../model/data/mount.js'
 import { isLost } from '../../../model/data/rebuild.js'
-import { isMidway, legIdOf, noUndoWarning, safeguardsLevel, saysDiskIsFull } from '../../../model/data/restore.js'
+import { isMidway, legIdOf, noUndoWarning, safeguardsLevel } from '../../../model/data/restore.js'
 import { ageText, isActive, type Spare, type Transfer, type TransferPlan } from '../../../model/data/transfer.js'
 import { dataWords, isPath, shellName, sourceOf, unscopedData } from '../../../model/data/volume.js'
+import { saysDiskIsFull, transferReasonOf } from '../../../model/legacy-text/transfer.js'
 import { levelOf } from '../../../model/level.js'
+import { describeTransferReason } from '../../../model/reasons/transfer.js'
 import { isTerminal } from '../../../model/tasks/task.js'
 import { inNamespace, sees, type Visibility } from '../../../model/tenants/namespace.js'
 import type { SpareCopy, transferVerbs, VolumeTransfer } from '../../../protocol/contract/data/transfers.js'
@@ -321,8 +323,11 @@ function shownOfRestore(view: View, transfer: Transfer): Partial<VolumeTransfer>
 }
 
 function shown(view: View, transfer: Transfer): VolumeTransfer {
-  const { id, kind, names, from, to, phase, copiedBytes, totalBytes, reason, failedTask, startedAtMs } = transfer
+  const { id, kind, names, from, to, phase, copiedBytes, totalBytes, failedTask, startedAtMs } = transfer
   const where = inNamespace(namespaceOfData(view, names[0] ?? ''))
+  const cause = transferReasonOf(transfer)
+  // Clients of release 0.6.0 recognise a failed task by its text.
+  const reason = cause === undefined || cause.code === 'task-failed' ? transfer.reason : describeTransferReason(cause)
   const state = { phase, copiedBytes, totalBytes, reason, ...(failedTask && phase === 'starting' && { failedTask }) } as const
   return {
     id,
@@ -332,6 +337,7 @@ function shown(view: View, transfer: Transfer): VolumeTransfer {
     from: from.nodeName,
     to: to.nodeName,
     ...state,
+    ...(cause && { cause }),
     ...(transfer.omissions?.length && { omissions: transfer.omissions }),
     ...(kind === 'restore' && shownOfRestore(view, transfer)),
     ...(transfer.scheduledAtMs !== undefined && { isScheduled: true }),

@@ -2,6 +2,7 @@
 
 import * as v from 'valibot'
 import type { RestoreLeg, TransferKind, TransferPhase } from '../../../model/data/transfer.js'
+import type { TransferReason } from '../../../model/reasons/transfer.js'
 import type { Call } from '../call.js'
 import { returns, verb } from '../define.js'
 import type { List } from '../objects.js'
@@ -29,6 +30,8 @@ export interface VolumeTransfer {
   readonly totalBytes: number
   /** Why it waits or has failed. For a restore that is `done`, other data that a task still lacks. May be empty. */
   readonly reason: string
+  /** `reason` for programs. Absent if that is empty, or if the manager is older than 0.7.0. */
+  readonly cause?: TransferReason
   /** Says what the tasks see and the transfer leaves out, such as ACLs. */
   readonly omissions?: readonly string[]
   /** The id of a task that has failed with the data on `to`. */

@@ -33,6 +33,7 @@ export class Disk {
     const free = paths.map((path) => Math.max(0, roomAt(path).freeBytes))
     if (bytes <= Math.max(...free)) return
     const [needed, left] = [Math.ceil(bytes / mebibyte), Math.floor(Math.max(...free) / mebibyte)]
+    // Managers recognise "the disk is full"; see `model/legacy-text/transfer`, which the mover cannot import.
     throw new Refusal(`the disk is full: ${needed} MiB more are needed, and ${left} MiB can be used; free some space there`)
   }
 

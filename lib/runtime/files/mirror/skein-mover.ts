@@ -51,6 +51,7 @@ async function* answer(command: MoverCommand, socket: Socket): AsyncGenerator<Bu
     const { code, message } = error as NodeJS.ErrnoException
     if (!(error instanceof Refusal) && (code === undefined || socket.destroyed)) throw error
     const isFull = code === 'ENOSPC' || code === 'EDQUOT'
+    // Managers recognise "the disk is full"; see `model/legacy-text/transfer`, which the mover cannot import.
     const why = isFull ? 'the disk is full; free some space there' : message
     // The receiver passes a sender's refusal on.
     yield frameOf({ type: 'refusal', why: command.type === 'send' ? `${command.node}: ${why}` : why })

@@ -12,6 +12,7 @@ import { text } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf } from '../../../../base/errors.js'
+import { legacyDiskFull } from '../../../../model/legacy-text/transfer.js'
 import { Refusal } from '../../../files/mirror/changes.js'
 import { commandBytes, type MoverCommand, moverProgram } from '../../../files/mirror/commands.js'
 import type { DataPlace } from '../../engine-data.js'
@@ -79,7 +80,7 @@ export class Mover {
       return new Mover(`${dir}/s`, close)
     } catch (error) {
       await close()
-      if (/no space left|disk quota/i.test(messageOf(error))) throw new Refusal('the disk is full; free some space there')
+      if (/no space left|disk quota/i.test(messageOf(error))) throw new Refusal(legacyDiskFull)
       throw /bind source path does not exist/.test(messageOf(error)) ? new Refusal(messageOf(error)) : error
     }
   }
