@@ -144,7 +144,8 @@ async function leave(client: Client, target: string, node: Node, server: Server 
     await until(target, 'each stored image and file has a second copy', o, async () => {
       const { findings } = await client.doctor({ node: node.id })
       return !findings.some(
-        ({ check, text, unknown }) => check === 'copies' && (unknown || text.startsWith('only one node holds')),
+        ({ check, reasons, unknown }) =>
+          check === 'copies' && (unknown || reasons?.some(({ code }) => code === 'single-replica')),
       )
     })
     if (node.role === 'manager') await changeRole(client, target, node.id, 'demote', o)

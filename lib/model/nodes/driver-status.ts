@@ -1,6 +1,7 @@
 /** What the abilities and the condition of a node's drivers mean for tasks. Pure. */
 
 import { runsPlatform } from '../data/stored-image.js'
+import { driverProblemOf } from '../legacy-text/host.js'
 import type { ResolvedServiceSpec } from '../spec/service.js'
 import {
   type Abilities,
@@ -11,12 +12,6 @@ import {
   unmetNeed,
 } from './driver-abilities.js'
 import type { Node } from './node.js'
-
-/** Ends the trouble of a driver whose peer may not open the engine's socket. `runtime/drivers/docker/engine` writes these words. */
-export const closedSocketWords = 'refuses this user; add the user to the group docker'
-
-/** Begins the `namesObstacle` of a node whose containers resolve no name at all. */
-export const firewallWords = 'the firewall of the host drops what containers send to their node'
 
 type Described = Pick<Node, 'description'>
 
@@ -73,7 +68,8 @@ export function driverTroubles({ description }: Described): string | undefined {
     Object.values(description?.driverStatus ?? {})
       .flatMap(
         ({ trouble, warning, namesObstacle }) =>
-          trouble ?? (namesObstacle?.startsWith(firewallWords) ? namesObstacle : (warning ?? [])),
+          trouble ??
+          (namesObstacle && driverProblemOf(namesObstacle).reason.code === 'firewall-blocks' ? namesObstacle : (warning ?? [])),
       )
       .join('; ') || undefined
   )

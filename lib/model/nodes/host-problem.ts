@@ -1,19 +1,26 @@
 /** The results of checking whether a host can run containers. */
 
+import { legacyHostText } from '../legacy-text/host.js'
+import type { HostReason } from '../reasons/host.js'
+
 /** Something on a host that keeps containers from working. */
 export interface HostProblem {
   /** The check that failed. */
   readonly check: 'rights' | 'firewall' | 'names'
   /** What is wrong, for a person to read. */
   readonly text: string
+  /** `text` for programs. Absent if the manager is older than 0.7.0. */
+  readonly reason?: HostReason
   /** The line to add, or the command to run. */
   readonly remedy: string
 }
 
-/** Begins the text of a check that could not be made. */
-export const uncheckedWords = 'not checked: '
+/** A problem as a node reports it. The manager adds `reason`, for nodes of every release alike. */
+export function hostProblem(check: HostProblem['check'], reason: HostReason, remedy: string): HostProblem {
+  return { check, text: legacyHostText(reason), remedy }
+}
 
 /** The report of a host that could not be asked. */
 export function uncheckedHost(why: string, remedy: string): readonly HostProblem[] {
-  return (['rights', 'firewall', 'names'] as const).map((check) => ({ check, text: uncheckedWords + why, remedy }))
+  return (['rights', 'firewall', 'names'] as const).map((check) => hostProblem(check, { code: 'unchecked', why }, remedy))
 }

@@ -1,4 +1,4 @@
-import { firewallWords } from '../../../model/nodes/driver-status.js'
+import { driverProblemOf } from '../../../model/legacy-text/host.js'
 import { hasOwnAddress } from '../../../model/traffic/port.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Workflow } from '../workflow.js'
@@ -22,7 +22,7 @@ export async function noteUnreachableNames(flow: Workflow, services: readonly Se
     )?.namesObstacle
     return why === undefined ? [] : { node: name, why }
   })
-  const blocked = limited.filter(({ why }) => why.startsWith(firewallWords))
+  const blocked = limited.filter(({ why }) => driverProblemOf(why).reason.code === 'firewall-blocks')
   for (const { node, why } of blocked) flow.warn('names', `no name resolves in containers on ${node}: ${why}`)
   if (limited.length === blocked.length || containers.length < 2) return
   const placed: Placed[] = []

@@ -1,9 +1,11 @@
 /** Has the nodes with an engine check their hosts, and records the findings for the list of problems. */
 
 import { messageOf } from '../../../base/errors.js'
+import { hostReasonOf } from '../../../model/legacy-text/host.js'
 import { levelOf } from '../../../model/level.js'
 import { engineDriverOf } from '../../../model/nodes/driver-status.js'
-import { uncheckedHost, uncheckedWords } from '../../../model/nodes/host-problem.js'
+import { type HostProblem, uncheckedHost } from '../../../model/nodes/host-problem.js'
+import { describeHostReason } from '../../../model/reasons/host.js'
 import type { CallHead } from '../../../protocol/contract/call.js'
 import type { HostReport } from '../../../protocol/contract/nodes.js'
 import type { Op } from '../../../protocol/store/command.js'
@@ -36,12 +38,18 @@ export async function checkHosts(
     }),
   )
   const ops = reports.flatMap(({ node, problems }): Op[] => {
-    const findings = problems.filter(({ text }) => !text.startsWith(uncheckedWords))
+    const findings = problems.filter(({ text }) => hostReasonOf(text).code !== 'unchecked')
     const isNews = findings.length > 0 || (problems.length === 0 && store.view().hostCheck(node) !== undefined)
     return isNews ? [{ op: 'host.checked', node, findings }] : []
   })
   // The caller wants the reports, also if the cluster's level or quorum does not allow the record.
   if (ops.length > 0 && levelOf(view.cluster) >= 5)
     await store.submit(ops, { by: 'leader', deadlineMs: recordMs }).catch(() => undefined)
-  return reports
+  return reports.map((report) => ({ ...report, problems: report.problems.map(presentProblem) }))
+}
+
+function presentProblem(problem: HostProblem): HostProblem {
+  const reason = hostReasonOf(problem.text)
+  // Clients of release 0.6.0 recognise a check that was not made by its text.
+  return { ...problem, reason, text: reason.code === 'unchecked' ? problem.text : describeHostReason(reason) }
 }

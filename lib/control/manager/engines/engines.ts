@@ -3,8 +3,9 @@ import { abortable } from '../../../base/async/abort.js'
 import type { Clock } from '../../../base/clock.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { digestForm } from '../../../model/data/image.js'
+import { driverProblemOf } from '../../../model/legacy-text/host.js'
 import { nodeLevelOf } from '../../../model/level.js'
-import { closedSocketWords, engineDriverOf } from '../../../model/nodes/driver-status.js'
+import { engineDriverOf } from '../../../model/nodes/driver-status.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { meetsConstraints } from '../../../model/spec/constraints.js'
 import { type InNamespace, namespacesLevel } from '../../../model/tenants/namespace.js'
@@ -146,7 +147,7 @@ export class Engines {
       if (owner.namespace !== undefined && nodeLevelOf(node) < namespacesLevel) return false
       const own = engineDriverOf(node)
       if (own === undefined || own !== (driver ?? own)) return false
-      return !node.description?.driverStatus?.[own]?.trouble?.endsWith(closedSocketWords)
+      return driverProblemOf(node.description?.driverStatus?.[own]?.trouble).reason.code !== 'socket-denied'
     }
     return [...this.#view().nodes()]
       .filter((node) => node.state === 'ready' && hasEngine(node) && meetsConstraints(node, constraints))

@@ -12,37 +12,37 @@ import {
   judgePairs,
   spareVoters,
 } from '../../../model/nodes/dials.js'
-import { listOf } from '../../../model/nodes/host-measures.js'
 import type { Finding } from '../../../protocol/contract/insight/doctor.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
-import { type Facts, findingOf, namesOf, type Remark, unknown, watch } from './findings.js'
+import { type Facts, findingOf, namesOf, nodeNames, type Remark, remarkOn, unknown, watch } from './findings.js'
 
 /** Empty if a majority of the voters that stay are known to reach each other. */
 export function remarksOnLinks({ status, nodes, next, dials }: Facts): readonly Remark[] {
-  const text = 'not checked whether the others reach each other'
+  const unchecked = { code: 'links-unchecked' } as const
   // An upgrade from an older release must be able to begin.
-  if ('remedy' in dials) return [{ ...unknown(text, dials.remedy), state: dials.isLasting ? 'watch' : 'stop' }]
+  if ('remedy' in dials) return [{ ...unknown(unchecked, dials.remedy), state: dials.isLasting ? 'watch' : 'stop' }]
   const staying = dials.answering.filter((id) => id !== next)
   const pairs = judgePairs(staying, dials.dials)
   const needed = next === undefined ? 1 : 0
   const { voters } = status.quorum
   if (spareVoters(voters, staying, [...pairs.cut, ...pairs.unknown]) >= needed) return []
   if (pairs.cut.length === 0 || spareVoters(voters, staying, pairs.cut) >= needed)
-    return [{ ...unknown(text, 'ask again'), state: 'stop' }]
-  const remedy = dialRemedy(among(nodes, pairs.cut.flat()))
-  return [{ state: 'stop', text: describeCut(pairs.cut, (id) => namesOf(among(nodes, [id]))), remedy }]
+    return [{ ...unknown(unchecked, 'ask again'), state: 'stop' }]
+  const apart = among(nodes, pairs.cut.flat())
+  const text = describeCut(pairs.cut, (id) => namesOf(among(nodes, [id])))
+  return [{ state: 'stop', reason: { code: 'managers-partitioned', nodes: nodeNames(apart), text }, remedy: dialRemedy(apart) }]
 }
 
 export function findAddresses(facts: Facts): Finding {
   const { nodes, dials } = facts
-  if ('remedy' in dials) return findingOf('addresses', '', [unknown(`not checked: ${dials.why}`, dials.remedy)])
+  if ('remedy' in dials) return findingOf('addresses', '', [unknown({ code: 'unchecked', why: dials.why }, dials.remedy)])
   const untried = among(nodes, dials.untried)
   const remedy = untried.every(isOlder) ? 'upgrade them' : 'ask again in a minute'
   const fine = nodes.length === 1 ? 'there is no other node to dial' : 'the managers and the other nodes can dial each other'
   return findingOf('addresses', nodes.some(({ address }) => address === '') ? `${fine}, where they listen` : fine, [
     ...remarksOnDependants(facts, dials),
     ...remarksOnClosed(facts, dials),
-    ...(untried.length === 0 ? [] : [unknown(`not every dial was tried for ${namesOf(untried)}`, remedy)]),
+    ...remarkOn(untried, 'dials-untried', remedy, unknown),
   ])
 }
 
@@ -62,19 +62,19 @@ function remarksOnDependants({ nodes, next }: Facts, { dials }: DialReport): rea
       ({ availability, tasks }) => availability !== 'drain' || tasks > 0,
     )
     if (workers.length === 0 || (next ?? id) !== id) return []
-    const text = `${namesOf(workers)} can dial no manager but ${name}`
-    return [{ state: 'stop', text, remedy: `let ${namesOf(workers)} reach another manager, or drain first` }]
+    const reason = { code: 'single-manager-reachable', nodes: nodeNames(workers), manager: name } as const
+    return [{ state: 'stop', reason, remedy: `let ${namesOf(workers)} reach another manager, or drain first` }]
   })
 }
 
 function remarksOnClosed(facts: Facts, { dials }: DialReport): readonly Remark[] {
   const closed = undiallable(facts)
   if (closed.length === 0) return []
-  const texts = closed.map(({ id, name, address }) => {
+  const details = closed.map(({ id, name, address }) => {
     const diallers = dials.filter((dial) => dial.to === id && isFailed(dial)).map(({ from }) => from)
     return `${name} cannot be dialled at ${address} (by ${namesOf(among(facts.nodes, diallers))})`
   })
-  return [watch(listOf(texts), closedRemedy(closed))]
+  return [watch({ code: 'nodes-unreachable', nodes: nodeNames(closed), details }, closedRemedy(closed))]
 }
 
 function isOlder(node: Node): boolean {

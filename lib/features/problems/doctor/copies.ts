@@ -7,10 +7,11 @@ import type { Cluster } from '../../../protocol/contract/cluster.js'
 import type { BlobReport } from '../../../protocol/contract/data/blobs.js'
 import type { VolumeTransfers } from '../../../protocol/contract/data/transfers.js'
 import type { Finding } from '../../../protocol/contract/insight/doctor.js'
+import { warning } from './findings.js'
 
 const kinds = [
-  ['lost', 'no node that is up holds', 'bring back the nodes that are down, or deploy or push again'],
-  ['single', 'only one node holds', "a second copy should follow soon; if not, the leader's log says why"],
+  ['lost', 'no-replica', 'bring back the nodes that are down, or deploy or push again'],
+  ['single', 'single-replica', "a second copy should follow soon; if not, the leader's log says why"],
 ] as const
 
 /** Each costs a line. */
@@ -20,14 +21,17 @@ export function findFailedCopies(cluster: Pick<VolumeTransfers, 'transfers'>, ca
   return checked(async () => {
     const failed = (await cluster.transfers(call)).items.filter(({ isScheduled, phase }) => isScheduled && phase === 'failed')
     const named = failed.slice(0, failuresMax).map((copy) => {
-      const names = copy.volumes.map((name) => qualifiedName(copy, name)).join(', ')
+      const volumes = copy.volumes.map((name) => qualifiedName(copy, name))
       return warning(
-        `the last scheduled copy of ${names} has failed: ${copy.reason}`,
+        'copies',
+        { code: 'copy-failed', volumes, why: copy.reason },
         'mend that; skein volume copies shows the age of the others',
       )
     })
     const more = failed.length - named.length
-    return more === 0 ? named : [...named, warning(`${more} more have failed`, 'see skein volume transfers --all-namespaces')]
+    return more === 0
+      ? named
+      : [...named, warning('copies', { code: 'more-copies-failed', more }, 'see skein volume transfers --all-namespaces')]
   })
 }
 
@@ -36,20 +40,19 @@ export function findMissedSchedules(cluster: Pick<Cluster, 'problems'>, call: Ca
   return checked(async () => {
     const { items } = await cluster.problems(call)
     const overdue = items.filter(({ kind, id }) => kind === 'copies' && id.endsWith('/overdue')).slice(0, failuresMax)
-    return [...overdue, ...items.filter(({ kind }) => kind === 'backup')].map(({ kind, title, detail, remedy }) => ({
-      ...warning(`${title.charAt(0).toLowerCase()}${title.slice(1)}: ${detail}`, remedy),
-      check: kind === 'backup' ? 'backups' : 'copies',
-    }))
+    return [...overdue, ...items.filter(({ kind }) => kind === 'backup')].map(({ id, kind, title, detail, remedy }) => {
+      const text = `${title.charAt(0).toLowerCase()}${title.slice(1)}: ${detail}`
+      return warning(kind === 'backup' ? 'backups' : 'copies', { code: 'schedule-missed', problem: id, text }, remedy)
+    })
   })
 }
 
 export function findCopies(cluster: { checkBlobs(o: Call): Promise<BlobReport> }, call: Call): Promise<readonly Finding[]> {
   return checked(async () => {
     const report = await cluster.checkBlobs(call)
-    return kinds.flatMap(([kind, words, remedy]) => {
+    return kinds.flatMap(([kind, code, remedy]) => {
       const { count, first } = report[kind]
-      const more = count > first.length ? ` and ${count - first.length} more` : ''
-      return count === 0 ? [] : warning(`${words} ${first.join(', ')}${more}`, remedy)
+      return count === 0 ? [] : warning('copies', { code, names: first, more: count - first.length }, remedy)
     })
   })
 }
@@ -57,10 +60,10 @@ export function findCopies(cluster: { checkBlobs(o: Call): Promise<BlobReport> }
 export function findUnsaved(backups: Pick<Cluster['backups'], 'status'>, call: Call): Promise<readonly Finding[]> {
   return checked(async () => {
     const { schedule, unsaved = [] } = await backups.status(call)
-    const more = unsaved.length > failuresMax ? ` and ${unsaved.length - failuresMax} more` : ''
+    const names = unsaved.slice(0, failuresMax)
     const remedy = schedule ? 'see skein backups schedule' : 'set one up with skein backups schedule URL'
-    const text = `no off-site backup holds ${unsaved.slice(0, failuresMax).join(', ')}${more}`
-    return unsaved.length === 0 ? [] : [{ ...warning(text, remedy), check: 'backups' }]
+    const reason = { code: 'not-backed-up', names, more: unsaved.length - names.length } as const
+    return unsaved.length === 0 ? [] : [warning('backups', reason, remedy)]
   }, 'backups')
 }
 
@@ -71,10 +74,6 @@ async function checked(find: () => Promise<readonly Finding[]>, check: Finding['
     if (isSkeinError(error, 'ERR_SKEIN_ABORTED')) throw error
     // Earlier releases store no blobs, and a worker may not ask about other namespaces.
     if (isOneOf(error, ['ERR_SKEIN_UNKNOWN_METHOD', 'ERR_SKEIN_FORBIDDEN'])) return []
-    return [{ ...warning(`not checked: ${messageOf(error)}`, 'ask again'), check, unknown: true }]
+    return [{ ...warning(check, { code: 'unchecked', why: messageOf(error) }, 'ask again'), unknown: true }]
   }
-}
-
-function warning(text: string, remedy: string): Finding {
-  return { check: 'copies', state: 'watch', text, remedy }
 }

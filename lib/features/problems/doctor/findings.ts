@@ -2,8 +2,9 @@
 
 import type { DialReport } from '../../../model/nodes/dials.js'
 import { listOf } from '../../../model/nodes/host-measures.js'
+import { describeFindingReason, type FindingReason, type NodeFindingCode } from '../../../model/reasons/finding.js'
 import type { CertificateAuthority } from '../../../protocol/contract/authority.js'
-import type { Check, Finding } from '../../../protocol/contract/insight/doctor.js'
+import type { Finding } from '../../../protocol/contract/insight/doctor.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
 import type { Status } from '../../../protocol/contract/status.js'
 
@@ -21,31 +22,45 @@ export interface Facts {
 }
 
 /** A problem found on one or more nodes. */
-export type Remark = Required<Pick<Finding, 'text' | 'remedy'>> & { readonly state: 'watch' | 'stop'; readonly unknown?: true }
+export interface Remark {
+  readonly state: 'watch' | 'stop'
+  readonly unknown?: true
+  readonly reason: FindingReason
+  readonly remedy: string
+}
 
-export function findingOf(check: Check, fine: string, remarks: readonly Remark[]): Finding {
+export function findingOf(check: Finding['check'], fine: string, remarks: readonly Remark[]): Finding {
   if (remarks.length === 0) return { check, state: 'fine', text: fine }
   return {
     check,
     state: remarks.some(({ state }) => state === 'stop') ? 'stop' : 'watch',
     ...(remarks.every((remark) => remark.unknown) && { unknown: true }),
-    text: remarks.map(({ text }) => text).join('; '),
+    text: remarks.map(({ reason }) => describeFindingReason(reason)).join('; '),
+    reasons: remarks.map(({ reason }) => reason),
     remedy: remarks.map(({ remedy }) => remedy).join('; '),
   }
 }
 
-export function remarkOn(nodes: readonly Node[], words: string, remedy: string, as = watch): readonly Remark[] {
-  return nodes.length === 0 ? [] : [as(`${namesOf(nodes)} ${nodes.length === 1 ? 'is' : 'are'} ${words}`, remedy)]
+export function warning(check: Finding['check'], reason: FindingReason, remedy: string): Finding {
+  return findingOf(check, '', [watch(reason, remedy)])
 }
 
-export function watch(text: string, remedy: string): Remark {
-  return { state: 'watch', text, remedy }
+export function remarkOn(nodes: readonly Node[], code: NodeFindingCode, remedy: string, as = watch): readonly Remark[] {
+  return nodes.length === 0 ? [] : [as({ code, nodes: nodeNames(nodes) }, remedy)]
+}
+
+export function watch(reason: FindingReason, remedy: string): Remark {
+  return { state: 'watch', reason, remedy }
 }
 
 export function namesOf(nodes: readonly Node[]): string {
-  return listOf(nodes.map(({ name }) => name))
+  return listOf(nodeNames(nodes))
 }
 
-export function unknown(text: string, remedy: string): Remark {
-  return { state: 'watch', unknown: true, text, remedy }
+export function nodeNames(nodes: readonly Node[]): readonly string[] {
+  return nodes.map(({ name }) => name)
+}
+
+export function unknown(reason: FindingReason, remedy: string): Remark {
+  return { state: 'watch', unknown: true, reason, remedy }
 }

@@ -1,9 +1,11 @@
 /** Turns the reports of container hosts into findings. These are warnings, because an upgrade must not wait for them. Pure. */
 
+import { hostReasonOf } from '../../../model/legacy-text/host.js'
 import { listOf } from '../../../model/nodes/host-measures.js'
-import { uncheckedWords } from '../../../model/nodes/host-problem.js'
+import type { HostProblem } from '../../../model/nodes/host-problem.js'
 import type { Finding } from '../../../protocol/contract/insight/doctor.js'
 import type { HostReport } from '../../../protocol/contract/nodes.js'
+import { findingOf, unknown, watch } from './findings.js'
 
 const fine = {
   rights: 'the engine, names and port 80 may be used',
@@ -15,21 +17,19 @@ const fine = {
 export function findHosts(reports: readonly HostReport[]): readonly Finding[] {
   if (reports.length === 0) return []
   return (['rights', 'firewall', 'names'] as const).flatMap((check): readonly Finding[] => {
-    const groups = new Map<string, { readonly text: string; readonly remedy: string; readonly nodes: string[] }>()
+    const groups = new Map<string, HostProblem & { readonly nodes: string[] }>()
     for (const { nodeName, problems } of reports)
-      for (const { text, remedy } of problems.filter((problem) => problem.check === check)) {
-        const group = groups.get(`${text} ${remedy}`) ?? { text, remedy, nodes: [] }
+      for (const problem of problems.filter((each) => each.check === check)) {
+        const { text, remedy } = problem
+        const group = groups.get(`${text} ${remedy}`) ?? { ...problem, nodes: [] }
         groups.set(`${text} ${remedy}`, group)
         group.nodes.push(nodeName)
       }
     if (groups.size === 0)
       return [{ check, state: 'fine', text: `${fine[check]} on ${listOf(reports.map(({ nodeName }) => nodeName))}` }]
-    return [...groups.values()].map(({ text, remedy, nodes }) => ({
-      check,
-      state: 'watch',
-      ...(text.startsWith(uncheckedWords) && { unknown: true }),
-      text: `on ${listOf(nodes)}, ${text}`,
-      remedy,
-    }))
+    return [...groups.values()].map(({ text, reason: problem = hostReasonOf(text), remedy, nodes }) => {
+      const remark = problem.code === 'unchecked' ? unknown : watch
+      return findingOf(check, '', [remark({ code: 'host-problem', nodes, problem, text }, remedy)])
+    })
   })
 }

@@ -8,12 +8,13 @@
 import { memory } from '../../../base/text/size-text.js'
 import { findLevel, softwareOf } from '../../../model/level.js'
 import { portsOf } from '../../../model/nodes/dials.js'
-import { type HostMeasure, hostMeasures, isPast, listOf, span } from '../../../model/nodes/host-measures.js'
+import { type HostMeasure, hostMeasures, isPast, span } from '../../../model/nodes/host-measures.js'
+import { describeQuorum } from '../../../model/reasons/finding.js'
 import type { CertificateAuthority } from '../../../protocol/contract/authority.js'
 import type { Finding } from '../../../protocol/contract/insight/doctor.js'
 import type { Node, NodeLoad } from '../../../protocol/contract/nodes.js'
 import { findAddresses, remarksOnLinks, undiallable } from './addresses.js'
-import { type Facts, findingOf, namesOf, type Remark, remarkOn, unknown, watch } from './findings.js'
+import { type Facts, findingOf, namesOf, nodeNames, type Remark, remarkOn, unknown, watch } from './findings.js'
 
 export function findSafety(given: Facts): readonly Finding[] {
   // A manager of release 0.1.0 returns the nodes unsorted.
@@ -36,15 +37,21 @@ function findQuorum(facts: Facts): Finding {
   const { status, nodes, isStale, next } = facts
   const { voters, reachable } = status.quorum
   const needed = Math.floor(voters / 2) + 1
-  const text = `${reachable} of ${voters} managers answer, and ${needed} ${needed === 1 ? 'is' : 'are'} needed`
   const stopping = nodes.find(({ id }) => id === next)
   const isVoting = stopping?.raft === 'leader' || stopping?.raft === 'voter'
   const isMissed = stopping === undefined || (isVoting && stopping.state !== 'down')
   const isLed = !status.stale && !isStale
   if (!isLed || reachable - Number(isMissed) < needed)
-    return { check: 'quorum', state: 'stop', text, remedy: quorumRemedy(facts, isLed && reachable === voters) }
-  const remarks = (isMissed ? remarksOnLinks(facts) : []).map((remark) => ({ ...remark, text: `${text}; ${remark.text}` }))
-  return findingOf('quorum', text, remarks)
+    return findingOf('quorum', '', [
+      {
+        state: 'stop',
+        reason: { code: 'quorum-at-risk', reachable, voters, needed },
+        remedy: quorumRemedy(facts, isLed && reachable === voters),
+      },
+    ])
+  const text = describeQuorum({ reachable, voters, needed })
+  const finding = findingOf('quorum', text, isMissed ? remarksOnLinks(facts) : [])
+  return finding.state === 'fine' ? finding : { ...finding, text: `${text}; ${finding.text}` }
 }
 
 /** @param isWhole All voters are reachable, but there are too few to spare one. */
@@ -62,26 +69,26 @@ function quorumRemedy({ nodes, status }: Facts, isWhole: boolean): string {
 function findSilent({ nodes, isStale }: Facts): Finding {
   const ready = nodes.filter(({ state }) => state === 'ready')
   return findingOf('nodes', `${nodes.length} of ${nodes.length} are ready`, [
-    ...(isStale ? [unknown('their states are not known without a leader', 'see quorum')] : []),
+    ...(isStale ? [unknown({ code: 'no-leader' }, 'see quorum')] : []),
     ...remarkOn(
       nodes.filter(({ state }) => state === 'down'),
-      'down',
+      'nodes-down',
       'start what is down, or forget it (skein node rm)',
     ),
     ...remarkOn(
       nodes.filter(({ state }) => state === 'degraded' || state === 'unknown'),
-      'not ready',
+      'nodes-not-ready',
       'wait a moment',
     ),
     ...remarkOn(
       ready.filter((node) => node.load !== undefined && !isTelling(node.load) && softwareOf(node)?.level === 1),
-      'of a release that says nothing of certificate, clock, log and disk',
+      'nodes-too-old',
       'look at these yourself',
       unknown,
     ),
     ...remarkOn(
       ready.filter(({ load }) => load === undefined),
-      'yet to report',
+      'nodes-not-reporting',
       'ask again in a moment',
       unknown,
     ),
@@ -97,16 +104,18 @@ function findReleases({ status: { level = 1 }, nodes }: Facts): Finding {
   const versions = [...byVersion].sort(([a], [b]) => a.localeCompare(b, 'en', { numeric: true }))
   const finding = findLevel({ level }, nodes)
   const holders = finding.type === 'stay' ? finding.because.filter(({ why }) => why === 'held') : []
-  const mixed = versions.map(([version, its]) => `${version} on ${namesOf(its)}`).join(', ')
+  const releases = versions.map(([version, its]) => ({ version, nodes: nodeNames(its) }))
   return findingOf('releases', `all run ${versions[0]?.[0] ?? 'the same'}, level ${level}`, [
-    ...(versions.length < 2 ? [] : [watch(mixed, 'exchange the older ones too, managers first')]),
+    ...(versions.length < 2 ? [] : [watch({ code: 'mixed-releases', releases }, 'exchange the older ones too, managers first')]),
     ...remarkOn(
       nodes.filter((node) => softwareOf(node) === undefined),
-      'yet to register',
+      'nodes-not-registered',
       'see nodes',
       unknown,
     ),
-    ...(holders.length === 0 ? [] : [watch(`level ${level} is held`, 'skein level release, when no older release is to return')]),
+    ...(holders.length === 0
+      ? []
+      : [watch({ code: 'level-held', level }, 'skein level release, when no older release is to return')]),
   ])
 }
 
@@ -117,10 +126,7 @@ function findCertificates(facts: Facts): Finding {
     check: 'certificates',
     fine: (least) => `the first ends in ${span(least)}`,
     without: 'none is shown',
-    more: [
-      ...(renewing.length === 0 ? [] : [watch(`${namesOf(renewing)} must renew for a new root`, 'wait for it (skein ca show)')]),
-      ...remarksOnRoutes(authority),
-    ],
+    more: [...remarkOn(renewing, 'renewal-pending', 'wait for it (skein ca show)'), ...remarksOnRoutes(authority)],
   })
 }
 
@@ -131,7 +137,7 @@ function remarksOnRoutes({ routes = [] }: CertificateAuthority): readonly Remark
   }
   return (['acme', 'secret'] as const).flatMap((source) => {
     const problems = routes.flatMap((each) => (each.source === source ? (each.problem ?? []) : []))
-    return problems.length === 0 ? [] : [watch(listOf(problems), remedies[source])]
+    return problems.length === 0 ? [] : [watch({ code: 'route-certificates', details: problems }, remedies[source])]
   })
 }
 
@@ -141,7 +147,7 @@ function findClocks(facts: Facts): Finding {
     check: 'clocks',
     fine: (most) => `within ${span(most)} of the leader's`,
     without: 'not compared yet',
-    more: missing.length === 0 ? [] : [unknown(`not compared yet with ${namesOf(missing)}`, 'ask again in a minute')],
+    more: remarkOn(missing, 'clocks-uncompared', 'ask again in a minute', unknown),
   })
 }
 
@@ -159,7 +165,7 @@ function findDatagrams(facts: Facts): Finding {
   const blocked = nodes.filter(({ load }) => load?.datagrams === false)
   const isTcpClosed = undiallable(facts).some((node) => blocked.includes(node))
   const remedy = isTcpClosed ? 'TCP is closed too; see addresses' : `open UDP port ${portsOf(blocked)} there`
-  if (blocked.length > 0) return findingOf('datagrams', '', [watch(`blocked at ${namesOf(blocked)}`, remedy)])
+  if (blocked.length > 0) return findingOf('datagrams', '', remarkOn(blocked, 'datagrams-blocked', remedy))
   const isUsed = nodes.some(({ load }) => load?.datagrams !== undefined)
   return findingOf('datagrams', isUsed ? 'they pass' : 'not used', remarksOnUntold(nodes))
 }
@@ -195,8 +201,9 @@ function findMeasured({ nodes, next, nowMs }: Facts, { check, fine, without, mor
   const isStop = bad.some(
     (each) => isPast(measure, each.value, 'stop') && (each.node.role === 'manager' || each.node.id === next),
   )
-  const text = listOf(bad.map((each) => `${each.node.name} ${words(each.value, each.load)}`))
-  const remarks: Remark[] = bad.length === 0 ? [] : [{ state: isStop ? 'stop' : 'watch', text, remedy }]
+  const details = bad.map((each) => `${each.node.name} ${words(each.value, each.load)}`)
+  const reason = { code: 'limit-exceeded', nodes: bad.map(({ node }) => node.name), details } as const
+  const remarks: Remark[] = bad.length === 0 ? [] : [{ state: isStop ? 'stop' : 'watch', reason, remedy }]
   const [worst] = measured
   const concerned = check === 'log' ? nodes.filter(({ role }) => role === 'manager') : nodes
   return findingOf(check, worst === undefined ? without : fine(worst.value), [...remarks, ...remarksOnUntold(concerned), ...more])
@@ -206,8 +213,8 @@ function findMeasured({ nodes, next, nowMs }: Facts, { check, fine, without, mor
 function remarksOnUntold(nodes: readonly Node[]): readonly Remark[] {
   const up = nodes.filter(({ state }) => state !== 'down')
   const untold = up.filter(({ load }) => load === undefined || !isTelling(load))
-  if (untold.length === up.length) return [unknown('not known of any node', 'see nodes')]
-  return untold.length === 0 ? [] : [unknown(`not known of ${namesOf(untold)}`, 'see nodes')]
+  if (untold.length === up.length) return [unknown({ code: 'no-measurements' }, 'see nodes')]
+  return remarkOn(untold, 'nodes-unmeasured', 'see nodes', unknown)
 }
 
 /**

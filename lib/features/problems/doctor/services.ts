@@ -1,13 +1,13 @@
 /** Names the services that lack tasks, with the reason that `skein task why` gives. These are warnings, because the stop of a peer may be the cure. */
 
 import { SkeinError } from '../../../base/errors.js'
-import { listOf } from '../../../model/nodes/host-measures.js'
 import { type InNamespace, qualifiedName } from '../../../model/tenants/namespace.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
 import type { Finding } from '../../../protocol/contract/insight/doctor.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
+import { warning } from './findings.js'
 
 export type ServiceReads = Pick<Cluster, 'tasks'> & { readonly services: Pick<Cluster['services'], 'list'> }
 
@@ -21,17 +21,19 @@ export async function findServices(cluster: ServiceReads, call: Call): Promise<r
     const { name, running, desired } = service
     const reason = service.why ?? (await explain(cluster, service, call))
     return warning(
-      `${qualifiedName(service, name)} runs ${running} of ${desired}`,
+      'services',
+      { code: 'tasks-missing', service: qualifiedName(service, name), running, desired },
       reason ?? `see skein service ps ${name}${flagOf(service)}`,
     )
   })
   const others = short.slice(explainedMax).map((service) => qualifiedName(service, service.name))
   const list = short.some(({ namespace }) => namespace !== undefined) ? 'skein service ls --all-namespaces' : 'skein service ls'
-  const rest = others.length === 0 ? [] : [warning(`${listOf(others)} also lack tasks`, `see ${list}`)]
+  const rest = others.length === 0 ? [] : [warning('services', { code: 'more-tasks-missing', services: others }, `see ${list}`)]
   const unready = services.filter(({ running, desired, ready = running }) => running >= desired && ready < running)
-  const notReady = unready.map((service) =>
-    warning(`${qualifiedName(service, service.name)} has ${service.ready} of ${service.running} tasks ready`, service.why ?? ''),
-  )
+  const notReady = unready.map((service) => {
+    const { name, running, ready = running, why = '' } = service
+    return warning('services', { code: 'tasks-not-ready', service: qualifiedName(service, name), ready, running }, why)
+  })
   return [...(await Promise.all(explained)), ...rest, ...notReady]
 }
 
@@ -62,8 +64,4 @@ function firstMissing(tasks: readonly Task[]): Task | undefined {
 
 function flagOf({ namespace }: InNamespace): string {
   return namespace === undefined ? '' : ` --namespace ${namespace}`
-}
-
-function warning(text: string, remedy: string): Finding {
-  return { check: 'services', state: 'watch', text, remedy }
 }

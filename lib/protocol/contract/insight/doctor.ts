@@ -1,5 +1,6 @@
 /** The public types of `doctor`. */
 import type { HostProblem } from '../../../model/nodes/host-problem.js'
+import type { FindingReason } from '../../../model/reasons/finding.js'
 import type { Call } from '../call.js'
 
 /** Narrows `doctor` to one node, or to the checks of hosts. */
@@ -30,6 +31,8 @@ export interface Finding {
   readonly unknown?: boolean
   /** What was found, for a person to read. */
   readonly text: string
+  /** What was found, for programs; absent where all is fine. One check may find several things. */
+  readonly reasons?: readonly FindingReason[]
   /** What to do; absent where all is fine. */
   readonly remedy?: string
 }

@@ -6,6 +6,7 @@ import { text } from 'node:stream/consumers'
 import { abortable } from '../../../base/async/abort.js'
 import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import { forEngineOnly } from '../../../base/own-socket.js'
+import { legacySocketDenied } from '../../../model/legacy-text/host.js'
 
 export { findEngineSocket } from './socket.js'
 
@@ -228,7 +229,7 @@ export class Engine {
     }
     if (statusCode !== undefined) return Object.assign(new Error(messageOf(cause).trim()), { statusCode })
     const { code } = cause as NodeJS.ErrnoException
-    const problem = code === 'EACCES' ? 'refuses this user; add the user to the group docker' : 'is down; start it'
+    const problem = code === 'EACCES' ? legacySocketDenied : 'is down; start it'
     const words = `the Docker engine at ${this.socket} ${problem}`
     return new SkeinError('ERR_SKEIN_UNREACHABLE', words, { address: this.socket }, { cause })
   }

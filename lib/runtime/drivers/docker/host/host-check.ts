@@ -5,8 +5,8 @@ import { readFile } from 'node:fs/promises'
 import { promisify } from 'node:util'
 import { limited } from '../../../../base/async/limited.js'
 import { messageOf } from '../../../../base/errors.js'
-import { closedSocketWords, firewallWords } from '../../../../model/nodes/driver-status.js'
-import { type HostProblem, uncheckedHost } from '../../../../model/nodes/host-problem.js'
+import { driverProblemOf, legacyDriverText } from '../../../../model/legacy-text/host.js'
+import { type HostProblem, hostProblem, uncheckedHost } from '../../../../model/nodes/host-problem.js'
 import { capabilitiesIn, capabilityNumbers } from '../../capabilities.js'
 import type { DriverHost } from '../../driver.js'
 import { type EngineInfo, whyBridgesHide } from '../engine-watch.js'
@@ -85,7 +85,7 @@ export class HostCheck {
 
   #note(suspects: Suspects, result: ProbeResult): void {
     const isBlocked = suspects.chains.length > 0 && (result === 'no-answer' || result === 'no-connection')
-    const obstacle = isBlocked ? `${firewallWords}; run: ${inputRemedy(suspects)}` : undefined
+    const obstacle = isBlocked ? legacyDriverText({ code: 'firewall-blocks' }, `run: ${inputRemedy(suspects)}`) : undefined
     if (obstacle === this.obstacle) return
     this.obstacle = obstacle
     if (obstacle !== undefined) this.#world.logger.warn({}, obstacle)
@@ -104,10 +104,10 @@ export class HostCheck {
     try {
       info = await this.#world.ready()
     } catch (error) {
-      const [text = '', ...remedy] = messageOf(error).split('; ')
-      const unit = messageOf(error).endsWith(closedSocketWords) ? ', or add `SupplementaryGroups=docker` to the unit' : ''
+      const { reason, remedy } = driverProblemOf(messageOf(error))
+      const unit = reason.code === 'socket-denied' ? ', or add `SupplementaryGroups=docker` to the unit' : ''
       return [
-        { check: 'rights', text, remedy: `${remedy.join('; ') || 'see the log of the engine'}${unit}` },
+        hostProblem('rights', reason, `${remedy || 'see the log of the engine'}${unit}`),
         ...rights,
         ...unchecked('no container can start'),
       ]
@@ -119,8 +119,8 @@ export class HostCheck {
       const result = await this.#probe({ asksOutside })
       const obstacle = this.#world.namesObstacle()
       if (obstacle === undefined) return [...rights, ...(await this.#problemsOf(result))]
-      const [why = '', remedy = 'see the log of the peer'] = obstacle.split('; ')
-      return [...rights, ...onlyLocalNames(why, remedy)]
+      const { text, remedy } = driverProblemOf(obstacle)
+      return [...rights, ...onlyLocalNames(text, remedy || 'see the log of the peer')]
     } catch (error) {
       return [...rights, ...unchecked(messageOf(error))]
     }
@@ -137,14 +137,12 @@ export class HostCheck {
       const remedy = commands
         ? `run: ${commands}`
         : 'add `"dns": ["ADDRESS"]` to /etc/docker/daemon.json, with a server that containers reach'
-      return [{ check: 'names', text: 'the host resolves outside names, but its containers do not', remedy }]
+      return [hostProblem('names', { code: 'no-outside-names' }, remedy)]
     }
     const remedy = `add this to its saved rules, and run: ${inputRemedy(suspects)}`
-    const lost =
-      result === 'no-answer' ? 'containers resolve no name of a service' : 'containers resolve names, but cannot connect'
     return [
-      { check: 'firewall', text: firewallWords, remedy },
-      { check: 'names', text: lost, remedy: 'open the firewall' },
+      hostProblem('firewall', { code: 'firewall-blocks' }, remedy),
+      hostProblem('names', { code: result === 'no-answer' ? 'no-service-names' : 'no-connections' }, 'open the firewall'),
     ]
   }
 }
@@ -152,7 +150,7 @@ export class HostCheck {
 /** The probe of the firewall asks the node for a name. */
 function onlyLocalNames(why: string, remedy: string): readonly HostProblem[] {
   return [
-    { check: 'names', text: `containers find each other by name only on this node: ${why}`, remedy },
+    hostProblem('names', { code: 'local-names-only', why }, remedy),
     ...unchecked('the node serves no names').filter(({ check }) => check === 'firewall'),
   ]
 }
@@ -167,11 +165,11 @@ async function missingRights(): Promise<readonly HostProblem[]> {
   const firstFree = Number(await readFile('/proc/sys/net/ipv4/ip_unprivileged_port_start', 'utf8').catch(() => 1_024))
   const held = capabilitiesIn('Eff')
   const missing = [
-    ...(held.includes(capabilityNumbers.CAP_NET_ADMIN) ? [] : ['serve names to containers']),
-    ...(held.includes(capabilityNumbers.CAP_NET_BIND_SERVICE) || firstFree <= 80 ? [] : ['open port 80']),
+    ...(held.includes(capabilityNumbers.CAP_NET_ADMIN) ? [] : ['CAP_NET_ADMIN' as const]),
+    ...(held.includes(capabilityNumbers.CAP_NET_BIND_SERVICE) || firstFree <= 80 ? [] : ['CAP_NET_BIND_SERVICE' as const]),
   ]
   const remedy = 'add `AmbientCapabilities=CAP_NET_ADMIN CAP_NET_BIND_SERVICE` to the unit'
-  return missing.length === 0 ? [] : [{ check: 'rights', text: `the peer may not ${missing.join(' or ')}`, remedy }]
+  return missing.length === 0 ? [] : [hostProblem('rights', { code: 'missing-capabilities', capabilities: missing }, remedy)]
 }
 
 /** A host without working DNS is not faulted for containers that have none either. */

@@ -1,0 +1,18 @@
+import t from 'tap'
+import { findHosts } from '../../../lib/features/problems/doctor/hosts.js'
+import type { HostReason } from '../../../lib/model/reasons/host.js'
+
+function findingFor(text: string, reason?: HostReason) {
+  return findHosts([
+    { node: 'id', nodeName: 'a', problems: [{ check: 'rights', text, remedy: '', ...(reason && { reason }) }] },
+  ])[0]
+}
+
+t.test('a check that was not made is recognised by its code, or by the text of an older manager', async (t) => {
+  t.equal(findingFor('reworded', { code: 'unchecked', why: '' })?.unknown, true)
+  t.equal(findingFor('not checked: no answer')?.unknown, true)
+})
+
+t.test('an unknown code is shown by its text, and is not fine', async (t) => {
+  t.has(findingFor('something new', { code: 'newer' } as never), { state: 'watch', text: 'on a, something new' })
+})
