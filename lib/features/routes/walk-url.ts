@@ -4,8 +4,10 @@ import { parseHostPort } from '../../base/host-port.js'
 import { presentMode } from '../../control/manager/api/present/present-mode.js'
 import { listProblems, type NodeAnswer, type Proxies } from '../../control/manager/proxies.js'
 import { unreadyTasksOf } from '../../control/orchestrator/index.js'
+import { legacyPathStepText, withoutPublisher } from '../../model/legacy-text/path-step.js'
 import { isContainer } from '../../model/nodes/driver-abilities.js'
 import type { Node } from '../../model/nodes/node.js'
+import type { PathStepReason } from '../../model/reasons/path-step.js'
 import { isFailing } from '../../model/spec/health.js'
 import type { Service } from '../../model/spec/service.js'
 import { openCanaryOf } from '../../model/tasks/canary.js'
@@ -42,7 +44,9 @@ interface Backend {
 
 const probedTasksMax = 32
 
-const found = (step: PathStep['step'], state: PathStep['state'], text: string): PathStep => ({ step, state, text })
+function found(step: PathStep['step'], state: PathStep['state'], what: string | PathStepReason): PathStep {
+  return typeof what === 'string' ? { step, state, text: what } : { step, state, text: legacyPathStepText(what), reason: what }
+}
 
 export async function walkUrl(world: WalkWorld, target: UrlTarget, addresses: readonly string[]): Promise<readonly PathStep[]> {
   const { view, proxies, visibility } = world
@@ -69,7 +73,7 @@ export async function walkUrl(world: WalkWorld, target: UrlTarget, addresses: re
   const entries = doors.flatMap(({ node, problem }) => (problem === undefined ? node : []))
   const steps = [judgeName(host, addresses, reached), markUnknown(judgeListeners(port, doors), doors)]
   if (published !== undefined) {
-    steps.push(found('route', 'ok', `port ${port} is published by service ${published.service.spec.name}`))
+    steps.push(found('route', 'ok', { code: 'published-port', port, service: published.service.spec.name }))
     return [...steps, ...(await walkTasks(world, published, published.port.mode === 'host' ? [] : entries))]
   }
   if (route === undefined) return [...steps, missingRoute(target, [...index.ofHost(host), ...routes], visibility)]
@@ -111,7 +115,7 @@ function publishedBackend(view: View, seen: NamespaceView, number: number): (Bac
 
 /** A proxy names the service that has taken the port of the routes. */
 function withoutHolder(answer: NodeAnswer): NodeAnswer {
-  return { ...answer, problem: answer.problem?.replace(/by service \S+/, 'by a service') }
+  return { ...answer, problem: answer.problem && withoutPublisher(answer.problem) }
 }
 
 function isAt({ node, addresses }: NodeAnswer, address: string): boolean {
@@ -164,13 +168,7 @@ async function walkTasks(world: WalkWorld, { service, port }: Backend, entries: 
   const { view, proxies, explain, hasLeader } = world
   if (service.autoscaled?.replicas === 0)
     return [
-      hasLeader
-        ? found('healthy task', 'ok', `service ${service.spec.name} is asleep, and the next request wakes it`)
-        : found(
-            'healthy task',
-            'broken',
-            `service ${service.spec.name} is asleep, and cannot wake without a quorum; see skein status`,
-          ),
+      found('healthy task', hasLeader ? 'ok' : 'broken', { code: 'asleep', service: service.spec.name, canWake: hasLeader }),
     ]
   const tasks = [...view.tasksOfService(service.id)]
   const canary = openCanaryOf(service)

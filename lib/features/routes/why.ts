@@ -2,6 +2,8 @@
 import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
 import { connect } from 'node:net'
+import { pathStepReasonOf } from '../../model/legacy-text/path-step.js'
+import type { PathStepReason } from '../../model/reasons/path-step.js'
 import type { PathStep, UrlWhy } from '../../protocol/contract/routes.js'
 
 export interface Attempt {
@@ -31,8 +33,7 @@ export async function withConnection(
 ): Promise<UrlWhy> {
   const [name, listener, route, task] = answer.steps
   if (addresses.length === 0 || listener?.step !== 'listening node' || listener.state === 'broken') return answer
-  // Managers of earlier releases say this only in words.
-  const wouldWake = route?.text.includes(' is published by ') && task?.text.includes(' is asleep')
+  const wouldWake = codeOf(route) === 'published-port' && codeOf(task) === 'asleep'
   const found = wouldWake
     ? unknown('no connection was tried, because it would wake the service')
     : judge(await Promise.all(addresses.slice(0, addressesMax).map(attempt)), port, name?.state === 'ok' ? 'node' : 'other')
@@ -56,6 +57,11 @@ export async function tryConnection(address: string, port: number, leftMs: numbe
   } finally {
     socket.destroy()
   }
+}
+
+/** Managers of earlier releases send only the text. */
+function codeOf(step: PathStep | undefined): PathStepReason['code'] | undefined {
+  return step && (step.reason ?? pathStepReasonOf(step.text))?.code
 }
 
 function judge(attempts: readonly Attempt[], port: number, owner: 'node' | 'other'): Omit<PathStep, 'step'> {

@@ -1,6 +1,7 @@
 /** HTTP routes: holding requests, explaining a URL, and the state of certificates. */
 
 import * as v from 'valibot'
+import type { PathStepReason } from '../../model/reasons/path-step.js'
 import { holdMsMax } from '../../model/traffic/http-route.js'
 import type { Call, WaitingCall } from './call.js'
 import { returns, verb } from './define.js'
@@ -25,6 +26,8 @@ export interface PathStep {
   readonly unknown?: boolean
   /** What was found, for a person to read. */
   readonly text: string
+  /** Set for a published port and for a sleeping service, by managers from 0.7.0 on. */
+  readonly reason?: PathStepReason
 }
 
 /** The path of a request, from the name in its URL to the port of a task. */

@@ -3,6 +3,7 @@
 import { isIP } from 'node:net'
 import { createSecureContext, type SecureContext } from 'node:tls'
 import { messageOf } from '../../../../base/errors.js'
+import { legacyPathStepText } from '../../../../model/legacy-text/path-step.js'
 import type { CatalogService } from '../../../../model/traffic/catalog.js'
 import type { ClosedPort } from '../../../../model/traffic/closed-port.js'
 import { type HttpPorts, plainHost, type ResolvedRoute, RouteIndex, withoutPrefix } from '../../../../model/traffic/http-route.js'
@@ -93,7 +94,8 @@ export class HttpRoutes implements ProxyPart {
       return scheme === 'http' ? 'no service has a route' : 'no route has a certificate; set tls'
     const takes = (port: ResolvedPort): boolean => collide({ ...port, port: port.published ?? 0 }, claim)
     const holder = this.#context.catalog.services().find(({ ports }) => ports.some(takes))
-    return holder && `port ${claim.port} is published by service ${holder.namespace === undefined ? holder.name : holder.id}`
+    const service = holder?.namespace === undefined ? holder?.name : holder.id
+    return service && legacyPathStepText({ code: 'published-port', port: claim.port, service })
   }
 
   /** The ports that routes need, and that this node does not try to open. */

@@ -1,0 +1,7 @@
+/** The results of `why` for a URL on which a client acts. Older clients parse their text, so `legacy-text/path-step` writes it. */
+
+/** What a step of `why` has found. Later releases may add codes. */
+export type PathStepReason =
+  | { readonly code: 'published-port'; readonly port: number; readonly service: string }
+  /** The service is scaled to zero. It can wake only while the cluster has a quorum. */
+  | { readonly code: 'asleep'; readonly service: string; readonly canWake: boolean }
