@@ -2,7 +2,7 @@
 import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
-import { type RebalancePlan, tasksText, underWay } from '../../model/tasks/rebalance.js'
+import { isAlreadyRebalancing, type RebalancePlan, tasksText } from '../../model/tasks/rebalance.js'
 import type { WaitingCall } from '../../protocol/contract/call.js'
 import { signalOf } from '../../protocol/contract/call-options.js'
 import type { Service } from '../../protocol/contract/service-state.js'
@@ -16,7 +16,7 @@ const unansweredMaxMs = 60_000
 export async function rebalance({ call, clock }: Calls, ref: string, o: WaitingCall | undefined): Promise<RebalancePlan> {
   const endMs = clock.now() + (o?.deadlineMs ?? Number.POSITIVE_INFINITY)
   const plan = await call('services.rebalance', { ref }, o, waiting)
-  if (o?.wait !== true || (plan.count === 0 && plan.why !== underWay)) return plan
+  if (o?.wait !== true || (plan.count === 0 && !isAlreadyRebalancing(plan))) return plan
   for (let answeredAtMs = clock.now(); ; await pause(clock, pollMs, o.signal)) {
     const service = await call('services.get', { ref }, signalOf(o)).catch((error: unknown) => {
       const mayWait = clock.now() < Math.min(endMs, answeredAtMs + unansweredMaxMs)

@@ -1,4 +1,7 @@
 /** A rebalance moves running tasks until their service is spread evenly again. It needs level 5. */
+
+import { serviceReasonOf } from '../legacy-text/service.js'
+import type { RebalanceReason } from '../reasons/service.js'
 import type { UpdateOrder } from './rollout-policy.js'
 
 /** What a rebalance would do, if every task starts and the cluster stays as it is. */
@@ -13,6 +16,8 @@ export interface RebalancePlan {
   readonly order: UpdateOrder
   /** Why nothing moves. Absent if the service is as even as the nodes allow. */
   readonly why?: string
+  /** Set if an earlier rebalance is still moving tasks, by managers from 0.7.0 on. */
+  readonly reason?: RebalanceReason
 }
 
 /** A task that a rebalance would replace on another node. */
@@ -44,8 +49,9 @@ export interface RebalanceRecord extends Rebalance {
   readonly moves: readonly { readonly from: number; readonly to: number }[]
 }
 
-/** The `why` of a plan while the service is being rebalanced. */
-export const underWay = 'a rebalance is under way'
+export function isAlreadyRebalancing({ reason, why }: RebalancePlan): boolean {
+  return (reason ?? serviceReasonOf(why))?.code === 'already-rebalancing'
+}
 
 export function tasksText(count: number): string {
   return count === 1 ? '1 task' : `${count} tasks`

@@ -39,9 +39,6 @@ export interface Rollout {
   readonly isDismissed?: boolean
 }
 
-/** The reason of a rollout whose service asks for no task. */
-export const untriedReason = 'waits until the service has a task that can try this version'
-
 export interface Rollback {
   /** The spec version that is abandoned. */
   readonly from: number

@@ -4,6 +4,7 @@
  */
 
 import { cronFault, nextCronMs, timezoneFault } from '../../../model/apps/cron.js'
+import { legacyServiceText, serviceReasonOf } from '../../../model/legacy-text/service.js'
 import { levelOf } from '../../../model/level.js'
 import type { ResolvedSchedule } from '../../../model/spec/mode.js'
 import type { Service } from '../../../model/spec/service.js'
@@ -36,7 +37,8 @@ export function scheduleStep(view: View, job: Service, run: Run | undefined, { n
   if (!hasRecords && busyUntilMs === Number.POSITIVE_INFINITY) return nothing
   const servedMs = (job.scheduledAtMs ?? 0) > wallMs + setBackMaxMs ? 0 : (job.scheduledAtMs ?? 0)
   // One event stands for all times of a suspension.
-  if (schedule.suspended && job.skipped?.why === suspendedReason && servedMs > updatedAtMs - aheadMs) return nothing
+  const isNoted = serviceReasonOf(job.skipped?.why)?.code === 'schedule-suspended'
+  if (schedule.suspended && isNoted && servedMs > updatedAtMs - aheadMs) return nothing
   const fromMs = nextTime(schedule, Math.max(hasRecords ? updatedAtMs - aheadMs : busyUntilMs, servedMs))
   if (fromMs === undefined) return nothing
   if (fromMs > wallMs) return { ops: [], wakeAtMs: fromMs + aheadMs }
@@ -49,13 +51,11 @@ export function scheduleStep(view: View, job: Service, run: Run | undefined, { n
     specVersion,
     times: { fromMs, toMs: latestTime(schedule, fromMs, untilMs), why },
   })
-  if (schedule.suspended) return now(skip(wallMs, suspendedReason))
+  if (schedule.suspended) return now(skip(wallMs, legacyServiceText({ code: 'schedule-suspended' })))
   if (fromMs <= busyUntilMs) return now(skip(Math.min(wallMs, busyUntilMs), 'the run before it had not ended'))
   const forMs = latestTime(schedule, fromMs, wallMs)
   return now(...(forMs > fromMs ? [skip(forMs - 1, 'no leader could start it in time')] : []), { ...start, forMs })
 }
-
-const suspendedReason = 'the schedule is suspended, so later times are skipped too'
 
 /** The next time of a schedule that was neither served nor skipped. Undefined without a schedule, and while it is suspended. */
 export function upcomingMs(view: View, { id, specVersion, updatedAtMs, scheduledAtMs = 0 }: Service): number | undefined {

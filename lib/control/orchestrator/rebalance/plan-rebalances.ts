@@ -5,8 +5,9 @@
 
 import { earlier } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
+import { legacyServiceText } from '../../../model/legacy-text/service.js'
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
-import { type RebalancePlan, type RebalanceRecord, underWay } from '../../../model/tasks/rebalance.js'
+import type { RebalancePlan, RebalanceRecord } from '../../../model/tasks/rebalance.js'
 import type { Op } from '../../../protocol/store/command.js'
 import type { View } from '../../../protocol/store/view.js'
 import { Mover } from '../../../scheduler/index.js'
@@ -92,7 +93,11 @@ export function rebalancePlanOf(view: View, service: Service, nowMs: number): Re
   const spec = view.spec(service.id, service.specVersion) as ResolvedServiceSpec
   const { name } = spec
   const { order } = paceOf(view, service, spec).policy
-  const why = service.rebalance?.state === 'moving' ? underWay : obstacleOf(view, service, spec)?.why
+  if (service.rebalance?.state === 'moving') {
+    const reason = { code: 'already-rebalancing' } as const
+    return { name, count: 0, moves: [], order, why: legacyServiceText(reason), reason }
+  }
+  const why = obstacleOf(view, service, spec)?.why
   if (why !== undefined) return { name, count: 0, moves: [], order, why }
   const { worthOf } = new Standings(view, service, nowMs)
   const { count, moves } = new Mover(view, nowMs).movesFor(service, spec, { most: listedMax, worthOf })

@@ -1,8 +1,9 @@
 /** Decides whether a rollout goes on, completes, pauses or rolls back, and keeps its record up to date. Pure. */
 import { SkeinError } from '../../../base/errors.js'
 import { dataWords } from '../../../model/data/volume.js'
+import { legacyServiceText } from '../../../model/legacy-text/service.js'
 import { isUnready } from '../../../model/spec/health.js'
-import { lastGood, type Rollout, type RolloutStep, restoresGood, untriedReason } from '../../../model/tasks/rollout.js'
+import { lastGood, type Rollout, type RolloutStep, restoresGood } from '../../../model/tasks/rollout.js'
 import { type Task, taskId } from '../../../model/tasks/task.js'
 import { taskText } from '../../../model/tasks/task-status.js'
 import type { Op } from '../../../protocol/store/command.js'
@@ -60,7 +61,8 @@ export function verdictOn(
       return halt(context, step, { task: failure?.task, reason: 'the version failed in every slot that it reached' })
   }
   // Neither wait is the version's fault, so neither has a deadline.
-  if (isIdle(view, service.id, spec)) return record(context, rollout, { ...step, reason: untriedReason })
+  if (isIdle(view, service.id, spec))
+    return record(context, rollout, { ...step, reason: legacyServiceText({ code: 'rollout-untried' }) })
   if (![...view.nodes()].some(({ state }) => state === 'ready'))
     return record(context, rollout, { ...step, reason: 'no node is ready' })
   if (canary !== undefined && gate.state === 'open')

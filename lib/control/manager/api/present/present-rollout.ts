@@ -1,8 +1,10 @@
 /** Rollouts and kept versions as the public API shows them. Pure. */
 
+import { serviceReasonOf } from '../../../../model/legacy-text/service.js'
+import { describeServiceReason } from '../../../../model/reasons/service.js'
 import type { Service as ServiceRecord, ServiceSpec } from '../../../../model/spec/service.js'
 import { openCanaryOf, periodOf, promotionAtMs } from '../../../../model/tasks/canary.js'
-import { isUnderWay, type Rollout as RolloutRecord, untriedReason } from '../../../../model/tasks/rollout.js'
+import { isUnderWay, type Rollout as RolloutRecord } from '../../../../model/tasks/rollout.js'
 import { secretsOfRoutes } from '../../../../model/traffic/http-route.js'
 import { guardWarnings } from '../../../../model/traffic/route-guards.js'
 import type { ServiceVersion } from '../../../../protocol/contract/rollouts.js'
@@ -13,10 +15,13 @@ import { isIdle, type Traffic } from '../../../orchestrator/index.js'
 export function presentRollout(view: View, service: ServiceRecord, record: RolloutRecord): Pick<Service, 'rollout' | 'update'> {
   const { specVersion, done, total, deadlineAtMs, failedTask, rollback, isDismissed } = record
   const spec = view.spec(service.id, service.specVersion)
+  const cause = serviceReasonOf(record.reason)
+  const isUntried = cause?.code === 'rollout-untried'
   // Clients wait for a rollout that is under way, and this one cannot end before the service gets a task.
-  const isPending = isUnderWay(record) && spec !== undefined && record.reason === untriedReason && isIdle(view, service.id, spec)
+  const isPending = isUnderWay(record) && spec !== undefined && isUntried && isIdle(view, service.id, spec)
   const phase = isPending ? 'pending' : record.phase
-  const reason = [rollback?.failure ?? record.canary?.reason ?? '', record.reason].filter((text) => text !== '').join('; then ')
+  const latest = isUntried ? describeServiceReason(cause) : record.reason
+  const reason = [rollback?.failure ?? record.canary?.reason ?? '', latest].filter((text) => text !== '').join('; then ')
   const warnings = rollback && record.startedAtMs >= service.updatedAtMs ? guardWarnings(service.previous, service.spec) : []
   const rollout: Rollout = {
     specVersion,

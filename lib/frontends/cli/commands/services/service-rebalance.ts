@@ -1,5 +1,7 @@
 /** `skein service rebalance`. */
-import { type RebalancePlan, tasksText, underWay } from '../../../../model/tasks/rebalance.js'
+
+import { describeServiceReason } from '../../../../model/reasons/service.js'
+import { isAlreadyRebalancing, type RebalancePlan, tasksText } from '../../../../model/tasks/rebalance.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { printable } from '../../print/print.js'
 import type { Session } from '../../session.js'
@@ -19,7 +21,7 @@ export async function rebalanceServices(session: Session, refs: readonly string[
   // One service after the other, so that each is planned with the room that the earlier ones have left.
   for (const ref of names) {
     const planned = await services.planRebalance(ref, session.call)
-    if (flags.plan || (refs.length === 0 && planned.count === 0 && planned.why !== underWay)) {
+    if (flags.plan || (refs.length === 0 && planned.count === 0 && !isAlreadyRebalancing(planned))) {
       plans.push(planned)
       continue
     }
@@ -38,8 +40,12 @@ export async function rebalanceServices(session: Session, refs: readonly string[
   return exitCodes.done
 }
 
-function linesOf({ name, count, moves, order, why }: RebalancePlan, { plan, detach }: RebalanceFlags): readonly string[] {
-  if (why === underWay) return [`${name}: ${plan || detach ? why : 'the rebalance that was under way has ended'}`]
+function linesOf(planned: RebalancePlan, { plan, detach }: RebalanceFlags): readonly string[] {
+  const { name, count, moves, order, why } = planned
+  if (isAlreadyRebalancing(planned))
+    return [
+      `${name}: ${plan || detach ? describeServiceReason({ code: 'already-rebalancing' }) : 'the rebalance that was under way has ended'}`,
+    ]
   if (count === 0) return [`${name}: nothing moves: ${why ?? 'it is as even as the nodes allow'}`]
   return [
     `${name}: ${tasksText(count)} ${plan ? 'would move' : detach ? 'to move' : 'moved'} (${order})`,
