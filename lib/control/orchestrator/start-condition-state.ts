@@ -12,5 +12,7 @@ export type Gate =
       readonly ops?: readonly Op[]
       /** The name of a service whose canary an operator must promote first. */
       readonly canaryOf?: string
+      /** The names of the services that keep the gate closed. */
+      readonly blockedBy?: readonly string[]
     }
-  | { readonly state: 'failed'; readonly reason: string; readonly task?: Task }
+  | { readonly state: 'failed'; readonly reason: string; readonly task?: Task; readonly blockedBy?: readonly string[] }

@@ -37,7 +37,9 @@ export function gateOf(view: View, service: Service, spec: ResolvedServiceSpec, 
     const gate = dependencyGate(view, service, dependency, seen)
     // An optional dependency that exists is waited for, because every new task is briefly without a node.
     const isLost = gate.state === 'failed' || view.serviceByName(dependency.service, service.namespace) === undefined
-    return isLost && !dependency.required ? open : gate
+    if (gate.state === 'open' || (isLost && !dependency.required)) return open
+    const nearest = (gate.state === 'wait' && gate.canaryOf) || dependency.service
+    return { ...gate, blockedBy: [nearest, ...(gate.blockedBy ?? [])] }
   })
   return (
     gates.find(({ state }) => state === 'failed') ?? gates.find(({ state }) => state === 'wait') ?? preDeployGate(view, service)

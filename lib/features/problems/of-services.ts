@@ -3,6 +3,7 @@
 import { presentService } from '../../control/manager/api/present/present.js'
 import { type Answer, askService, closed, recovered, unknown } from '../../control/manager/problem-answer.js'
 import { crashOf, type Facts, type Found, joined, tasksProblemId } from '../../control/manager/problem-facts.js'
+import { gateOf } from '../../control/orchestrator/start-conditions.js'
 import { isOneOff } from '../../model/spec/one-off.js'
 import { resolveDependency } from '../../model/spec/order.js'
 import type { Service } from '../../model/spec/service.js'
@@ -46,6 +47,17 @@ function about(service: Service, kind: 'rollout' | 'job' | 'tasks') {
   return { id: `${kind}/${service.id}`, kind, severity: 'warning', scope: namespaceOf(service), service: service.id } as const
 }
 
+/** The ids of the service's own dependencies that keep it from starting. */
+function blockersOf(view: Facts['view'], service: Service): readonly string[] {
+  const spec = view.spec(service.id, service.specVersion)
+  const gate = spec && gateOf(view, service, spec)
+  if (gate === undefined || gate.state === 'open') return []
+  return (service.spec.dependsOn ?? [])
+    .map((each) => resolveDependency(each).service)
+    .filter((name) => gate.blockedBy?.includes(name))
+    .flatMap((name) => view.serviceByName(name, service.namespace)?.id ?? [])
+}
+
 function ofRollout(
   { view, nowMs }: Facts,
   service: Service,
@@ -57,10 +69,6 @@ function ofRollout(
   const isOut = running === 0 && service.spec.mode?.job === undefined
   if (gate !== undefined && (gate.state !== 'waiting' || isOut)) {
     const isWaiting = gate.state === 'waiting'
-    const ahead = (service.spec.dependsOn ?? []).flatMap((each) => {
-      const other = view.serviceByName(resolveDependency(each).service, service.namespace)
-      return other !== undefined && why.split(/[ ,:]+/).includes(other.spec.name) ? other.id : []
-    })
     return {
       ...common,
       ...(isOut && !isWaiting && { severity: 'critical' }),
@@ -73,7 +81,7 @@ function ofRollout(
       // A restored service is older than its cluster.
       sinceMs: isOut ? Math.max(service.updatedAtMs, view.cluster?.createdAtMs ?? 0) : undefined,
       graceMs: gate.state === 'failed' ? 0 : gateMs,
-      causes: ahead.flatMap((id) => [tasksProblemId(id), `job/${id}`, `rollout/${id}`]),
+      causes: blockersOf(view, service).flatMap((id) => [tasksProblemId(id), `job/${id}`, `rollout/${id}`]),
     }
   }
   if (rollout === undefined || shown === undefined) return undefined

@@ -1,10 +1,17 @@
-import { format } from 'node:util'
+import { format, isDeepStrictEqual } from 'node:util'
 import type { Message } from './actions.js'
 import type { StoryStep } from './report.js'
 import { clip, show } from './show.js'
 
 const printedLinesMax = 5
 const effectsMax = 8
+
+/** Consecutive commands to one server that had the same effects. They take one line. */
+interface CommandRun {
+  readonly server: number
+  readonly first: string
+  readonly effects: readonly string[]
+}
 
 /** Writes one line for each step of a run. */
 export class Story {
@@ -14,6 +21,9 @@ export class Story {
   readonly #states = new Map<number, string>()
   #count = 0
   #event = ''
+  #command: string | undefined
+  /** Set if the last line is a run that the next command may join. */
+  #run: CommandRun | undefined
   #effects: string[] = []
   #printed: string[] = []
   /** Steps that may still be told, and steps that have been left out. */
@@ -25,6 +35,7 @@ export class Story {
   }
 
   remark(text: string): void {
+    this.#run = undefined
     this.steps.push({ step: null, text })
   }
 
@@ -42,6 +53,11 @@ export class Story {
 
   event(text: string): void {
     this.#event = text
+  }
+
+  command(command: string): void {
+    this.#event = `receives the command ${command}`
+    this.#command = command
   }
 
   delivery({ from, method, json, name, replyTo, deliveries }: Message): void {
@@ -74,6 +90,8 @@ export class Story {
   end(action: number, server: number, state: string, mistake: string | undefined): void {
     const [event, effects, printed] = [this.#event, this.#effects, this.#printed]
     ;[this.#event, this.#effects, this.#printed] = ['', [], []]
+    const command = printed.length === 0 && mistake === undefined ? this.#command : undefined
+    this.#command = undefined
     if (event === '' && effects.length === 0 && mistake === undefined) return
     if (this.#room-- <= 0) {
       this.#omitted++
@@ -82,7 +100,7 @@ export class Story {
     }
     const told = effects.length > effectsMax ? [...effects.slice(0, 4), '…', ...effects.slice(-3)] : effects
     const text = [`S${server} ${event || 'runs a timer'}`, ...told].join('; ')
-    const joined = printed.length === 0 && mistake === undefined ? this.#joinCommands(text) : undefined
+    const joined = this.#joinCommands(server, command, told)
     if (joined !== undefined) this.steps.pop()
     else this.#count++
     this.#stepOf.set(action, this.#count)
@@ -97,14 +115,13 @@ export class Story {
     })
   }
 
-  /** A run of commands to one server takes one line. */
-  #joinCommands(text: string): string | undefined {
-    const form = /^(S\d) receives the commands? (x=\d+)(?: to x=\d+)?(.*)$/
-    const last = this.steps.at(-1)
-    const [before, now] = [form.exec(last?.text ?? ''), form.exec(text)]
-    if (before === null || now === null || before[1] !== now[1] || before[3] !== now[3] || last?.mistake || last?.printed)
-      return undefined
-    return `${now[1]} receives the commands ${before[2]} to ${now[2]}${now[3]}`
+  /** Returns the line that replaces the last one, if the command continues its run. */
+  #joinCommands(server: number, command: string | undefined, effects: readonly string[]): string | undefined {
+    const run = this.#run
+    if (command !== undefined && run?.server === server && isDeepStrictEqual(run.effects, effects))
+      return [`S${server} receives the commands ${run.first} to ${command}`, ...effects].join('; ')
+    this.#run = command === undefined ? undefined : { server, first: command, effects }
+    return undefined
   }
 }
 

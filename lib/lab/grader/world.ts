@@ -125,7 +125,7 @@ export class World {
       this.#runClock(id, this.life(id).nowMs + wakeTimeoutsMax * this.options.timeoutMs, () => this.#requests > before)
     } else if (step.kind === 'submit') {
       const command = commandOf(++this.commands)
-      this.story?.event(`receives the command ${command}`)
+      this.story?.command(command)
       this.#callMethod(id, 'clientRequest', command)
     } else if (step.kind === 'snapshot') {
       const index = this.commits.lastApplied(id)

@@ -53,9 +53,9 @@ const handlers: Record<Verb, Handler> = {
   promote: onServer('is proposed as a voter', ({ id }, cluster) => changeMembers(cluster, 'v', () => id)),
   remove: onServer('is proposed for removal', ({ id }, cluster) => {
     const view = cluster.leader?.view()
-    const pending = view?.log.slice(view.applied.length).map(({ text }) => text)
+    const pending = view?.log.slice(view.applied.length).map(({ removes }) => removes)
     const mayOverlap = cluster.settings.off.includes('one-change')
-    const remaining = view?.conf.voters.filter((voter) => voter !== id && !(mayOverlap && pending?.includes(`remove S${voter}`)))
+    const remaining = view?.conf.voters.filter((voter) => voter !== id && !(mayOverlap && pending?.includes(voter)))
     if (remaining !== undefined && remaining.length < serversMin) cluster.note(`The lab keeps at least ${serversMin} voters.`)
     else changeMembers(cluster, 'r', () => id)
   }),

@@ -135,7 +135,7 @@ export class LabCluster {
 
   #retireRemoved({ applied }: ServerView): void {
     for (const id of this.servers.keys()) {
-      if (!applied.some(({ text }) => text === `remove S${id}`)) continue
+      if (!applied.some(({ removes }) => removes === id)) continue
       // Leaders of diverging histories could otherwise remove each other's last servers.
       if (this.servers.size === 1) return
       this.servers.delete(id)

@@ -21,6 +21,8 @@ export const diskMs = { fast: 10, slow: 300 }
 export interface Cell {
   readonly term: number
   readonly text: string
+  /** The server that this entry removes from the cluster. */
+  readonly removes?: number
 }
 
 /** A read whose server may answer once it has applied entry `index`. */
@@ -192,12 +194,12 @@ export class Server {
 }
 
 export function cellOf(entry: Entry): Cell {
-  const text = isConfChange(entry)
-    ? decodeConfChange(entry)
-        .changes.map(({ type, nodeId }) => `${changeWords[type]} S${nodeId}`)
-        .join()
-    : decoder.decode(entry.data)
-  return { term: entry.term, text: text || 'no-op' }
+  const { term } = entry
+  if (!isConfChange(entry)) return { term, text: decoder.decode(entry.data) || 'no-op' }
+  const { changes } = decodeConfChange(entry)
+  const text = changes.map(({ type, nodeId }) => `${changeWords[type]} S${nodeId}`).join()
+  const removal = changes.find(({ type }) => type === 'r')
+  return { term, text: text || 'no-op', ...(removal && { removes: removal.nodeId }) }
 }
 
 export function isWrite({ text }: Cell): boolean {

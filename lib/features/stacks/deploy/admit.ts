@@ -8,7 +8,7 @@ import type { PayloadKind } from '../../../model/data/payload.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack, StackConfig } from '../../../model/stacks/loaded-stack.js'
 import { defaultNamespace, type InNamespace } from '../../../model/tenants/namespace.js'
-import { refuseObjections } from '../../../model/tenants/wall.js'
+import { groupsOfSpec, refuseObjections } from '../../../model/tenants/wall.js'
 import type { ClosedSetting } from '../../../protocol/contract/namespaces.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import { type DeployPlan, namespaceLabel } from '../compose/deploy-plan.js'
@@ -45,15 +45,21 @@ export async function admitDeploy(flow: Workflow, namespace: string | undefined,
   else
     throw refusalOfStack(
       origin.files,
-      problems.map((problem) => ({ ...origin.placeOf(problem), why: adviceOn(problem, origin) })).sort((a, b) => a.line - b.line),
+      problems
+        .map((problem) => ({ ...origin.placeOf(problem), why: adviceOn(problem, writes, origin) }))
+        .sort((a, b) => a.line - b.line),
     )
 }
 
 /** A file without containers runs `build` with `command` as a process. A tenant needs no rights for the container that was meant. */
-function adviceOn({ kind, name, path, why }: ClosedSetting, origin: NonNullable<ReturnType<typeof originOf>>): string {
+function adviceOn(
+  { kind, name, path, why }: ClosedSetting,
+  { stack }: Writes,
+  origin: NonNullable<ReturnType<typeof originOf>>,
+): string {
   const isBuilt =
     kind === 'service' && path === 'task.driver' && origin.placeOf({ kind: 'build', name, path: '' }).path.endsWith('.build')
-  return isBuilt && why.includes('needs process')
+  return isBuilt && stack.services.some((spec) => spec.name === name && groupsOfSpec(spec).includes('process'))
     ? '`build` with `command` and no `image` is read as a process; add `x-skein-driver: docker` or an `image` to build and run a container'
     : why
 }

@@ -59,8 +59,10 @@ export interface ServiceRow {
   /** Qualified like `name`. */
   readonly stack: string | undefined
   readonly mode: string
-  /** The range and targets of autoscaling, or a job's schedule. */
+  /** The range of autoscaling, or a job's schedule. */
   readonly policy: string | undefined
+  /** The load for each task at which autoscaling aims. */
+  readonly targets: string | undefined
   /** The image, or the command. */
   readonly runs: string
   readonly labels: readonly string[]

@@ -48,6 +48,7 @@ export function serviceRow(service: Service, wallMs: number): ServiceRow {
     stack: stack && qualifiedName(service, stack),
     mode: spec.autoscale ? 'autoscaled' : modeName(spec.mode).replace('replicated-', '').replace('-', ' '),
     policy: policyOf(service),
+    targets: targetsOf(service),
     runs: clipped(spec.task.image?.split('@')[0] ?? commandText(spec.task.command ?? [])),
     labels: labelTexts(labels),
     version: service.specVersion,
@@ -70,14 +71,18 @@ function policyOf({ spec: { autoscale, mode }, job }: Service): string | undefin
     const { cron, timezone = 'UTC' } = mode?.schedule ?? {}
     return cron && `${cron} (${timezone})${job?.nextRunAt ? '' : ', suspended'}`
   }
-  const { min, max, cpu, memory, requestsPerSecond, metric } = autoscale
+  return `${autoscale.min} to ${autoscale.max}`
+}
+
+function targetsOf({ spec }: Service): string | undefined {
+  const { cpu, memory, requestsPerSecond, metric } = spec.autoscale ?? {}
   const targets = [
     requestsPerSecond && `${requestsPerSecond} requests/s`,
     cpu && `${cpu}% CPU`,
     memory && `${memory}% memory`,
     metric && `${metric.name} ${metric.target}`,
   ].filter(Boolean)
-  return `${min} to ${max}${targets.length > 0 ? `, at ${targets.join(' or ')} each` : ''}`
+  return targets.join(' or ') || undefined
 }
 
 function verbsOf({ spec, job, rollout, desired }: Service): ServiceVerb[] {

@@ -1,7 +1,7 @@
 /** The text of a file of KEY=VALUE lines: the `.env` beside a stack file, an `env_file`, an `--env-file`. */
 
 import { type DecodedText, encodingRemedy } from '../../../../base/text/decode-text.js'
-import { type Environment, interpolate, type LookUp, Refusal, tooLongWords, valueIn } from './interpolate.js'
+import { type Environment, interpolate, type LookUp, Refusal, TooLong, valueIn } from './interpolate.js'
 
 /** The variables that `parseEnvFile` has read, and the problems in its lines. */
 export interface EnvFile {
@@ -25,6 +25,7 @@ export interface EnvVariable {
   readonly value: string | undefined
   /** Why the value is invalid. This is an error only if the variable is used. */
   readonly problem?: string
+  readonly isTooLong?: true
   /** Unset variables that the value refers to. Each became the empty string. */
   readonly unset: readonly string[]
 }
@@ -80,7 +81,7 @@ export function readEnvText({ text: given, damaged }: DecodedText, env: Environm
   const outside: LookUp = typeof env === 'function' ? env : (name) => valueIn(env, name)
   const earlier: LookUp = (name) => {
     const found = variables.get(name)
-    if (found?.problem === tooLongWords) throw new Refusal(tooLongWords)
+    if (found?.isTooLong) throw new TooLong()
     return found?.value
   }
   const lookUp: LookUp = (name) => outside(name) ?? earlier(name)
@@ -205,7 +206,9 @@ function valued(
   if (isDamaged && raw.text.includes('\uFFFD')) return refused(`its value is not UTF-8; ${encodingRemedy}`)
   if (raw.kind === 'literal') return { name, line, value: raw.text, unset: [] }
   const result = interpolate(raw.text, lookUp)
-  return result.ok ? { name, line, value: result.text, unset: result.unset } : refused(result.why)
+  return result.ok
+    ? { name, line, value: result.text, unset: result.unset }
+    : { ...refused(result.why), ...(result.isTooLong && { isTooLong: true }) }
 }
 
 function endOfLine(text: string, at: number): number {

@@ -12,7 +12,7 @@ export class Refusal extends Error {}
 /** `unset` names variables that were asked for, are not set and had no default: each became the empty string. */
 export type Interpolation =
   | { readonly ok: true; readonly text: string; readonly unset: readonly string[] }
-  | { readonly ok: false; readonly why: string }
+  | { readonly ok: false; readonly why: string; readonly isTooLong?: true }
 
 type Operator = ':-' | '-' | ':?' | '?' | ':+' | '+'
 type Part = string | { readonly name: string; readonly operator: Operator | undefined; readonly word: readonly Part[] }
@@ -22,7 +22,11 @@ const operatorForm = /:?[-?+]/y
 const depthMax = 32
 /** Variables that name each other twice double in each line. No value of a spec or config can be this long. */
 const charsMax = 4 * 1024 * 1024
-export const tooLongWords = `with its variables the value is longer than ${charsMax} characters`
+
+/** Unlike other refusals, this one also rejects every later variable that uses the value. */
+export class TooLong extends Refusal {
+  override readonly message = `with its variables the value is longer than ${charsMax} characters`
+}
 
 /**
  * Replaces `$A ${A} ${A:-x} ${A-x} ${A:?e} ${A?e} ${A:+x} ${A+x}`, nested up to 32 deep. `$$` is a dollar sign, and so is a `$` that
@@ -38,7 +42,7 @@ export function interpolate(text: string, variables: Environment | LookUp): Inte
     const { parts } = parse(text, 0, 0)
     return { ok: true, text: evaluate(parts, lookUp, unset), unset }
   } catch (error) {
-    if (error instanceof Refusal) return { ok: false, why: error.message }
+    if (error instanceof Refusal) return { ok: false, why: error.message, ...(error instanceof TooLong && { isTooLong: true }) }
     throw error
   }
 }
@@ -104,7 +108,7 @@ function evaluate(parts: readonly Part[], lookUp: LookUp, unset: string[]): stri
   let text = ''
   for (const part of parts) {
     text += typeof part === 'string' ? part : textOf(part, lookUp, unset)
-    if (text.length > charsMax) throw new Refusal(tooLongWords)
+    if (text.length > charsMax) throw new TooLong()
   }
   return text
 }

@@ -15,14 +15,14 @@ import { Volumes } from './volumes.js'
 
 export function ServicePage({ service }: { service: ServiceRow }) {
   const { tasks, events, problems, isOld } = useSite()
-  const { id, name, stack, mode, policy, rollout, runs, why, labels } = service
+  const { id, name, stack, mode, policy, targets, rollout, runs, why, labels } = service
   const { answer, fault } = useRead('service', id, { revision: `${service.revision} ${isOld}` })
   const [spec, moreOfSpec] = useFirst(answer?.spec ?? [], 300)
   const isExplained = problems?.some(({ subject }) => subject === id)
   const facts = {
     URLs: linksOf(answer?.urls),
     Runs: runs && <code>{runs}</code>,
-    Mode: `${mode}${policy ? `, ${policy}` : ''}`,
+    Mode: `${mode}${policy ? `, ${policy}` : ''}${targets ? `, at ${targets} each` : ''}`,
     Rollout: service.state !== 'canary' && rollout && `${rollout.done} of ${rollout.total} updated, ${rollout.failed} failed`,
     Why: !isExplained && why,
     Stack: stack && <a href={hrefOf('stacks', stack)}>{stack}</a>,

@@ -79,7 +79,7 @@ function noteOf({ mode, policy, rollout, state }: ServiceRow): string {
   if (state === 'canary') return ''
   const progress =
     rollout && `${rollout.done} of ${rollout.total} updated${rollout.failed > 0 ? `, ${rollout.failed} failed` : ''}`
-  return progress ?? (mode === 'replicated' ? '' : `${mode} ${policy?.split(', at ')[0] ?? ''}`)
+  return progress ?? (mode === 'replicated' ? '' : `${mode} ${policy ?? ''}`)
 }
 
 /** A service whose tasks all run may still fail its clients, and must not look healthy then. */
