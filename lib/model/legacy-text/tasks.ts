@@ -54,7 +54,7 @@ const patterns = [
   ['out-of-memory', /out of memory/i],
 ] as const
 
-/** The phrases by which `patterns` recognise the messages of the built-in drivers. The words around them may change. */
+/** The phrases by which the patterns of this file recognise the messages of the built-in drivers. The words around them may change. */
 export const driverPhrases = {
   image: (image: string, failure: string) => `image ${image}: ${failure}`,
   imageMissing: 'not found',
@@ -62,6 +62,10 @@ export const driverPhrases = {
   wrongPlatform: 'wrong platform',
   portTaken: (node: string) => `on node ${node} is taken`,
   portPrivileged: (node: string) => `on node ${node} needs privileges`,
+  engineDown: 'is down',
+  engineSlow: 'is slow',
+  engineTooOld: 'Docker engine is too old',
+  engineFull: 'Docker engine is full',
   outOfMemory: 'ran out of memory',
 } as const
 

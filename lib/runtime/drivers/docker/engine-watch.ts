@@ -1,6 +1,7 @@
 /** Finds out whether the engine can take containers: it answers in time, is recent enough, and has disk space. */
 import { statfs } from 'node:fs/promises'
 import { messageOf } from '../../../base/errors.js'
+import { driverPhrases } from '../../../model/legacy-text/tasks.js'
 import type { DriverStatus } from '../../../model/nodes/node.js'
 import type { Engine } from './engine.js'
 
@@ -104,5 +105,5 @@ async function diskTrouble(dir: string): Promise<string | undefined> {
   const hasInodes = disk.files === 0 || disk.ffree > 0
   if (hasInodes && disk.bavail * disk.bsize >= freeBytesMin) return undefined
   const left = hasInodes ? `less than ${freeBytesMin / 1024 ** 2} MiB` : 'no inodes'
-  return `the disk of the Docker engine is full: ${dir} has ${left} left; free some space`
+  return `the disk of the ${driverPhrases.engineFull}: ${dir} has ${left} left; free some space`
 }

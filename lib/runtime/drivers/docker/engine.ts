@@ -7,6 +7,7 @@ import { abortable } from '../../../base/async/abort.js'
 import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import { forEngineOnly } from '../../../base/own-socket.js'
 import { legacySocketDenied } from '../../../model/legacy-text/host.js'
+import { driverPhrases } from '../../../model/legacy-text/tasks.js'
 
 export { findEngineSocket } from './socket.js'
 
@@ -56,7 +57,7 @@ const successes = [200, 201, 204, 304]
 export function negotiate({ Version, ApiVersion, MinAPIVersion = '1.0' }: EngineVersion): string {
   if (minorOf(ApiVersion) >= oldestMinor)
     return `1.${Math.max(minorOf(MinAPIVersion), Math.min(minorOf(ApiVersion), newestMinor))}`
-  const words = `the Docker engine is too old: ${Version} has API ${ApiVersion}, and skein needs 1.${oldestMinor}; install Docker 20.10 or later`
+  const words = `the ${driverPhrases.engineTooOld}: ${Version} has API ${ApiVersion}, and skein needs 1.${oldestMinor}; install Docker 20.10 or later`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'engine version' })
 }
 
@@ -213,7 +214,7 @@ export class Engine {
     } catch (error) {
       if (signal?.aborted) throw error
       if (!over.signal.aborted) throw this.#explained(error)
-      const words = `the Docker engine at ${this.socket} is slow: no answer within ${timeoutMs / 1000} s`
+      const words = `the Docker engine at ${this.socket} ${driverPhrases.engineSlow}: no answer within ${timeoutMs / 1000} s`
       throw new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'engine', timeoutMs })
     } finally {
       clearTimeout(timer)
@@ -229,7 +230,7 @@ export class Engine {
     }
     if (statusCode !== undefined) return Object.assign(new Error(messageOf(cause).trim()), { statusCode })
     const { code } = cause as NodeJS.ErrnoException
-    const problem = code === 'EACCES' ? legacySocketDenied : 'is down; start it'
+    const problem = code === 'EACCES' ? legacySocketDenied : `${driverPhrases.engineDown}; start it`
     const words = `the Docker engine at ${this.socket} ${problem}`
     return new SkeinError('ERR_SKEIN_UNREACHABLE', words, { address: this.socket }, { cause })
   }
