@@ -264,6 +264,7 @@ export type {
 } from './protocol/contract/waiting.js'
 export type {
   Change,
+  ChangeOf,
   Followed,
   FollowOptions,
   Goal,
@@ -271,6 +272,7 @@ export type {
   Kind,
   Progress,
   TaskRest,
+  WatchedObjects,
   WatchOptions,
 } from './protocol/contract/watch.js'
 export { makeFoundingToken } from './protocol/security/index.js'

@@ -25,7 +25,7 @@ export const areas = [
   [
     'watching',
     'Changes, progress and events',
-    'Change KeyObject WatchOptions FollowOptions Goal Followed Progress ClusterEvent EventOptions',
+    'Change ChangeOf WatchedObjects KeyObject WatchOptions FollowOptions Goal Followed Progress ClusterEvent EventOptions',
   ],
 ].map(([page, title, roots]) => ({ page, title, entry: 'skein', roots: roots.split(' ') }))
 

@@ -42,7 +42,7 @@ import type { Stacks } from './stacks.js'
 import { type Status, statusVerbs } from './status.js'
 import { type Tasks, taskVerbs } from './tasks.js'
 import type { GoalOutcome, LongCall, NamedGoal, WaitEvent } from './waiting.js'
-import { type Change, type Followed, type FollowOptions, type Goal, type WatchOptions, watchVerbs } from './watch.js'
+import { type ChangeOf, type Followed, type FollowOptions, type Goal, type Kind, type WatchOptions, watchVerbs } from './watch.js'
 
 /** The cluster, from any peer or client; followers forward to the leader. */
 export interface Cluster extends Topics, Coordination {
@@ -99,11 +99,15 @@ export interface Cluster extends Topics, Coordination {
    * const { items, version } = await cluster.services.list()
    * console.log(`${items.length} services`)
    * for await (const change of cluster.watch({ kinds: ['service'], since: version, signal })) {
-   *   if (change.type === 'set') console.log(`${change.object.id} has changed`)
-   *   if (change.type === 'removed') console.log(`${change.was.id} is gone`)
+   *   if (change.type === 'set') console.log(`${change.object.name} has changed`)
+   *   if (change.type === 'removed') console.log(`${change.was.name} is gone`)
    * }
    */
-  watch(o?: WatchOptions): AsyncIterable<Change>
+  watch<K extends Kind>(o: WatchOptions & { readonly kinds: readonly K[] }): AsyncIterable<ChangeOf<K>>
+  // `K` adds nothing to this result. The compiler erases type parameters when it matches a function with overloads, so `K` lets a
+  // wrapper or a test double that yields plain `Change`s implement `watch`.
+  /** Without `kinds`, a change may be of any kind. Test its `kind` to narrow it. */
+  watch<K extends Kind>(o?: WatchOptions): AsyncIterable<ChangeOf<K | Kind>>
   /**
    * Yields the progress of several goals, using one watch, until each is reached or has failed. A failed goal is yielded as
    * `failed` and does not affect the others.

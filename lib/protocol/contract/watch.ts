@@ -5,8 +5,12 @@ import type { TaskReason } from '../../model/reasons/task.js'
 import type { TaskState } from '../../model/tasks/task.js'
 import type { Cursor } from './define.js'
 import { returns, verb } from './define.js'
+import type { Network } from './networks.js'
+import type { Node } from './nodes.js'
 import type { Meta, Version } from './objects.js'
 import { key } from './schemas.js'
+import type { Service } from './service-state.js'
+import type { Task } from './tasks.js'
 
 /** The sorts of objects whose changes `watch` can yield. */
 export type Kind = 'service' | 'task' | 'node' | 'network' | 'kv'
@@ -18,7 +22,7 @@ export interface KeyObject extends Meta {
 }
 
 /**
- * For the kind `kv`, `object` and `was` are of type `KeyObject`.
+ * A watch event, typed with only the fields that all objects share. `ChangeOf` has the full type of each kind.
  *
  * `version` is your position in the stream. A watch with `since: version` resumes at the next change, on any manager. One
  * command may change many objects. Its last change has the command's version, and its earlier changes have slightly lower,
@@ -37,6 +41,30 @@ export type Change =
   | { readonly type: 'mark'; readonly version: Version }
   /** The reader was too slow, or `since` is too old. List the objects again, then keep reading. */
   | { readonly type: 'resync'; readonly version: Version }
+
+/** The type of `object` and `was` in a watch event of each kind. */
+export interface WatchedObjects {
+  readonly service: Service
+  readonly task: Task
+  readonly node: Node
+  readonly network: Network
+  readonly kv: KeyObject
+}
+
+/** What a watch of the kinds `K` yields: a `Change` whose `object` and `was` narrow when you test its `kind`. */
+export type ChangeOf<K extends Kind = Kind> =
+  | (K extends Kind
+      ?
+          | {
+              readonly type: 'set'
+              readonly kind: K
+              readonly version: Version
+              readonly object: WatchedObjects[K]
+              readonly was: WatchedObjects[K] | undefined
+            }
+          | { readonly type: 'removed'; readonly kind: K; readonly version: Version; readonly was: WatchedObjects[K] }
+      : never)
+  | Extract<Change, { readonly type: 'mark' | 'resync' }>
 
 /** The kinds of objects that `watch` covers, and the version after which it begins. */
 export interface WatchOptions {

@@ -10,7 +10,7 @@ import { defaultNamespace, namespaceRemoved } from '../../../model/tenants/names
 import type { Network as NetworkRecord } from '../../../model/traffic/network.js'
 import { authorizeKey } from '../../../protocol/contract/authorize.js'
 import type { Params } from '../../../protocol/contract/control.js'
-import type { Change, Kind } from '../../../protocol/contract/watch.js'
+import type { Change, Kind, WatchedObjects } from '../../../protocol/contract/watch.js'
 import type { StoreChange } from '../../../protocol/store/watch/changes.js'
 import type { StreamContext } from './handlers.js'
 import { presentKeyChange, presentNetwork, presentNode, presentService, presentTask, withOwnTasks } from './present/present.js'
@@ -89,14 +89,14 @@ function presentRecord(
   const view = world.store.view()
   switch (kind) {
     case 'service':
-      return presentService(view, record as ServiceRecord)
+      return presentService(view, record as ServiceRecord) satisfies WatchedObjects['service']
     case 'task':
-      return presentTask(view, record as TaskRecord, world)
+      return presentTask(view, record as TaskRecord, world) satisfies WatchedObjects['task']
     case 'node':
-      return withOwnTasks(presentNode(view, record as NodeRecord, world), visibility.principal)
+      return withOwnTasks(presentNode(view, record as NodeRecord, world), visibility.principal) satisfies WatchedObjects['node']
     case 'network':
-      return presentNetwork(view, record as NetworkRecord)
+      return presentNetwork(view, record as NetworkRecord) satisfies WatchedObjects['network']
     case 'kv':
-      return presentKeyChange(record as KeyValue, atMs)
+      return presentKeyChange(record as KeyValue, atMs) satisfies WatchedObjects['kv']
   }
 }
