@@ -9,10 +9,17 @@ export { type ErrorCode, type ErrorDetail, isSkeinError, type Logger, SkeinError
 export { writeBackup } from './features/backup/backup-file.js'
 export { listBackups, verifyBackup } from './features/backup/stored-runs.js'
 export type { DashboardOptions } from './model/dashboard-options.js'
+export type { LocalImage } from './model/data/image.js'
+export type { BuildSettings } from './model/data/image-build.js'
 export type { BindMount, FilesMount, Mount, TmpfsMount, VolumeMount } from './model/data/mount.js'
 export type { Retention, S3Access } from './model/data/off-site.js'
+export type { FileAccess } from './model/data/payload.js'
 export type { RestoreLeg, TransferKind, TransferPhase } from './model/data/transfer.js'
 export type { VolumeBackup } from './model/data/volume-backup.js'
+export type { EventKind } from './model/event.js'
+export type { LevelObstacle } from './model/level.js'
+export type { HostProblem } from './model/nodes/host-problem.js'
+export type { Availability, NodeDescription, NodeRole, NodeState, Software } from './model/nodes/node.js'
 export type { FindingReason, NodeFindingCode } from './model/reasons/finding.js'
 export type { HostReason } from './model/reasons/host.js'
 export type { NodeReason, NodeReasonCode } from './model/reasons/node.js'
@@ -21,21 +28,28 @@ export type { RebalanceReason } from './model/reasons/service.js'
 export type { PlacementObstacle, TaskReason } from './model/reasons/task.js'
 export type { TransferReason } from './model/reasons/transfer.js'
 export type { Autoscale, AutoscaleMetric, AutoscaleQueue, ScalingObstacle } from './model/spec/autoscale.js'
+export type { ContainerSettings } from './model/spec/container.js'
 export type { HealthCheck, ReadyCheck } from './model/spec/health.js'
-export type { Schedule, ServiceMode } from './model/spec/mode.js'
+export type { JobSize, Schedule, ServiceMode } from './model/spec/mode.js'
 export type { Dependency, PreDeploy } from './model/spec/order.js'
+export type { Resources } from './model/spec/resources.js'
 export type { ConfigUse, Placement, RestartPolicy, SecretUse, ServiceSpec, TaskTemplate } from './model/spec/service.js'
+export type { ReleaseOutcome } from './model/stacks/release.js'
 export type { CanaryPolicy, RequestCount, VersionCounts } from './model/tasks/canary.js'
+export type { RunState } from './model/tasks/job-run.js'
 export type { PlannedMove, Rebalance, RebalancePlan } from './model/tasks/rebalance.js'
-export type { AvailabilityBudget, RollbackPolicy, UpdatePolicy } from './model/tasks/rollout-policy.js'
-export type { DrainedService, FieldChange, PlannedStep, ServicePlan } from './model/tasks/service-plan.js'
+export type { RolloutPhase } from './model/tasks/rollout.js'
+export type { AvailabilityBudget, RollbackPolicy, UpdateOrder, UpdatePolicy } from './model/tasks/rollout-policy.js'
+export type { DrainedService, FieldChange, PlannedStep, ServicePlan, Unplaced } from './model/tasks/service-plan.js'
 export type { Shortage } from './model/tasks/shortage.js'
+export type { DesiredState, TaskState } from './model/tasks/task.js'
 export type { KeyRole } from './model/tenants/access-key.js'
 export type { NamespaceSettings, ResourceDefaults, SettingsChange } from './model/tenants/namespace-settings.js'
 export type { Quota, QuotaUse } from './model/tenants/quota.js'
 export type { SettingGroup } from './model/tenants/tenant.js'
 export type { AcmeOptions, Route } from './model/traffic/http-route.js'
-export type { Port, ResolvedPort } from './model/traffic/port.js'
+export type { EngineNetwork } from './model/traffic/network.js'
+export type { Balance, Port, Protocol, ResolvedPort } from './model/traffic/port.js'
 export type {
   BasicAuth,
   Compression,
@@ -46,6 +60,7 @@ export type {
   RouteTimeouts,
   StickyCookie,
 } from './model/traffic/route-options.js'
+export type { ClientOptions } from './peer/client/connect.js'
 export {
   type ConnectOptions,
   connect,
@@ -65,6 +80,8 @@ export {
   restoreBackup,
   restoreRun,
 } from './peer/offline/index.js'
+export type { LeaveOptions, StopOptions } from './peer/stopping/stop-options.js'
+export type { ThreadOptions } from './peer/thread-options.js'
 export type { AccessKey, AccessKeySpec, AccessKeys, NewAccessKey } from './protocol/contract/access.js'
 export type {
   KeyChange,
@@ -79,6 +96,7 @@ export type {
 } from './protocol/contract/apps/kv.js'
 export type {
   Claimant,
+  Coordination,
   CronOptions,
   Duties,
   Duty,
@@ -174,7 +192,7 @@ export type {
 } from './protocol/contract/data/transfers.js'
 export type { Volume, VolumeCopy, Volumes } from './protocol/contract/data/volumes.js'
 export type { AuditEntry } from './protocol/contract/insight/audit.js'
-export type { Diagnosis, DoctorOptions, Finding } from './protocol/contract/insight/doctor.js'
+export type { Check, Diagnosis, DoctorOptions, Finding } from './protocol/contract/insight/doctor.js'
 export type { ClusterEvent, EventOptions } from './protocol/contract/insight/events.js'
 export type { LogLine, LogSearchOptions } from './protocol/contract/insight/logs.js'
 export type { Problem, ProblemList, Webhook, WebhookSpec, Webhooks } from './protocol/contract/insight/problems.js'
@@ -212,6 +230,7 @@ export type {
   EndpointChange,
   EndpointFilter,
   Endpoints,
+  FetchDispatcher,
   Network,
   NetworkSpec,
   Networks,
@@ -251,7 +270,7 @@ export type {
   Stacks,
 } from './protocol/contract/stacks.js'
 export type { Status } from './protocol/contract/status.js'
-export type { Task, TaskAddresses, Tasks, Why } from './protocol/contract/tasks.js'
+export type { Task, TaskAddresses, TaskExecOptions, Tasks, Why } from './protocol/contract/tasks.js'
 export type {
   GoalOutcome,
   LongCall,

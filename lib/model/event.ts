@@ -17,6 +17,7 @@ export const eventKinds = [
   'namespace',
   'volume',
 ] as const
+/** What a cluster event is about. */
 export type EventKind = (typeof eventKinds)[number]
 
 export interface EventFacts extends InNamespace {

@@ -42,6 +42,7 @@ export type LevelFinding =
   /** The level stays because of the listed managers. The list is empty if this release knows no higher level. */
   | { readonly type: 'stay'; readonly level: number; readonly because: readonly LevelObstacle[] }
 
+/** A node that prevents the cluster from raising its feature level. */
 export interface LevelObstacle {
   /** The manager's name. */
   readonly name: string

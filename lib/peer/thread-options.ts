@@ -1,5 +1,6 @@
 import { invalidOption } from '../protocol/contract/call-options.js'
 
+/** Options for running a peer or a client in a worker thread. */
 export interface ThreadOptions {
   /**
    * Runs links, Raft, storage and the renewal of leases in a worker thread, so an app that blocks its event loop loses nothing.

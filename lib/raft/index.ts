@@ -6,8 +6,10 @@
  * May import: base, wire, raft/core, raft/wal, raft/runner, raft/autopilot. Must never know: services, tasks, links.
  * @module
  */
+
 export type { Clock } from '../base/clock.js'
 export type { Random } from '../base/random.js'
+export type { RaftLane } from '../base/wire/channels.js'
 export type { AutopilotOptions, AutopilotPlan, AutopilotStep, Waiting } from './autopilot/index.js'
 export {
   APPEND_THREAD,
@@ -61,6 +63,7 @@ export {
   type Summary,
   type WaitOptions,
 } from './runner/index.js'
+export type { ConfirmOptions } from './runner/requests/proposals.js'
 export type { StateMachine } from './typed-machine.js'
 export {
   nodeFiles,
@@ -76,3 +79,5 @@ export {
   type WalFiles,
   type WalMetrics,
 } from './wal/index.js'
+export type { SnapshotDigest, SnapshotId } from './wal/snapshot-reader.js'
+export type { WalOptions } from './wal/wal.js'

@@ -3,6 +3,7 @@ export type Write =
   | { readonly type: 'put'; readonly key: Uint8Array; readonly value: Uint8Array }
   | { readonly type: 'delete'; readonly key: Uint8Array }
 
+/** A stored key with its value. */
 export interface Entry {
   readonly key: Uint8Array
   readonly value: Uint8Array
@@ -15,6 +16,7 @@ export interface Range {
   readonly limit?: number
 }
 
+/** The options of `Storage.batch`. */
 export interface BatchOptions {
   /**
    * `true`: when the promise resolves, the batch is *durable*: it survives a power cut. `false`: it survives the death of

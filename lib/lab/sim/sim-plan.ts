@@ -90,7 +90,9 @@ export interface SimPlan {
   readonly trailingEntries: number
 }
 
+/** An operation that a simulation asks of the cluster. */
 export type Work = 'propose' | 'membership' | 'transfer' | 'read' | 'snapshot' | 'campaign' | 'forget-leader' | 'lease-read'
+/** A fault that a simulation injects or heals. */
 export type Trouble =
   | 'split'
   | 'one-way'
@@ -103,6 +105,7 @@ export type Trouble =
   | 'clog'
   | 'reset'
 
+/** How the simulated network loses, duplicates and delays messages. */
 export interface NetworkPlan {
   readonly lossRate: number
   readonly duplicateRate: number
@@ -116,6 +119,7 @@ export interface NetworkPlan {
   readonly pathCapacity: number
 }
 
+/** The latencies and failure rates of the simulated disks. */
 export interface DiskPlan {
   readonly syncMin: number
   readonly syncMean: number

@@ -5,6 +5,20 @@
  * May import: base, storage, model, security, overlay/transport, drivers. Must never know: tap.
  * @module
  */
+
+export type { BatchOptions, Entry, Range, Storage, Write } from '../../base/storage/storage.js'
+export type {
+  Connection,
+  ConnectionEnd,
+  ConnectionUser,
+  Diversion,
+  Evidence,
+  Listener,
+  Transport,
+} from '../../overlay/transport/transport.js'
+export type { AuthorityWorld } from '../../protocol/security/authority.js'
+export type { CertifiedRole } from '../../protocol/security/identity.js'
+export type { Trust } from '../../protocol/security/trust.js'
 export { type DriverCommands, type DriverSuite, type SuiteTest, testDriver } from './driver-suite.js'
 export { ManualClock } from './manual-clock.js'
 export { type StorageSuite, testStorage } from './storage-suite.js'

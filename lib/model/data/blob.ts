@@ -34,6 +34,7 @@ export interface StoredBlob extends InNamespace {
   readonly isRestored?: true | undefined
 }
 
+/** The platform and the layers of a stored image. */
 export interface ImageFacts {
   /** Such as `linux/amd64`. */
   readonly platform: string

@@ -9,6 +9,7 @@ export type DriverAbility = (typeof driverAbilities)[number]
 /** By driver name. A later release may add words, which this release keeps and ignores. */
 export type Declarations = Readonly<Record<string, readonly string[]>>
 
+/** What a driver can do, with one flag for each ability. */
 export interface Abilities extends Readonly<Record<DriverAbility, boolean>> {
   /** The driver has a `store`, through which the leader builds images and looks at volumes. */
   readonly store: boolean

@@ -8,7 +8,9 @@ export const nodesMax = 15_000
 /** The limit on the total size of all nodes' names, addresses, labels and descriptions. */
 export const nodesBytesMax = 8 * 1024 * 1024
 
+/** Managers replicate the cluster's state. Workers only run tasks. */
 export type NodeRole = 'manager' | 'worker'
+/** Whether a node accepts new tasks, only keeps its tasks, or has them moved away. */
 export type Availability = 'active' | 'pause' | 'drain'
 /**
  * - `ready`: the node accepts tasks.
@@ -17,6 +19,7 @@ export type Availability = 'active' | 'pause' | 'drain'
  * - `down`: the node's tasks are replaced.
  */
 export const nodeStates = ['ready', 'degraded', 'unknown', 'down'] as const
+/** The state of a node, as the managers see it. */
 export type NodeState = (typeof nodeStates)[number]
 
 /** A new leader reports a death only after the grace period, which by default is this long. */

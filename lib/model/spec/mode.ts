@@ -22,6 +22,7 @@ export type ServiceMode =
       readonly replicas?: never
     }
 
+/** How many tasks of a job must succeed, and how many run at once. */
 export interface JobSize {
   /** Tasks that must succeed. Default: `parallel`. */
   readonly completions?: number
@@ -41,8 +42,10 @@ export interface Schedule {
   readonly suspended?: boolean
 }
 
+/** A job's schedule with its defaults filled in. */
 export type ResolvedSchedule = Schedule & Required<Pick<Schedule, 'timezone' | 'overlap'>>
 
+/** A service's mode with its defaults filled in. */
 export interface ResolvedMode {
   /** The number of slots: replicas, or a job's completions. 0 with `isGlobal`, where the nodes decide. */
   readonly replicas: number

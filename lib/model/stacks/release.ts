@@ -19,6 +19,7 @@ export const releaseStages = ['writing', 'partial', 'written'] as const
 export type ReleaseStage = (typeof releaseStages)[number]
 
 export const releaseOutcomes = ['under-way', 'succeeded', 'failed', 'interrupted', 'superseded'] as const
+/** The result of a stack's release, or `under-way` until it has one. */
 export type ReleaseOutcome = (typeof releaseOutcomes)[number]
 
 export type DefinitionKind = 'network' | 'secret' | 'config'

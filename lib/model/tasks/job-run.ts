@@ -2,6 +2,7 @@
 
 /** `timed-out`: the run reached `mode.deadlineMs`. `stopped`: another run took its place. */
 export const runStates = ['running', 'succeeded', 'failed', 'timed-out', 'stopped'] as const
+/** The state of one run of a job. */
 export type RunState = (typeof runStates)[number]
 
 /** More runs make every read of the service larger. Events reach further back. */

@@ -3,6 +3,7 @@
 import type { ServiceMode } from '../spec/mode.js'
 import type { CanaryPolicy } from './canary.js'
 
+/** Whether a rollout stops the old task or starts the new one first. */
 export type UpdateOrder = 'stop-first' | 'start-first'
 
 /** The pace and order in which a rollout replaces tasks, and what it does when they fail. */

@@ -3,6 +3,7 @@ import type { CanaryRecord } from './canary.js'
 import type { RollbackPolicy } from './rollout-policy.js'
 
 export const rolloutPhases = ['updating', 'rolling-back', 'paused', 'completed', 'rolled-back'] as const
+/** The phase of a service's rollout. */
 export type RolloutPhase = (typeof rolloutPhases)[number]
 
 /** The default of `monitorMs`. A longer time catches later crashes, but each doubling of a rollout waits this long. */

@@ -61,6 +61,7 @@ export interface PlannedStep {
   readonly order?: UpdateOrder
 }
 
+/** Tasks that a plan cannot place on any node, and why. */
 export interface Unplaced {
   /** The number of such slots. */
   readonly count: number

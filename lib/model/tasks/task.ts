@@ -25,6 +25,7 @@ export const taskStates = [
   'orphaned',
 ] as const
 
+/** A state in the lifecycle of a task. States only advance. */
 export type TaskState = (typeof taskStates)[number]
 
 /** The desired state `ready` means: prepare the task, but do not start it. */

@@ -33,6 +33,7 @@ export interface Route extends RouteOptions {
   readonly h2c?: boolean
 }
 
+/** A route with its defaults filled in. */
 export interface ResolvedRoute extends Omit<Route, 'port'> {
   readonly host: string
   readonly path: string

@@ -1,6 +1,7 @@
 /** Where the tasks of a service listen, and where nodes accept connections for them. */
 import { isContainer } from '../nodes/driver-abilities.js'
 
+/** The transport protocol of a port. */
 export type Protocol = 'tcp' | 'udp'
 
 /** How a node chooses a task: the less busy of two random tasks, each task in turn, or by a hash of the client's address. */

@@ -1,6 +1,7 @@
 /** IPv4 subnets as ranges of numbers. Pure. */
 import { isIPv4 } from 'node:net'
 
+/** A range of IPv4 addresses. */
 export interface Subnet {
   readonly first: number
   /** The number of addresses, a power of two. */

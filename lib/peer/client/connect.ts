@@ -10,6 +10,7 @@ import { invalidOption, refuseUnknown, sharedOptions } from '../../protocol/cont
 import type { Client } from '../../protocol/contract/cluster.js'
 import { AppSide } from './app-side.js'
 
+/** The options of `connect` that apply with or without a thread. */
 export interface ClientOptions {
   /** Stops the client when aborted. */
   readonly signal?: AbortSignal | undefined

@@ -2,6 +2,7 @@ import { SkeinError } from '../../base/errors.js'
 import { refuseUnknown } from '../../model/options.js'
 import { sharedOptions } from '../../protocol/contract/call-options.js'
 
+/** The options of `peer.stop`. */
 export interface StopOptions {
   /** Moves this node's tasks elsewhere first. */
   readonly drain?: boolean | undefined
@@ -11,6 +12,7 @@ export interface StopOptions {
   readonly tasks?: 'stop' | 'keep' | undefined
 }
 
+/** The options of `peer.leave`. */
 export type LeaveOptions = Omit<StopOptions, 'tasks'>
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */

@@ -77,6 +77,7 @@ export interface Why {
   readonly stale?: boolean
 }
 
+/** The options of `tasks.exec`. */
 export interface TaskExecOptions extends Omit<ExecOptions, 'input' | 'signal'> {
   /** Ends the command. */
   readonly signal?: AbortSignal | undefined

@@ -13,6 +13,7 @@ export type LinkRole = 'manager' | 'worker' | 'operator' | 'app' | 'key' | 'newc
 
 /** Roles a certificate can give: its OU. */
 export const certifiedRoles = ['manager', 'worker', 'operator', 'app'] as const
+/** A role that a certificate can grant. */
 export type CertifiedRole = (typeof certifiedRoles)[number]
 
 /** Which of a cluster's two join tokens. */

@@ -9,6 +9,7 @@ import { openFailure, type Recovery, type Repair, recover, type SegmentFound, st
 import { type WalContents, WalHead } from './replay.js'
 import { createSegment, Segment } from './segment.js'
 
+/** The location, the owner and the tuning of a write-ahead log. */
 export interface WalOptions {
   /** Holds nothing but the log; created when missing. */
   readonly dir: string

@@ -16,6 +16,7 @@ export interface NetworkBridge {
   readonly separatesContainers?: boolean
 }
 
+/** What name resolution needs to know about a container. */
 export interface NamedContainer {
   /** Service id. */
   readonly service: string
@@ -28,6 +29,7 @@ export interface NamedContainer {
   readonly running?: { readonly pid: number; readonly addresses: Readonly<Record<string, string>> }
 }
 
+/** Lets a driver register its containers with the node's name resolution. */
 export interface ContainerNames {
   /**
    * Resolves when names work on the container's bridges, and rejects with the reason if this node cannot provide them.

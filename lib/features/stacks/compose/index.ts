@@ -6,18 +6,21 @@
  * Source: the Compose specification for the keys; Docker's `stack deploy` for names and labels.
  * @module
  */
-export type { StackBuild } from '../../../model/stacks/build-settings.js'
+
+export type { BuildSettings, StackBuild } from '../../../model/stacks/build-settings.js'
 export type { Stack, StackConfig, StackNetwork, StackPath } from '../../../model/stacks/loaded-stack.js'
 export type { Note } from '../../../model/stacks/note.js'
 export { type ConfigPlan, configPlan } from './config-plan.js'
 export { type DeployPlan, deployPlan, namespaceLabel } from './deploy-plan.js'
 export { type LoadStackOptions, loadStack } from './load.js'
 export { loadEnvFile } from './load-env-file.js'
+export type { ListNodes, ListServices } from './load-from.js'
 export { type LoadStackTextOptions, loadStackText } from './load-text.js'
 export { nearest } from './nearest.js'
-export { type EnvFile, parseEnvFile } from './source/env-file.js'
-export { type Environment, type Interpolation, interpolate } from './source/interpolate.js'
-export { parseStack } from './stack.js'
+export type { ReadFile } from './source/contents.js'
+export { type EnvFile, type EnvNote, parseEnvFile } from './source/env-file.js'
+export { type Environment, type Interpolation, interpolate, type LookUp } from './source/interpolate.js'
+export { parseStack, type ServiceContext } from './stack.js'
 export { parseDurationMs } from './values/duration.js'
 export { parseMemoryBytes } from './values/memory.js'
 export { splitWords, type Words } from './values/words.js'

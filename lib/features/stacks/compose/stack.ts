@@ -30,7 +30,8 @@ import { readSources, type StackText } from './source/stack-source.js'
 import { Variables } from './source/variables.js'
 import { Middlewares } from './traefik/traefik-middlewares.js'
 
-interface ServiceContext {
+/** What `parseStack` needs besides the text: the stack's name, its directory and the variables. */
+export interface ServiceContext {
   /** The stack's name: services become `STACK_name` and carry it as a label. */
   readonly stack: string
   /** Absolute; relative paths start here. */

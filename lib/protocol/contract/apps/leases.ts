@@ -171,6 +171,7 @@ export interface Duties {
   evict(o?: Call): Promise<void>
 }
 
+/** The locks, singletons and schedules of a cluster. */
 export interface Coordination {
   /** Locks that one process of the cluster holds at a time. */
   readonly locks: Locks

@@ -19,6 +19,7 @@ export interface Diagnosis {
   readonly findings: readonly Finding[]
 }
 
+/** The name of one of the checks of `doctor`. */
 export type Check = 'quorum' | 'nodes' | 'addresses' | 'releases' | 'certificates' | 'clocks' | 'log' | 'datagrams' | 'disks'
 
 /** The result of one check by `doctor`, with a remedy if something is wrong. */

@@ -11,6 +11,7 @@ export interface WaitOptions {
   readonly signal?: AbortSignal | undefined
 }
 
+/** The options of `RaftRunner.read`. */
 export interface ConfirmOptions extends WaitOptions {
   /** Exempts the read from `maxPendingReads`. For reads that must not fail under load, and whose number the caller bounds. */
   readonly isUrgent?: boolean | undefined

@@ -11,6 +11,7 @@ export interface EnvFile {
   readonly problems: readonly EnvNote[]
 }
 
+/** A problem with one line of an env file. */
 export interface EnvNote {
   readonly line: number
   readonly why: string
