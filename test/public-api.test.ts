@@ -1,79 +1,60 @@
 import { spawnSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import t from 'tap'
+import { root } from './documents.js'
 
-/** What a reviewer should see change: every value the package exports, by entry. */
-const exported: Readonly<Record<string, readonly string[]>> = {
-  '../lib/index.js': [
-    'SkeinError',
-    'connect',
-    'createPeer',
-    'dockerDriver',
-    'inlineDriver',
-    'isSkeinError',
-    'listBackups',
-    'makeFoundingToken',
-    'processDriver',
-    'restoreBackup',
-    'restoreRun',
-    'serveDashboard',
-    'verifyBackup',
-    'writeBackup',
-  ],
-  '../lib/runtime/drivers/index.js': ['DriverRegistry', 'dockerDriver', 'inlineDriver', 'processDriver'],
-  '../lib/features/stacks/compose/index.js': [
-    'configPlan',
-    'deployPlan',
-    'interpolate',
-    'loadEnvFile',
-    'loadStack',
-    'loadStackText',
-    'namespaceLabel',
-    'nearest',
-    'parseDurationMs',
-    'parseEnvFile',
-    'parseMemoryBytes',
-    'parseStack',
-    'splitWords',
-  ],
-  '../lib/frontends/servers/index.js': [
-    'addServers',
-    'connectThroughSsh',
-    'installServer',
-    'listServers',
-    'removeServers',
-    'upgradeServers',
-  ],
-  '../lib/frontends/docker-api/index.js': ['serveDockerApi'],
-  '../lib/features/coordination/node-cron.js': ['runCoordinator'],
-  '../lib/frontends/adapters/socket-io/index.js': ['createAdapter'],
-  '../lib/frontends/adapters/express-session.js': ['sessionStore'],
-  '../lib/frontends/adapters/fastify-session.js': ['sessionStore'],
-  '../lib/frontends/adapters/express-rate-limit.js': ['rateLimitStore'],
-  '../lib/lab/testing/index.js': ['ManualClock', 'TestAuthority', 'testDriver', 'testStorage', 'testTransport'],
-  '../lib/raft/index.js': [
-    'APPEND_THREAD',
-    'APPLY_THREAD',
-    'MemoryStorage',
-    'NONE',
-    'Raft',
-    'RaftDisk',
-    'RaftError',
-    'RaftRunner',
-    'RawNode',
-    'decodeConfChange',
-    'isRaftError',
-    'nodeFiles',
-    'planRecovery',
-    'recoverRaft',
-  ],
-}
+t.setTimeout(120_000)
 
-for (const [entry, names] of Object.entries(exported)) {
-  t.test(`${entry} exports these names and no other`, async (t) => {
-    const module = (await import(entry)) as object
-    t.same(Object.keys(module).sort(), [...names].sort())
-  })
-}
+const load = (name: string) => import(new URL(`../../scripts/api/${name}.mjs`, import.meta.url).href)
+const { checkBuild, checkTypes, openWithRecord } = await load('check')
+const program = openWithRecord()
+
+t.test('this build is compatible with the recorded release', async (t) => {
+  t.same(await checkBuild(program), [], 'see "Keep the API compatible" in CONTRIBUTING.md')
+})
+
+t.test('in the real declarations, the check finds each break and allows each addition', async (t) => {
+  const texts = new Map<string, string>()
+  const edit = (path: string, pattern: RegExp, replacement: string) => {
+    const file = join(root, 'dist', 'lib', `${path}.d.ts`)
+    const text = texts.get(file) ?? readFileSync(file, 'utf8')
+    t.ok(pattern.test(text), `${path} has ${pattern}`)
+    texts.set(file, text.replace(pattern, replacement))
+  }
+  edit('index', /export \{ writeBackup \}/, 'export { writeBackup as saveBackup }')
+  edit('index', /\bRetention,/, '')
+  edit('protocol/contract/services', /(scale\(ref: )string/, "$1'web'")
+  edit('protocol/contract/watch', /readonly since\?.*/, '')
+  edit('protocol/contract/watch', /readonly desired:/, 'readonly desired?:')
+  edit('runtime/drivers/driver', /interface RuntimeDriver .*/, '$& added(): void;')
+  edit('base/errors', /ERR_SKEIN_REMOTE: \{/, 'ERR_SKEIN_REMOTE: {}; ERR_SKEIN_ADDED: {')
+
+  edit('base/errors', /ERR_SKEIN_NOT_FOUND: \{/, '$& added: string;')
+  edit('protocol/contract/cluster', /interface Cluster .*/, '$& added(): void;')
+  edit('protocol/contract/apps/kv', /interface KV .*/, '$& added(): void;')
+  edit('protocol/contract/call', /interface Call .*/, '$& added?: string;')
+  edit('protocol/contract/service-state', /interface Service .*/, '$& added: string;')
+  edit('protocol/contract/tasks', /interface Task .*/, '$& added: string;')
+  edit('protocol/contract/nodes', /interface Node .*/, '$& added: string;')
+  edit('protocol/contract/data/transfers', /interface VolumeTransfer .*/, '$& added: string;')
+  edit('model/event', /type EventKind =/, "$& 'added' |")
+
+  t.same(checkTypes(openWithRecord(texts, program)).sort(), [
+    'ErrorDetail.ERR_SKEIN_REMOTE.method: was removed',
+    'Progress.desired: is now optional',
+    'RuntimeDriver.added: is now required',
+    'Services.scale(ref): no longer accepts string',
+    'WatchOptions.since: was removed',
+    'skein: no longer exports Retention',
+    'skein: no longer exports writeBackup',
+  ])
+})
+
+t.test('every type that users may have to write is exported by name', async (t) => {
+  const { unnamedTypes } = await load('unnamed-types')
+  t.same(unnamedTypes(program), [], 'export these from an entry point, or list them in scripts/api/unnamed-types.mjs')
+})
 
 t.test('importing the package starts nothing: a process that does only that has nothing open and ends', async (t) => {
   const entry = new URL('../lib/index.js', import.meta.url).href

@@ -83,6 +83,6 @@ function assignAreas(items) {
   spread()
 }
 
-function targetOf(checker, symbol) {
+export function targetOf(checker, symbol) {
   return symbol !== undefined && symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol
 }

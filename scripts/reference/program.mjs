@@ -14,7 +14,7 @@ export const entries = new Map(
     .map(([path, { types }]) => [`skein${path.slice(1)}`, join(built, types.replace('./dist/npm/types/', ''))]),
 )
 
-const options = {
+export const options = {
   target: ts.ScriptTarget.ES2023,
   module: ts.ModuleKind.NodeNext,
   lib: ['lib.es2023.d.ts', 'lib.esnext.disposable.d.ts'],
@@ -26,15 +26,19 @@ const options = {
   noEmit: true,
 }
 
+/** Only skein's own doc comments are read, and parsing those of Node and other packages is slow. */
+const withoutComments = { jsDocParsingMode: ts.JSDocParsingMode.ParseNone }
+
 /** @param texts More files by their path, which are not on the disk. @param earlier A program whose parsed files are used again. */
-export function openProgram(texts = new Map(), earlier = undefined) {
+export function openProgram(texts = new Map(), earlier = undefined, moreOptions = {}) {
   const host = ts.createCompilerHost(options, true)
   const { getSourceFile } = host
   host.getSourceFile = (file, settings) =>
     texts.has(file)
-      ? ts.createSourceFile(file, texts.get(file), settings)
-      : (earlier?.getSourceFile(file) ?? getSourceFile(file, settings))
-  return ts.createProgram([...entries.values(), ...texts.keys()], options, host)
+      ? ts.createSourceFile(file, texts.get(file), settings, true)
+      : (earlier?.getSourceFile(file) ??
+        getSourceFile(file, join(file).startsWith(built) ? settings : { ...settings, ...withoutComments }))
+  return ts.createProgram([...entries.values(), ...texts.keys()], { ...options, ...moreOptions }, host)
 }
 
 export function isOurs(node) {
