@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { cpSync } from 'node:fs'
 import t from 'tap'
-import { releaseLevel } from '../../lib/base/version.js'
+import { firstReleaseOf, releaseLevel } from '../../lib/base/version.js'
 import { connect } from '../../lib/index.js'
 import { holdLabel } from '../../lib/model/level.js'
 import { ReleaseYard, withoutFirstRelease } from './releases.js'
@@ -33,7 +33,7 @@ t.test(
     await last.end('SIGTERM')
     const own = yard.spawn('first', 'm1')
     await once(own.child, 'exit')
-    t.match(own.words(), /start it with skein 0\.6\.0 or newer/, 'its own directory says so')
+    t.match(own.words(), `start it with skein ${firstReleaseOf(releaseLevel)} or newer`, 'its own directory says so')
     await yard.start('this', 'm1')
 
     const newcomer = yard.spawn('first', 'm4', ...join)

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
+import { releaseLevel, releaseVersion } from '../../../lib/base/version.js'
 import { unpack, withoutThirdRelease } from '../../cluster/releases.js'
 import { eventually } from '../../cluster/support.js'
 import { bootServers, type Servers, serversObstacle } from '../../support/servers.js'
@@ -129,8 +130,8 @@ t.test('an upgrade from 0.5.0', { skip: serversObstacle() ?? withoutThirdRelease
     await killUpgradeAt(servers, /switching/)
     await killUpgradeAt(servers, /runs skein.*runs skein/s)
     t.match(await skein('server upgrade --yes'), { code: 0 })
-    t.equal(await versions(), '0.7.0,0.7.0,0.7.0')
-    await eventually('the level rises', async () => (await skein('level show')).text === 'level 6\n')
+    t.equal(await versions(), all.map(() => releaseVersion).join())
+    await eventually('the level rises', async () => (await skein('level show')).text === `level ${releaseLevel}\n`)
     t.match(await skein('server upgrade'), { code: 0, text: /nothing changes/ })
   })
 
@@ -154,7 +155,7 @@ t.test('an upgrade from 0.5.0', { skip: serversObstacle() ?? withoutThirdRelease
     useBuild(servers, 'process.stdout.write = () => setTimeout(() => process.exit(1), 2000)')
     t.match(await skein('server upgrade --yes'), {
       code: 1,
-      text: /has ended after its start.*was switched back, and runs 0.7.0/s,
+      text: new RegExp(`has ended after its start.*was switched back, and runs ${releaseVersion}`, 's'),
     })
   })
 
