@@ -7,7 +7,7 @@ import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { install } from './installation.js'
 
-const tool = fileURLToPath(new URL('../../../../shared/tools/server-vm.sh', import.meta.url))
+const tool = fileURLToPath(new URL('../../../scripts/server-vm.sh', import.meta.url))
 const system = process.env.SERVERS ?? '/usr/local/lib/skein-test-servers'
 
 /** The laptop's address. Server hN is at 10.77.0.N. */
@@ -22,8 +22,7 @@ export interface Outcome {
 /** Why the servers cannot boot here, or undefined. */
 export function serversObstacle(): string | undefined {
   if (process.getuid?.() !== 0) return 'needs root'
-  if (!existsSync(tool)) return 'needs ../shared/tools/server-vm.sh'
-  if (!existsSync(join(system, 'root'))) return `needs the system that server-vm.sh builds, in SERVERS or ${system}`
+  if (!existsSync(join(system, 'root'))) return `needs the system that scripts/server-vm.sh builds, in SERVERS or ${system}`
   return spawnSync('systemd-nspawn', ['--version']).error && 'needs systemd-nspawn'
 }
 
