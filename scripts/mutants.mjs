@@ -40,7 +40,14 @@ const commands = {
   conformance: (folder) => {
     const scripts = readdirSync(join(conformance, 'testdata')).filter((name) => name.endsWith('.txt'))
     const files = scripts.map((name) => join(conformance, 'testdata', name))
-    return [join(conformance, 'run.mjs'), '--core', join(folder, 'test/raft/contract.js'), '--mode', 'strict', ...files]
+    return [
+      join(root, 'scripts/raft-conformance/run.mjs'),
+      '--core',
+      join(folder, 'test/raft/contract.js'),
+      '--mode',
+      'strict',
+      ...files,
+    ]
   },
   paper: (folder) => tests(folder, 'test/paper'),
   core: (folder) => tests(folder, 'test/raft/core'),
