@@ -1,9 +1,11 @@
 /** 100,000 tasks on 20 workers beside release 0.4.0, then five times as many of both. `--tasks N` sets the smaller number. */
 import { dirname, join } from 'node:path'
-import { ReleaseYard, withoutSecondRelease } from '../test/cluster/releases.js'
+import { ReleaseYard } from '../test/cluster/releases.js'
+import { lacksRelease } from '../test/support/earlier-releases.js'
 import { type Run, runTasks } from './many-tasks/run.js'
 import { atMost, machine, median, print, type Row, readArguments, rowsOrFault, skipped, timesRival, toTell } from './report.js'
 
+const withoutRelease = lacksRelease('0.4.0')
 const args = process.argv.slice(2)
 const tasksAt = args.indexOf('--tasks')
 const tasks = tasksAt === -1 ? 100_000 : Number(args.splice(tasksAt, 2)[1])
@@ -11,9 +13,9 @@ if (!Number.isInteger(tasks) || tasks < 1) throw new Error('--tasks: expected a 
 const { format, runs } = readArguments(args, 3)
 const workers = Math.ceil(tasks / 5_000)
 
-const yard = withoutSecondRelease ? undefined : new ReleaseYard('second')
+const yard = withoutRelease ? undefined : new ReleaseYard('0.4.0')
 const own = join(import.meta.dirname, '..', 'npm', 'index.js')
-const earlier = yard && join(dirname(yard.cli('second')), 'index.js')
+const earlier = yard && join(dirname(yard.cli('0.4.0')), 'index.js')
 const [ours, theirs, large]: [Run[], Run[], Run[]] = [[], [], []]
 
 function medianOf(some: readonly Run[], figure: keyof Run): number {
@@ -28,9 +30,7 @@ async function smallRows(): Promise<readonly Row[]> {
   const both = (figure: keyof Run) => [medianOf(ours, figure), theirs.length > 0 ? medianOf(theirs, figure) : null] as const
   const time = `${tasks} tasks run on ${workers} workers, s`
   return [
-    withoutSecondRelease
-      ? skipped(time, '≤ 0.6× rival', withoutSecondRelease)
-      : timesRival(time, ...both('seconds'), 0.6, 'less'),
+    withoutRelease ? skipped(time, '≤ 0.6× rival', withoutRelease) : timesRival(time, ...both('seconds'), 0.6, 'less'),
     toTell("the leader's processor time for each task, ms", ...both('leaderMsPerTask'), 'less'),
     toTell("the workers' processor time for each task, ms", ...both('workersMsPerTask'), 'less'),
     atMost("a manager's memory for each task, bytes", both('bytesPerTask')[0], 1_500, 'bytes', both('bytesPerTask')[1]),

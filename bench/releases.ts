@@ -1,11 +1,13 @@
 /** This build beside release 0.5.0. It fails for a row that is worse by more than 15 %. Options: --only NAMES --runs N --format json. */
 import { dirname, join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { ReleaseYard, withoutThirdRelease } from '../test/cluster/releases.js'
+import { ReleaseYard } from '../test/cluster/releases.js'
+import { lacksRelease } from '../test/support/earlier-releases.js'
 import type { ComparedRow } from './releases/comparison.js'
 import { callRows, idleRows, routeRows, startRows, taskRows } from './releases/measures.js'
 import { machine, print, type Row, readArguments, rowsOrFault } from './report.js'
 
+const withoutRelease = lacksRelease('0.5.0')
 const text = { type: 'string' } as const
 const { only, ...shared } = parseArgs({ options: { only: text, format: text, runs: text } }).values
 const { format, runs } = readArguments(
@@ -15,7 +17,7 @@ const { format, runs } = readArguments(
 const parts = new Map(Object.entries({ start: startRows, idle: idleRows, calls: callRows, route: routeRows, tasks: taskRows }))
 const chosen = only?.split(',') ?? [...parts.keys()]
 if (!chosen.every((name) => parts.has(name))) throw new Error(`--only ${only}: expected some of ${[...parts.keys()].join(',')}`)
-if (withoutThirdRelease) throw new Error(withoutThirdRelease)
+if (withoutRelease) throw new Error(withoutRelease)
 
 function withSpread(row: Row | ComparedRow): Row {
   if (!('spread' in row)) return row
@@ -23,9 +25,9 @@ function withSpread(row: Row | ComparedRow): Row {
   return { ...row, figure: `${row.figure} (spread ${ours} % / ${released} %)` }
 }
 
-const yard = new ReleaseYard('third')
+const yard = new ReleaseYard('0.5.0')
 try {
-  const builds = { ours: join(import.meta.dirname, '..', 'npm'), released: dirname(yard.cli('third')) }
+  const builds = { ours: join(import.meta.dirname, '..', 'npm'), released: dirname(yard.cli('0.5.0')) }
   const report = { machine: machine(), rows: [] as Row[] }
   for (const name of chosen) report.rows.push(...(await rowsOrFault(name, () => parts.get(name)!(builds, runs))))
   print(format === 'json' ? report : { ...report, rows: report.rows.map(withSpread) }, format, [

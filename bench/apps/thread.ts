@@ -2,8 +2,9 @@
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
-import { ReleaseYard, withoutThirdRelease } from '../../test/cluster/releases.js'
+import { ReleaseYard } from '../../test/cluster/releases.js'
 import { AppProcesses } from '../../test/features/coordination/app-processes.js'
+import { lacksRelease } from '../../test/support/earlier-releases.js'
 import { atLeast, atMost, median, type Row, skipped } from '../report.js'
 import type { Commands } from './app.js'
 import { hostMs } from './queue-loads.js'
@@ -77,11 +78,12 @@ export async function putRows(runs: number): Promise<readonly Row[]> {
 
 export async function jobRows(runs: number): Promise<readonly Row[]> {
   const figure = 'without a thread: jobs/s, beside 0.5.0'
-  if (withoutThirdRelease) return [skipped(figure, '≥ 1×', withoutThirdRelease)]
-  const yard = new ReleaseYard('third')
+  const withoutRelease = lacksRelease('0.5.0')
+  if (withoutRelease) return [skipped(figure, '≥ 1×', withoutRelease)]
+  const yard = new ReleaseYard('0.5.0')
   try {
     await using present = processes({})
-    await using earlier = processes({ entry: pathToFileURL(join(yard.cli('third'), '..', 'index.js')).href })
+    await using earlier = processes({ entry: pathToFileURL(join(yard.cli('0.5.0'), '..', 'index.js')).href })
     const sides = [await leaderOf(present), await leaderOf(earlier)].map((app) => () => app.call('jobs', 5_000))
     return [await ratioRow(figure, 1, runs, sides)]
   } finally {

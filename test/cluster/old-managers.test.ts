@@ -4,19 +4,22 @@ import t from 'tap'
 import { firstReleaseOf, releaseLevel } from '../../lib/base/version.js'
 import { connect } from '../../lib/index.js'
 import { holdLabel } from '../../lib/model/level.js'
-import { ReleaseYard, withoutFirstRelease } from './releases.js'
+import { lacksRelease } from '../support/earlier-releases.js'
+import { ReleaseYard } from './releases.js'
 import { eventually } from './support.js'
+
+const withoutRelease = lacksRelease('0.1.0')
 
 t.test(
   'a manager of the first release is refused with the remedy once the cluster has moved on',
-  { skip: withoutFirstRelease, timeout: 200_000 },
+  { skip: withoutRelease, timeout: 200_000 },
   async (t) => {
-    const yard = new ReleaseYard()
+    const yard = new ReleaseYard('0.1.0')
     t.teardown(() => yard.close())
-    const m1 = await yard.start('first', 'm1', '--invite')
+    const m1 = await yard.start('0.1.0', 'm1', '--invite')
     const join = ['--join', m1.ready.invite?.manager ?? '']
-    const m2 = await yard.start('first', 'm2', ...join)
-    const m3 = await yard.start('first', 'm3', ...join)
+    const m2 = await yard.start('0.1.0', 'm2', ...join)
+    const m3 = await yard.start('0.1.0', 'm3', ...join)
     const client = await connect(m1.ready.invite?.manager ?? '')
     t.teardown(() => client.stop())
     await eventually('three voters', async () => (await client.clusterStatus()).quorum.voters === 3)
@@ -31,17 +34,17 @@ t.test(
     while ((await client.clusterStatus()).level !== releaseLevel) await client.nodes.list()
 
     await last.end('SIGTERM')
-    const own = yard.spawn('first', 'm1')
+    const own = yard.spawn('0.1.0', 'm1')
     await once(own.child, 'exit')
     t.match(own.words(), `start it with skein ${firstReleaseOf(releaseLevel)} or newer`, 'its own directory says so')
     await yard.start('this', 'm1')
 
-    const newcomer = yard.spawn('first', 'm4', ...join)
+    const newcomer = yard.spawn('0.1.0', 'm4', ...join)
     await once(newcomer.child, 'exit')
     t.match(newcomer.words(), /start it with the release that the other managers run/, 'a newcomer hears it')
 
     await upgraded.end('SIGTERM')
-    const copy = yard.spawn('first', 'old-copy')
+    const copy = yard.spawn('0.1.0', 'old-copy')
     while (!/start it with the release that the other managers run/.test(copy.words())) await once(copy.child.stderr, 'data')
     t.pass('the other managers refuse an old copy of the directory')
   },
@@ -49,11 +52,11 @@ t.test(
 
 t.test(
   'while the level is held the first release can be put back on its directory',
-  { skip: withoutFirstRelease, timeout: 200_000 },
+  { skip: withoutRelease, timeout: 200_000 },
   async (t) => {
-    const yard = new ReleaseYard()
+    const yard = new ReleaseYard('0.1.0')
     t.teardown(() => yard.close())
-    const old = await yard.start('first', 'm1', '--invite')
+    const old = await yard.start('0.1.0', 'm1', '--invite')
     const client = await connect(old.ready.invite?.manager ?? '')
     t.teardown(() => client.stop())
     await client.kv.put('written by', 'the first')
@@ -64,7 +67,7 @@ t.test(
     await client.kv.put('and by', 'the next')
     t.equal((await client.clusterStatus()).level, 1)
     await upgraded.end('SIGTERM')
-    await yard.start('first', 'm1')
+    await yard.start('0.1.0', 'm1')
     const keys: string[] = []
     for await (const { key } of client.kv.list('')) keys.push(key)
     t.same(keys, ['and by', 'written by'])

@@ -1,7 +1,7 @@
 /** Peers as processes of an earlier release or of this build, on the same directories. */
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
+import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -10,31 +10,17 @@ import { SkeinError } from '../../lib/base/errors.js'
 import { pause } from '../../lib/base/pause.js'
 import { systemClock } from '../../lib/base/system.js'
 import { connect } from '../../lib/index.js'
+import { type EarlierRelease, releaseArchive, unpack } from '../support/earlier-releases.js'
 import { freePort } from '../support/ports.js'
 
 const root = fileURLToPath(new URL('../../..', import.meta.url))
-const archives = {
-  first: 'skein-0.1.0.tgz',
-  second: 'skein-0.4.0.tgz',
-  third: 'skein-0.5.0.tgz',
-  secondData: 'release-2-data.tgz',
-  thirdData: 'release-3-data.tgz',
-}
-const pathOf = (name: keyof typeof archives): string => join(root, '..', 'shared', 'releases', archives[name])
 
-/** Why the first release cannot be run here; false: it can. */
-export const withoutFirstRelease: string | false = existsSync(pathOf('first')) ? false : 'the build of release 0.1.0 is not here'
-export const withoutSecondRelease: string | false =
-  existsSync(pathOf('second')) && existsSync(pathOf('secondData')) ? false : 'the build and data of release 0.4.0 are not here'
-export const withoutThirdRelease: string | false = existsSync(pathOf('third')) ? false : 'the build of release 0.5.0 is not here'
-
-export function unpack(name: keyof typeof archives, dir: string): void {
-  mkdirSync(dir)
-  const { status, stderr } = spawnSync('tar', ['xzf', pathOf(name), '-C', dir, '--strip-components=1'])
-  if (status !== 0) throw new Error(`tar: ${stderr.toString()}`)
+/** Extracts a manager's directory `m1` and the backups that this release wrote. Each release continued the previous one's cluster. */
+export function unpackDataOf(release: Exclude<EarlierRelease, '0.1.0'>, dir: string): void {
+  unpack(join(root, 'test', 'data', `written-by-${release}.tgz`), dir)
 }
 
-export type Release = 'first' | 'second' | 'third' | 'this'
+export type Release = EarlierRelease | 'this'
 
 interface Ready {
   readonly id: string
@@ -56,8 +42,8 @@ export class ReleaseYard {
   readonly dir = mkdtempSync(join(tmpdir(), 'skein-releases-'))
   readonly #running = new Set<ChildProcess>()
 
-  constructor(earlier: Exclude<Release, 'this'> = 'first') {
-    unpack(earlier, join(this.dir, earlier))
+  constructor(earlier: EarlierRelease) {
+    unpack(releaseArchive(earlier), join(this.dir, earlier))
     symlinkSync(join(root, 'node_modules'), join(this.dir, earlier, 'node_modules'))
   }
 

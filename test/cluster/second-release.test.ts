@@ -1,53 +1,29 @@
-// What release 0.4.0 stored opens, and its running cluster upgrades.
-import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
+// A running cluster of release 0.4.0 upgrades, and its workers get nothing that they would misread.
 import t from 'tap'
 import { releaseLevel } from '../../lib/base/version.js'
-import { connect, processDriver, restoreBackup } from '../../lib/index.js'
+import { connect, processDriver } from '../../lib/index.js'
+import { lacksRelease } from '../support/earlier-releases.js'
 import { freePorts } from '../support/ports.js'
 import { get, webTask } from '../support/web.js'
-import { type ReleasePeer, ReleaseYard, unpack, withoutSecondRelease, writer } from './releases.js'
-import { eventually, freshDir, startPeer } from './support.js'
+import { type ReleasePeer, ReleaseYard, writer } from './releases.js'
+import { eventually, startPeer } from './support.js'
+
+const withoutRelease = lacksRelease('0.4.0')
 
 t.setTimeout(600_000)
-const needs = { skip: withoutSecondRelease, timeout: 240_000 }
-
-for (const from of ['directory', 'backup'] as const) {
-  t.test(`the ${from} of 0.4.0 opens whole`, needs, async (t) => {
-    const data = join(freshDir(t), 'data')
-    unpack('secondData', data)
-    const dir = join(data, from === 'backup' ? 'restored' : 'm1')
-    if (from === 'backup') await restoreBackup(join(data, 'cluster.backup'), { dir, passphrase: 'release two backup' })
-    const peer = await startPeer(t, { dir, httpPort: 0, httpsPort: 0, publishAddress: '127.0.0.1' })
-    let keys = 0
-    for await (const _ of peer.kv.list('')) keys++
-    t.equal(keys, 3_002)
-    await eventually('the level rises', async () => (await peer.clusterStatus()).level === releaseLevel)
-    for await (const _ of peer.services.converge('web', { monitorMs: 100 }));
-    t.match((await peer.services.list()).items, [
-      { name: 'agent', specVersion: 1 },
-      { name: 'report', specVersion: 1 },
-      { name: 'web', running: 2, spec: { task: { env: { WHO: 'two' } } } },
-    ])
-    t.match((await peer.configs.list()).items, [{ name: 'motd' }])
-    t.match((await peer.machines.list()).items, [{ name: 'ledger' }])
-    if (from === 'directory') t.match((await peer.duties.list()).items, [{ name: 'tick' }])
-    await using lock = await peer.locks.acquire('any')
-    t.ok(lock.fence > BigInt(JSON.parse(readFileSync(join(data, 'facts.json'), 'utf8')).fence))
-  })
-}
+const needs = { skip: withoutRelease, timeout: 240_000 }
 
 t.test(
   'a cluster of 0.4.0 upgrades peer by peer, and refuses a new field by name until the last manager is done',
   needs,
   async (t) => {
-    const yard = new ReleaseYard('second')
+    const yard = new ReleaseYard('0.4.0')
     t.teardown(() => yard.close())
     const flags = ['--no-docker', '--publish-address', '127.0.0.1']
-    const peers = new Map<string, ReleasePeer>([['m1', await yard.start('second', 'm1', '--invite', ...flags)]])
+    const peers = new Map<string, ReleasePeer>([['m1', await yard.start('0.4.0', 'm1', '--invite', ...flags)]])
     const { manager = '', worker = '' } = peers.get('m1')?.ready.invite ?? {}
     for (const name of ['m2', 'm3', 'w1'])
-      peers.set(name, await yard.start('second', name, '--join', name === 'w1' ? worker : manager, ...flags))
+      peers.set(name, await yard.start('0.4.0', name, '--join', name === 'w1' ? worker : manager, ...flags))
     const upgrade = async (name: string): Promise<void> => {
       await peers.get(name)?.end('SIGTERM')
       await yard.start('this', name, ...flags)
@@ -89,10 +65,10 @@ t.test(
 )
 
 t.test("a worker of 0.4.0 gets no tenant's task, and takes no tenant's service for one of default", needs, async (t) => {
-  const yard = new ReleaseYard('second')
+  const yard = new ReleaseYard('0.4.0')
   t.teardown(() => yard.close())
   const peer = await startPeer(t, { name: 'new', drivers: [processDriver()], publishAddress: '127.0.0.1' })
-  await yard.start('second', 'old', '--join', await peer.invite('worker'), '--no-docker', '--publish-address', '127.0.0.2')
+  await yard.start('0.4.0', 'old', '--join', await peer.invite('worker'), '--no-docker', '--publish-address', '127.0.0.2')
   const [port = 0] = await freePorts(1)
   await peer.namespaces.create({ name: 'shop', allow: ['process'], ports: [String(port)] })
   const shop = peer.namespace('shop')
@@ -137,12 +113,12 @@ t.test("a worker of 0.4.0 gets no tenant's task, and takes no tenant's service f
 })
 
 t.test('a worker of 0.4.0 serves no guarded route, and no other spelling of its path', needs, async (t) => {
-  const yard = new ReleaseYard('second')
+  const yard = new ReleaseYard('0.4.0')
   t.teardown(() => yard.close())
   const [httpPort = 0] = await freePorts(1)
   const peer = await startPeer(t, { name: 'new', drivers: [processDriver()], publishAddress: '127.0.0.1', httpPort })
   const flags = ['--no-docker', '--publish-address', '127.0.0.2', '--http-port', String(httpPort)]
-  await yard.start('second', 'old', '--join', await peer.invite('worker'), ...flags)
+  await yard.start('0.4.0', 'old', '--join', await peer.invite('worker'), ...flags)
   const routes = [{}, { host: 'a.test' }, { host: 'a.test', path: '/admin', allow: ['::1'] }]
   const spec = { task: webTask, update: { monitorMs: 100 } }
   await peer.services.create({ ...spec, name: 'wide', routes: routes.slice(0, 1) }, { wait: true })

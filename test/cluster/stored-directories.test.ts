@@ -1,18 +1,21 @@
-import { cpSync } from 'node:fs'
+import { cpSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import t from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { systemClock } from '../../lib/base/system.js'
-import { restoreBackup } from '../../lib/index.js'
+import { releaseLevel } from '../../lib/base/version.js'
+import { restoreBackup, verifyBackup } from '../../lib/index.js'
 import { createPeerOver } from '../../lib/peer/index.js'
 import { Ledger } from '../features/machines/ledger.js'
 import { realNetwork } from './places.js'
-import { unpack, withoutThirdRelease } from './releases.js'
+import { unpackDataOf } from './releases.js'
 import { eventually, freshDir, startPeer } from './support.js'
 
 /** Formats 1 to 3 each hold one manager with a service of three tasks, 201 keys, a secret, a config and a network. */
 const stored = fileURLToPath(new URL('../../../test/data', import.meta.url))
+
+t.setTimeout(600_000)
 
 for (const [format, id, said] of [
   ['format-1', '9qe6zucrk7ca', 'release-1 '],
@@ -125,9 +128,32 @@ for (const from of ['directory', 'backup'] as const) {
     },
   )
 
-  t.test(`the ${from} of 0.5.0 opens whole`, { skip: withoutThirdRelease, timeout: 120_000 }, async (t) => {
+  t.test(`the ${from} of 0.4.0 opens whole`, { timeout: 120_000 }, async (t) => {
     const data = join(freshDir(t), 'data')
-    unpack('thirdData', data)
+    unpackDataOf('0.4.0', data)
+    const dir = join(data, from === 'backup' ? 'restored' : 'm1')
+    if (from === 'backup') await restoreBackup(join(data, 'cluster.backup'), { dir, passphrase: 'release two backup' })
+    const peer = await startPeer(t, { dir, ...quiet })
+    let keys = 0
+    for await (const _ of peer.kv.list('')) keys++
+    t.equal(keys, 3_002)
+    await eventually('the level rises', async () => (await peer.clusterStatus()).level === releaseLevel)
+    for await (const _ of peer.services.converge('web', { monitorMs: 100 }));
+    t.match((await peer.services.list()).items, [
+      { name: 'agent', specVersion: 1 },
+      { name: 'report', specVersion: 1 },
+      { name: 'web', running: 2, spec: { task: { env: { WHO: 'two' } } } },
+    ])
+    t.match((await peer.configs.list()).items, [{ name: 'motd' }])
+    t.match((await peer.machines.list()).items, [{ name: 'ledger' }])
+    if (from === 'directory') t.match((await peer.duties.list()).items, [{ name: 'tick' }])
+    await using lock = await peer.locks.acquire('any')
+    t.ok(lock.fence > BigInt(JSON.parse(readFileSync(join(data, 'facts.json'), 'utf8')).fence))
+  })
+
+  t.test(`the ${from} of 0.5.0 opens whole`, { timeout: 120_000 }, async (t) => {
+    const data = join(freshDir(t), 'data')
+    unpackDataOf('0.5.0', data)
     const dir = join(data, from === 'backup' ? 'restored' : 'm1')
     if (from === 'backup') await restoreBackup(join(data, 'cluster.backup'), { dir, passphrase: 'release three backup' })
     const all = (await startPeer(t, { dir, ...quiet, publishAddress: '127.0.29.1' })).namespace('*')
@@ -143,4 +169,27 @@ for (const from of ['directory', 'backup'] as const) {
     t.match((await all.access.list()).items, [{ name: 'app', namespace: 'team' }])
     t.match((await all.queues.list()).items, [{ name: 'mail', namespace: 'team', counts: { waiting: 1, blocked: 199 } }])
   })
+
+  t.test(`the ${from} of 0.6.0 opens whole`, { timeout: 120_000 }, async (t) => {
+    const data = freshDir(t)
+    unpackDataOf('0.6.0', data)
+    const dir = join(data, from === 'backup' ? 'restored' : 'm1')
+    if (from === 'backup') await restoreBackup(join(data, 'cluster.backup'), { dir, passphrase: 'release four backup' })
+    const peer = await startPeer(t, { dir, ...quiet, publishAddress: '127.0.29.1' })
+    await eventually('the level rises', async () => (await peer.clusterStatus()).level === releaseLevel)
+    const all = peer.namespace('*')
+    let keys = 0
+    for await (const _ of all.kv.list('')) keys++
+    t.equal(keys, 3_303)
+    t.same(
+      (await all.services.list()).items.map(({ name }) => name),
+      ['agent', 'r_web', 'report', 'web', 'z_site'],
+    )
+  })
 }
+
+t.test('the off-site backup of 0.6.0 verifies', async (t) => {
+  const data = freshDir(t)
+  unpackDataOf('0.6.0', data)
+  await t.resolves(verifyBackup({ url: pathToFileURL(join(data, 'off-site')).href, passphrase: 'release four backup' }))
+})

@@ -1,15 +1,18 @@
 import t from 'tap'
 import { releaseLevel } from '../../lib/base/version.js'
 import { connect } from '../../lib/index.js'
-import { type ReleasePeer, ReleaseYard, withoutFirstRelease, writer } from './releases.js'
+import { lacksRelease } from '../support/earlier-releases.js'
+import { type ReleasePeer, ReleaseYard, writer } from './releases.js'
 import { eventually } from './support.js'
+
+const withoutRelease = lacksRelease('0.1.0')
 
 for (const order of ['leader first', 'leader last'] as const) {
   t.test(
     `three managers and two workers of the first release are exchanged one by one, ${order}`,
-    { skip: withoutFirstRelease, timeout: 400_000 },
+    { skip: withoutRelease, timeout: 400_000 },
     async (t) => {
-      const yard = new ReleaseYard()
+      const yard = new ReleaseYard('0.1.0')
       t.teardown(() => yard.close())
       const peers = new Map<string, ReleasePeer>()
       const begin = async (...given: Parameters<ReleaseYard['start']>): Promise<ReleasePeer> => {
@@ -17,10 +20,10 @@ for (const order of ['leader first', 'leader last'] as const) {
         peers.set(peer.name, peer)
         return peer
       }
-      const { invite } = (await begin('first', 'm1', '--invite')).ready
+      const { invite } = (await begin('0.1.0', 'm1', '--invite')).ready
       if (invite === undefined) throw new Error('no join strings')
-      for (const name of ['m2', 'm3']) await begin('first', name, '--join', invite.manager)
-      for (const name of ['w1', 'w2']) await begin('first', name, '--join', invite.worker)
+      for (const name of ['m2', 'm3']) await begin('0.1.0', name, '--join', invite.manager)
+      for (const name of ['w1', 'w2']) await begin('0.1.0', name, '--join', invite.worker)
       const client = await connect(invite.manager)
       t.teardown(() => client.stop())
       await client.services.create({
@@ -57,34 +60,30 @@ for (const order of ['leader first', 'leader last'] as const) {
   )
 }
 
-t.test(
-  'a cluster of two releases survives kill -9 of either kind',
-  { skip: withoutFirstRelease, timeout: 400_000 },
-  async (t) => {
-    const yard = new ReleaseYard()
-    t.teardown(() => yard.close())
-    const old = await yard.start('first', 'm1', '--invite')
-    const join = old.ready.invite?.manager ?? ''
-    const peers = new Map<string, ReleasePeer>([['m1', old]])
-    for (const [name, release] of [
-      ['m2', 'first'],
-      ['m3', 'this'],
-      ['m4', 'this'],
-      ['m5', 'this'],
-    ] as const)
-      peers.set(name, await yard.start(release, name, '--join', join))
-    const client = await connect(join)
-    t.teardown(() => client.stop())
-    await eventually('five voters', async () => (await client.clusterStatus()).quorum.voters === 5)
-    const load = await writer(join)
-    for (const name of ['m1', 'm3', 'm2', 'm4']) {
-      const peer = peers.get(name)
-      await peer?.end('SIGKILL')
-      peers.set(name, await yard.start(peer?.release ?? 'this', name))
-    }
-    await eventually('enough writes are acknowledged', async () => load.acknowledged.length > 20)
-    await load.stop()
-    t.strictSame(await load.missing(), [], 'every acknowledged write is there')
-    t.ok(load.acknowledged.length > 20)
-  },
-)
+t.test('a cluster of two releases survives kill -9 of either kind', { skip: withoutRelease, timeout: 400_000 }, async (t) => {
+  const yard = new ReleaseYard('0.1.0')
+  t.teardown(() => yard.close())
+  const old = await yard.start('0.1.0', 'm1', '--invite')
+  const join = old.ready.invite?.manager ?? ''
+  const peers = new Map<string, ReleasePeer>([['m1', old]])
+  for (const [name, release] of [
+    ['m2', '0.1.0'],
+    ['m3', 'this'],
+    ['m4', 'this'],
+    ['m5', 'this'],
+  ] as const)
+    peers.set(name, await yard.start(release, name, '--join', join))
+  const client = await connect(join)
+  t.teardown(() => client.stop())
+  await eventually('five voters', async () => (await client.clusterStatus()).quorum.voters === 5)
+  const load = await writer(join)
+  for (const name of ['m1', 'm3', 'm2', 'm4']) {
+    const peer = peers.get(name)
+    await peer?.end('SIGKILL')
+    peers.set(name, await yard.start(peer?.release ?? 'this', name))
+  }
+  await eventually('enough writes are acknowledged', async () => load.acknowledged.length > 20)
+  await load.stop()
+  t.strictSame(await load.missing(), [], 'every acknowledged write is there')
+  t.ok(load.acknowledged.length > 20)
+})

@@ -1,8 +1,8 @@
 /** `npm run drill`. Exits 0 if all promises held, 1 if not, and 2 if the drill cannot be played as asked. */
-import { existsSync } from 'node:fs'
+import { lacksRelease } from '../support/earlier-releases.js'
 import { type DrillArguments, readArguments, usage } from './arguments.js'
 import { drillObstacle, playReal } from './real.js'
-import { previousArchive } from './site/software.js'
+import { previousRelease } from './site/software.js'
 
 const asked = readOrExit()
 if (asked.isSimulated) {
@@ -28,9 +28,7 @@ function readOrExit(): DrillArguments {
 }
 
 function upgradeObstacle({ steps }: DrillArguments): string | undefined {
-  return steps?.[0]?.action.kind === 'upgrade' && !existsSync(previousArchive)
-    ? `the upgrade needs ${previousArchive}`
-    : undefined
+  return (steps?.[0]?.action.kind === 'upgrade' && lacksRelease(previousRelease)) || undefined
 }
 
 function refuse(words: string): never {

@@ -1,14 +1,15 @@
 /** Plays a year on real hosts, inside a lab, and reports its end. */
 import { execFileSync } from 'node:child_process'
-import { cpSync, existsSync, mkdtempSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdtempSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { lacksRelease } from '../support/earlier-releases.js'
 import { isolate, labObstacle } from '../support/lab.js'
 import type { DrillArguments } from './arguments.js'
 import { imagesObstacle } from './images/index.js'
 import { Year } from './play.js'
 import { logDir, Site } from './site/site.js'
-import { previousArchive, projectDir } from './site/software.js'
+import { previousRelease, projectDir } from './site/software.js'
 import { formatStep, type Step } from './steps.js'
 import { BrokenPromise, Story } from './story.js'
 import { drawYear } from './year.js'
@@ -49,7 +50,7 @@ export async function playReal(asked: DrillArguments): Promise<boolean> {
 }
 
 function* playable(seed: number): Generator<Step> {
-  for (const step of drawYear(seed)) if (step.action.kind !== 'upgrade' || existsSync(previousArchive)) yield step
+  for (const step of drawYear(seed)) if (step.action.kind !== 'upgrade' || !lacksRelease(previousRelease)) yield step
 }
 
 function flagsOf({ release, asRoot, isPushed }: DrillArguments): string {

@@ -4,8 +4,11 @@ import { systemClock } from '../../../lib/base/system.js'
 import { connect } from '../../../lib/index.js'
 import type { Finding } from '../../../lib/protocol/contract/insight/doctor.js'
 import { fakeWorld, run } from '../../frontends/cli/fake-world.js'
-import { ReleaseYard, withoutFirstRelease } from '../releases.js'
+import { lacksRelease } from '../../support/earlier-releases.js'
+import { ReleaseYard } from '../releases.js'
 import { eventually, freshDir, startPeer } from '../support.js'
+
+const withoutRelease = lacksRelease('0.1.0')
 
 t.test('skein doctor asks a real cluster: no second manager may stop while one is away', { timeout: 180_000 }, async (t) => {
   const m1 = await startPeer(t, { name: 'm1', dir: freshDir(t) })
@@ -56,9 +59,9 @@ t.test('skein doctor asks a real cluster: no second manager may stop while one i
 
 t.test(
   'skein doctor lists nodes of release 0.1.0, which report little health data',
-  { timeout: 180_000, skip: withoutFirstRelease },
+  { timeout: 180_000, skip: withoutRelease },
   async (t) => {
-    const yard = new ReleaseYard()
+    const yard = new ReleaseYard('0.1.0')
     t.teardown(() => yard.close())
     const examine = (): Record<string, Finding> => {
       const args = [yard.cli('this'), 'doctor', '--dir', yard.peerDir('m1'), '--format', 'json']
@@ -67,8 +70,8 @@ t.test(
       const { findings } = JSON.parse(stdout) as { findings: Finding[] }
       return Object.fromEntries(findings.map((finding) => [finding.check, finding]))
     }
-    const first = await yard.start('first', 'm1', '--invite')
-    await yard.start('first', 'w1', '--join', first.ready.invite?.worker ?? '')
+    const first = await yard.start('0.1.0', 'm1', '--invite')
+    await yard.start('0.1.0', 'w1', '--join', first.ready.invite?.worker ?? '')
     const old = await eventually('both nodes report their load', async () => {
       const found = examine()
       return found.nodes?.text.startsWith('m1, w1 are of a release') ? found : undefined

@@ -6,8 +6,11 @@ import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { type Assigned, connect, type DriverAbility, inlineDriver, type Peer, type RuntimeDriver } from '../../../lib/index.js'
 import { kubernetesAbilities } from '../../../lib/model/nodes/driver-abilities.js'
-import { ReleaseYard, withoutSecondRelease } from '../releases.js'
+import { lacksRelease } from '../../support/earlier-releases.js'
+import { ReleaseYard } from '../releases.js'
 import { eventually, freshDir, startPeer } from '../support.js'
+
+const withoutRelease = lacksRelease('0.4.0')
 
 t.setTimeout(240_000)
 const mounts = [{ type: 'volume', source: 'data-{{.Task.Slot}}', target: '/data' }] as const
@@ -138,11 +141,11 @@ t.test('an unknown ability is refused with the known ones', async (t) => {
   await t.rejects(startPeer(t, { drivers: [waiting('typo', ['image' as DriverAbility])] }), /abilities: .*images, mounts/)
 })
 
-t.test('a manager of 0.4.0 accepts a worker that declares', { skip: withoutSecondRelease }, async (t) => {
-  const yard = new ReleaseYard('second')
+t.test('a manager of 0.4.0 accepts a worker that declares', { skip: withoutRelease }, async (t) => {
+  const yard = new ReleaseYard('0.4.0')
   t.teardown(() => yard.close())
   const flags = ['--no-docker', '--listen', '127.0.0.1:0']
-  const old = await yard.start('second', 'm1', '--invite', ...flags)
+  const old = await yard.start('0.4.0', 'm1', '--invite', ...flags)
   const drivers = [waiting('plain', [])]
   const worker = await startPeer(t, { name: 'w1', dir: freshDir(t), join: old.ready.invite?.worker ?? '', drivers })
   await using client = await connect(old.ready.invite?.manager ?? '')

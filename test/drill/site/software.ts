@@ -1,11 +1,12 @@
 /** Lays out what the hosts have installed. They see it at /run/software, where the unit's user may read it. */
 import { execFileSync } from 'node:child_process'
-import { cpSync, existsSync, mkdirSync, realpathSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, realpathSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { lacksRelease, releaseArchive, unpack } from '../../support/earlier-releases.js'
 
 export const projectDir = fileURLToPath(new URL('../../../..', import.meta.url))
-export const previousArchive = join(projectDir, '..', 'shared', 'releases', 'skein-0.4.0.tgz')
+export const previousRelease = '0.4.0'
 
 /** `current` is the release under test, and `rebuilt` another installation of it. */
 export type Release = 'current' | 'rebuilt' | 'previous'
@@ -22,11 +23,7 @@ export function installSoftware(dir: string, archive: string | undefined): void 
       cpSync(join(projectDir, part), join(dir, 'current', part), { recursive: true })
   else unpack(archive, join(dir, 'current'))
   execFileSync('cp', ['-al', join(dir, 'current'), join(dir, 'rebuilt')])
-  if (existsSync(previousArchive)) unpack(previousArchive, join(dir, 'previous'))
+  if (!lacksRelease(previousRelease)) unpack(releaseArchive(previousRelease), join(dir, 'previous'))
   const launcher = '#!/bin/sh\nexec node "/run/software/$RELEASE/dist/npm/cli.js" "$@"\n'
   writeFileSync(join(dir, 'bin', 'skein'), launcher, { mode: 0o755 })
-}
-
-function unpack(archive: string, dir: string): void {
-  execFileSync('tar', ['xzf', archive, '-C', dir, '--strip-components=1'])
 }

@@ -6,11 +6,12 @@ import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { releaseLevel, releaseVersion } from '../../../lib/base/version.js'
-import { unpack, withoutThirdRelease } from '../../cluster/releases.js'
 import { eventually } from '../../cluster/support.js'
+import { lacksRelease, releaseArchive, unpack } from '../../support/earlier-releases.js'
 import { bootServers, type Servers, serversObstacle } from '../../support/servers.js'
 import { killUpgradeAt, untilSwitched, useBuild } from './support.js'
 
+const withoutRelease = lacksRelease('0.5.0')
 const root = fileURLToPath(new URL('../../../..', import.meta.url))
 const all = [1, 2, 3]
 
@@ -37,7 +38,7 @@ const visitor = `const counts = { served: 0, failed: [] }; let isOver = false; p
 async function installByManual(servers: Servers): Promise<void> {
   const [old, archive] = [join(servers.home, 'old'), join(servers.home, 'old.tgz')]
   mkdirSync(old)
-  unpack('third', join(old, 'skein'))
+  unpack(releaseArchive('0.5.0'), join(old, 'skein'))
   const listed = execFileSync('npm', ['ls', '--omit=dev', '--omit=peer', '--all', '--parseable', '--offline'], { cwd: root })
   // Release 0.5.0 also loads two packages that are bundled now.
   const modules = [...(String(listed).match(/node_modules\/.*/g) ?? []), 'node_modules/croner', 'node_modules/msgpackr']
@@ -64,7 +65,7 @@ async function installByManual(servers: Servers): Promise<void> {
   await servers.on(1, deploy)
 }
 
-t.test('an upgrade from 0.5.0', { skip: serversObstacle() ?? withoutThirdRelease }, async (t) => {
+t.test('an upgrade from 0.5.0', { skip: serversObstacle() ?? withoutRelease }, async (t) => {
   const servers = await bootServers(3)
   t.teardown(() => servers.stop())
   const skein = async (line: string) => {

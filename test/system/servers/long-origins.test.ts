@@ -1,12 +1,12 @@
 /** Servers that lack Docker and Node, and servers that the manual of 0.5.0 has installed. */
-import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
+import { lacksRelease, releaseArchive } from '../../support/earlier-releases.js'
 import { eventually } from '../../support/engine.js'
 import { outcomeOf, serversObstacle } from '../../support/servers.js'
 import { open } from './support.js'
 
-const oldRelease = fileURLToPath(new URL('../../../../../shared/releases/skein-0.5.0.tgz', import.meta.url))
+const withoutRelease = lacksRelease('0.5.0')
 const modules = fileURLToPath(new URL('../../../../node_modules', import.meta.url))
 const [skip, timeout] = [serversObstacle() ?? false, 840_000]
 t.setTimeout(timeout)
@@ -52,8 +52,7 @@ ExecStart=/usr/bin/env skein up --dir /var/lib/skein --listen 0.0.0.0:7470 --doc
   --acme-directory https://127.0.0.1:1/directory --acme-email \${CONTACT}
 `
 
-const lacksRelease = !existsSync(oldRelease) && 'needs ../shared/releases/skein-0.5.0.tgz'
-t.test('an installation by the manual of 0.5.0 is adopted', { skip: skip || lacksRelease, timeout }, async (t) => {
+t.test('an installation by the manual of 0.5.0 is adopted', { skip: skip || withoutRelease, timeout }, async (t) => {
   const { server, skein, on, copy, start, sshConfig } = await open(t, 3)
   const pack = `import { packSkein } from '${new URL('../../../lib/frontends/servers/parcel.js', import.meta.url)}'
     process.stdout.write(packSkein()[process.argv[1]].archive())`
@@ -61,7 +60,7 @@ t.test('an installation by the manual of 0.5.0 is adopted', { skip: skip || lack
     tar -C "$3" -c croner msgpackr | ssh -F $0 $2 'tar -x -C node_modules'
     node --input-type=module -e "$1" acme | ssh -F $0 $2 'mkdir node_modules/acme-client; tar -xz -C node_modules/acme-client'`
   for (const n of [1, 2]) {
-    await copy(n, oldRelease, '/root/old.tgz')
+    await copy(n, releaseArchive('0.5.0'), '/root/old.tgz')
     t.match(await outcomeOf(start(['sh', '-ec', send, sshConfig, pack, `root@h${n}`, modules])), { code: 0 })
   }
   await on(
