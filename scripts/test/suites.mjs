@@ -53,6 +53,7 @@ const impure = [
   'package',
   'peer/app-events',
   'peer/membership/live-membership',
+  'protocol/store/replay',
   'public-api',
   'raft/autopilot/',
   'raft/hard-times',

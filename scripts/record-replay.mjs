@@ -1,0 +1,181 @@
+// Records the logs and expected digests of test/protocol/store/replay.test.ts. Release 0.6.0 encodes and applies every entry.
+// usage: node scripts/record-replay.mjs DIR, where DIR is a built checkout of that release. Build this checkout first.
+import assert from 'node:assert/strict'
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { gzipSync } from 'node:zlib'
+
+const root = join(import.meta.dirname, '..')
+const dist = resolve(process.argv[2] ?? '', 'dist')
+const load = (path) => import(pathToFileURL(join(dist, path)))
+assert.equal((await load('lib/base/version.js')).releaseVersion, '0.6.0', 'name a built checkout of release 0.6.0')
+const replay = 'test/protocol/store/replay.js'
+cpSync(join(root, 'dist', replay), join(dist, replay))
+const { replayDirectory, replayEntries } = await load(replay)
+const { applyCommand, decodeCommand, encodeCommand, Tables } = await load('lib/protocol/store/index.js')
+const { decide } = await load('lib/protocol/store/nouns/service/decide.js')
+const { found, node, put } = await load('test/protocol/store/harness.js')
+const { history } = await load('test/protocol/store/history.js')
+
+const [a, b, id] = ['node00000001', 'node00000002', 'service00001']
+const mounts = [{ type: 'volume', source: 'data', target: '/data' }]
+const spec = (version) => ({ name: 'web', task: { image: `web:${version}`, mounts } })
+const placed = [
+  { op: 'service.create', id, spec: spec(1) },
+  { op: 'tasks.create', service: id, specVersion: 1, slotFrom: 1, slotTo: 1, desired: 'running' },
+  { op: 'tasks.assign', tasks: [1], nodes: [a] },
+]
+/** Stores the verdict on the first version. */
+const update = { op: 'service.update', id, spec: spec(2) }
+const observe = (state, message) => ({ op: 'tasks.observe', updates: [{ task: 1, state, message }] })
+
+// Each list includes near misses, because 0.6.0 matches some messages exactly and others by prefix.
+const exits = [
+  'exited with 1',
+  'stopped before it started',
+  'stopped before it started; more',
+  'assigned node no longer meets constraints',
+  'assigned node no longer meets constraints; more',
+  'the peer restarted',
+  'the peer restarted; more',
+  'the peer stopped',
+  'the peer stopped; more',
+  'its Docker engine stopped or restarted',
+  'its Docker engine stopped or restarted; more',
+  'node a is gone',
+  'node a is gone, more',
+  'evicted: no memory',
+]
+const probes = [
+  '',
+  'starting',
+  'starting; its health check allows 60 s',
+  'fails its health check',
+  'fails its health check: its program has exited',
+  'not ready',
+  'not ready: 503',
+  'not ready: refused',
+  'not started yet: pulling',
+  'not started yet: no node',
+]
+const departures = ['stopped', 'stopped; its containers keep running', 'left the cluster', 'its process died', 'silent', '']
+
+const logs = []
+for (const level of [4, 6]) await recordTasks(level)
+for (const level of [1, 2, 3, 4, 5, 6]) await recordNodesAndRequests(level)
+await recordTransfers()
+const operations = history.filter(({ op }) => !op.startsWith('cluster.')).map((op) => ({ ...op, mayFail: true }))
+await record(
+  6,
+  'every operation twice',
+  operations.flatMap((op) => [op, op]),
+)
+await record(6, 'every operation in reverse order', operations.toReversed())
+
+const directories = {}
+for (const name of [...[1, 2, 3, 4, 5, 6].map((n) => `format-${n}`), ...[4, 5, 6].map((n) => `written-by-0.${n}.0.tgz`)]) {
+  const scratch = mkdtempSync(join(tmpdir(), 'skein-replay-'))
+  directories[name] = await replayDirectory(join(root, 'test/data', name), scratch)
+  rmSync(scratch, { recursive: true })
+}
+writeFileSync(join(root, 'test/data/replayed-by-0.6.0.json.gz'), gzipSync(JSON.stringify({ directories, logs })))
+console.log(`recorded ${logs.length} logs with ${logs.flatMap(({ entries }) => entries).length} entries`)
+
+async function recordTasks(level) {
+  for (const state of ['shutdown', 'failed', 'rejected', 'orphaned'])
+    for (const message of exits) await record(level, `task ${state}: ${message}`, [...placed, observe(state, message), update])
+  for (const state of ['starting', 'running'])
+    for (const first of probes) {
+      const changes = probes.flatMap((next) => [observe(state, next), observe(state, first)])
+      await record(level, `task ${state}: ${first}`, [...placed, observe(state, first), ...changes, update])
+    }
+  const progress = { op: 'tasks.progress', tasks: [1], message: 'pulling web:1' }
+  const waiting = [observe('preparing', 'waits for its data: missing'), progress]
+  await record(level, 'task on a removed node', [...placed, ...waiting, { op: 'node.remove', id: a }, update])
+}
+
+async function recordNodesAndRequests(level) {
+  const status = (state, message) => ({ op: 'node.status', id: a, state, message })
+  await record(
+    level,
+    'nodes leave or are lost',
+    departures.flatMap((message) => [status('down', message), status('ready', '')]),
+  )
+  const conflict = { ...put('key'), ifVersion: 'absent', requestId: 'refused', mayFail: true }
+  await record(level, 'reused request ids', [
+    ...[put('key'), put('key'), put('key', 'changed'), put('other'), { op: 'node.remove', id: b }].map((op) => ({
+      ...op,
+      requestId: 'accepted',
+    })),
+    conflict,
+    { op: 'kv.delete', key: 'key' },
+    conflict,
+    { ...conflict, key: 'other' },
+  ])
+}
+
+async function recordTransfers() {
+  const [from, to] = [a, b].map((node) => ({ node, nodeName: node }))
+  const bind = { op: 'volume.bind', name: 'data', node: a, hasData: true }
+  const move = { op: 'transfer.begin', id: 't', kind: 'move', names: ['data'], parts: [{ source: 'data' }], from, to }
+  const upload = { op: 'spare.upload', id: 'u', name: 'data', to: from }
+  const restore = (saved) => [
+    upload,
+    { ...upload, sizeBytes: 1 },
+    {
+      ...move,
+      kind: 'restore',
+      spare: 'u',
+      to: from,
+      parts: [{ source: 'data', overwrites: true }],
+      safeguards: { isStaged: false, saved },
+    },
+  ]
+  const sync = { op: 'transfer.step', id: 't', from: 'preparing', to: 'syncing' }
+  const endLeg = (pass) => ({ op: 'transfer.endLeg', id: 't', pass, sizeBytes: 1 })
+  const finish = { op: 'transfer.finish', id: 't', pass: 1, marks: {} }
+  const refused = [bind, { ...move, id: 'second' }, { ...finish, pass: 9 }].map((op) => ({ ...op, mayFail: true }))
+  await record(6, 'move', [bind, move, sync, ...refused, finish, bind])
+  await record(6, 'copy of a volume that is bound again', [bind, { ...move, kind: 'copy' }, sync, bind])
+  await record(6, 'copy that cannot begin', [bind, { ...move, kind: 'copy', failure: 'no node' }])
+  for (const as of ['failed', 'cancelled'])
+    for (const delay of ['', 'the node is down'])
+      for (const reason of ['', 'the disk is full']) {
+        const stop = (pass) => [
+          { op: 'transfer.report', id: 't', pass, reason: delay },
+          { op: 'transfer.abandon', id: 't', as, reason },
+        ]
+        const name = `${as} with "${reason}" after "${delay}"`
+        await record(6, `move ${name}`, [bind, move, sync, ...stop(1)])
+        await record(6, `restore ${name}`, [bind, ...restore([]), sync, ...stop(1)])
+        await record(6, `revertible restore ${name}`, [bind, ...restore(['data']), sync, endLeg(1), ...stop(2), endLeg(3)])
+      }
+}
+
+/** Each step is one entry, a second after the previous one. It must succeed unless it has `mayFail`. */
+async function record(level, name, steps) {
+  const tables = new Tables()
+  const entries = []
+  const append = (ops, requestId = `r${entries.length}`) => {
+    const entry = encodeCommand({ requestId, atMs: 1_700_000_000_000 + entries.length * 1_000, by: 'leader', ops })
+    entries.push(Buffer.from(entry).toString('hex'))
+    return applyCommand(tables, decodeCommand(entry), entries.length, 1).outcome
+  }
+  assert(append([found, ...(level > 1 ? [{ op: 'cluster.level', level }] : []), ...node(a), ...node(b)]).ok)
+  for (const { requestId, mayFail, ...op } of steps) {
+    const outcome = append(decided(tables, op), requestId)
+    assert(outcome.ok || mayFail, `${name}: ${op.op}: ${outcome.message}`)
+  }
+  logs.push({ name: `level ${level}: ${name}`, entries, digest: await replayEntries(entries, 'memory') })
+}
+
+/** An operation that the leader would refuse is logged as it is, so that apply refuses it and remembers the error. */
+function decided(tables, op) {
+  try {
+    return decide(tables, [op])
+  } catch {
+    return [op]
+  }
+}
