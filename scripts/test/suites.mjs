@@ -10,6 +10,21 @@ const mutants = ['raft/mutants', 'lab/sim/mutants', 'lab/grader/mutants', 'pairs
 
 const restoreKills = ['source', 'target', 'leader'].map((victim) => `system/restore-kills/all-${victim}`)
 
+/** Expensive files that run only before a release. Each comment names what covers the same feature in CI. */
+const coveredInCi = [
+  'drill/drill', // system/shop-tutorial, system/rebuild/shop and drill/simulated
+  'system/voting-app', // system/engine/builds and system/engine/travel
+  'system/kubernetes-service', // system/kubernetes-driver
+  'system/traffic/black-friday', // cluster/traffic/autoscale
+  'cluster/second-release', // cluster/mixed-releases and cluster/old-managers
+  'cluster/apps/coordination-chaos', // cluster/apps/coordination and features/coordination/chaos
+  'cluster/apps/adapters-oldest', // cluster/apps/adapters
+  'cluster/roles-kill', // cluster/roles
+  'control/dispatcher/leader-change', // cluster/leader-change
+  'overlay/gossip/large', // overlay/gossip/comparison
+  'cluster/services/deployments', // cluster/founding and cluster/in-memory
+]
+
 /** The suites that name their files. */
 const named = {
   system: ['system/', 'drill/drill'],
@@ -19,6 +34,7 @@ const named = {
   release: [
     ...moreSeeds,
     ...mutants,
+    ...coveredInCi,
     'pairs/all/',
     'deploys/more-seeds',
     'system/dashboard-many-logs',

@@ -11,7 +11,7 @@ import { previousRelease, projectDir } from './site/software.js'
 
 const dockerd = process.env.SKEIN_TEST_DOCKERD
 const skip =
-  drillObstacle() ?? (dockerd === undefined && 'needs an engine with containerd’s store: npm run test:system -- --engine DIR')
+  drillObstacle() ?? (dockerd === undefined && 'needs an engine with containerd’s store: npm run test:release -- --engine DIR')
 // The hosts install the previous release too. Building it must not count against the timeout.
 if (!skip) lacksRelease(previousRelease)
 const timeout = 580_000
@@ -19,7 +19,7 @@ t.setTimeout(timeout)
 
 t.test('the shop keeps its five promises through the fixed steps', { skip, timeout }, async (t) => {
   const main = fileURLToPath(new URL('main.js', import.meta.url))
-  // Builds would add to CI's longest test, and test/system/engine/travel proves them.
+  // Builds would add to an already long test, and test/system/engine/travel proves them.
   const flags = ['--pushed', '--steps', join(projectDir, 'test', 'drill', 'ci.steps'), '--engine', dirname(dockerd ?? '')]
   const drill = spawn(process.execPath, [main, ...flags])
   const [story, errors, [code]] = await Promise.all([text(drill.stdout), text(drill.stderr), once(drill, 'close')])
