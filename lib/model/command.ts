@@ -7,6 +7,11 @@ import type { AuditFacts } from './tenants/audit.js'
 export interface CommandHead {
   /** Makes retries safe. A command whose id was applied recently returns the first outcome and changes nothing. */
   readonly requestId: string
+  /**
+   * The first identifies the request's method and target. Any others stand for other names of that target, which a retry may use.
+   * A different request with the same id is rejected. Needs level 7.
+   */
+  readonly fingerprints?: readonly number[]
   /** The leader's time when it proposed the command (see `protocol/store/leader-time`). Apply reads no local clock. */
   readonly atMs: number
   /** The leader's wall clock, in commands that check certificate expiry. Needs level 3. Default: `atMs`. */
@@ -20,6 +25,8 @@ export interface CommandHead {
   /** Added to the audit trail if the command succeeds, so that no change is stored without its entry. Needs level 5. */
   readonly audit?: AuditFacts
 }
+
+export type RequestIdentity = Pick<CommandHead, 'requestId' | 'fingerprints'>
 
 export interface TaskObservation extends TaskStatus {
   readonly task: number

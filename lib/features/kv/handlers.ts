@@ -11,6 +11,7 @@ import { defaultNamespace, inNamespace, type Visibility } from '../../model/tena
 import type { kvVerbs } from '../../protocol/contract/apps/kv.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import { type Params, unknownOutcome, type Verb } from '../../protocol/contract/control.js'
+import { fingerprintsOf } from '../../protocol/contract/fingerprint.js'
 import type { Op } from '../../protocol/store/command.js'
 import { namespacesSeen } from '../../protocol/store/nouns/namespace/queries.js'
 import type { Store } from '../../protocol/store/store.js'
@@ -58,7 +59,7 @@ export function kvHandlers(store: Store, writer: Writer): Handlers<keyof typeof 
         ...(expiresAtMs !== undefined && { expiresAt: new Date(store.time.onWallClock(expiresAtMs)) }),
       }
     },
-    'kv.transaction': async (changes, context) => await submit(transactionOps(changes), context),
+    'kv.transaction': async (changes, context) => await submit(transactionOps(changes), asPutIfOne(changes, context)),
     'kv.increment': (params, context) => resultOf({ op: 'kv.increment', ...params }, context),
     'kv.touch': async (params, context) => (await resultOf({ op: 'kv.touch', ...params }, context)) === 1,
     'kv.put': (params, context) => submit([{ op: 'kv.put', ...params }], context),
@@ -66,7 +67,11 @@ export function kvHandlers(store: Store, writer: Writer): Handlers<keyof typeof 
       // Without the signal: aborting cannot undo a proposal, and Node warns of so many listeners.
       const { signal: _, ...shared } = context
       const submitted = puts.map(([id, key, value]) =>
-        submit([{ op: 'kv.put', key, value }], { ...shared, requestId: requestIdIn(store.view(), context.namespace, id) }),
+        submit([{ op: 'kv.put', key, value }], {
+          ...shared,
+          requestId: requestIdIn(store.view(), context.namespace, id),
+          fingerprints: fingerprintsOf('kv.put', { key, value }),
+        }),
       )
       return answersOf('kv.puts', await Promise.allSettled(submitted), context)
     },
@@ -82,6 +87,14 @@ export function kvHandlers(store: Store, writer: Writer): Handlers<keyof typeof 
       return { items: items.map(presentKey), version: store.view().version, stale: false, more }
     },
   }
+}
+
+/** Clients send a put with a lifetime as a transaction. The lifetime is payload, so the request still counts as a put. */
+function asPutIfOne({ writes }: Transaction, context: CallContext): CallContext {
+  const [only] = writes
+  if (writes.length > 1 || only?.value === undefined || (only.ttlMs ?? only.lease) === undefined) return context
+  const ofPut = fingerprintsOf('kv.put', { key: only.key, value: only.value })
+  return { ...context, fingerprints: [...ofPut, ...(context.fingerprints ?? [])] }
 }
 
 function* keysSeen(

@@ -17,7 +17,10 @@ export interface Call {
   readonly signal?: AbortSignal | undefined
   /** Milliseconds from now that the call may take, at most an hour. Default 10,000. */
   readonly deadlineMs?: number | undefined
-  /** Makes a write safe to repeat: the same id gives the first outcome. At most 128 characters. Default: a new id. */
+  /**
+   * Makes a write safe to repeat: the same id, method and target give the first outcome. From feature level 7, a call with another
+   * method or target is carried out, or rejected with ERR_SKEIN_INVALID_OPTION. At most 128 characters. Default: a new id.
+   */
   readonly requestId?: string | undefined
 }
 

@@ -62,8 +62,15 @@ interface Read<Params, Result> {
 }
 
 /** A write needs a quorum. If its answer is lost, its outcome is unknown. */
-interface Write {
+interface Write<Params> {
   readonly effect: 'write'
+  /**
+   * The parameters that name what the write acts on, and those that select one of several public methods. A request id that is
+   * reused with another verb or target is rejected. Empty if there is only one such object, or the call names none.
+   *
+   * Its fingerprint is stored, so a target cannot change once it is released: retries across the upgrade would be rejected.
+   */
+  readonly target: readonly (keyof Params & string)[] | { of(params: Params): readonly unknown[] }
   readonly stale?: never
   /** The leader proposes it at once. Cancelling cannot undo a proposal, so the call saves the cost of a signal. */
   readonly isBrief?: true
@@ -95,7 +102,8 @@ interface Returns<Result> {
 }
 
 /** The traits of any verb, whatever its types. */
-export type Traits = Common<v.GenericSchema, AnyParams, unknown> & (Read<AnyParams, object> | Write | Stream<unknown, unknown>)
+export type Traits = Common<v.GenericSchema, AnyParams, unknown> &
+  (Read<AnyParams, object> | Write<AnyParams> | Stream<unknown, unknown>)
 
 interface AnyParams {
   readonly [name: string]: unknown
@@ -121,7 +129,7 @@ type Of<Schema extends v.GenericSchema> = Checked<v.InferOutput<Schema>>
 
 export function verb<Schema extends v.GenericSchema, Result, Effect extends Traits['effect']>(
   declaration: { readonly effect: Effect } & Common<Schema, NoInfer<Of<Schema>>, Result> &
-    NoInfer<Read<Of<Schema>, Result> | Write | Stream<Of<Schema>, Result>>,
+    NoInfer<Read<Of<Schema>, Result> | Write<Of<Schema>> | Stream<Of<Schema>, Result>>,
 ): Declaration<Of<Schema>, Result, Effect> {
   return declaration
 }

@@ -22,19 +22,19 @@ export interface Applied {
 
 /**
  * Applies one committed command atomically at raft index `index`. If an operation is refused, the outcome gives the reason.
- * A `requestId` among the last `requestsKept` returns its first outcome and changes nothing.
+ * A `requestId` among the last `requestsKept` changes nothing: a retry gets the first outcome, and another request is rejected.
  * @throws {SkeinBug} only when our own invariants are broken
  */
 export function applyCommand(tables: Tables, command: StoreCommand, index: number, term = 0): Applied {
   tables.version = index
-  const known = tables.outcomeOf(command.requestId)
+  const known = tables.outcomeOf(command.requestId, command.fingerprints)
   if (known !== undefined) return { outcome: known, changes: [] }
   const draft = new Draft(tables, index, command, term)
   const outcome = attempt(draft, command.ops)
   const changes = draft.changes()
   if (outcome.ok) recordEvents(draft, command)
   if (outcome.ok && command.audit !== undefined) addToAudit(draft, command.audit)
-  remember(tables, command.requestId, outcome)
+  remember(tables, command, outcome)
   return { outcome, changes }
 }
 
@@ -50,10 +50,10 @@ function attempt(draft: Draft, ops: readonly Op[]): Outcome {
   }
 }
 
-function remember(tables: Tables, id: string, outcome: Outcome): void {
+function remember(tables: Tables, { requestId: id, fingerprints }: StoreCommand, outcome: Outcome): void {
   const { counters, cluster } = tables
   // Do not store the message. Releases may word it differently, and their tables would diverge.
   const kept = outcome.ok || levelOf(cluster) < 2 ? outcome : { ...outcome, message: '' }
-  tables.write({ kind: 'request', key: counters.requests % requestsKept, record: { id, outcome: kept } })
+  tables.write({ kind: 'request', key: counters.requests % requestsKept, record: { id, outcome: kept, fingerprints } })
   tables.write({ kind: 'counters', key: '', record: { ...counters, requests: counters.requests + 1 } })
 }

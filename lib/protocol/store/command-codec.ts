@@ -2,7 +2,7 @@
 
 import { SkeinError } from '../../base/errors.js'
 import { decode, encode } from '../../base/wire/codec.js'
-import { array, number, object, optional, read, refine, string } from '../../base/wire/decode.js'
+import { array, natural, number, object, optional, read, refine, string } from '../../base/wire/decode.js'
 import { opReader, type StoreCommand } from './command.js'
 import { auditFacts } from './nouns/audit/ops.js'
 
@@ -32,6 +32,7 @@ const requestId = refine(string, (id, path) => {
 
 const commandReader = object({
   requestId,
+  fingerprints: optional(array(natural)),
   atMs: number,
   wallMs: optional(number),
   by: string,

@@ -16,6 +16,7 @@ import { type Op, operationOf, type StoreCommand } from './command.js'
 import { decodeCommand, encodeCommand } from './command-codec.js'
 import { LeaderTime } from './leader-time.js'
 import { isLevelReached, levelReached } from './level-reached.js'
+import { fingerprintsLevel } from './nouns/request/rows.js'
 import { decide } from './nouns/service/decide.js'
 import type { Row, RowKind } from './rows.js'
 import { snapshotInTurns, tablesFromChunks } from './snapshot.js'
@@ -43,6 +44,8 @@ export interface StoreOptions {
 export interface SubmitOptions {
   /** Reusing an id makes a retry safe. Default: a new id. */
   readonly requestId?: string
+  /** See `CommandHead.fingerprints`. */
+  readonly fingerprints?: readonly number[] | undefined
   /** See `CommandHead.by`. */
   readonly by: string
   /** See `CommandHead.who`. */
@@ -193,7 +196,8 @@ export class Store implements AsyncDisposable {
       // A refusal or no-op may rest on stale tables: commands may be in flight, or this leader may be deposed. Commit an empty
       // command, then decide again.
       await this.#submit([], { ...options, requestId: makeId(this.#random) })
-      const answered = options.requestId === undefined ? undefined : this.#tables.outcomeOf(options.requestId)
+      const answered =
+        options.requestId === undefined ? undefined : this.#tables.outcomeOf(options.requestId, options.fingerprints)
       if (answered?.ok === true) return answered
       decided = decide(this.#tables, ops)
     }
@@ -202,9 +206,14 @@ export class Store implements AsyncDisposable {
 
   async #submit(ops: readonly Op[], options: SubmitOptions): Promise<Accepted> {
     const { requestId = makeId(this.#random), by, deadlineMs = 10_000, signal } = options
-    const command: StoreCommand = { requestId, ...this.time.stamp(ops, levelOf(this.#tables.cluster)), by, ops }
-    const who = (ops[0] && operationOf(ops[0]).isAnonymous) || levelOf(this.#tables.cluster) < 3 ? undefined : options.who
-    const audit = ops.length === 0 || levelOf(this.#tables.cluster) < auditLevel ? undefined : options.audit
+    const level = levelOf(this.#tables.cluster)
+    const stamp = this.time.stamp(ops, level)
+    const fingerprints = level < fingerprintsLevel ? undefined : options.fingerprints
+    const command: StoreCommand = fingerprints?.length
+      ? { requestId, fingerprints, ...stamp, by, ops }
+      : { requestId, ...stamp, by, ops }
+    const who = (ops[0] && operationOf(ops[0]).isAnonymous) || level < 3 ? undefined : options.who
+    const audit = ops.length === 0 || level < auditLevel ? undefined : options.audit
     const named = who === undefined ? command : { ...command, who }
     const data = encodeCommand(audit === undefined ? named : { ...named, audit })
     if (this.#propose === undefined) {

@@ -16,7 +16,7 @@ export function clusterHandlers(
     status: async () => world.status(),
     invite: async ({ role }) => world.invite(role),
     'tokens.rotate': async ({ role }, context) => {
-      await once(context, () => world.rotateToken(role, context.requestId))
+      await once(context, () => world.rotateToken(role, context))
       return world.invite(role)
     },
     'ca.show': async (params, { principal }) => {
@@ -26,7 +26,7 @@ export function clusterHandlers(
       return { ...world.authority(params), ...(routes.length > 0 && { routes }) }
     },
     'ca.rotate': async (_, context) => {
-      await once(context, () => world.rotateRoot(context.requestId))
+      await once(context, () => world.rotateRoot(context))
       return world.authority()
     },
   }

@@ -16,6 +16,7 @@ import {
   unknownOutcome,
   type Verb,
 } from '../../../protocol/contract/control.js'
+import { fingerprintsOf } from '../../../protocol/contract/fingerprint.js'
 import { homeOf, type Principal } from '../../../protocol/contract/principal.js'
 import type { Status } from '../../../protocol/contract/status.js'
 import { refusalOfKey } from '../../../protocol/store/nouns/access-key/queries.js'
@@ -169,8 +170,9 @@ export class ControlServer implements ControlCaller {
     const visibility = visibilityOf(principal, head.namespace, verb)
     const audit = this.audit.entryOfChange(verb, params, { principal, namespace: visibility.namespace })
     const isClusterWide = visibility.seesAll ?? (head.namespace === undefined && homeOf(principal) === undefined)
+    const fingerprints = fingerprintsOf(verb, params)
     // A literal that begins with a spread and adds keys gets a new hidden class each time on Node 20.
-    const context = Object.assign({}, head, visibility, { principal, audit, isClusterWide })
+    const context = Object.assign({}, head, visibility, { principal, audit, isClusterWide, fingerprints })
     const handle = (own: CallContext) =>
       this.audit.before(verb, params, own)?.then(() => handler(params, own)) ?? handler(params, own)
     if (visibility.namespace === defaultNamespace || traitsOf(verb).stale === 'always') return handle(context)

@@ -15,6 +15,8 @@ export interface CallContext extends Visibility {
   readonly audit?: AuditFacts | undefined
   /** Makes a retried write apply exactly once. */
   readonly requestId: string
+  /** See `CommandHead.fingerprints`. */
+  readonly fingerprints?: readonly number[]
   readonly deadlineMs: number
   readonly signal?: AbortSignal
   /** The call is a write of this deploy or removal. */

@@ -12,6 +12,7 @@ import { stackLabel } from '../../../model/stacks/stack-label.js'
 import { hasEnded } from '../../../model/tasks/rollout.js'
 import { defaultNamespace, inNamespace, namespaceOf, type Visibility } from '../../../model/tenants/namespace.js'
 import { claimsOf, contest, yielding } from '../../../model/traffic/handover.js'
+import { fingerprintsOf } from '../../../protocol/contract/fingerprint.js'
 import type { List } from '../../../protocol/contract/objects.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { serviceVerbs } from '../../../protocol/contract/services.js'
@@ -109,7 +110,9 @@ export function serviceHandlers(world: ControlWorld, { submit, once }: Writer): 
         const job = preDeployJobOf(view(), service)
         const removals = (job ? [service, job] : [service]).map(({ id }) => removalOf(view(), id))
         const stack = context.deploy || isOneOff(service.spec) ? undefined : service.spec.labels?.[stackLabel]
-        return submit([...removals, ...stackOps(view(), 'stack.shrunk', stack, context)], context)
+        // A client that waits sends the service's id. Its retry finds no service, and sends the caller's reference instead.
+        const fingerprints = [ref, ...refsOf(service)].flatMap((each) => fingerprintsOf('services.remove', { ref: each }))
+        return submit([...removals, ...stackOps(view(), 'stack.shrunk', stack, context)], { ...context, fingerprints })
       }),
     'services.endpoints': async ({ ref }, context) => {
       const seen = within(view(), context)
@@ -122,6 +125,11 @@ export function serviceHandlers(world: ControlWorld, { submit, once }: Writer): 
       return list(endpoints(id).filter((each) => !each.announced && each.service === id))
     },
   }
+}
+
+/** The name, the id and the id's prefixes. */
+function refsOf({ id, spec }: ServiceRecord): readonly string[] {
+  return [spec.name, ...Array.from(id, (_, at) => id.slice(0, at + 1))]
 }
 
 /** Takes from the holders what `spec` wants. A holder that has none of it stays as it is. */

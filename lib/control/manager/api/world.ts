@@ -2,6 +2,7 @@
 
 import type { Clock } from '../../../base/clock.js'
 import type { Logger } from '../../../base/logger.js'
+import type { RequestIdentity } from '../../../model/command.js'
 import type { Node as NodeRecord, NodeRole } from '../../../model/nodes/node.js'
 import type { Task as TaskRecord } from '../../../model/tasks/task.js'
 import type { CertificateAuthority } from '../../../protocol/contract/authority.js'
@@ -58,9 +59,9 @@ export interface ControlWorld extends LiveFacts {
   invite(role: NodeRole): string
   /** This manager's own address comes first. */
   managerAddresses(): readonly string[]
-  rotateToken(role: NodeRole, requestId: string): Promise<void>
+  rotateToken(role: NodeRole, request: RequestIdentity): Promise<void>
   authority(o?: { readonly certificates?: boolean }): CertificateAuthority
-  rotateRoot(requestId: string): Promise<void>
+  rotateRoot(request: RequestIdentity): Promise<void>
   /** Encrypts a secret's value so that only managers can read it. */
   sealSecret(id: string, data: Uint8Array): Uint8Array
   /** Decrypts a secret. @throws {SkeinError} ERR_SKEIN_CORRUPT */

@@ -21,7 +21,7 @@ export function writerOf(store: Store): Writer {
     submit: (ops, context) =>
       store.submit(fenced(store.view(), ops, context), submissionOf(context)).then(({ version }) => version),
     async once(context, act) {
-      const outcome = store.view().outcomeOf(context.requestId)
+      const outcome = store.view().outcomeOf(context.requestId, context.fingerprints)
       if (outcome?.ok === false) throw refusalOf(outcome)
       if (outcome === undefined) await act()
       return null
@@ -30,8 +30,8 @@ export function writerOf(store: Store): Writer {
 }
 
 /** The log records the node that a caller acts as, and the caller's name for events. */
-export function submissionOf({ principal, requestId, deadlineMs, signal, audit }: CallContext) {
-  return { requestId, by: principal.node ?? 'client', who: principal.name, deadlineMs, signal, audit }
+export function submissionOf({ principal, requestId, fingerprints, deadlineMs, signal, audit }: CallContext) {
+  return { requestId, fingerprints, by: principal.node ?? 'client', who: principal.name, deadlineMs, signal, audit }
 }
 
 export function callerName(view: View, { principal: { name = '' } }: CallContext): string {

@@ -1,6 +1,7 @@
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { below, type Random } from '../../../base/random.js'
 import { type Cluster, isRefused, refusedNodes } from '../../../model/cluster.js'
+import type { RequestIdentity } from '../../../model/command.js'
 import type { Access, NodeCertificate } from '../../../model/nodes/access.js'
 import { type Keyring, rotationDueInMs } from '../../../model/nodes/keyring.js'
 import type { Node, NodeRole } from '../../../model/nodes/node.js'
@@ -235,8 +236,8 @@ export class JoinServer implements JoinApi {
   }
 
   /** Replaces the token's secret. The old secret is refused from now on. */
-  async rotateToken(role: NodeRole, requestId?: string): Promise<void> {
-    await this.#changeAccess((access) => rotateToken(access, this.#authority(), role, this.#world.random), requestId)
+  async rotateToken(role: NodeRole, request?: RequestIdentity): Promise<void> {
+    await this.#changeAccess((access) => rotateToken(access, this.#authority(), role, this.#world.random), request)
   }
 
   /**
@@ -244,8 +245,8 @@ export class JoinServer implements JoinApi {
    * locks itself out.
    * @throws {SkeinError} ERR_SKEIN_PRECONDITION while a rotation is under way
    */
-  async rotateRoot(requestId?: string): Promise<void> {
-    await this.#changeAccess((access) => addRoot(access, this.#authority(), this.#world.random), requestId)
+  async rotateRoot(request?: RequestIdentity): Promise<void> {
+    await this.#changeAccess((access) => addRoot(access, this.#authority(), this.#world.random), request)
   }
 
   /** Retires the roots that no live node needs. */
@@ -254,10 +255,13 @@ export class JoinServer implements JoinApi {
     if (rotationStep(access, this.#world.store.view().nodes()).type === 'retire') await this.#changeAccess(retireRoots)
   }
 
-  async #changeAccess(change: (access: Access) => Access | Promise<Access>, requestId?: string): Promise<void> {
+  async #changeAccess(change: (access: Access) => Access | Promise<Access>, request?: RequestIdentity): Promise<void> {
     const { access, version } = this.#cluster()
     const ops = [{ op: 'cluster.access', access: await change(access), ifVersion: version }] as const
-    await this.#world.store.submit(ops, { by: 'leader', ...(requestId !== undefined && { requestId }) })
+    await this.#world.store.submit(ops, {
+      by: 'leader',
+      ...(request && { requestId: request.requestId, fingerprints: request.fingerprints }),
+    })
   }
 
   /** Lists nodes being promoted and current managers. A node that crashed before the answer may not know it is a manager. */

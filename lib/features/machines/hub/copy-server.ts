@@ -7,6 +7,7 @@ import type { MachineAnswer } from '../../../protocol/contract/apps/machines.js'
 import type { CallHead } from '../../../protocol/contract/call.js'
 import { countdown, invalidOption } from '../../../protocol/contract/call-options.js'
 import { unknownOutcome } from '../../../protocol/contract/control.js'
+import { fingerprintsOf } from '../../../protocol/contract/fingerprint.js'
 import { type Accepted, refusalOf } from '../../../protocol/store/index.js'
 import { checkRoomForCommand, refuseFullTail } from '../../../protocol/store/nouns/machine/ops.js'
 import {
@@ -190,12 +191,13 @@ async function append(
     await world.linearizable(Math.max(left().deadlineMs, namingMs))
     if (store.view().outcomeOf(requestId) === undefined) throw error
   }
-  const outcome = store.view().outcomeOf(requestId)
+  const fingerprints = fingerprintsOf('machines.propose', proposal)
+  const outcome = store.view().outcomeOf(requestId, fingerprints)
   if (outcome?.ok === false) throw refusalOf(outcome)
   const { deadlineMs } = left()
   const { name, command: data, version } = proposal
   const op = { op: 'machine.append', name, data, ...(version !== undefined && { version }) } as const
-  return outcome ?? (await world.submit([op], { requestId, by, deadlineMs, signal }))
+  return outcome ?? (await world.submit([op], { requestId, fingerprints, by, deadlineMs, signal }))
 }
 
 /** Opens a new machine, and refuses a command that this copy could not apply. */

@@ -9,6 +9,7 @@ import type { CopyFault, MachineAnswer } from '../../../protocol/contract/apps/m
 import type { CallHead } from '../../../protocol/contract/call.js'
 import { countdown } from '../../../protocol/contract/call-options.js'
 import type { Params, Result } from '../../../protocol/contract/control.js'
+import { fingerprintsOf } from '../../../protocol/contract/fingerprint.js'
 import type { Accepted, Store } from '../../../protocol/store/index.js'
 import {
   type Candidate,
@@ -86,10 +87,12 @@ export class Router {
 
   /** Writes for the copy of another manager. */
   async write({ ops }: MachineCalls['write'][0], { requestId, deadlineMs, by = 'leader' }: CallHead): Promise<Accepted> {
+    const append = ops.find((op) => op.op === 'machine.append')
     // A manager that wakes from a pause must not add a command whose proposer has been refused since.
-    if (ops.some(({ op }) => op === 'machine.append') && !this.#delegated.has(requestId))
+    if (append !== undefined && !this.#delegated.has(requestId))
       throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'this manager no longer waits for the command', { leader: undefined })
-    return await this.#world.store.submit(ops, { requestId, deadlineMs, by })
+    const fingerprints = append && fingerprintsOf('machines.propose', { name: append.name, command: append.data })
+    return await this.#world.store.submit(ops, { requestId, fingerprints, deadlineMs, by })
   }
 
   /** See `MachineCalls.refresh`. */

@@ -9,6 +9,7 @@ import { asBytes, jobsPerCommand, type QueueJobState, type QueueRecord } from '.
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { queueVerbs } from '../../../protocol/contract/apps/queues.js'
 import type { Params } from '../../../protocol/contract/control.js'
+import { fingerprintsOf } from '../../../protocol/contract/fingerprint.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { namespacesSeen } from '../../../protocol/store/nouns/namespace/queries.js'
 import { emptyQueue } from '../../../protocol/store/nouns/queue/moves.js'
@@ -37,7 +38,9 @@ export function queueHandlers(world: QueueWorld): Handlers<keyof typeof queueVer
     presentQueue(record, store.view(), store.time.peek(), keeper()?.workersOf(nameKey(record)) ?? 0)
 
   const add = async (queue: string, { requestId, ...entry }: Params<'queues.add'>['entries'][number], context: CallContext) => {
-    const own = { ...context, requestId: requestIdIn(store.view(), context.namespace, requestId) }
+    // Each entry is a request of its own, and its retry may arrive in another batch.
+    const fingerprints = fingerprintsOf('queues.add', { queue, entries: [{ requestId, ...entry }] })
+    const own = { ...context, requestId: requestIdIn(store.view(), context.namespace, requestId), fingerprints }
     if (entry.jobs.length === 0 && entry.keys !== undefined) {
       // `queue.add` takes a list without a new job for a repetition, and would skip the keys.
       const ops = transactionOps(entry.keys).map((op) => ({ ...op, ...inNamespace(context.namespace) }))

@@ -210,10 +210,12 @@ export const offSiteVerbs = {
   /** Records a complete run that a client has written. */
   'backups.report': verb({
     ...writes,
+    target: ['name'],
     params: v.strictObject({ name: shortText, target: shortText, atMs: count, sizeBytes: count, saved: v.array(count) }),
   }),
   'backups.schedule': verb({
     ...writes,
+    target: [],
     params: v.strictObject({
       url,
       s3: v.strictObject({
@@ -230,8 +232,8 @@ export const offSiteVerbs = {
     }),
     hidden: 'key',
   }),
-  'backups.resume': verb({ ...writes, params: nothing }),
-  'backups.unschedule': verb({ ...writes, params: nothing }),
+  'backups.resume': verb({ ...writes, target: [], params: nothing }),
+  'backups.unschedule': verb({ ...writes, target: [], params: nothing }),
   'backups.list': verb({ ...reads, result: returns<readonly StoredRun[]>() }),
   'backups.status': verb({ ...reads, result: returns<BackupStatus>(), stale: 'marked', access: 'everybody', keyRole: 'viewer' }),
   /** The marker that this manager sees in a directory. Empty if it sees none. */

@@ -110,5 +110,6 @@ export const rebuildVerbs = {
     params: v.strictObject({ service: v.optional(shortText) }),
     result: returns<null>(),
     effect: 'write',
+    target: ['service'],
   }),
 }

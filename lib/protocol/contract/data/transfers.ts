@@ -169,11 +169,12 @@ export const feedBytesMax = 1024 * 1024
 
 /** @internal */
 export const transferVerbs = {
-  'volumes.move': verb({ ...begins, params: v.strictObject({ name, node: shortText }) }),
-  'volumes.moveBack': verb({ ...begins, params: v.strictObject({ name }) }),
-  'volumes.cancel': verb({ ...begins, params: v.strictObject({ name }) }),
+  'volumes.move': verb({ ...begins, target: ['name'], params: v.strictObject({ name, node: shortText }) }),
+  'volumes.moveBack': verb({ ...begins, target: ['name'], params: v.strictObject({ name }) }),
+  'volumes.cancel': verb({ ...begins, target: ['name'], params: v.strictObject({ name }) }),
   'volumes.restore': verb({
     ...begins,
+    target: ['name'],
     params: v.strictObject({ name, copy: maybe, to: maybe, force: v.boolean(), all: v.optional(v.boolean()) }),
   }),
   /** With `forExport`, the answer is null unless a task writes the data. */
@@ -182,6 +183,7 @@ export const transferVerbs = {
     params: v.strictObject({ name, to: maybe, forExport: v.boolean() }),
     result: returns<VolumeTransfer | null>(),
     effect: 'write',
+    target: ['name'],
   }),
   /** Begins to move all data off the node, in every namespace. The answer has the moves that are under way. */
   'volumes.evacuate': verb({
@@ -190,6 +192,7 @@ export const transferVerbs = {
     params: v.strictObject({ node: shortText }),
     result: returns<readonly VolumeTransfer[]>(),
     effect: 'write',
+    target: ['node'],
   }),
   'volumes.transfer': verb({
     ...forDeployers,
@@ -217,6 +220,7 @@ export const transferVerbs = {
     params: v.strictObject({ id: shortText }),
     result: returns<null>(),
     effect: 'write',
+    target: ['id'],
   }),
   /** Frames with the pieces of a tar archive. */
   'volumes.export': verb({
@@ -230,6 +234,7 @@ export const transferVerbs = {
     params: v.strictObject({ name, to: maybe, force: v.boolean() }),
     result: returns<string>(),
     effect: 'write',
+    target: ['name'],
   }),
   /** Frames with what the upload has already. The pieces of `volumes.feed` then begin at 0. */
   'volumes.inventory': verb({ ...streams, params: v.strictObject({ id: shortText }) }),
@@ -239,6 +244,7 @@ export const transferVerbs = {
     params: v.strictObject({ id: shortText, offset: v.pipe(v.number(), v.safeInteger()), data: bytesUpTo(feedBytesMax) }),
     result: returns<null>(),
     effect: 'write',
+    target: ['id'],
     audit: 'refusals',
   }),
   /** Called by the node `ref` before it writes a pass, or without `pass` before it deletes a spare copy. */

@@ -57,6 +57,7 @@ export const auditVerbs = {
     params: v.strictObject({ entries: v.array(entry) }),
     result: returns<null>(),
     effect: 'write',
+    target: [],
     access: 'managers',
     keyRole: 'none',
     audit: 'refusals',

@@ -140,12 +140,13 @@ export const problemVerbs = {
     }),
     result: returns<Webhook>(),
     effect: 'write',
+    target: [],
     hidden: 'url',
     ...ofAdmin,
   }),
   'webhook.get': verb({ params: nothing, result: returns<Webhook | null>(), effect: 'read', stale: 'refused', ...ofAdmin }),
-  'webhook.test': verb({ params: nothing, result: returns<null>(), effect: 'write', audit: 'always', ...ofAdmin }),
-  'webhook.remove': verb({ params: nothing, result: returns<null>(), effect: 'write', ...ofAdmin }),
+  'webhook.test': verb({ params: nothing, result: returns<null>(), effect: 'write', target: [], audit: 'always', ...ofAdmin }),
+  'webhook.remove': verb({ params: nothing, result: returns<null>(), effect: 'write', target: [], ...ofAdmin }),
   /** Managers without a leader ask each other, so that only one of them reports it. */
   'webhook.alarm': verb({
     params: nothing,

@@ -2,16 +2,20 @@
 
 import { anything, array, integer, natural, string } from '../../../../base/wire/decode.js'
 import type { Outcome } from '../../../../model/command.js'
-import { type Form, fields, text } from '../../forms.js'
+import { counts, type Form, fields, maybe, text } from '../../forms.js'
 import { kindOfRow, noun, type RowOf } from '../../noun.js'
 
 /** The number of recent outcomes kept. A retry within this many commands is not applied twice. */
 export const requestsKept = 32_768
 
+export const fingerprintsLevel = 7
+
 /** A recently applied command and its outcome. */
 export interface AnsweredRequest {
   readonly id: string
   readonly outcome: Outcome
+  /** See `CommandHead.fingerprints`. */
+  readonly fingerprints?: readonly number[] | undefined
 }
 
 const outcomeForm: Form<Outcome> = {
@@ -27,34 +31,47 @@ const outcomeForm: Form<Outcome> = {
   },
 }
 
-const requestForm = fields<AnsweredRequest>({ id: text, outcome: outcomeForm })
+const requestForm = fields<AnsweredRequest>({ id: text, outcome: outcomeForm, fingerprints: maybe(counts) }, 2)
 
 export const requests = noun({
   /** Key: the position in a ring. See `Counters.requests`. */
   kinds: { request: kindOfRow({ code: 8, key: natural, form: requestForm, backup: 'dropped' }) },
   open() {
     const ring: (AnsweredRequest | undefined)[] = []
-    const outcomes = new Map<string, Outcome>()
+    const byId = new Map<string, AnsweredRequest>()
     return {
       tables: {
         request: {
           get: (place) => ring[place],
           put(place, request) {
             const was = ring[place]
-            if (was !== undefined) outcomes.delete(was.id)
-            if (request !== undefined) outcomes.set(request.id, request.outcome)
+            if (was !== undefined) byId.delete(was.id)
+            if (request !== undefined) byId.set(request.id, request)
             ring[place] = request
           },
           rows: () => requestRows(ring.slice(0, requestsKept)),
         },
       },
       view: {
-        /** The outcome of this request, if it is among the last `requestsKept`. */
-        outcomeOf: (requestId: string) => outcomes.get(requestId),
+        /** The outcome of this request, if its id is among the last `requestsKept`. A rejection if another request used the id. */
+        outcomeOf(requestId: string, fingerprints?: readonly number[]): Outcome | undefined {
+          const first = byId.get(requestId)
+          return first === undefined || isRetryOf(first, fingerprints?.[0]) ? first?.outcome : reusedId(requestId)
+        },
       },
     }
   },
 })
+
+/** A request from before level 7 has no fingerprint. Its retry may come after the upgrade, so the id alone decides. */
+function isRetryOf({ fingerprints }: AnsweredRequest, fingerprint: number | undefined): boolean {
+  return fingerprints === undefined || fingerprint === undefined || fingerprints.includes(fingerprint)
+}
+
+function reusedId(requestId: string): Outcome {
+  const message = 'this requestId belongs to a different call, with another method or target; nothing was changed; use a new id'
+  return { ok: false, code: 'ERR_SKEIN_INVALID_OPTION', message, detail: { option: 'requestId', got: requestId } }
+}
 
 function* requestRows(ring: readonly (AnsweredRequest | undefined)[]): Generator<RowOf<'request', number, AnsweredRequest>> {
   for (let key = 0; key < ring.length; key++) {

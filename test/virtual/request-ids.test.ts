@@ -1,0 +1,102 @@
+import t from 'tap'
+import { createQueue } from '../../lib/features/queues/index.js'
+import { connect, eventually, startCluster, startPeer } from './support.js'
+
+const reused = { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option: 'requestId' } }
+const idle = (name: string) => ({ name, mode: { replicas: 0 }, task: { driver: 'inline', command: ['web'] } })
+const { client, managers } = await startCluster(t)
+
+t.test('a second key is not reported as revoked', async (t) => {
+  const call = { requestId: t.name }
+  for (const name of ['panel', 'laptop']) await client.access.create({ name, role: 'deployer' })
+  await client.access.revoke('panel', call)
+  await t.rejects(client.access.revoke('laptop', call), reused)
+  await t.resolves(client.access.revoke('panel', call), 'the rejection does not replace the first outcome')
+  await t.rejects(client.kv.put('panel', 'x', call), reused, 'another method')
+})
+
+t.test('a changed payload returns the first outcome', async (t) => {
+  const call = { requestId: t.name }
+  const version = await client.kv.put('colour', 'red', call)
+  t.equal(await client.kv.put('colour', 'blue', call), version)
+  t.equal(await client.kv.put('colour', 'blue', { ...call, ttlMs: 60_000 }), version)
+  t.equal(await client.kv.getText('colour'), 'red')
+})
+
+t.test('of concurrent puts with one id, one succeeds', async (t) => {
+  const call = { requestId: t.name }
+  const outcomes = await Promise.allSettled(Array.from({ length: 100 }, (_, at) => client.kv.put(`race/${at}`, 'x', call)))
+  t.equal(outcomes.filter(({ status }) => status === 'fulfilled').length, 1)
+})
+
+t.test('a batched put may be retried alone', async (t) => {
+  const put = (at: number) => client.kv.put(`batch/${at}`, 'x', { requestId: `batch-${at}` })
+  const versions = await Promise.all(Array.from({ length: 100 }, (_, at) => put(at)))
+  t.equal(await put(99), versions[99])
+})
+
+t.test('another namespace carries the request out', async (t) => {
+  const call = { requestId: t.name }
+  await client.namespaces.create({ name: 'shop' })
+  const shop = client.namespace('shop')
+  t.equal(await client.kv.increment('n', 1, call), 1)
+  t.equal(await shop.kv.increment('n', 5, call), 5)
+  await t.rejects(shop.kv.increment('m', 1, call), reused)
+})
+
+t.test('methods that share a verb are different requests', async (t) => {
+  await client.nodes.pause('m2', { requestId: 'node' })
+  await t.rejects(client.nodes.activate('m2', { requestId: 'node' }), reused)
+  await createQueue(client, 'mail').add(0)
+  await client.queues.pause('mail', { requestId: 'queue' })
+  await t.rejects(client.queues.resume('mail', { requestId: 'queue' }), reused)
+})
+
+t.test('the queue and the job are the target', async (t) => {
+  const call = { requestId: t.name, id: 'a' }
+  await createQueue(client, 'one').add(1, call)
+  await t.resolves(createQueue(client, 'one').add(2, call))
+  await t.rejects(createQueue(client, 'two').add(1, call), reused)
+  await t.rejects(createQueue(client, 'one').add(1, { ...call, id: 'b' }), reused)
+  t.equal(await client.queues.cancel('one', ['a'], { requestId: 'two steps', force: true }), 1)
+})
+
+t.test('a removal that waits can be retried', async (t) => {
+  const call = { requestId: t.name, wait: true }
+  for (const name of ['web', 'api']) await client.services.create(idle(name))
+  await client.services.remove('web', call)
+  await t.resolves(client.services.remove('web', call))
+  await t.rejects(client.services.remove('api', call), reused)
+  await t.rejects(client.services.scale('api', 1, call), reused)
+})
+
+t.test('a proposal is neither a removal nor a put', async (t) => {
+  const call = { requestId: t.name }
+  let sum = 0
+  const codec = { encode: (by: number) => Uint8Array.of(by), decode: ([by = 0]: Uint8Array) => by }
+  const counter = {
+    codec,
+    apply: (by: number) => (sum += by),
+    snapshot: () => [Uint8Array.of(sum)],
+    restore: async () => undefined,
+  }
+  const peer = await startPeer(t, { machines: { counter } })
+  await using other = await connect(await peer.invite('manager'))
+  const handle = await other.replicate('counter', { codec })
+  t.equal(await handle.propose(1, call), 1)
+  t.equal(await handle.propose(2, call), 1)
+  await t.rejects(other.machines.remove('counter', call), reused)
+  await t.rejects(other.kv.put('counter', 'x', call), reused)
+})
+
+t.test('requests are remembered across leader changes and restarts', async (t) => {
+  const call = { requestId: t.name }
+  await client.kv.increment('visits', 1, call)
+  for (const manager of managers) {
+    await manager.stop()
+    await manager.start()
+    await eventually('all managers respond', async () => manager.peer.status().quorum.reachable === 3)
+    t.equal(await client.kv.increment('visits', 1, call), 1)
+    await t.rejects(client.kv.increment('orders', 1, call), reused)
+  }
+})
