@@ -5,7 +5,17 @@
  * @module
  */
 
-export { type ErrorCode, type ErrorDetail, isSkeinError, type Logger, SkeinError } from './base/index.js'
+export {
+  type ConfChangeReason,
+  type ErrorCode,
+  type ErrorDetail,
+  isSkeinError,
+  type Logger,
+  type OtherClusterReason,
+  type PortInUseReason,
+  type PreconditionReason,
+  SkeinError,
+} from './base/index.js'
 export { writeBackup } from './features/backup/backup-file.js'
 export { listBackups, verifyBackup } from './features/backup/stored-runs.js'
 export type { DashboardOptions } from './model/dashboard-options.js'

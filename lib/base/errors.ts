@@ -1,6 +1,6 @@
 /**
  * Every error code of skein with the type of its `detail`. A definite failure and an unknown outcome have different codes.
- * `docs/reference/errors.md` is generated from these comments. `retry.ts` lists the codes that may be retried.
+ * `docs/reference/errors.md` is generated from these comments. `error-advice.ts` says which errors to retry.
  */
 export interface ErrorDetail {
   /** An option is missing, unknown, of a wrong type or out of range; the message names it and the remedy. */
@@ -22,8 +22,13 @@ export interface ErrorDetail {
   ERR_SKEIN_ALREADY_EXISTS: { readonly kind: string; readonly name: string }
   /** Someone else changed the object since the version you saw. `overtakenBy` names the caller of a later deploy. */
   ERR_SKEIN_VERSION_CONFLICT: { readonly expected: number; readonly current: unknown; readonly overtakenBy?: string }
-  /** The object cannot be changed or removed in its present state; the message says what to do first. */
-  ERR_SKEIN_PRECONDITION: { readonly what: string; readonly holder?: string }
+  /** The call cannot succeed in the present state. `reason` says why, and the message says what to do first. */
+  ERR_SKEIN_PRECONDITION: {
+    readonly what: string
+    readonly reason?: PreconditionReason
+    readonly name?: string
+    readonly holder?: string
+  }
   /** This peer does not lead; `leader` is the node id to ask, if known. */
   ERR_SKEIN_NOT_LEADER: { readonly leader: string | undefined; readonly address?: string }
   /** No majority of managers answers: the write was refused and has not happened. */
@@ -47,8 +52,8 @@ export interface ErrorDetail {
   ERR_SKEIN_UNREACHABLE: { readonly address: string }
   /** The link went down before the answer arrived. The request may or may not have been executed. */
   ERR_SKEIN_LINK_LOST: { readonly node: string }
-  /** The port to listen on is taken. */
-  ERR_SKEIN_PORT_IN_USE: { readonly address: string }
+  /** An address, a published port or a route's host is taken. */
+  ERR_SKEIN_PORT_IN_USE: { readonly address: string; readonly reason?: PortInUseReason }
   /** Another running process holds this data directory. */
   ERR_SKEIN_DIR_IN_USE: { readonly dir: string }
   /** A file of skein or a native module cannot be loaded, usually because a bundler left it out. The message has the remedy. */
@@ -58,7 +63,7 @@ export interface ErrorDetail {
   /** The data directory cannot be created, read or written. */
   ERR_SKEIN_DIR_UNUSABLE: { readonly dir: string }
   /** The data directory, or the other end of a link, belongs to another cluster. */
-  ERR_SKEIN_OTHER_CLUSTER: { readonly ours: string; readonly theirs: string }
+  ERR_SKEIN_OTHER_CLUSTER: { readonly ours: string; readonly theirs: string; readonly reason?: OtherClusterReason }
   /** A file under the data directory is damaged before its tail, or a backup was truncated or modified; the message names file, offset and remedy. */
   ERR_SKEIN_CORRUPT: { readonly file: string; readonly offset?: number }
   /** A disk, or the target of a backup, has failed or refused. If it is a peer's own disk, the peer stops because it cannot guarantee durability. */
@@ -138,10 +143,61 @@ export interface ErrorDetail {
   /** skein's files were replaced, as by `npm install`, while the process ran. Its tasks go on. Restart it. */
   ERR_SKEIN_REPLACED: Record<string, never>
   /** A Raft configuration change would be unsafe or is already under way. */
-  ERR_SKEIN_CONF_CHANGE: { readonly what: string }
+  ERR_SKEIN_CONF_CHANGE: { readonly what: string; readonly reason?: ConfChangeReason }
   /** The error happened on the other end and has no code of its own. */
   ERR_SKEIN_REMOTE: { readonly method: string }
 }
+
+/** The `detail.reason` of ERR_SKEIN_PRECONDITION. Later releases may add reasons. */
+export type PreconditionReason =
+  | 'starting'
+  | 'in-progress'
+  | 'interrupted'
+  | 'changed'
+  | 'held'
+  | 'build-limit'
+  | 'task-not-running'
+  | 'machine-not-ready'
+  | 'name-held'
+  | 'upgrade-required'
+  | 'unsupported'
+  | 'misconfigured'
+  | 'not-applicable'
+  | 'superseded'
+  | 'in-use'
+  | 'not-empty'
+  | 'quorum-at-risk'
+  | 'availability-at-risk'
+  | 'node-active'
+  | 'node-unavailable'
+  | 'node-not-removed'
+  | 'no-rollout'
+  | 'no-rollback'
+  | 'build-failed'
+  | 'engine-failed'
+  | 'image-unavailable'
+  | 'wrong-platform'
+  | 'credentials-rejected'
+  | 'data-unavailable'
+  | 'transfer-refused'
+  | 'transfer-failed'
+  | 'backup-incomplete'
+  | 'certificate-failed'
+  | 'webhook-failed'
+  | 'task-access-failed'
+  | 'machine-unavailable'
+  | 'wrong-value'
+  | 'commit-refused'
+  | 'result-lost'
+
+/** The `detail.reason` of ERR_SKEIN_PORT_IN_USE. Later releases may add reasons. */
+export type PortInUseReason = 'address-taken' | 'port-taken' | 'host-taken' | 'no-free-port'
+
+/** The `detail.reason` of ERR_SKEIN_OTHER_CLUSTER. Later releases may add reasons. */
+export type OtherClusterReason = 'directory' | 'peer' | 'unrecognized'
+
+/** The `detail.reason` of ERR_SKEIN_CONF_CHANGE. Later releases may add reasons. */
+export type ConfChangeReason = 'in-progress' | 'catching-up' | 'quorum-at-risk' | 'invalid'
 
 /** The `code` of a `SkeinError`. Programs should test it, and not the message. */
 export type ErrorCode = keyof ErrorDetail

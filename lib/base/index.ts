@@ -5,5 +5,14 @@
  * May import: nothing. Must never know: that this is a cluster.
  * @module
  */
-export { type ErrorCode, type ErrorDetail, isSkeinError, SkeinError } from './errors.js'
+export {
+  type ConfChangeReason,
+  type ErrorCode,
+  type ErrorDetail,
+  isSkeinError,
+  type OtherClusterReason,
+  type PortInUseReason,
+  type PreconditionReason,
+  SkeinError,
+} from './errors.js'
 export type { Logger } from './logger.js'

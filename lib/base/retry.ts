@@ -34,6 +34,10 @@ export function retryClassOf(error: unknown): RetryClass | undefined {
   return ruleOf(error)?.class
 }
 
+export function retryClassOfCode(code: ErrorCode): RetryClass | undefined {
+  return rules.get(code)?.class
+}
+
 /** True if the attempt failed because the other peer is gone or cannot be reached. */
 export function isDisconnect(error: unknown): boolean {
   return ruleOf(error)?.isDisconnect === true

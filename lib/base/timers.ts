@@ -44,7 +44,7 @@ export function requireRealTimers(): void {
   if (!hasFakes()) return
   const words =
     'fake timers were on when skein was imported, and hide the real ones; import skein first, and enable them afterwards'
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'timers' })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'timers', reason: 'misconfigured' })
 }
 
 /** As that of `node:timers/promises`. */

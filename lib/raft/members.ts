@@ -1,5 +1,5 @@
 /** Turns an operator's membership request into a single configuration change, or refuses it. Pure. */
-import { SkeinError } from '../base/errors.js'
+import { type ConfChangeReason, SkeinError } from '../base/errors.js'
 import type { ConfChangeSingle, ConfState, ProgressStatus, RaftId } from './core/index.js'
 
 export type MemberAct = 'addVoter' | 'addLearner' | 'promote' | 'demote' | 'remove'
@@ -25,7 +25,8 @@ export function isRaftId(id: unknown): id is RaftId {
  */
 export function planMember(act: MemberAct, id: RaftId, view: MembersView): ConfChangeSingle | undefined {
   const { conf } = view
-  if (conf.votersOutgoing.length > 0) throw refused(act, id, 'another change of members is under way; wait until it is done')
+  if (conf.votersOutgoing.length > 0)
+    throw refused(act, id, 'in-progress', 'another change of members is under way; wait until it is done')
   const [isVoter, isLearner] = [conf.voters.includes(id), conf.learners.includes(id)]
   switch (act) {
     case 'addVoter':
@@ -35,7 +36,7 @@ export function planMember(act: MemberAct, id: RaftId, view: MembersView): ConfC
       return { type: 'v', nodeId: id }
     case 'addLearner':
       if (isLearner) return undefined
-      if (isVoter) throw refused(act, id, 'it is a voter; demote it instead')
+      if (isVoter) throw refused(act, id, 'invalid', 'it is a voter; demote it instead')
       return { type: 'l', nodeId: id }
     case 'promote':
       if (isVoter) return undefined
@@ -68,6 +69,7 @@ function refuseIfBehind(id: RaftId, { progress, reachable }: MembersView): void 
   throw refused(
     'promote',
     id,
+    'catching-up',
     'it has not caught up, or does not answer; wait until status().progress shows it in StateReplicate',
   )
 }
@@ -77,18 +79,19 @@ function refuseLargerQuorum(id: RaftId, { conf, reachable }: MembersView): void 
   const [answering, wanted] = [reachable(conf.voters), conf.voters.length + 1]
   if (answering * 2 > wanted) return
   const why = `only ${answering} of the then ${wanted} voters would answer until it has caught up, which is no majority; addLearner() it first and promote() it later, or remove a dead one`
-  throw refused('addVoter', id, why)
+  throw refused('addVoter', id, 'quorum-at-risk', why)
 }
 
 function refuseLostQuorum(act: MemberAct, id: RaftId, { self, conf, reachable }: MembersView): void {
   const left = conf.voters.filter((voter) => voter !== id)
-  if (left.length === 0) throw refused(act, id, 'it is the only voter; add another one first')
+  if (left.length === 0) throw refused(act, id, 'quorum-at-risk', 'it is the only voter; add another one first')
   const answering = reachable(left)
   if (act === 'remove' && id === self) refuseSilentLeave(id, answering, conf.voters.length)
   if (answering * 2 > left.length) return
   throw refused(
     act,
     id,
+    'quorum-at-risk',
     `of the ${left.length} voters left only ${answering} would answer, which is no majority; start them, or remove a dead one`,
   )
 }
@@ -100,9 +103,9 @@ function refuseLostQuorum(act: MemberAct, id: RaftId, { self, conf, reachable }:
 function refuseSilentLeave(id: RaftId, answering: number, voters: number): void {
   if (answering * 2 > voters) return
   const why = `it leads, and the ${answering} other voters that answer could not elect another leader if they never heard of this; transferLeadership() first, then ask that one`
-  throw refused('remove', id, why)
+  throw refused('remove', id, 'quorum-at-risk', why)
 }
 
-function refused(act: MemberAct, id: RaftId, why: string): SkeinError<'ERR_SKEIN_CONF_CHANGE'> {
-  return new SkeinError('ERR_SKEIN_CONF_CHANGE', `${act} ${id}: ${why}`, { what: `${act} ${id}: ${why}` })
+function refused(act: MemberAct, id: RaftId, reason: ConfChangeReason, why: string): SkeinError<'ERR_SKEIN_CONF_CHANGE'> {
+  return new SkeinError('ERR_SKEIN_CONF_CHANGE', `${act} ${id}: ${why}`, { what: `${act} ${id}: ${why}`, reason })
 }

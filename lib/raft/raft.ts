@@ -334,6 +334,7 @@ export class Raft<C, R> implements AsyncDisposable {
     if (first === undefined) {
       throw new SkeinError('ERR_SKEIN_PRECONDITION', 'there is no other voter to hand leadership to; add one first', {
         what: 'transferLeadership',
+        reason: 'not-applicable',
       })
     }
     return rest.reduce((best, id) => (matchOf(id) > matchOf(best) ? id : best), first)

@@ -154,5 +154,8 @@ function refuseDamaged({ damage }: LogReport): void {
 }
 
 function nothingToRecover(dir: string, why: string): SkeinError<'ERR_SKEIN_PRECONDITION'> {
-  return new SkeinError('ERR_SKEIN_PRECONDITION', `${join(dir, 'log')}: nothing to recover: ${why}`, { what: 'recover' })
+  return new SkeinError('ERR_SKEIN_PRECONDITION', `${join(dir, 'log')}: nothing to recover: ${why}`, {
+    what: 'recover',
+    reason: 'not-applicable',
+  })
 }

@@ -1,4 +1,5 @@
 // The page of error codes, from the members of `ErrorDetail`.
+import { adviceOf, reasonsByCode } from '../../dist/lib/base/error-advice.js'
 import { generatedNote, pageOf, prose, table } from './markdown.mjs'
 import { commentOf } from './program.mjs'
 
@@ -13,6 +14,26 @@ try {
 }
 \`\`\``
 
+const retrying = [
+  '## When to retry',
+  table(
+    ['retry', 'what to do'],
+    [
+      [
+        'yes',
+        'This attempt changed nothing. Retry with backoff and the same `requestId`, unless you have stopped the peer or client yourself.',
+      ],
+      ['same id', 'A write may have been applied. Retry only with the same `requestId`.'],
+      [
+        'later',
+        'The obstacle usually passes by itself. Retry a limited number of times, with a new `requestId`, because a refusal may be remembered.',
+      ],
+      ['no', 'Fix the cause or change the request first, and use a new `requestId`.'],
+      ['by reason', 'See [the reasons](#reasons).'],
+    ],
+  ),
+]
+
 const requestIds = [
   '## Request ids',
   'A write with the `requestId`, method and target of an earlier write is a retry. It returns the first outcome, even if its payload has changed. The target is what the call names, such as a service, the keys that a transaction writes, or a queue and its job ids. Name it the same way in a retry.',
@@ -25,14 +46,24 @@ export function errorsPage(items, complain) {
     const { text } = commentOf(member)
     if (text === '') complain(`${member.name.text} has no description`)
     const fields = member.type.members?.flatMap(({ name }) => (name === undefined ? [] : [`\`${name.text}\``])) ?? []
-    return [`\`${member.name.text}\``, prose(text, 'errors.md'), fields.join(', ')]
+    return [`\`${member.name.text}\``, prose(text, 'errors.md'), adviceOf(member.name.text), fields.join(', ')]
   })
   return pageOf([
     '# Errors',
     generatedNote,
     'Every error of skein is a `SkeinError`. Its `code` says what went wrong, and its `detail` has the fields in the last column.',
     example,
-    table(['code', 'what it means', 'detail'], rows),
+    table(['code', 'what it means', 'retry', 'detail'], rows),
+    ...retrying,
+    '## Reasons',
+    'These codes have several causes, which `detail.reason` distinguishes. An error from a peer before 0.7.0 may have no reason, and later releases may add reasons. Do not retry in either case.',
+    ...Object.entries(reasonsByCode).flatMap(([code, reasons]) => [
+      `### ${code}`,
+      table(
+        ['reason', 'what it means', 'retry'],
+        Object.entries(reasons).map(([reason, [advice, meaning]]) => [`\`${reason}\``, meaning, advice]),
+      ),
+    ]),
     ...requestIds,
   ])
 }

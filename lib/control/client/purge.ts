@@ -54,5 +54,5 @@ async function unfinished({ call }: Calls, name: string, timeoutMs: number): Pro
 function refuseOlderManager(cause: unknown): never {
   if (!isSkeinError(cause, 'ERR_SKEIN_UNKNOWN_METHOD')) throw cause
   const words = 'a purge needs level 6, and a manager runs an earlier release; see skein level show'
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level' }, { cause })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' }, { cause })
 }

@@ -22,7 +22,7 @@ export function changedAt(file: string, offset: number, cause?: unknown): SkeinE
 export function ofNewerRelease(file: string, release: string | undefined): SkeinError<'ERR_SKEIN_PRECONDITION'> {
   const writer = release === undefined ? 'a newer release' : `skein ${release}`
   const words = `${file}: ${writer} wrote this backup, and this release (${releaseVersion}) does not understand it; restore it with ${writer} or a later one`
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'release' })
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'release', reason: 'upgrade-required' })
 }
 
 export function otherPassphrase(file: string): SkeinError<'ERR_SKEIN_LOCKED'> {

@@ -34,7 +34,10 @@ export async function* backup(
   await linearizable(leaderWaitMs)
   const { cluster, version: index } = store.view()
   if (cluster === undefined)
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', 'the cluster is still being founded; try again', { what: 'founding' })
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', 'the cluster is still being founded; try again', {
+      what: 'founding',
+      reason: 'starting',
+    })
   const services = new Map(Array.from(store.view().services(), (each) => [each.id, parkedForBackup(store.view(), each)]))
   const source = { cluster, index, rows: withServices(store.rows(), services), nowMs: clock.wallMs(), openSecret }
   // A blob that is lost for good must not prevent backups. The restore names it.

@@ -166,7 +166,8 @@ async function append(dir: string, { part, offset, data }: Request<'append'>): P
   const path = join(dir, part)
   await withFile(path, async (handle) => {
     const { size } = await handle.stat()
-    if (size < offset) throw new SkeinError('ERR_SKEIN_PRECONDITION', 'a part of the upload was lost', { what: 'transfer' })
+    if (size < offset)
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', 'a part of the upload was lost', { what: 'transfer', reason: 'interrupted' })
     if (size > offset) await handle.truncate(offset)
     await writeAt(dir, handle, offset, data)
   }).catch((error: unknown) => dropIfFull(path, error))

@@ -43,7 +43,7 @@ export function failureOf(what: string): (cause: unknown) => never {
   return (cause) => {
     if (isSkeinError(cause, 'ERR_SKEIN_UNKNOWN_METHOD')) {
       const words = `${what}: this needs every manager to understand level ${blobsLevel}; upgrade the managers, then try again`
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level' }, { cause })
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' }, { cause })
     }
     throw cause instanceof SkeinError ? new SkeinError(cause.code, `${what}: ${cause.message}`, cause.detail, { cause }) : cause
   }

@@ -65,7 +65,7 @@ export async function* fetchPieces(
     if (failures.length > 0 && failures.every(({ isLasting }) => isLasting)) throw damaged(blob, why)
     if (clock.now() - advancedAtMs >= stalledMs) {
       const words = `blob ${shortDigest(blob.digest)} cannot be fetched (${why}); bring its holders back, or deploy or push it again`
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'blob' })
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'blob', reason: 'data-unavailable' })
     }
     await pause(clock, retryMs, signal)
     signal.throwIfAborted()

@@ -99,11 +99,11 @@ async function write(port: BlobPort, source: Source, offset: number, length: num
   if ('pass' in source) return await source.pass(offset, length)
   const data = await source.read(offset, length)
   if (data.length === length) return await port('blobs.write', { digest: source.digest, offset, data })
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', 'it changed while it was sent; try again', { what: 'digest' })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', 'it changed while it was sent; try again', { what: 'digest', reason: 'changed' })
 }
 
 function interrupted(words: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'transfer' })
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'transfer', reason: 'interrupted' })
 }
 
 function sum(numbers: Iterable<number>): number {

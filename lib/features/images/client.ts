@@ -105,7 +105,10 @@ async function buildImage(calls: Calls, spec: BuildSpec, o: BuildOptions = {}): 
       if (end === undefined) continue
       const { digest, failure, saved } = end
       if (failure !== undefined)
-        throw new SkeinError('ERR_SKEIN_PRECONDITION', `building ${spec.image} on ${nodeName}: ${failure}`, { what: 'build' })
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', `building ${spec.image} on ${nodeName}: ${failure}`, {
+          what: 'build',
+          reason: 'build-failed',
+        })
       if (saved !== undefined) await storeBuild(calls, spec.image, build, saved, o)
       const isPushed = digest !== undefined
       return {

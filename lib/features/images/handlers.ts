@@ -92,7 +92,7 @@ export function imageHandlers(world: ControlWorld, { submit, once }: Writer): Ha
       const refusal = await checkLogin(engines, id, credentials, context.deadlineMs)
       if (refusal?.type === 'denied') {
         const words = `${id} refuses the login of ${username} (${refusal.why}); check the user name and the password`
-        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'login' })
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'login', reason: 'credentials-rejected' })
       }
       const key = loginIdOf(context.namespace, id)
       await submit([{ op: 'registry.login', id: key, username, sealed: world.sealSecret(key, toBytes(password)) }], context)
@@ -127,5 +127,5 @@ function builderOf(nodes: readonly Node[], asked: string): Node {
   const node = nodes.find(({ id }) => id === asked) ?? nodes.find(({ availability }) => availability === 'active')
   if (node !== undefined) return node
   const words = 'no ready node has a Docker engine to build with; start a peer on a machine that runs one'
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'engine' })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'engine', reason: 'engine-failed' })
 }

@@ -92,7 +92,10 @@ export async function findImagePin(
   const why =
     answer === undefined ? 'no engine answers' : refusalWords(registry, answer, store.view().registry(registry, namespace))
   if (pin === undefined && was !== undefined && isPinned(was) && !acceptMissingImage)
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', `${spec.name} was not changed: image ${image}: ${why}`, { what: 'image' })
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', `${spec.name} was not changed: image ${image}: ${why}`, {
+      what: 'image',
+      reason: 'image-unavailable',
+    })
   const digest = pin?.image?.split('@')[1]
   const holders = Object.entries(pin?.localImage?.ids ?? {}).flatMap(([node, id]) => (id === '' ? [] : node))
   const leavesDigest = holders.length > 0 && digestOfTag(image, [was?.image]) !== undefined

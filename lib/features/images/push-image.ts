@@ -28,7 +28,12 @@ export async function pushImage(calls: Calls, image: string, o: PushOptions = {}
     if (signal.aborted)
       throw new SkeinError('ERR_SKEIN_ABORTED', `image ${name}: the push was aborted`, { what: 'push' }, { cause })
     if (cause instanceof SkeinError && !isSkeinError(cause, 'ERR_SKEIN_UNREACHABLE')) return failureOf(`image ${name}`)(cause)
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', `image ${name}: ${messageOf(cause)}`, { what: 'engine' }, { cause })
+    throw new SkeinError(
+      'ERR_SKEIN_PRECONDITION',
+      `image ${name}: ${messageOf(cause)}`,
+      { what: 'engine', reason: 'engine-failed' },
+      { cause },
+    )
   }
   const step = { ...signalOf(o), deadlineMs: 60_000 }
   try {
@@ -40,7 +45,7 @@ export async function pushImage(calls: Calls, image: string, o: PushOptions = {}
     const platform = `${found.Os}/${found.Architecture}`
     if (o.platform !== undefined && fitOf(found, o.platform) !== 'exact') {
       const words = `image ${name}: wrong platform: it is built for ${platform}, not for ${o.platform}`
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'platform' })
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'platform', reason: 'wrong-platform' })
     }
     if (o.platform === undefined) await calls.call('images.fit', { name, platform }, step).catch(failureOfLevel(name))
     const saved = await saveImage(engine, name, tmpdir(), signal).catch(ofEngine)

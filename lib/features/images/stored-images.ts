@@ -54,7 +54,7 @@ export function storedImageHandlers(world: BlobVerbWorld, { submit, once }: Writ
         const users = tag === undefined || force ? [] : usersOf(store.view(), tag)
         if (users.length > 0) {
           const words = `image ${name} is in use by ${users.join(', ')}; remove or update those, or force the removal of the name`
-          throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'image in use' })
+          throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'image in use', reason: 'in-use' })
         }
         await submit([{ op: 'image.untag', ...inNamespace(context.namespace), name }], context)
       }),

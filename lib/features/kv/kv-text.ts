@@ -13,7 +13,7 @@ export function parsed<T>(key: string, text: string | undefined): T | undefined 
   } catch {
     // The parser's message quotes the value, which may be private.
     const words = `kv.getJson: the value of key ${key} is not JSON; write it with putJson, or read it with getText`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'json' })
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'json', reason: 'wrong-value' })
   }
 }
 

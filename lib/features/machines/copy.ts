@@ -331,7 +331,7 @@ export class Copy {
       return error
     }
     const words = `machine ${plainName(this.name)}: it was removed from the cluster; to begin anew, restart the managers with new objects`
-    return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'machine' })
+    return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'machine', reason: 'machine-unavailable' })
   }
 
   #late(timeoutMs: number): SkeinError {

@@ -89,7 +89,7 @@ async function read<T>(world: HandleWorld, name: string, look: () => T, o: ReadO
   if (copy === undefined || replica === undefined) {
     const why = replica === undefined ? 'this process is not a manager' : 'this manager has only the codec'
     const words = `machine ${name}: read needs a manager's own copy, and ${why}; use query(message), which the machine's query method answers`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'machine' })
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'machine', reason: 'unsupported' })
   }
   if (consistency === 'stale') return await copy.at(0, look, left())
   await replica.confirm(left())
@@ -113,7 +113,7 @@ async function ownResult(world: HandleWorld, name: string, index: number, wait: 
 /** A manager of an earlier release does not know the parameter. */
 function versionUnknown(name: string, cause: unknown): SkeinError {
   const words = `codec.version of machine ${name}: this needs every manager to understand level 5; upgrade the managers, then try again`
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level' }, { cause })
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' }, { cause })
 }
 
 function encodedCommand(name: string, codec: Codec<unknown>, command: unknown): Uint8Array {

@@ -46,7 +46,7 @@ export function problemHandlers(world: FeatureWorld, monitor: ProblemMonitor): H
       const failure = await monitor.test()
       if (failure === undefined) return null
       const words = `the webhook's test failed: ${failure}; check the URL, and that the managers reach it`
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'webhook' })
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'webhook', reason: 'webhook-failed' })
     },
     'webhook.alarm': () => monitor.alarm(),
   }

@@ -3,6 +3,7 @@ import { whenAborted } from '../../base/async/abort.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import type { NewJob } from '../../model/apps/queue.js'
+import { upgradedDetail } from '../../model/legacy-text/errors.js'
 import type { CallHead } from '../../protocol/contract/call.js'
 import type { Result } from '../../protocol/contract/control.js'
 import { callClockOf, type HolderWorld } from '../coordination/world.js'
@@ -182,6 +183,9 @@ function deliver(parts: readonly Pending[], answer: Result<'queues.add'>[number]
     }
     return []
   }
-  if (parts.length === 1) parts[0]?.settle({ error: new SkeinError(answer.code, answer.message, answer.detail) })
+  if (parts.length === 1)
+    parts[0]?.settle({
+      error: new SkeinError(answer.code, answer.message, upgradedDetail(answer.code, answer.message, answer.detail)),
+    })
   return parts.filter(({ state }) => state === 'sent').map((part) => Object.assign(part, { isAlone: true, state: 'unsent' }))
 }

@@ -207,7 +207,7 @@ export class Attempt {
     const label = `queue ${this.#world.queue}: commit`
     if (this.#phase === 'over' && (this.#aborted === undefined || this.#aborted.cause === 'over')) {
       const words = `${label}: the handler of job ${this.taken[0]} has already returned; await the work that calls commit`
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'attempt is over' })
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'attempt is over', reason: 'not-applicable' })
     }
     // A write also has the shape of a check, so `commit(writes)` would fail later as a conflict.
     if (changes.writes === undefined)

@@ -48,7 +48,11 @@ export class Failures {
   async #checkCommit(attempt: Attempt): Promise<void> {
     const stored = await this.#storedError(attempt)
     if (stored?.reason === 'commit')
-      await this.#tell(attempt, new SkeinError('ERR_SKEIN_PRECONDITION', stored.message, { what: 'commit' }), stored.isDead)
+      await this.#tell(
+        attempt,
+        new SkeinError('ERR_SKEIN_PRECONDITION', stored.message, { what: 'commit', reason: 'commit-refused' }),
+        stored.isDead,
+      )
   }
 
   async #storedError({ taken: [id, , attempt] }: Attempt) {

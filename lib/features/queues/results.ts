@@ -123,7 +123,10 @@ function resultOf(queue: string, { id, state, result, error, stack }: JobEnding)
     throw new SkeinError('ERR_SKEIN_JOB_FAILED', `${label} has failed for good: ${error}`, { queue, id }, options)
   }
   if (state === 'completed')
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', `${label} was completed, but without its ${error}`, { what: 'result' })
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', `${label} was completed, but without its ${error}`, {
+      what: 'result',
+      reason: 'result-lost',
+    })
   const words = `${label} was never added, was removed, or is no longer kept; see keepCompleted and keepMs`
   throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'job', ref: id })
 }

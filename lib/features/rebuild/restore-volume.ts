@@ -46,5 +46,5 @@ function findVolume(
   const holder = volumes.find(({ binding }) => binding === volume.heldBy) ?? volume
   if (sourceOf(holder.binding) === sourceOf(volume.binding)) return [volume, holder]
   const words = `${name} lies in ${namedSourceOf(holder.name)}, which is restored as a whole; name ${holder.name}`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume' })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume', reason: 'not-applicable' })
 }

@@ -33,7 +33,7 @@ export async function restoreVolumes(world: ClientWorld, o: RestoreVolumesOption
   const status = await flow.cluster.rebuild.status(flow.call)
   if (status === null) {
     const words = 'this cluster was not founded from an off-site run; `skein volume restore NAME --from URL` restores one volume'
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rebuild' })
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rebuild', reason: 'not-applicable' })
   }
   // A finished rebuild must not depend on its target any more.
   const run = status.waiting === 0 ? undefined : await openSource(flow.name, { ...source, run: status.run }, flow.clock)
@@ -100,5 +100,5 @@ function keyOf(volume: Pick<VolumePlacement, 'name' | 'namespace'>): string {
 function incomplete(volumes: readonly VolumePlacement[], failures: ReadonlyMap<string, Failure>): Error {
   const [failure] = volumes.flatMap((each) => failures.get(keyOf(each)) ?? [])
   const words = `not restored: ${listOf(volumes.map(keyOf))}; ${volumes[0]?.why}. Their tasks wait; mend that, and repeat the command`
-  return failure?.error ?? new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rebuild' })
+  return failure?.error ?? new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rebuild', reason: 'transfer-failed' })
 }

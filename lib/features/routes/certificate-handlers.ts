@@ -41,7 +41,10 @@ export function certificateHandlers(
         throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'certificate', ref: host })
       }
       const refusal = (why: string) =>
-        new SkeinError('ERR_SKEIN_PRECONDITION', `the certificate for ${host} cannot be ordered: ${why}`, { what: 'certificate' })
+        new SkeinError('ERR_SKEIN_PRECONDITION', `the certificate for ${host} cannot be ordered: ${why}`, {
+          what: 'certificate',
+          reason: 'certificate-failed',
+        })
       if (found === undefined) throw refusal('it comes from a secret; name a new secret in the route')
       const keeper = acmeKeeper()
       const obstacle = keeper === undefined ? 'the leader has just changed; try again' : keeper.renew(host)

@@ -42,7 +42,7 @@ export function releaseHandlers({ store, clock }: ControlWorld, { submit, once }
     const level = levelOf(view().cluster)
     if (level >= releasesLevel) return found
     const words = `the history of a stack needs level ${releasesLevel}, and the cluster is at level ${level}; see skein level show`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level' })
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' })
   }
   const numberOf = (of: OfStack, id: string) =>
     view()
@@ -165,7 +165,7 @@ function targetOf(stack: string, releases: readonly Release[], to: number | unde
   const remedy =
     numbers === '' ? 'its next deploy begins its history' : `to restore another, name it with --to (the option to): ${numbers}`
   const words = `rollback: stack ${stack} has no earlier release that succeeded; ${remedy}; nothing was changed`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'no earlier release' })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'no earlier release', reason: 'no-rollback' })
 }
 
 /** Shows no spec, because a viewer may not see the values of variables. */

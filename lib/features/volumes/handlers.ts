@@ -70,7 +70,10 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
         )
         if (isReached) await deleteData(world, volume, context)
         else if (!force) {
-          throw new SkeinError('ERR_SKEIN_PRECONDITION', lostWords(view(), shown(volume)), { what: 'node is down' })
+          throw new SkeinError('ERR_SKEIN_PRECONDITION', lostWords(view(), shown(volume)), {
+            what: 'node is down',
+            reason: 'node-unavailable',
+          })
         }
         await submit([...sources.map(({ id }): Op => ({ op: 'spare.release', id })), { op: 'volume.forget', name }], context)
       }),
@@ -146,7 +149,7 @@ export async function refuseUnboundVolumes(world: VolumeWorld, namespace: string
   const left = (await listVolumes(world)).filter((volume) => volume.namespace === namespace).map((volume) => shown(volume).name)
   if (left.length === 0) return
   const words = `namespace ${namespace} is not empty (volumes: ${left.slice(0, 5).join(', ')}); its deployers or the cluster's admin can remove those`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'namespace is not empty' })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'namespace is not empty', reason: 'not-empty' })
 }
 
 function lostWords(view: View, { name, node = '', nodeName }: Volume): string {
@@ -184,7 +187,7 @@ async function bindingFor(
   if (finding === undefined || finding.state === 'missing') {
     if (empty) return { ...bind, awaits: 'creation' }
     const words = `${nodeName} lacks the ${dataWords(name)}; copy the data there first, or accept a fresh start with --empty`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is missing' })
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is missing', reason: 'data-unavailable' })
   }
   if (finding.state === 'unknown') return empty ? { ...bind, awaits: 'creation' } : bind
   // Choosing a copy does not accept a second writer. Binding the same copy again does.
@@ -200,7 +203,7 @@ async function deleteData(
 ): Promise<void> {
   if (services.length > 0) {
     const words = `volume ${unscopedData(name)} is used by ${services.slice(0, 10).join(', ')}; update or remove those services first`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is used' })
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is used', reason: 'in-use' })
   }
   const source = sourceOf(name)
   const view = store.view()

@@ -93,7 +93,8 @@ async function awaitTransfer(calls: Calls, first: VolumeTransfer, o: TransferCal
     const { kind, from, to, phase, reason, failedTask } = transfer
     const name = shellName(transfer.volumes[0] ?? '')
     const what = `the ${kind} of ${name} from ${from} to ${to}`
-    const ended = (words: string) => new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'transfer' })
+    const ended = (words: string) =>
+      new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'transfer', reason: 'transfer-failed' })
     if (JSON.stringify(transfer) !== shown) o.onProgress?.(transfer)
     shown = JSON.stringify(transfer)
     if (phase === 'done') return transfer

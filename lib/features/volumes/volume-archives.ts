@@ -50,7 +50,7 @@ export function archivesOver({ call, caller }: Calls, wait: Wait): Pick<VolumeTr
       throw new SkeinError(
         'ERR_SKEIN_PRECONDITION',
         `the export of ${name} has failed: ${messageOf(cause)}`,
-        { what: 'export' },
+        { what: 'export', reason: 'transfer-failed' },
         { cause },
       )
     } finally {

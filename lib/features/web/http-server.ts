@@ -139,7 +139,7 @@ export function sendJson(response: ServerResponse, status: number, body: object)
 function listenFailure(option: string, address: string, cause: unknown): SkeinError {
   if ((cause as NodeJS.ErrnoException).code === 'EADDRINUSE') {
     const words = `${option}: ${address} is in use; choose another port, or port 0 for any free one`
-    return new SkeinError('ERR_SKEIN_PORT_IN_USE', words, { address }, { cause })
+    return new SkeinError('ERR_SKEIN_PORT_IN_USE', words, { address, reason: 'address-taken' }, { cause })
   }
   const words = `${option}: cannot listen on ${address}: ${messageOf(cause)}`
   return new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option, got: address }, { cause })

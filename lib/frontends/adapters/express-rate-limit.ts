@@ -50,7 +50,7 @@ export function rateLimitStore(cluster: Pick<Cluster, 'kv'>, options: RateLimitS
   const onAll = async <T>(act: (counts: HitCounts) => Promise<T>): Promise<T[]> => {
     if (limiters.size > 0) return await Promise.all(Array.from(limiters.values(), ({ counts }) => act(counts)))
     const words = 'rateLimitStore: no limiter has set up this store; pass it to rateLimit(), with a windowMs from 1 ms to a year'
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'limiter' })
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'limiter', reason: 'misconfigured' })
   }
   const logger = stderrLogger()
   const store: Store = {

@@ -89,7 +89,7 @@ function liveRecord(key: string, entry: Pick<KeyEntry, 'value'> | undefined): Se
   const record = parsed(entry.value)
   if (typeof record?.endMs === 'number') return record.endMs > Date.now() ? record : undefined
   const words = `sessionStore: the key ${key} holds no session; give the store a prefix that nothing else uses`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'session' })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'session', reason: 'wrong-value' })
 }
 
 function parsed(value: Uint8Array): SessionRecord | undefined {

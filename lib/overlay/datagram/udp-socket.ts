@@ -127,7 +127,12 @@ function plain(host: string): string {
 function bindError(address: string, cause: unknown): SkeinError {
   const code = codeOf(cause)
   if (code === 'EADDRINUSE')
-    return new SkeinError('ERR_SKEIN_PORT_IN_USE', `UDP ${address} is taken by another process`, { address }, { cause })
+    return new SkeinError(
+      'ERR_SKEIN_PORT_IN_USE',
+      `UDP ${address} is taken by another process`,
+      { address, reason: 'address-taken' },
+      { cause },
+    )
   const words = `listen: cannot receive datagrams on ${address} (${String(code)}); give an address of this machine`
   return new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'listen', got: address }, { cause })
 }

@@ -222,7 +222,10 @@ export class Handshake {
       return new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', words, { reason: 'wrong-role' })
     }
     if (theirInstance === ours) {
-      return new SkeinError('ERR_SKEIN_PRECONDITION', `${remote} leads back to this peer itself`, { what: 'link' })
+      return new SkeinError('ERR_SKEIN_PRECONDITION', `${remote} leads back to this peer itself`, {
+        what: 'link',
+        reason: 'misconfigured',
+      })
     }
     const words = `another process uses the node id ${node}; give each its own data directory`
     return new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'node', name: node })

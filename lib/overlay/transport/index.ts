@@ -1,7 +1,7 @@
 /**
  * overlay/transport: authenticated links between peers, and calls over them.
  *
- * May import: base, wire, security, contract (who may call which method). Must never know: who is alive, who leads, what raft frames and calls mean.
+ * May import: base, model, wire, security, contract (who may call which method). Must never know: who is alive, who leads, what raft frames and calls mean.
  * @module
  */
 export type { Identity } from '../../protocol/security/index.js'

@@ -98,7 +98,7 @@ export class Switchboard {
     const { host, port } = parseListen(address)
     const actual = formatHostPort({ host, port: port === 0 ? this.#nextPort++ : port })
     if (this.#listeners.has(actual)) {
-      throw new SkeinError('ERR_SKEIN_PORT_IN_USE', `listen: ${actual} is taken`, { address: actual })
+      throw new SkeinError('ERR_SKEIN_PORT_IN_USE', `listen: ${actual} is taken`, { address: actual, reason: 'address-taken' })
     }
     const listener = new MemoryListener(actual, credentials, accept, () => this.#listeners.delete(actual))
     this.#listeners.set(actual, listener)

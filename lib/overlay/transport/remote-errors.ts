@@ -1,6 +1,7 @@
 import { type ErrorCode, type ErrorDetail, messageOf, SkeinError } from '../../base/errors.js'
 import { firstReleaseOf } from '../../base/version.js'
 import { encode } from '../../base/wire/index.js'
+import { upgradedDetail } from '../../model/legacy-text/errors.js'
 import { methods } from '../../protocol/contract/authorize.js'
 
 /** An error as it travels. */
@@ -34,7 +35,11 @@ export function errorFromWire(code: string, message: string, detail: unknown, me
     })
   // Unknown codes from a newer peer pass too. Callers compare codes as strings, and the detail is only displayed.
   const known = code as ErrorCode
-  return new SkeinError(known, words, (typeof detail === 'object' && detail !== null ? detail : {}) as ErrorDetail[ErrorCode])
+  return new SkeinError(
+    known,
+    words,
+    (typeof detail === 'object' && detail !== null ? upgradedDetail(code, words, detail) : {}) as ErrorDetail[ErrorCode],
+  )
 }
 
 function small(detail: unknown): boolean {

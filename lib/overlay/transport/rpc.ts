@@ -554,7 +554,7 @@ function tooMany(calls: number, words: string): SkeinError {
 }
 
 function wrongMode(method: string, words: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_PRECONDITION', `${method} answers with ${words}`, { what: method })
+  return new SkeinError('ERR_SKEIN_PRECONDITION', `${method} answers with ${words}`, { what: method, reason: 'misconfigured' })
 }
 
 function abortedCall(method: string, signal: AbortSignal | undefined): SkeinError {

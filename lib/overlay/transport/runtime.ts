@@ -10,7 +10,7 @@ export function checkRuntime(socket: object = TLSSocket.prototype, versions: Nod
   const { deno, bun } = versions
   const name = deno !== undefined ? `Deno ${deno}` : bun !== undefined ? `Bun ${bun}` : 'this runtime'
   const words = `skein cannot run on ${name}: its node:tls lacks exportKeyingMaterial, which secures the links between peers; use Node.js`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'runtime' })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'runtime', reason: 'unsupported' })
 }
 
 /** Why this runtime cannot dial, or undefined. An older Bun replaces `ws` with a module that ignores the socket it is given. */

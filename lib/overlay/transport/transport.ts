@@ -95,7 +95,12 @@ export function strange(
     role === 'key'
       ? `${address} answers, but not as a manager that knows this access key: it is a worker or of another cluster, or the key was made after the backup that was restored; check the addresses after the @`
       : `${address} answers, but not as a peer of ${cluster === undefined ? 'the cluster of this join string' : `cluster ${cluster}`}: it belongs to another one (or the root was rotated long ago: take the join string again)`
-  return new SkeinError('ERR_SKEIN_OTHER_CLUSTER', words, { ours: cluster ?? serverName, theirs: 'unknown' }, { cause })
+  return new SkeinError(
+    'ERR_SKEIN_OTHER_CLUSTER',
+    words,
+    { ours: cluster ?? serverName, theirs: 'unknown', reason: 'unrecognized' },
+    { cause },
+  )
 }
 
 /** The error for a dial to a closed port. */

@@ -275,7 +275,7 @@ function listenError(address: string, cause: NodeJS.ErrnoException): SkeinError 
     return new SkeinError(
       'ERR_SKEIN_PORT_IN_USE',
       `listen: ${address} is taken by another process; choose another port, or port 0 for any free one`,
-      { address },
+      { address, reason: 'address-taken' },
       { cause },
     )
   }

@@ -163,7 +163,10 @@ export class Meeting {
     const { expect, clock } = this.#world
     if (theirs === expect) return
     this.#obstacles.otherNumber(from.address, theirs, clock.now())
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', otherNumberWords(expect, theirs), { what: otherNumber })
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', otherNumberWords(expect, theirs), {
+      what: otherNumber,
+      reason: 'misconfigured',
+    })
   }
 
   #refuseSameName({ id, name, address }: Person): void {

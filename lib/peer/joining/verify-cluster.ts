@@ -47,5 +47,5 @@ export async function checkSameCluster({ dir, cluster, token, seeds, transport, 
   const theirs = clusters.find((each) => each !== undefined && each !== cluster)
   if (theirs === undefined) return
   const words = `dir ${dir} belongs to cluster ${cluster}, the join string to another one; give this peer another directory`
-  throw new SkeinError('ERR_SKEIN_OTHER_CLUSTER', words, { ours: cluster, theirs })
+  throw new SkeinError('ERR_SKEIN_OTHER_CLUSTER', words, { ours: cluster, theirs, reason: 'directory' })
 }

@@ -68,7 +68,7 @@ export async function refuseUsed(dir: string): Promise<void> {
   if (names.includes('db')) await forOwner(dir, () => refuseRunning(dir))
   const shown = names.slice(0, 3).join(', ')
   const words = `dir ${dir}: it is not empty (${shown}${names.length > 3 ? ', …' : ''}); restore into a new directory. Nothing in it was changed`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'directory is not empty' })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'directory is not empty', reason: 'not-empty' })
 }
 
 /**

@@ -24,7 +24,10 @@ export async function lockPeerDir(dir: string, passphrase: string, old?: string)
 /** Takes the passphrase off. @throws {SkeinError} as `lockPeerDir`; ERR_SKEIN_PRECONDITION when there is none */
 export async function unlockPeerDir(dir: string, passphrase: string): Promise<void> {
   if (!(await new KeyStore(dir).isLocked()))
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', `the keys in ${dir} are not locked`, { what: 'lock' })
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', `the keys in ${dir} are not locked`, {
+      what: 'lock',
+      reason: 'not-applicable',
+    })
   await forOwner(dir, () => reseal(dir, passphrase, undefined))
 }
 

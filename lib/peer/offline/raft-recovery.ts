@@ -91,7 +91,7 @@ function refuseForeign(dir: string, { cluster, raftId }: StoredIdentity, plan: P
   throw new SkeinError(
     'ERR_SKEIN_OTHER_CLUSTER',
     `${dir}: the log belongs to ${theirs} (cluster/raft id), the directory to ${ours}; put the files back where they came from`,
-    { ours, theirs },
+    { ours, theirs, reason: 'directory' },
   )
 }
 

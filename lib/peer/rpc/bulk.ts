@@ -138,5 +138,5 @@ export function asBroken(error: unknown): unknown {
 }
 
 function broken(words: string, cause?: unknown): SkeinError {
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'transfer' }, { cause })
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'transfer', reason: 'interrupted' }, { cause })
 }

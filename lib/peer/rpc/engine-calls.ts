@@ -19,7 +19,10 @@ export async function callEngine(drivers: readonly RuntimeDriver[], request: unk
   const store = drivers.find(({ store }) => store !== undefined)?.store
   const calls = [store?.calls, store?.disk?.()].find((each) => each && Object.hasOwn(each, method)) ?? (await store?.data?.())
   if (calls === undefined || !Object.hasOwn(calls, method))
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', `no engine here answers ${method}`, { what: 'engine' })
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', `no engine here answers ${method}`, {
+      what: 'engine',
+      reason: 'engine-failed',
+    })
   return await (calls as unknown as Record<EngineMethod, (params: never, signal: AbortSignal) => unknown>)[
     method as EngineMethod
   ](params as never, signal)

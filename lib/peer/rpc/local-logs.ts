@@ -17,7 +17,8 @@ export function localLogs(
   signal: AbortSignal,
 ): AsyncIterable<NodeLine> {
   if (request.kept !== undefined) {
-    if (agent === undefined) throw new SkeinError('ERR_SKEIN_PRECONDITION', 'its peer is still starting', { what: 'agent' })
+    if (agent === undefined)
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', 'its peer is still starting', { what: 'agent', reason: 'starting' })
     return agent.keptLogs(task, request, signal)
   }
   const options = {

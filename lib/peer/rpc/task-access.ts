@@ -33,5 +33,8 @@ export function taskAsker(self: string, agent: OwnAgent, pool: LinkPool, clock: 
 function accessOf(agent: OwnAgent): Agent['access'] {
   const access = agent()?.access
   if (access !== undefined) return access
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', "the task's node is still starting; try again", { what: 'task is not running' })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', "the task's node is still starting; try again", {
+    what: 'task is not running',
+    reason: 'starting',
+  })
 }

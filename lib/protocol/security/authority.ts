@@ -152,7 +152,7 @@ export async function addRoot(access: Access, world: AuthorityWorld, random: Ran
     throw new SkeinError(
       'ERR_SKEIN_PRECONDITION',
       'the root is being rotated already; wait until every node that is up has its new certificate',
-      { what: 'root rotation' },
+      { what: 'root rotation', reason: 'in-progress' },
     )
   }
   const root = await makeRoot(world, random, issuerOf(before, world))

@@ -203,5 +203,6 @@ function otherCluster(ours: string, theirs: string): SkeinError<'ERR_SKEIN_OTHER
   return new SkeinError('ERR_SKEIN_OTHER_CLUSTER', `its certificate is of cluster ${theirs || 'unknown'}, not of ${ours}`, {
     ours,
     theirs,
+    reason: 'peer',
   })
 }

@@ -5,6 +5,7 @@
 
 import { SkeinError } from '../../base/errors.js'
 import type { Outcome } from '../../model/command.js'
+import { legacyDetail } from '../../model/legacy-text/errors.js'
 import { levelOf } from '../../model/level.js'
 import { type Op, operationOf, type StoreCommand } from './command.js'
 import { Draft } from './draft.js'
@@ -52,8 +53,12 @@ function attempt(draft: Draft, ops: readonly Op[]): Outcome {
 
 function remember(tables: Tables, { requestId: id, fingerprints }: StoreCommand, outcome: Outcome): void {
   const { counters, cluster } = tables
-  // Do not store the message. Releases may word it differently, and their tables would diverge.
-  const kept = outcome.ok || levelOf(cluster) < 2 ? outcome : { ...outcome, message: '' }
+  const kept = outcome.ok ? outcome : storedRefusal(outcome, levelOf(cluster))
   tables.write({ kind: 'request', key: counters.requests % requestsKept, record: { id, outcome: kept, fingerprints } })
   tables.write({ kind: 'counters', key: '', record: { ...counters, requests: counters.requests + 1 } })
+}
+
+/** Managers of all releases at this level must store the same bytes. They may word messages differently, or know no reasons. */
+function storedRefusal({ code, message, detail }: Extract<Outcome, { ok: false }>, level: number): Outcome {
+  return { ok: false, code, message: level < 2 ? message : '', detail: level < 7 ? legacyDetail(code, detail) : detail }
 }

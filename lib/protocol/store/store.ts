@@ -8,6 +8,7 @@ import { makeId } from '../../base/ids.js'
 import type { Random } from '../../base/random.js'
 import type { Storage } from '../../base/storage/index.js'
 import type { Outcome } from '../../model/command.js'
+import { upgradedDetail } from '../../model/legacy-text/errors.js'
 import { levelOf } from '../../model/level.js'
 import { type AuditFacts, auditLevel } from '../../model/tenants/audit.js'
 import { AppliedNote } from './applied-note.js'
@@ -279,7 +280,11 @@ export class Store implements AsyncDisposable {
 /** The error a refused command's caller gets. */
 export function refusalOf({ code, message, detail }: Extract<Outcome, { ok: false }>): SkeinError {
   // The casts are safe: code and detail come from a SkeinError that apply caught.
-  return new SkeinError(code as ErrorCode, message || wordsOf(code, detail), detail as ErrorDetail[ErrorCode])
+  return new SkeinError(
+    code as ErrorCode,
+    message || wordsOf(code, detail),
+    upgradedDetail(code, message, detail) as ErrorDetail[ErrorCode],
+  )
 }
 
 /**

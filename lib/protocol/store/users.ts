@@ -16,7 +16,7 @@ export function refuseUsed(view: View, kind: UsedKind, { id, name }: NamedHead):
   const users = servicesUsing(view, kind, id)
   if (users.length === 0) return
   const words = `${kind} ${name} is used by ${named(users)}; update or remove those services first`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: `${kind} is used` })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: `${kind} is used`, reason: 'in-use', name, holder: named(users) })
 }
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND */

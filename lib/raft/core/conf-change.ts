@@ -46,7 +46,7 @@ function parseSingle(word: string, index: number): ConfChangeSingle {
 }
 
 function badChange(message: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_CONF_CHANGE', message, { what: 'encode' })
+  return new SkeinError('ERR_SKEIN_CONF_CHANGE', message, { what: 'encode', reason: 'invalid' })
 }
 
 function badData(index: number, got: string): SkeinError {

@@ -109,7 +109,7 @@ export class RaftRunner implements AsyncDisposable {
       { index, term, conf: confState },
       {
         command: (entry, result) => this.#proposals.resolve(entry.index, entry.term, result),
-        empty: (entry) => this.#proposals.refuse(entry.index, confChangeRefused('another change is under way')),
+        empty: (entry) => this.#proposals.refuse(entry.index, confChangeRefused('in-progress', 'another change is under way')),
         conf: (entry) => this.#applyConfChange(entry),
         respond: (responses) => this.#deliver(responses),
       },
@@ -512,7 +512,7 @@ export class RaftRunner implements AsyncDisposable {
     } catch (error) {
       // Every peer rejects the same illegal change, so all configurations stay equal.
       if (!(error instanceof RaftError) && !isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE')) throw error
-      this.#proposals.refuse(entry.index, confChangeRefused(messageOf(error)))
+      this.#proposals.refuse(entry.index, confChangeRefused('invalid', messageOf(error)))
       return this.#applier.conf
     }
     this.#counts.reconfigured(this.#applier.conf, conf)

@@ -116,7 +116,7 @@ function refuseOthers(path: string, header: SegmentHeader, owner: Owner): void {
     throw new SkeinError(
       'ERR_SKEIN_OTHER_CLUSTER',
       `${path}: this log belongs to cluster ${header.clusterId}, not to ${owner.clusterId}; use another data directory`,
-      { ours: owner.clusterId, theirs: header.clusterId },
+      { ours: owner.clusterId, theirs: header.clusterId, reason: 'directory' },
     )
   }
   if (header.nodeId !== owner.nodeId) {

@@ -34,7 +34,12 @@ export class TaskAccess {
     } catch (cause) {
       // An engine that is unreachable must not look like an unreachable node.
       if (cause instanceof SkeinError && cause.code !== 'ERR_SKEIN_UNREACHABLE') throw cause
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', `task ${task}: ${messageOf(cause)}`, { what: request.type }, { cause })
+      throw new SkeinError(
+        'ERR_SKEIN_PRECONDITION',
+        `task ${task}: ${messageOf(cause)}`,
+        { what: request.type, reason: 'task-access-failed' },
+        { cause },
+      )
     }
   }
 
@@ -100,10 +105,12 @@ export class TaskAccess {
     if (runner?.unit === undefined || !['starting', 'running'].includes(runner.report.state))
       throw new SkeinError('ERR_SKEIN_PRECONDITION', `task ${task} is not running; see \`skein task why ${task}\``, {
         what: 'task is not running',
+        reason: 'task-not-running',
       })
     if (runner.unit[part] !== undefined) return runner.unit as Unit & Required<Pick<Unit, Part>>
     throw new SkeinError('ERR_SKEIN_PRECONDITION', `task ${task}: the ${runner.task.spec.driver} driver has no ${part}`, {
       what: 'driver',
+      reason: 'unsupported',
     })
   }
 }

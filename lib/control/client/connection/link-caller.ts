@@ -189,7 +189,7 @@ export class LinkCaller implements ControlCaller {
 function refuseOldPeer({ version }: Link, { namespace }: StreamHead): void {
   if (namespace === undefined || version >= namespacesLevel || isFoundInEveryRelease(namespace)) return
   const words = `namespace ${namespace}: this needs level ${namespacesLevel}, and the peer that was reached has level ${version}; upgrade it`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level' })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' })
 }
 
 /** This peer's calls are forbidden until it has renewed its certificate, which it is about to do. */

@@ -290,7 +290,7 @@ class GoalTracker {
       away: task.away || node.state === 'down',
     }))
     const words = `node ${node.name} is ${node.availability}, no longer drained: its tasks stay`
-    const failure = new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is not drained' })
+    const failure = new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is not drained', reason: 'superseded' })
     return { ...this.#ends(node.name, tasks, stale), failure: node.availability === 'drain' ? undefined : failure }
   }
 

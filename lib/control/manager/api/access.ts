@@ -19,7 +19,10 @@ export function accessHandlers(world: ControlWorld, { submit, once }: Writer): H
   const presentAnchor = async (): Promise<KeyAnchor> => {
     const { cluster } = view()
     if (cluster === undefined)
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', 'the cluster is still being founded; try again', { what: 'founding' })
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', 'the cluster is still being founded; try again', {
+        what: 'founding',
+        reason: 'starting',
+      })
     const root = digestOf(issuingRoot(cluster.access).certificate)
     for (const anchor of view().keyAnchors()) if (anchor.root === root) return anchor
     if (newest?.root !== root) newest = { root, anchor: makeAnchor(root, world.sealSecret) }

@@ -35,7 +35,7 @@ export function nodeHandlers(world: ControlWorld, { submit, once }: Writer): Han
       world.checkRemovable(record)
       if (record.state !== 'down' && !force) {
         const words = `node ${record.name} is ${record.state}: stop it first, or remove it by force; its tasks then move elsewhere`
-        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is not down' })
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is not down', reason: 'node-active' })
       }
       await checkOthersLinked(survey, view(), record)
       const endMs = clock.now() + context.deadlineMs

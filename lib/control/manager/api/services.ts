@@ -136,7 +136,10 @@ function refsOf({ id, spec }: ServiceRecord): readonly string[] {
 function releases(view: View, holders: readonly string[], taker: ServiceRecord, spec: ServiceSpec): readonly Op[] {
   if (holders.length === 0) return []
   if (levelOf(view.cluster) < 5)
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', 'takeFrom needs cluster level 5; see skein level show', { what: 'level' })
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', 'takeFrom needs cluster level 5; see skein level show', {
+      what: 'level',
+      reason: 'upgrade-required',
+    })
   refuseRollout(view, taker, spec)
   const wanted = claimsOf(spec)
   const own = within(view, { namespace: namespaceOf(taker) })
@@ -151,7 +154,7 @@ function refuseRollout(view: View, { id, rollout }: ServiceRecord, spec: Service
   const [write] = decide(view, [{ op: 'service.update', id, spec }])
   if (!(write?.op === 'service.write' && write.isNewSpec) && (rollout === undefined || hasEnded(rollout))) return
   const words = `takeFrom: ${spec.name} would lose the routes and ports in a rollback; first roll out its tasks without them, and wait for the end`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'takeFrom' })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'takeFrom', reason: 'in-progress' })
 }
 
 /** Marking this many slots for removal in one command blocks a manager for about 10 ms. */

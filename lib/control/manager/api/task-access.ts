@@ -20,7 +20,10 @@ export async function* accessTask(
   const task = runningTask(view, visibility, ref)
   const node = task.node === undefined ? undefined : view.node(task.node)
   const refusal = (why: string, what: string): SkeinError =>
-    new SkeinError('ERR_SKEIN_PRECONDITION', `task ${ref}: ${why}`, { what })
+    new SkeinError('ERR_SKEIN_PRECONDITION', `task ${ref}: ${why}`, {
+      what,
+      reason: what === 'driver' ? 'upgrade-required' : 'task-not-running',
+    })
   if (node === undefined) throw refusal(`it has no node; see \`skein task why ${ref}\``, 'task is not running')
   if (node.state === 'down') throw refusal(`its node ${node.name} is down`, 'task is not running')
   if (askTask === undefined || nodeLevelOf(node) < 3)
@@ -42,5 +45,6 @@ function runningTask(view: View, visibility: Visibility, ref: string): Task {
     if (task.observed === 'running' && task.desired === 'running' && view.node(task.node ?? '')?.state !== 'down') return task
   throw new SkeinError('ERR_SKEIN_PRECONDITION', `service ${ref} has no running task; see \`skein service ps ${ref}\``, {
     what: 'task is not running',
+    reason: 'task-not-running',
   })
 }

@@ -13,7 +13,7 @@ export async function checkDiallable(survey: Survey, node: Node): Promise<void> 
   const fault = survey.book.dialOf(node.id)?.fault
   if (fault === undefined) return
   const words = `node ${node.name} cannot be dialled (${fault}), and the others dial a manager: ${dialRemedy([node])}`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node cannot be dialled' })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node cannot be dialled', reason: 'node-unavailable' })
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
@@ -23,5 +23,5 @@ export async function checkOthersLinked(survey: Survey, view: View, { id, name }
   if (cut.length === 0) return
   const remedy = dialRemedy([...new Set(cut.flat())].flatMap((each) => view.node(each) ?? []))
   const words = `without manager ${name} the quorum would be lost: ${describeCut(cut, (each) => view.node(each)?.name ?? each)}; ${remedy}`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'quorum' })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'quorum', reason: 'quorum-at-risk' })
 }

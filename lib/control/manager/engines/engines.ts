@@ -172,7 +172,12 @@ export class Engines {
       } catch (cause) {
         const why = overdue.aborted ? 'no answer in time' : messageOf(cause)
         const name = this.#view().node(node)?.name ?? node
-        throw new SkeinError('ERR_SKEIN_PRECONDITION', `the engine of ${name}: ${why}`, { what: 'engine' }, { cause })
+        throw new SkeinError(
+          'ERR_SKEIN_PRECONDITION',
+          `the engine of ${name}: ${why}`,
+          { what: 'engine', reason: 'engine-failed' },
+          { cause },
+        )
       }
     })
   }

@@ -14,7 +14,10 @@ export function joinStringFor(
   self: Pick<ManagerOptions, 'node' | 'dataKey'>,
 ): string {
   if (cluster === undefined)
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', 'the cluster is still being founded; try again', { what: 'founding' })
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', 'the cluster is still being founded; try again', {
+      what: 'founding',
+      reason: 'starting',
+    })
   return formatJoinString({
     token: {
       role,

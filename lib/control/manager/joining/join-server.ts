@@ -330,7 +330,10 @@ export class JoinServer implements JoinApi {
   #cluster(): Cluster {
     const { cluster } = this.#world.store.view()
     if (cluster !== undefined) return cluster
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', 'the cluster is still being founded; try again', { what: 'founding' })
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', 'the cluster is still being founded; try again', {
+      what: 'founding',
+      reason: 'starting',
+    })
   }
 
   #node(id: string): Node {

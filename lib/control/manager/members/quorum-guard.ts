@@ -21,11 +21,12 @@ export function checkRemovable({ id, name, role, raftId }: Node, { leader, conf,
   if (id === leader) {
     throw new SkeinError('ERR_SKEIN_PRECONDITION', `node ${name} leads: demote it first, or stop its process, then remove it`, {
       what: 'node leads',
+      reason: 'node-active',
     })
   }
   if (!conf.voters.includes(raftId) || mayRemoveVoter(conf, reachable, raftId)) return
   const words = `removing manager ${name} would lose the quorum: bring another manager back first`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'quorum' })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'quorum', reason: 'quorum-at-risk' })
 }
 
 /** With `managers: 1`, a promoted node only becomes a spare, so the usual advice would not help. */
@@ -45,7 +46,7 @@ export function checkDemotable({ name, raftId }: Node, { conf, reachable, voters
           'bring a manager back, or promote another node first',
         ]
   const words = `demoting manager ${name} would lose the quorum: ${counts}; ${remedy}`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'quorum' })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'quorum', reason: 'quorum-at-risk' })
 }
 
 /** @param level The cluster's level. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
@@ -53,14 +54,14 @@ export function checkPromotable(node: Node, level: number): void {
   const { name, state, address } = node
   if (state === 'down') {
     const words = `node ${name} is down, and could not become a manager: bring it back first`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is down' })
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is down', reason: 'node-unavailable' })
   }
   const software = softwareOf(node)
   if (software !== undefined && software.level < level) {
     const words = `node ${name} runs release ${software.version}, which cannot manage a cluster at level ${level}: upgrade it first`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level' })
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' })
   }
   if (address !== '') return
   const words = `node ${name} only dials out, and the others dial a manager: start it with an address to listen on first`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node listens nowhere' })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node listens nowhere', reason: 'node-unavailable' })
 }

@@ -41,7 +41,10 @@ export async function replaceLost(world: ReplaceWorld, request: JoinRequest): Pr
     const { id, name, state, address } = lost
     if (address !== request.address && state !== 'down') {
       const words = `a manager named ${name} (${id}, ${state}) is not known to be gone; if it is, try again in half a minute; if not, give this one another name`
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: state === 'ready' ? heldName.alive : heldName.silent })
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, {
+        what: state === 'ready' ? heldName.alive : heldName.silent,
+        reason: 'name-held',
+      })
     }
     try {
       checkRemovable(lost)

@@ -26,7 +26,7 @@ export async function retire(
   const onOver = (): void =>
     done.reject(new SkeinError('ERR_SKEIN_NOT_LEADER', 'this manager does not lead any more', { leader: undefined }))
   const words = `node ${name} is still a manager after ${deadlineMs} ms: raft lets it go once a majority of the managers has agreed. Try again`
-  const late = new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'still votes' })
+  const late = new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'still votes', reason: 'in-progress' })
   const cancel = clock.after(deadlineMs, () => done.reject(late))
   const stopListening = store.onChange(() => {
     if (!isManager()) done.resolve()

@@ -112,5 +112,5 @@ export function refuseBusyRebalance(view: View, service: Service): void {
   if (obstacle === undefined || obstacle.kind === 'pinned' || service.rebalance?.state === 'moving') return
   const remedy = obstacle.kind === 'budget' ? 'lower it, or add replicas' : 'try again afterwards'
   const words = `service ${service.spec.name} cannot be rebalanced: ${obstacle.why}; ${remedy}`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rebalance' })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rebalance', reason: 'not-applicable' })
 }

@@ -49,7 +49,8 @@ export function scheduleHandlers(
         if (!schedule.isPaused) return
         const words =
           'a rehearsal has old data, so it runs no schedule; stop the old cluster, and run `skein rehearsal end` first'
-        if (isRehearsal(store.view())) throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rehearsal' })
+        if (isRehearsal(store.view()))
+          throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rehearsal', reason: 'not-applicable' })
         await mark(stored, context)
         await changes.pass(async () => {
           const { id: _, isPaused, ...settings } = scheduled(world).schedule

@@ -105,7 +105,7 @@ export async function markTarget(
     )
     if (why === undefined) continue
     const words = `${url}: any manager may come to lead, and ${world.store.view().node(id)?.name ?? id} ${why}`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'marker' })
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'marker', reason: 'misconfigured' })
   }
   return marker
 }

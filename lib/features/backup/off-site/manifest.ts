@@ -90,5 +90,5 @@ export function completeRun(manifest: Manifest, sizeBytes: number): BackupRun {
     return { name, cluster, startedAt: new Date(startedAtMs), sizeBytes, volumes: volumes.map(labelOf), leftOut, warnings }
   const lacks = missing.map((each) => `${labelOf(each)} (${each.why})`).join(', ')
   const words = `the run ${name} is incomplete: it lacks ${lacks}; mend that, and back up again`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'incomplete run' })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'incomplete run', reason: 'backup-incomplete' })
 }

@@ -71,7 +71,10 @@ export class Uploads {
     const { store, bulk, openSecret } = this.#world
     const node = store.view().node(blob.uploadAt ?? '')
     if (node === undefined)
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', 'the node that received it was lost', { what: 'transfer' })
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', 'the node that received it was lost', {
+        what: 'transfer',
+        reason: 'interrupted',
+      })
     const [key, plain, sealed] = [openSecret(blob), createHash('sha256'), createHash('sha256')]
     const progress = { blob, node: node.id, key, plain, sealed, pieces: 0 }
     try {
@@ -105,7 +108,7 @@ export class Uploads {
     if (`sha256:${plain.digest('hex')}` !== digest) {
       await this.#ask(node, { type: 'remove', names: [part] })
       const words = 'the bytes that arrived have another digest, so it changed while it was sent; try again'
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'digest' })
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'digest', reason: 'changed' })
     }
     const file = sealed.digest('hex')
     this.finishing.add(file)

@@ -157,5 +157,5 @@ function notOwnNode(node: string): SkeinError {
 function notForDefault(): SkeinError {
   const words =
     'duties.evict serves to empty a namespace before its removal, and default cannot be removed; name another namespace'
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'namespace is the default' })
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'namespace is the default', reason: 'not-applicable' })
 }

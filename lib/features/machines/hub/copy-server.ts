@@ -44,7 +44,10 @@ const deadlineShare = 0.9
 const worthwhileTailPart = 1 / 8
 
 /** Ends an attempt on a copy that is restoring or has stopped. Callers never see this error. */
-const notReady = new SkeinError('ERR_SKEIN_PRECONDITION', 'the copy is not ready', { what: 'machine' })
+const notReady = new SkeinError('ERR_SKEIN_PRECONDITION', 'the copy is not ready', {
+  what: 'machine',
+  reason: 'machine-not-ready',
+})
 
 export class CopyServer {
   readonly #world: MachineWorld
@@ -109,7 +112,7 @@ export class CopyServer {
     const { machine } = copy
     if (machine.query === undefined) {
       const words = `machine ${plainName(name)}: it has no query method; add query(message) to the machine on every manager`
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'machine' })
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'machine', reason: 'unsupported' })
     }
     const decoded = decodePlain(message)
     try {
@@ -265,7 +268,7 @@ async function checkReady(world: MachineWorld, copy: Copy, { isLastResort }: Pro
 
 function tooNew(name: string, version: number): SkeinError {
   const words = `machine ${plainName(name)}: the command has version ${version}, and no manager has a working copy of that version; deploy the managers first`
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'machine' })
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'machine', reason: 'machine-unavailable' })
 }
 
 /** Throws why the copy cannot get past the tail. If it can, the caller tries again, and the leader then changes the version. */
@@ -283,7 +286,10 @@ async function checkSound(world: MachineWorld, copy: Copy, head: CallHead, index
   } catch (error) {
     if (!isSkeinError(error, 'ERR_SKEIN_TIMEOUT')) throw onManager(world, error)
     // Callers would take a timeout for an unknown outcome.
-    throw onManager(world, new SkeinError('ERR_SKEIN_PRECONDITION', error.message, { what: 'machine' }))
+    throw onManager(
+      world,
+      new SkeinError('ERR_SKEIN_PRECONDITION', error.message, { what: 'machine', reason: 'machine-unavailable' }),
+    )
   }
 }
 
@@ -325,7 +331,7 @@ async function copyOf(world: MachineWorld, name: string, head: CallHead): Promis
       ? 'name it in createPeer({ machines }) of every manager'
       : "the cluster's admin can give it to this namespace, with a function in createPeer({ machines }) of every manager"
   const words = `machine ${plainName(name)}: the leader, ${world.name()}, does not have it; ${remedy}. No other manager that answers has it either`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'machine' })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'machine', reason: 'machine-unavailable' })
 }
 
 /** Adds to an error of the copy which peer it is about. */

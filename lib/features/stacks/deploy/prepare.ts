@@ -130,7 +130,7 @@ async function withinLevel(
     // Only releases below level 3 ignored these keys. Dropping them from a newer file would deploy something else.
     if (newest.level > 3 || levelOfSpec(older) > level) {
       const words = `${spec.name} needs ${needs}, because of ${newestFieldOf(newest.level > 3 ? spec : older).path}; nothing was changed`
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level' })
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' })
     }
     const dropped = { ports, healthcheck: health, update_config: update, rollback_config: rollback, depends_on: dependsOn }
     const keys = Object.entries(dropped).flatMap(([key, value]) => (value === undefined ? [] : [key]))

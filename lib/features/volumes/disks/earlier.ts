@@ -55,7 +55,10 @@ function including(items: readonly string[], item: string): readonly string[] {
  */
 export function adoptOps(view: View, answers: readonly Answered<'listVolumes'>[], namespace: string, id: string): readonly Op[] {
   if (!knowsDisks(view))
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', 'adopt needs level 6; upgrade all managers first', { what: 'level' })
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', 'adopt needs level 6; upgrade all managers first', {
+      what: 'level',
+      reason: 'upgrade-required',
+    })
   const ids =
     earlierData(view, answers)
       .get(namespace)

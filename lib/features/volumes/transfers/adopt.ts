@@ -76,7 +76,7 @@ export function chooseCopies(
     const names = candidates.map(({ node }) => ({ nodeName: node.name }))
     const other = hasMarks(view) ? 'or with' : 'which needs every manager upgraded, or with'
     const words = `${severalCopies(name, names)}, ${other} a placement constraint`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is on several nodes' })
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is on several nodes', reason: 'transfer-refused' })
   })
 }
 

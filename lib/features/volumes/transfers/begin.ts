@@ -20,7 +20,7 @@ export type World = Pick<ControlWorld, 'store' | 'engines'>
 export const lookWithinMs = 50_000
 
 export function refusal(words: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'transfer' })
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'transfer', reason: 'transfer-refused' })
 }
 
 /** The node that has the data, if it can send it. */

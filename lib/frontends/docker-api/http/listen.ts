@@ -128,7 +128,7 @@ function failure(option: string, address: string, cause: unknown): SkeinError {
   const { code } = cause as NodeJS.ErrnoException
   if (code === 'EADDRINUSE' || code === 'EEXIST') {
     const words = `${address} is in use; stop the program that listens there, or choose another ${option === 'path' ? 'path' : 'port'}`
-    return new SkeinError('ERR_SKEIN_PORT_IN_USE', words, { address }, { cause })
+    return new SkeinError('ERR_SKEIN_PORT_IN_USE', words, { address, reason: 'address-taken' }, { cause })
   }
   const why = code === 'ENOENT' ? `the directory ${dirname(address)} does not exist` : messageOf(cause)
   return new SkeinError('ERR_SKEIN_INVALID_OPTION', `cannot listen on ${address}: ${why}`, { option, got: address }, { cause })

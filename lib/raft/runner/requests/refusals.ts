@@ -1,5 +1,5 @@
 /** The runner's errors. A definite failure and an unknown outcome have different codes. */
-import { SkeinError } from '../../../base/errors.js'
+import { type ConfChangeReason, SkeinError } from '../../../base/errors.js'
 import { type BasicStatus, RaftError, type RaftId } from '../../core/index.js'
 import type { QuorumStatus } from '../status.js'
 
@@ -29,6 +29,7 @@ export function withoutLease(): SkeinError<'ERR_SKEIN_INVALID_OPTION'> {
 export function notAVoter(id: RaftId): SkeinError<'ERR_SKEIN_PRECONDITION'> {
   return new SkeinError('ERR_SKEIN_PRECONDITION', `raft id ${id} is not a voter; promote it first`, {
     what: 'transferLeadership',
+    reason: 'not-applicable',
   })
 }
 
@@ -47,8 +48,8 @@ export function stopped(cause?: unknown): SkeinError {
   )
 }
 
-export function confChangeRefused(why: string): SkeinError<'ERR_SKEIN_CONF_CHANGE'> {
-  return new SkeinError('ERR_SKEIN_CONF_CHANGE', `the change of members was refused: ${why}`, { what: why })
+export function confChangeRefused(reason: ConfChangeReason, why: string): SkeinError<'ERR_SKEIN_CONF_CHANGE'> {
+  return new SkeinError('ERR_SKEIN_CONF_CHANGE', `the change of members was refused: ${why}`, { what: why, reason })
 }
 
 export function notLeader({ id, lead }: Pick<BasicStatus, 'id' | 'lead'>): SkeinError<'ERR_SKEIN_NOT_LEADER'> {

@@ -75,6 +75,7 @@ export class Snapshotter {
       return Promise.reject(
         new SkeinError('ERR_SKEIN_PRECONDITION', 'nothing is applied yet: there is nothing to take a snapshot of', {
           what: 'snapshot',
+          reason: 'starting',
         }),
       )
     }

@@ -90,7 +90,7 @@ function refusalOfHead(head: Uint8Array, frame: Uint8Array): SkeinError {
   if (idBytes === undefined || frame.length < 2 + idBytes) return badMessage('frame', 'the id of a cluster', frame)
   const [ours, theirs] = [head, frame.subarray(0, 2 + idBytes)].map((bytes) => Buffer.from(bytes.subarray(2)).toString())
   const words = `a raft frame of cluster ${theirs}, this peer belongs to ${ours}`
-  return new SkeinError('ERR_SKEIN_OTHER_CLUSTER', words, { ours: ours as string, theirs: theirs as string })
+  return new SkeinError('ERR_SKEIN_OTHER_CLUSTER', words, { ours: ours as string, theirs: theirs as string, reason: 'peer' })
 }
 
 /** Estimates a message's encoded size, to decide when a frame is full. */

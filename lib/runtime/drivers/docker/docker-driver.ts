@@ -366,7 +366,10 @@ class DockerDriver {
     if (this.#watch.info === undefined || this.#watch.status.trouble !== undefined) await this.#watch.check()
     const { info, status } = this.#watch
     if (info !== undefined && status.trouble === undefined) return info
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', status.trouble ?? 'the docker driver is closed', { what: 'engine' })
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', status.trouble ?? 'the docker driver is closed', {
+      what: 'engine',
+      reason: 'engine-failed',
+    })
   }
 
   async #imageHealth(image: string): Promise<HealthCheck | undefined> {

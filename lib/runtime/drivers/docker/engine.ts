@@ -58,7 +58,7 @@ export function negotiate({ Version, ApiVersion, MinAPIVersion = '1.0' }: Engine
   if (minorOf(ApiVersion) >= oldestMinor)
     return `1.${Math.max(minorOf(MinAPIVersion), Math.min(minorOf(ApiVersion), newestMinor))}`
   const words = `the ${driverPhrases.engineTooOld}: ${Version} has API ${ApiVersion}, and skein needs 1.${oldestMinor}; install Docker 20.10 or later`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'engine version' })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'engine version', reason: 'unsupported' })
 }
 
 export function minorOf(api: string): number {

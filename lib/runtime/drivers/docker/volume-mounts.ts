@@ -117,6 +117,6 @@ export async function removeVolume(engine: Engine, name: string, signal?: AbortS
       await engine.call('DELETE', pathOf(each), { signal }).catch(ignoring(404))
     return null
   } catch (error) {
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', failureOf(error).why, { what: 'volume' })
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', failureOf(error).why, { what: 'volume', reason: 'engine-failed' })
   }
 }

@@ -50,7 +50,7 @@ export async function execBeside(
 }
 
 export function execRefusal(words: string, options?: ErrorOptions): SkeinError<'ERR_SKEIN_PRECONDITION'> {
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'exec' }, options)
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'exec', reason: 'task-access-failed' }, options)
 }
 
 async function* bytesOf(input: ExecOptions['input'], resize?: (size: TerminalSize) => Promise<void>): AsyncGenerator<Uint8Array> {

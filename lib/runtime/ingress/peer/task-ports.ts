@@ -1,7 +1,7 @@
 /** Chooses the ports on which the tasks of this node listen. */
 
 import type { Clock } from '../../../base/clock.js'
-import { SkeinError } from '../../../base/errors.js'
+import { type PortInUseReason, SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import type { Random } from '../../../base/random.js'
 import { claimsOfTask, hasOwnAddress, type PortClaim, type TaskPort, variableOf } from '../../../model/traffic/port.js'
@@ -72,7 +72,11 @@ export class TaskPorts {
       if (((await probe({ port, protocol: 'tcp' })) ?? (await probe({ port, protocol: 'udp' }))) === undefined) return port
       this.#given.delete(port)
     }
-    throw portInUse(`node ${this.#nodeName} has no free port from ${free.from} to ${free.from + free.count - 1}`, free.from)
+    throw portInUse(
+      `node ${this.#nodeName} has no free port from ${free.from} to ${free.from + free.count - 1}`,
+      free.from,
+      'no-free-port',
+    )
   }
 }
 
@@ -92,6 +96,10 @@ async function probe(claim: PortClaim): Promise<unknown> {
   }
 }
 
-export function portInUse(words: string, port: number): SkeinError<'ERR_SKEIN_PORT_IN_USE'> {
-  return new SkeinError('ERR_SKEIN_PORT_IN_USE', words, { address: `:${port}` })
+export function portInUse(
+  words: string,
+  port: number,
+  reason: PortInUseReason = 'address-taken',
+): SkeinError<'ERR_SKEIN_PORT_IN_USE'> {
+  return new SkeinError('ERR_SKEIN_PORT_IN_USE', words, { address: `:${port}`, reason })
 }

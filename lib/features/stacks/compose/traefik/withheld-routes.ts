@@ -19,7 +19,7 @@ export function refuseLostRoutes(notes: readonly Note[], plan: DeployPlan<{ read
   })
   if (refusals.length === 0) return
   const words = `${refusals.join('. ')}. To close a route, leave it out of that list, which may be empty; nothing was changed`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'routes' })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'routes', reason: 'misconfigured' })
 }
 
 function yamlOf({ host, path, port, stripPath, tls, ...options }: Route): string {

@@ -107,5 +107,8 @@ async function jobOf(session: Session, ref: string): Promise<Service> {
 }
 
 function lacks(name: string, words: string): SkeinError<'ERR_SKEIN_PRECONDITION'> {
-  return new SkeinError('ERR_SKEIN_PRECONDITION', `service ${name} ${words}; skein job ls lists the jobs`, { what: 'job' })
+  return new SkeinError('ERR_SKEIN_PRECONDITION', `service ${name} ${words}; skein job ls lists the jobs`, {
+    what: 'job',
+    reason: 'not-applicable',
+  })
 }

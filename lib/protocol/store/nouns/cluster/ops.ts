@@ -60,7 +60,10 @@ export const clusterOps = {
   'cluster.settings': operation({ level: 1, fields: { settings } }, (draft, { settings }) => {
     const { cluster } = draft.tables
     if (cluster === undefined)
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', 'there is no cluster yet; found one first', { what: 'cluster' })
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', 'there is no cluster yet; found one first', {
+        what: 'cluster',
+        reason: 'starting',
+      })
     draft.write({
       kind: 'cluster',
       key: '',
@@ -71,7 +74,10 @@ export const clusterOps = {
   'cluster.access': operation({ level: 1, fields: { access, ifVersion: natural } }, (draft, { access, ifVersion }) => {
     const { cluster } = draft.tables
     if (cluster === undefined)
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', 'there is no cluster yet; found one first', { what: 'cluster' })
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', 'there is no cluster yet; found one first', {
+        what: 'cluster',
+        reason: 'starting',
+      })
     if (cluster.version !== ifVersion) {
       const words = `the cluster’s record changed since version ${ifVersion}, now at ${cluster.version}; read it again`
       throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, {
@@ -119,6 +125,7 @@ export const clusterOps = {
     if (cluster?.rebuild?.started === undefined)
       throw new SkeinError('ERR_SKEIN_PRECONDITION', 'this cluster is not a rehearsal, so nothing is paused', {
         what: 'rehearsal',
+        reason: 'not-applicable',
       })
     const { started, ...rest } = cluster.rebuild
     const rebuild = service === undefined ? rest : { ...rest, started: [...new Set([...started, service])] }

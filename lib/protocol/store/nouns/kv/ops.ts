@@ -54,7 +54,7 @@ export const kvOps = {
       const sum = (was === undefined ? 0 : counterOf(was)) + by
       if (!Number.isSafeInteger(sum)) {
         const words = `key ${key}: its value and the sum must be whole decimal numbers within ±${Number.MAX_SAFE_INTEGER}; put such a number, or delete the key`
-        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'counter' })
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'counter', reason: 'wrong-value' })
       }
       const value = new TextEncoder().encode(String(sum))
       putKey(draft, { ...place, value })

@@ -69,7 +69,7 @@ export const leaseOps = {
       }
       if (holder !== undefined && ifFree) {
         const words = `${kind} ${name}: held by ${draft.tables.node(holder.node)?.name ?? holder.node}; raise waitMs to wait for it`
-        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'held' })
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'held', reason: 'held' })
       }
       refuseWhenFull(draft, namespace, 'claim', `${kind} ${name}`, 'release locks that are no longer needed')
       const claim = {

@@ -204,7 +204,10 @@ function bytesOf(page: Page): number {
 }
 
 function outOfStep(name: string, words: string): SkeinError<'ERR_SKEIN_PRECONDITION'> {
-  return new SkeinError('ERR_SKEIN_PRECONDITION', `machine ${plainName(name)}: ${words}`, { what: 'machine' })
+  return new SkeinError('ERR_SKEIN_PRECONDITION', `machine ${plainName(name)}: ${words}`, {
+    what: 'machine',
+    reason: 'machine-not-ready',
+  })
 }
 
 function needOfVersion({ name, version }: { readonly name: string; readonly version?: number }): Need | undefined {

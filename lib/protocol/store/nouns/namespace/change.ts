@@ -41,7 +41,7 @@ export function changeSettings(draft: Draft, next: Namespace): void {
 function refuseTakingBack(view: View, next: Namespace): void {
   const refuse = (user: string, what: string): never => {
     const words = `namespace ${next.name}: ${user} still uses ${what}; change or remove that first, and let its rollout end`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'namespace uses it', holder: user })
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'namespace uses it', holder: user, reason: 'in-use' })
   }
   const refuseClosed = (user: string, groups: readonly string[] = []): void => {
     for (const group of groups) if (!isAllowed(group, next.allow)) refuse(user, `the group ${group}`)

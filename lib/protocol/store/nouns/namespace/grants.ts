@@ -22,7 +22,7 @@ export function refuseOthersGrants(view: View, spec: ResolvedServiceSpec): void 
     const [address] = grantsUsedBy(namespace, spec)
     if (address === undefined) continue
     const words = `service ${spec.name}: ${address} is given to a namespace (skein namespace ls); choose another, or the cluster's admin takes it back`
-    throw new SkeinError('ERR_SKEIN_PORT_IN_USE', words, { address })
+    throw new SkeinError('ERR_SKEIN_PORT_IN_USE', words, { address, reason: reasonOf(address) })
   }
 }
 
@@ -54,6 +54,7 @@ export function refuseTakenGrants(view: View, wanted: Namespace): void {
   const taken = (address: string, holder: string) =>
     new SkeinError('ERR_SKEIN_PORT_IN_USE', `namespace ${name}: ${address} ${holder}; choose another, or take it from there`, {
       address,
+      reason: reasonOf(address),
     })
   const [overlapOf, ranges] = [hostOverlap(hosts), portRanges(ports)]
   for (const other of view.namespaces()) {
@@ -85,4 +86,9 @@ function grantsUsedBy({ hosts, ports }: Namespace, spec: ResolvedServiceSpec): r
 /** The fixed ports of the nodes that a service takes. */
 export function portsOf(spec: ResolvedServiceSpec): readonly number[] {
   return [...ingressClaims(spec), ...claimsOfTask(spec.task)].map(({ port }) => port)
+}
+
+/** @param grant A host, a port or a range of ports. */
+function reasonOf(grant: string): 'port-taken' | 'host-taken' {
+  return /^\d+(?:-\d+)?$/.test(grant) ? 'port-taken' : 'host-taken'
 }

@@ -106,5 +106,5 @@ function refuseContents(view: View, name: string): void {
   const isStopping = held.some(([sort]) => sort === stillStopping)
   const remedy = !isStopping ? `${remove} those` : held.length === 1 ? wait : `${wait}; ${remove} the rest`
   const words = `namespace ${name} is not empty (${lists.join('; ')}); ${remedy}`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'namespace is not empty' })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'namespace is not empty', reason: 'not-empty' })
 }

@@ -68,7 +68,7 @@ export const networkOps = {
     const network = draft.tables.network(id) ?? missing('network', id)
     if (network.name === defaultNetwork.name) {
       const words = 'network default cannot be removed: services that name no network belong to it'
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'network is the default' })
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'network is the default', reason: 'not-applicable' })
     }
     refuseUsed(draft.tables, 'network', network)
     draft.write({ kind: 'network', key: id, record: undefined })

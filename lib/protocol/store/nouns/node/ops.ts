@@ -266,6 +266,7 @@ function inheritName(draft: Draft, name: string): string {
     const words = `a node named ${name} (${node.id}, ${node.state}) is not known to be gone; if it is, try again in half a minute; if not, give this one another name`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', words, {
       what: node.state === 'ready' ? heldName.alive : heldName.silent,
+      reason: 'name-held',
     })
   }
   dropNode(draft, node, orphanText.replaced(name))
@@ -302,7 +303,10 @@ function removeNode(draft: Draft, { id }: { readonly id: string }): void {
   const node = nodeOf(draft, id)
   const { cluster } = draft.tables
   if (cluster === undefined)
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', 'there is no cluster yet; found one first', { what: 'cluster' })
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', 'there is no cluster yet; found one first', {
+      what: 'cluster',
+      reason: 'starting',
+    })
   dropNode(draft, node, orphanText.removed(node.name))
   const record = {
     ...cluster,
@@ -351,7 +355,10 @@ function dropNode(draft: Draft, { id }: Node, message: string): void {
 export function keepOneManager(draft: Draft, keep: string): void {
   const kept = nodeOf(draft, keep)
   if (kept.role !== 'manager')
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', `node ${kept.name} is no manager and cannot lead alone`, { what: 'recover' })
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', `node ${kept.name} is no manager and cannot lead alone`, {
+      what: 'recover',
+      reason: 'not-applicable',
+    })
   for (const { id, role } of [...draft.tables.nodes()]) if (role === 'manager' && id !== keep) removeNode(draft, { id })
   // Cancel a pending demotion, because this node is now the only manager.
   if (kept.becoming !== undefined) draft.write({ kind: 'node', key: keep, record: { ...kept, becoming: undefined } })

@@ -19,7 +19,7 @@ export const roleOps = {
     if (becoming === was.becoming) return
     if (becoming === 'worker' && ![...draft.tables.nodes()].some((other) => other.id !== id && staysManager(other))) {
       const words = `node ${was.name} is the last manager: promote another node first, and wait until it votes`
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'last manager' })
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'last manager', reason: 'quorum-at-risk' })
     }
     draft.write({ kind: 'node', key: id, record: { ...was, becoming, version: draft.version } })
     changeCluster(draft, {})
@@ -36,7 +36,7 @@ export const roleOps = {
       const isStranger = role === 'manager' ? removedRaftIds.includes(raftId) : was.raftId !== raftId
       if (was.becoming !== role || was.role === role || isStranger) {
         const words = `node ${was.name} is not to become a ${role} under raft id ${raftId} any more; look at it again`
-        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'role' })
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'role', reason: 'changed' })
       }
       if (role === 'manager') {
         draft.write({ kind: 'node', key: id, record: { ...was, role, raftId, becoming: undefined } })
@@ -60,5 +60,8 @@ function changeCluster(draft: Draft, change: Partial<Cluster>): void {
 function clusterOf(draft: Draft): Cluster {
   const { cluster } = draft.tables
   if (cluster !== undefined) return cluster
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', 'there is no cluster yet; found one first', { what: 'cluster' })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', 'there is no cluster yet; found one first', {
+    what: 'cluster',
+    reason: 'starting',
+  })
 }

@@ -117,7 +117,7 @@ export function forgetFences(draft: Draft, fences: readonly StackFence[]): void 
 function refuseUnknownPlace({ version }: View, { stack, place }: Deploy): void {
   if (place <= version) return
   const words = `stack ${stack}: this cluster gave no deploy the place ${place}; deploy again`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'place' })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'place', reason: 'changed' })
 }
 
 function writeFence(

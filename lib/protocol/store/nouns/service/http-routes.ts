@@ -23,7 +23,7 @@ export function refuseTakenRoutes(view: Services, id: string, { name, routes }: 
   if (taken === undefined) return
   const address = taken.host + taken.path
   const words = `service ${name}: route ${address} is taken by service ${taken.service.spec.name}; choose another host or path, or remove it there`
-  throw new SkeinError('ERR_SKEIN_PORT_IN_USE', words, { address })
+  throw new SkeinError('ERR_SKEIN_PORT_IN_USE', words, { address, reason: 'host-taken' })
 }
 
 /** The PEM text of a route's certificate and key. Undefined without `tls`, and while a secret is missing. ACME's secrets are the cluster's, and lie in `default`. */

@@ -307,7 +307,7 @@ export function changedSince({ id, spec, version }: Service, expected: number): 
 
 export function renamed({ spec }: Service, name: string): SkeinError<'ERR_SKEIN_PRECONDITION'> {
   const words = `service ${spec.name} cannot be renamed to ${name}; create a new one and remove this one`
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rename' })
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rename', reason: 'not-applicable' })
 }
 
 function needOfSpec(spec: ServiceSpec): Need {

@@ -76,7 +76,7 @@ function refuseTaken(claim: Holder, others: readonly Holder[]): void {
   if (other === undefined) return
   const address = formatClaim(claim)
   const words = `service ${claim.service}: port ${address} is taken by service ${other.service}; choose another port, or remove it there`
-  throw new SkeinError('ERR_SKEIN_PORT_IN_USE', words, { address })
+  throw new SkeinError('ERR_SKEIN_PORT_IN_USE', words, { address, reason: 'port-taken' })
 }
 
 function take(port: ResolvedPort, published: number, taken: Set<number>): ResolvedPort {
@@ -103,5 +103,8 @@ function freePort(taken: ReadonlySet<number>, pool: Pool): number {
       port = others[1]
     }
   const address = pool.ranges.map((range) => [...new Set(range)].join('-')).join(', ')
-  throw new SkeinError('ERR_SKEIN_PORT_IN_USE', `all ports of ${address} are published; ${pool.remedy}`, { address })
+  throw new SkeinError('ERR_SKEIN_PORT_IN_USE', `all ports of ${address} are published; ${pool.remedy}`, {
+    address,
+    reason: 'no-free-port',
+  })
 }

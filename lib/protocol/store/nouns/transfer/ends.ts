@@ -39,7 +39,7 @@ export function refuseBusy(view: View, names: readonly string[]): void {
 
 export function busy({ kind, names: [name = ''], to }: Transfer): SkeinError {
   const words = `a ${kind} of the ${dataWords(name)} to ${to.nodeName} is under way; wait for it, or run \`skein volume move ${shellName(name)} --cancel\``
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is being transferred' })
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is being transferred', reason: 'in-progress' })
 }
 
 /** Ends what concerns the data's present place: a copy, and the wait of an earlier move. @throws {SkeinError} as `refuseBusy` */
@@ -72,11 +72,11 @@ export function beforeRebinding(draft: Draft, name: string, node?: string): void
   if ('phase' in occupant) throw busy(occupant)
   if (occupant.isInPlace && !occupant.isDropped) {
     const words = `the ${dataWords(name)} on ${occupant.nodeName} is half restored; repeat the restore, or delete that with \`skein volume discard ${occupant.id}\``
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is being transferred' })
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is being transferred', reason: 'data-unavailable' })
   }
   if (occupant.isDropped && !liesApart(occupant)) {
     const words = `the ${dataWords(name)} on ${occupant.nodeName} is incomplete or outdated, and is being deleted; choose another copy`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is being deleted' })
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is being deleted', reason: 'data-unavailable' })
   }
   draft.write({ kind: 'spare', key: occupant.id, record: undefined })
 }

@@ -269,5 +269,6 @@ function atPass(view: View, id: string, pass: number): Transfer {
 function superseded(id: string): SkeinError {
   return new SkeinError('ERR_SKEIN_PRECONDITION', `transfer ${id}: the data has changed meanwhile; try again`, {
     what: 'transfer',
+    reason: 'changed',
   })
 }

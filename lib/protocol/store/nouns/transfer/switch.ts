@@ -32,7 +32,8 @@ export function switchBindings(draft: Draft, transfer: Transfer, marks: Readonly
   const { tables } = draft
   const { kind, names, parts, to } = transfer
   const obstacle = obstacleTo(draft, transfer)
-  if (obstacle !== undefined) throw new SkeinError('ERR_SKEIN_PRECONDITION', obstacle, { what: 'switch' })
+  if (obstacle !== undefined)
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', obstacle, { what: 'switch', reason: 'transfer-refused' })
   const used = tables.spare(transfer.spare ?? '')
   if (kind === 'return' || used?.isInPlace) draft.write({ kind: 'spare', key: transfer.spare ?? '', record: undefined })
   else if (used?.kind === 'upload') writeSpare(draft, { ...used, isDropped: true })

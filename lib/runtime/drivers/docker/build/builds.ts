@@ -58,7 +58,10 @@ class Build {
 
   async feed(offset: number, data: Uint8Array): Promise<boolean> {
     if (offset > this.#receivedBytes)
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', 'a part of the build context was lost; build again', { what: 'build' })
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', 'a part of the build context was lost; build again', {
+        what: 'build',
+        reason: 'interrupted',
+      })
     if (offset === this.#receivedBytes && this.#context.writable) {
       this.#receivedBytes += data.length
       if (data.length === 0) this.#context.end()
@@ -80,7 +83,10 @@ class Build {
   async readBuilt({ digest, offset, length }: Omit<EngineCalls['readBuilt'][0], 'build'>): Promise<Uint8Array> {
     const path = this.#saved?.blobs.find((blob) => blob.digest === digest)?.path
     if (path === undefined)
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', 'the build does not hold this layer; build again', { what: 'build' })
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', 'the build does not hold this layer; build again', {
+        what: 'build',
+        reason: 'interrupted',
+      })
     const handle = await open(path)
     const { buffer, bytesRead } = await handle.read(Buffer.allocUnsafe(length), 0, length, offset).finally(() => handle.close())
     return buffer.subarray(0, bytesRead)
@@ -222,11 +228,12 @@ export class Builds {
     const own = [...this.#open.keys()].filter((id) => id.startsWith(scopeOf(order))).length
     if (order.namespace !== undefined && own >= buildsOfTenantMax) {
       const words = `namespace ${order.namespace} already runs ${own} builds on this node, as many as it may; try again later`
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'build' })
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'build', reason: 'build-limit' })
     }
     if (this.#open.size >= buildsMax)
       throw new SkeinError('ERR_SKEIN_PRECONDITION', `${buildsMax} builds are running already; try again later`, {
         what: 'build',
+        reason: 'build-limit',
       })
     const build = new Build()
     this.#open.set(order.build, { build, timer: setTimeout(() => void this.end(order.build), abandonedMs) })

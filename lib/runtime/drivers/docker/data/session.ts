@@ -78,7 +78,7 @@ export class Session {
     return new SkeinError(
       'ERR_SKEIN_PRECONDITION',
       `${this.world.nodeName()}: ${messageOf(cause)}`,
-      { what: 'transfer' },
+      { what: 'transfer', reason: 'interrupted' },
       { cause },
     )
   }

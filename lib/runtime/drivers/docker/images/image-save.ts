@@ -107,6 +107,7 @@ function unusable(why: string): SkeinError {
     `the engine does not hand out all of the image: ${why}; build or pull it again`,
     {
       what: 'image',
+      reason: 'image-unavailable',
     },
   )
 }
