@@ -1,6 +1,7 @@
 /** Validates unknown input. Errors give the key path, the value received and the remedy. Only this file of model uses valibot. */
 import * as v from 'valibot'
-import { SkeinError } from '../base/errors.js'
+import type { SkeinError } from '../base/errors.js'
+import { specError } from './spec-error.js'
 
 export type Schema = v.GenericSchema
 
@@ -61,7 +62,7 @@ export function invalid(where: string, words: string, got: unknown): SkeinError<
   const path = where.length <= pathLengthMax ? where : `${where.slice(0, pathLengthMax)}…`
   const brief = typeof got === 'number' || typeof got === 'boolean' || (typeof got === 'string' && got.length <= 256)
   const detail = brief ? { path, got } : { path }
-  return new SkeinError('ERR_SKEIN_INVALID_SPEC', path === '' ? words : `${path}: ${words}`, detail)
+  return specError(words, detail)
 }
 
 /** An object with only these keys. */

@@ -107,8 +107,15 @@ function explained(label: string, waitMs: number, answerMs: number, error: unkno
   // Only the opening of the lease was in doubt. The lock was not asked for.
   if (isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN') || isSkeinError(error, 'ERR_SKEIN_TIMEOUT'))
     return timeout(label, answerMs, { reason: 'no-answer' }, `${label}: the cluster did not answer; ${checkManagers}`)
-  if (!(error instanceof SkeinError) || error.message.startsWith(label)) return error
+  if (!(error instanceof SkeinError) || namesLock(error, label)) return error
   return new SkeinError(error.code, `${label}: ${error.message}`, error.detail, { cause: error })
+}
+
+/** The refusals of a claim name the lock already. Those of its lease, and of the call, do not. */
+function namesLock(error: unknown, label: string): boolean {
+  if (isSkeinError(error, 'ERR_SKEIN_OVER_QUOTA')) return error.detail.subject === label
+  if (isSkeinError(error, 'ERR_SKEIN_TOO_LARGE')) return error.detail.what === 'claims'
+  return isSkeinError(error, 'ERR_SKEIN_ALREADY_EXISTS')
 }
 
 function timeout(what: string, timeoutMs: number, why: { reason: Reason; holder?: string }, words: string): SkeinError {

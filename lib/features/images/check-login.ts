@@ -22,7 +22,7 @@ export async function checkLogin(
   )
   if (refusal?.type !== 'unreachable') return refusal
   // An engine may know the registry's authority, or a proxy. A worker gets the password only if the registry is there but not trusted.
-  const node = engines.nodes().find(({ role }) => role === 'manager' || /certificate/i.test(refusal.why))
+  const node = engines.nodes().find(({ role }) => role === 'manager' || refusal.isUntrusted)
   if (node === undefined) return refusal
   // A node that cannot be asked adds nothing to the leader's own reason.
   const second = await engines.ask(node.id, 'checkLogin', { registry, credentials }, withinMs).catch(() => refusal)

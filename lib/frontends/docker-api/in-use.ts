@@ -4,6 +4,6 @@ import { isSkeinError } from '../../base/errors.js'
 /** The object's name, and those of the services as one text. Undefined for any other error. */
 export function usersIn(error: unknown): { readonly name: string; readonly users: string } | undefined {
   if (!isSkeinError(error, 'ERR_SKEIN_PRECONDITION')) return undefined
-  const [, name, users] = /^\w+ (\S+) is used by ([^;]+);/.exec(error.message) ?? []
+  const { name, holder: users } = error.detail
   return name === undefined || users === undefined ? undefined : { name, users }
 }

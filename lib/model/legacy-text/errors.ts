@@ -87,6 +87,18 @@ export function legacyDetail(code: string, detail: unknown): unknown {
   return 'name' in rest ? { what: rest.what } : rest
 }
 
+/** Ends ERR_SKEIN_UNKNOWN_METHOD. Older peers that relay the error look for this text, and would otherwise add it again. */
+export const upgradeAdvice = 'that peer runs an older release of skein, so upgrade it and every manager'
+
+export function hasUpgradeAdvice(message: string): boolean {
+  return message.endsWith(upgradeAdvice)
+}
+
+/** The sender of a volume reports a failure only as the text `node: cause`. Any other failure is the receiver's own. */
+export function withFailedNode(failure: string, receiver: string): string {
+  return /^[-\w.]+: /.test(failure) ? failure : `${receiver}: ${failure}`
+}
+
 function reasonOf(
   code: string,
   message: string,

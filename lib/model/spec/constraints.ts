@@ -1,6 +1,7 @@
 /** Placement constraints in Swarm's syntax: `node.labels.zone == eu`, `node.role != manager`. Parser and matcher. */
-import { SkeinError } from '../../base/errors.js'
+
 import type { Node } from '../nodes/node.js'
+import { specError } from '../spec-error.js'
 
 /** One parsed constraint; `text` is as the user wrote it, for explanations. */
 export interface Constraint {
@@ -50,7 +51,7 @@ export function parseConstraints(texts: readonly string[], path = 'placement.con
   return texts.map((text, index) => {
     const parsed = readConstraint(text)
     if (typeof parsed !== 'string') return parsed
-    throw new SkeinError('ERR_SKEIN_INVALID_SPEC', `${path}[${index}]: '${text}': ${parsed}`, {
+    throw specError(`'${text}': ${parsed}`, {
       path: `${path}[${index}]`,
       got: text,
     })
@@ -65,7 +66,7 @@ export function parseSpread(keys: readonly string[], path = 'placement.spread'):
   return keys.map((key, index) => {
     const attribute = readAttribute(key.trim())
     if (attribute !== undefined) return attribute
-    throw new SkeinError('ERR_SKEIN_INVALID_SPEC', `${path}[${index}]: '${key}': expected one of ${knownKeys}`, {
+    throw specError(`'${key}': expected one of ${knownKeys}`, {
       path: `${path}[${index}]`,
       got: key,
     })

@@ -16,19 +16,21 @@ export function objectionsOfRemote(spec: Named, can: Abilities, others: readonly
   const lacks = lacksOf({ ...task, ...owner, networks: task.networks?.map((name) => ({ name })) }, can)
   const unresolved = namesUsed(spec, others).map(({ path, name }) => ({
     path,
-    why: `the ${driverOf(task)} driver does not resolve the service name ${name}; give the address of a route or a published port`,
+    why: `the ${driverOf(task)} driver does not resolve the service name ${name}; give the address of a route or a published port; or else ${exportRemedy}`,
   }))
-  return [...lacks, ...unresolved].map(withRemedy)
+  return [...lacks.map(withRemedy), ...unresolved]
 }
 
 /** For an image that a deploy would build, or that is in the built-in registry. */
 export function ownImageObjection({ task }: Named): Objection {
   const why = `the ${driverOf(task)} driver cannot run ${task.image}, which only skein has; name a registry in \`image\``
-  return withRemedy({ path: 'task.image', why })
+  return { path: 'task.image', why: `${why}; or else ${exportRemedy}` }
 }
 
 function withRemedy({ path, why }: Objection): Objection {
-  return { path, why: `${why}; ${why.includes(';') ? 'or else ' : ''}${exportRemedy}` }
+  // A check that needs a command has a simpler remedy, which comes first.
+  const hasRemedy = path === 'task.ready.command' || path === 'task.health.command'
+  return { path, why: `${why}; ${hasRemedy ? 'or else ' : ''}${exportRemedy}` }
 }
 
 /** The variables and arguments that give another service as a host. A name inside a file or an image cannot be seen. */

@@ -1,6 +1,7 @@
 /** Compose's short form of ports. The CLI's flags import this file, so it does not load valibot. */
 import { isIP } from 'node:net'
-import { SkeinError } from '../../base/errors.js'
+import type { SkeinError } from '../../base/errors.js'
+import { specError } from '../spec-error.js'
 import type { Port } from './port.js'
 
 /** Ports of one service, with ranges expanded. Each published port is a socket on every node. */
@@ -14,8 +15,7 @@ const shortForm = /^(?:(?:\[?([0-9a-f.:]{0,45})\]?:)?(\d{1,9}(?:-\d{1,9})?)?:)?(
  */
 export function parsePorts(given: string | number, path = 'ports'): readonly Port[] {
   const got = String(given).slice(0, 128)
-  const expected = (what: string): SkeinError =>
-    new SkeinError('ERR_SKEIN_INVALID_SPEC', `${path}: expected ${what}, got ${JSON.stringify(got)}`, { path, got })
+  const expected = (what: string): SkeinError => specError(`expected ${what}, got ${JSON.stringify(got)}`, { path, got })
   const rangeOf = (range: string, lowest: number): readonly number[] => {
     const [from = 0, to = from] = range.split('-').map(Number)
     if (from < lowest || to > 65_535) throw expected('ports from 1 to 65535')

@@ -1,7 +1,7 @@
 import { type ErrorCode, type ErrorDetail, messageOf, SkeinError } from '../../base/errors.js'
 import { firstReleaseOf } from '../../base/version.js'
 import { encode } from '../../base/wire/index.js'
-import { upgradedDetail } from '../../model/legacy-text/errors.js'
+import { hasUpgradeAdvice, upgradeAdvice, upgradedDetail } from '../../model/legacy-text/errors.js'
 import { methods } from '../../protocol/contract/authorize.js'
 
 /** An error as it travels. */
@@ -13,7 +13,6 @@ export interface WireError {
 
 const codeForm = /^ERR_SKEIN_[A-Z_]{1,40}$/
 const messageMaxChars = 1024
-const upgradeAdvice = 'that peer runs an older release of skein, so upgrade it and every manager'
 const detailMaxBytes = 2048
 
 /** Serialises an error's code, message and detail. The stack and the cause are never sent. */
@@ -28,7 +27,7 @@ export function errorFromWire(code: string, message: string, detail: unknown, me
   const words = message.slice(0, messageMaxChars)
   if (!codeForm.test(code)) return new SkeinError('ERR_SKEIN_REMOTE', words, { method })
   // The caller adds the remedy, because the older release that sends this error does not.
-  const level = code === 'ERR_SKEIN_UNKNOWN_METHOD' && !words.endsWith(upgradeAdvice) ? methods.get(method)?.level : undefined
+  const level = code === 'ERR_SKEIN_UNKNOWN_METHOD' && !hasUpgradeAdvice(words) ? methods.get(method)?.level : undefined
   if (level !== undefined)
     return new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', `${words}, which needs ${firstReleaseOf(level)}; ${upgradeAdvice}`, {
       method,

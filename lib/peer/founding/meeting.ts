@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { backoffMs } from '../../base/backoff.js'
 import type { Clock } from '../../base/clock.js'
-import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { below, type Random } from '../../base/random.js'
 import { clientPool } from '../../control/client/connection/client-pool.js'
@@ -238,7 +238,7 @@ export class Meeting {
 
   #refused(address: string, error: unknown): void {
     const { self, clock } = this.#world
-    this.#obstacles.unanswered(address, messageOf(error))
+    this.#obstacles.unanswered(address, error)
     if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === otherNumber)
       this.#obstacles.otherNumber(address, undefined, clock.now())
     // Retrying cannot resolve a name conflict.

@@ -1,5 +1,5 @@
 /** Tracks what blocks a founding: unreachable peers, and peers with a different `expect`. Pure. */
-import { SkeinError } from '../../base/errors.js'
+import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { Attendee } from './paxos.js'
 
 /** How long a peer with a different `expect` is remembered after its last message. */
@@ -30,8 +30,11 @@ export class FoundingObstacles {
     this.#otherNumbers.delete(address)
   }
 
-  unanswered(address: string, why: string): void {
-    this.#unanswered.set(address, why)
+  unanswered(address: string, error: unknown): void {
+    const namesAddress =
+      (isSkeinError(error, 'ERR_SKEIN_UNREACHABLE') && error.detail.address === address) ||
+      (isSkeinError(error, 'ERR_SKEIN_OTHER_CLUSTER') && error.detail.reason === 'unrecognized')
+    this.#unanswered.set(address, namesAddress ? messageOf(error) : `${address}: ${messageOf(error)}`)
   }
 
   /** Records the host names that currently do not resolve. */
@@ -72,7 +75,7 @@ export class FoundingObstacles {
     const here = `${present.length} of ${this.#expect} here: ${names.join(', ')}`
     const addresses = new Set(present.map(({ address }) => address))
     const silent = [...this.#unanswered].filter(([address]) => !addresses.has(address))
-    const missing = [...this.#unresolved, ...silent.map(([address, why]) => (why.includes(address) ? why : `${address}: ${why}`))]
+    const missing = [...this.#unresolved, ...silent.map(([, why]) => why)]
     if (missing.length === 0) return present.length < this.#expect ? `${here}; nothing was heard of the others` : here
     const more = missing.length > toldMax ? [`and ${missing.length - toldMax} more`] : []
     const line = `${here}; missing: ${[...missing.slice(0, toldMax), ...more].join('; ')}`

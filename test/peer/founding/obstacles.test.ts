@@ -1,4 +1,5 @@
 import t from 'tap'
+import { SkeinError } from '../../../lib/base/errors.js'
 import { FoundingObstacles } from '../../../lib/peer/founding/obstacles.js'
 
 const attendee = (name: string) => ({ id: name, name, address: `${name}:1` })
@@ -46,7 +47,7 @@ t.test('one bounded line lists present and missing founders, with reasons', asyn
   const obstacles = new FoundingObstacles('me', 3)
   t.equal(obstacles.describe([me]), '1 of 3 here: me (this peer); nothing was heard of the others')
   obstacles.unanswered('ally:1', 'connection refused')
-  obstacles.unanswered('c:1', 'c:1: no answer')
+  obstacles.unanswered('c:1', new SkeinError('ERR_SKEIN_UNREACHABLE', 'c:1: no answer', { address: 'c:1' }))
   obstacles.unresolved([{ said: 'nowhere:1', why: 'ENOTFOUND' }])
   t.equal(obstacles.describe([me, ally]), '2 of 3 here: me (this peer), ally; missing: nowhere:1: ENOTFOUND; c:1: no answer')
   obstacles.unresolved([])

@@ -27,6 +27,12 @@ const lookEveryMs = 250
 /** A failed report of use is repeated after this time. */
 const reportMs = 10_000
 
+const closeReasons = {
+  revoked: 'the access key was revoked',
+  expired: 'the access key has expired',
+  unknown: 'the access key is unknown',
+}
+
 export class KeyLinks implements KeyDesk {
   readonly #world: KeyLinksWorld
   /** By anchor, for one version of the roots. */
@@ -111,7 +117,7 @@ export class KeyLinks implements KeyDesk {
     for (const link of this.#world.pool.linksOfRole('key')) {
       const refusal = this.refusal(link.identity.key)
       if (refusal === undefined) this.#noteUse(link.identity.key)
-      else link.close(refusal.message.split(';')[0] as string)
+      else link.close(closeReasons[refusal.detail.reason])
     }
     void this.#report()
   }

@@ -98,6 +98,7 @@ export class Dialer {
       } catch (error) {
         const isFirst = why === noneReady
         why = messageOf(error)
+        // This is Node's text. A tunnel passes on the message of a socket's error, but not its code.
         if (isFirst && to.carries === 'http' && why.includes('ECONNREFUSED')) this.canaries.refused(task.id)
         tried = (tried ?? new Set<string>()).add(task.id)
         counters.add('retries')

@@ -1,6 +1,7 @@
 import { isSkeinError, type SkeinError } from '../../../../base/errors.js'
 import { resolveServiceSpec } from '../../../../model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../../model/spec/service.js'
+import { problemOf } from '../../../../model/spec-error.js'
 import type { Note, Place } from '../../../../model/stacks/note.js'
 import { pathTo } from '../../../../model/validate.js'
 import type { Field } from '../fields.js'
@@ -115,10 +116,10 @@ function inDeployIfThere(keyPath: string, service: Field): string {
     : keyPath
 }
 
-function whyOf({ message, detail: { path } }: SkeinError<'ERR_SKEIN_INVALID_SPEC'>, { name }: ServiceSpec): string {
-  if (path === 'name' && name.length > nameCharsMax)
+function whyOf(error: SkeinError<'ERR_SKEIN_INVALID_SPEC'>, { name }: ServiceSpec): string {
+  if (error.detail.path === 'name' && name.length > nameCharsMax)
     return `with the stack's name it is called ${name}, which has ${name.length} characters, at most ${nameCharsMax}; deploy under a shorter stack name, or shorten the service's name`
-  return message.startsWith(`${path}: `) ? message.slice(path.length + 2) : message
+  return problemOf(error)
 }
 
 function refusalOf(spec: ServiceSpec): SkeinError<'ERR_SKEIN_INVALID_SPEC'> | undefined {
@@ -155,6 +156,6 @@ export function askModel<Value>(place: Place, check: () => Value, findings: Find
     return check()
   } catch (error) {
     if (!isSkeinError(error, 'ERR_SKEIN_INVALID_SPEC') && !isSkeinError(error, 'ERR_SKEIN_TOO_LARGE')) throw error
-    return refuse(place, error.message.replace(/^: /, ''), findings)
+    return refuse(place, error.message, findings)
   }
 }

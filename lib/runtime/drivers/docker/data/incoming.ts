@@ -1,6 +1,7 @@
 /** The receiving end of a transfer. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf } from '../../../../base/errors.js'
+import { withFailedNode } from '../../../../model/legacy-text/errors.js'
 import { changesIn, Refusal } from '../../../files/mirror/changes.js'
 import type { DataCalls, DataPlace, PassReport } from '../../engine-data.js'
 import { containersAt, createVolumes, nameOf } from './places.js'
@@ -24,10 +25,11 @@ export class Incoming extends Session {
     this.#turn = this.#turn.then(async () => {
       const outcome = await this.#pass(order).catch(async (error: unknown) => {
         await this.close()
+        // This is the text of Node and Docker for ENOSPC.
         const isFinal = error instanceof Refusal || /no space left/.test(messageOf(error))
         return {
           failure: {
-            why: /^[-\w.]+: /.test(messageOf(error)) ? messageOf(error) : `${this.world.nodeName()}: ${messageOf(error)}`,
+            why: withFailedNode(messageOf(error), this.world.nodeName()),
             isFinal,
           },
         }

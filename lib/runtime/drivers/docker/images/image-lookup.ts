@@ -51,8 +51,9 @@ export async function askRegistry(
   const { lookUpTag } = await import('./registry-client.js')
   const access = await accessOf(engine, reference.registry, credentials, signal)
   const own = access && (await lookUpTag(reference, access))
-  const isAnswered = own?.type !== 'unreachable' || /^HTTP (?:429|5)/.test(own.why)
-  if (own !== undefined && (isAnswered || isPodman(await engine.version(signal)))) return own
+  const isAnswered = own?.type !== 'unreachable' || own.isOverloaded === true
+  if (own !== undefined && (isAnswered || isPodman(await engine.version(signal))))
+    return own.type === 'found' ? own : { type: own.type, why: own.why }
   try {
     const headers = authHeader(reference.registry, credentials)
     const answer = await engine.read<{ Descriptor: { digest: string } }>(`/distribution/${image}/json`, { headers, signal })

@@ -21,7 +21,12 @@ export interface RegistryAccess {
   readonly signal: AbortSignal
 }
 
-type Refusal = Exclude<RegistryAnswer, { type: 'found' }>
+type Refusal = Exclude<RegistryAnswer, { type: 'found' }> & {
+  /** The registry responded with 429 or 5xx. */
+  readonly isOverloaded?: true
+  /** The registry responded, but its certificate was rejected. */
+  readonly isUntrusted?: true
+}
 type Method = 'GET' | 'HEAD'
 
 interface Reply {
@@ -43,7 +48,10 @@ const bodyBytesMax = 4 * 1024 * 1024
 const redirectsMax = 5
 
 /** For a reference with a digest, finds out whether the registry has that digest. Never rejects. */
-export async function lookUpTag(reference: ImageReference, access: RegistryAccess): Promise<RegistryAnswer> {
+export async function lookUpTag(
+  reference: ImageReference,
+  access: RegistryAccess,
+): Promise<Extract<RegistryAnswer, { type: 'found' }> | Refusal> {
   const [{ registry }, path] = [reference, manifestPath(reference)]
   try {
     // HEAD does not count against Docker Hub's pull limit.
@@ -99,11 +107,15 @@ export async function checkLogin(registry: string, access: RegistryAccess): Prom
 function refusalOf({ status }: Reply): Refusal {
   const why = `HTTP ${status}`
   if (status === 401 || status === 403) return { type: 'denied', why }
+  if (status === 429 || status >= 500) return { type: 'unreachable', why, isOverloaded: true }
   return { type: status === 404 ? 'missing' : 'unreachable', why }
 }
 
 function unreachable(error: unknown, { signal }: RegistryAccess): Refusal {
-  return { type: 'unreachable', why: signal.aborted ? 'no answer in time' : messageOf(error).trim() }
+  if (signal.aborted) return { type: 'unreachable', why: 'no answer in time' }
+  const why = messageOf(error).trim()
+  // This is OpenSSL's text, which covers dozens of codes.
+  return { type: 'unreachable', why, ...(/certificate/i.test(why) && { isUntrusted: true }) }
 }
 
 /** Trusts what an engine on this host trusts: the system's authorities, and those in its directory for the registry. */
