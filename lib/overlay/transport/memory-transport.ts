@@ -120,8 +120,11 @@ export class Switchboard {
           signal.removeEventListener('abort', abort)
           const listener = this.#listeners.get(address)
           if (listener === undefined) reject(refused(address))
-          else if (!listener.credentials.knows(credentials.serverName)) reject(strange(address, credentials))
-          else resolve(this.#connect(from, to, address, credentials, listener))
+          else if (listener.credentials.knows(credentials.serverName))
+            resolve(this.#connect(from, to, address, credentials, listener))
+          else if (listener.credentials.lacksRecords())
+            reject(new SkeinError('ERR_SKEIN_UNREACHABLE', `${address} closed the connection`, { address }))
+          else reject(strange(address, credentials))
         },
       }
       if (signal.aborted) return abort()

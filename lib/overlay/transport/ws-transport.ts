@@ -187,7 +187,12 @@ class WsListener implements Listener {
     const tls = new TLSSocket(raw, {
       isServer: true,
       secureContext: strangersContext,
-      SNICallback: (name, answer) => answer(null, this.#credentials.knows(name) ? this.#credentials.context() : strangersContext),
+      SNICallback: (name, answer) => {
+        if (this.#credentials.knows(name)) answer(null, this.#credentials.context())
+        // An error closes the socket without the alert that means "another cluster".
+        else if (this.#credentials.lacksRecords()) answer(new Error('this manager is not ready'))
+        else answer(null, strangersContext)
+      },
       requestCert: true,
       rejectUnauthorized: false,
     })

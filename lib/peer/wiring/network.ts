@@ -71,9 +71,12 @@ async function founderAddress({ options, plan, seeds }: PeerState): Promise<stri
 
 async function listenOn(peer: PeerState, listen: string): Promise<LinkPool> {
   const { transport } = peer.network
+  const { credentials } = peer.ownKeys()
+  credentials.lacksRecords = () =>
+    peer.known().role === 'manager' && (peer.usableManager === undefined || credentials.keyDesk === undefined)
   const host = {
     node: peer.id,
-    credentials: peer.ownKeys().credentials,
+    credentials,
     admit: (identity: Identity, _process: string, version: number, remote: string) => admit(peer, identity, version, remote),
     handlers: peer.handlers,
     onRefused: auditRefusals(() => peer.manager),
@@ -85,7 +88,9 @@ async function listenOn(peer: PeerState, listen: string): Promise<LinkPool> {
 
 function admit(peer: PeerState, identity: Identity, version: number, remote: string): SkeinError | undefined {
   if (identity.role === 'key') {
-    if (peer.manager !== undefined) return peer.manager.keyLinks.admit(identity.key, remote)
+    // A starting manager may not have applied the key's record yet.
+    const manager = peer.manager?.keyLinks.holder(identity.key) === undefined ? peer.usableManager : peer.manager
+    if (manager !== undefined) return manager.keyLinks.admit(identity.key, remote)
     return new SkeinError('ERR_SKEIN_STOPPED', 'only a running manager takes access keys', { what: 'manager' })
   }
   return peer.manager === undefined ? peer.ownKeys().admit(identity.node) : peer.manager.admit(identity, version)

@@ -41,6 +41,11 @@ export class Credentials {
   isOnRecord: KeyRecords = noRecords
   /** Set while this peer is a manager. */
   keyDesk: KeyDesk | undefined
+  /**
+   * True while this peer is a manager that is starting or stopping. It cannot tell its own cluster's access keys from strangers
+   * then, so a listener drops a dial with an unknown server name instead of rejecting it.
+   */
+  lacksRecords: () => boolean = () => false
   readonly #wallMs: () => number
   readonly #listeners = new Set<() => void>()
   #state: CredentialsState

@@ -379,3 +379,13 @@ async function tcp(address: string): Promise<Socket> {
   await once(socket, 'connect')
   return socket
 }
+
+t.test('a manager without its records calls no dialler a stranger', async (t) => {
+  const transport = new WsTransport({ clock: systemClock })
+  const starting = authority.credentials('manager', 'startingnode')
+  starting.lacksRecords = () => true
+  const listener = await transport.listen('127.0.0.1:0', starting, () => undefined)
+  t.teardown(() => listener.close())
+  const unknown = (await TestAuthority.make('otherother00')).credentials('worker', 'otherothernd')
+  t.match(await failure(transport.dial(listener.address, unknown, never)), { code: 'ERR_SKEIN_UNREACHABLE' })
+})

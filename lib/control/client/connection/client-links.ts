@@ -2,6 +2,7 @@ import { abortable } from '../../../base/async/abort.js'
 import type { Clock } from '../../../base/clock.js'
 import { isOneOf, isSkeinError, SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
+import { isDisconnect } from '../../../base/retry.js'
 import { systemLookup, systemRandom } from '../../../base/system.js'
 import { type DialOptions, evidenceOf, type Link, type LinkPool, type Transport } from '../../../overlay/transport/index.js'
 import {
@@ -168,6 +169,7 @@ export class ClientLinks implements ManagersInReach {
     // A worker relays only the calls that its own key permits. Use a worker only if no manager answers.
     const workers: Link[] = []
     let mayAnswerYet = addresses.length === 0
+    let absent: unknown
     // The loop also visits addresses that are appended while it runs.
     for (const address of this.#known) {
       this.#turn++
@@ -186,6 +188,7 @@ export class ClientLinks implements ManagersInReach {
           throw error
         }
         if (!isSkeinError(last, 'ERR_SKEIN_BAD_ACCESS_KEY')) last = error
+        if (isDisconnect(error)) absent = error
         // The peer was too slow, or it changed its role and certificate during the request.
         mayAnswerYet ||= evidenceOf(error) === 'silent' || isSkeinError(error, 'ERR_SKEIN_LINK_LOST')
       }
@@ -201,7 +204,9 @@ export class ClientLinks implements ManagersInReach {
     const [worker, ...others] = workers
     closeAll(others)
     if (worker !== undefined) return worker
-    throw last
+    // A demoted manager knows no access keys. That says nothing about a manager that is restarting at another address.
+    const isInconclusive = this.#target.credentials.role === 'key' && isSkeinError(last, 'ERR_SKEIN_OTHER_CLUSTER')
+    throw isInconclusive ? (absent ?? last) : last
   }
 
   get #needsManager(): boolean {
