@@ -63,6 +63,7 @@ const impure = [
   'runtime/drivers/',
   'examples/',
   'control/manager/damaged-database',
+  'message-matching',
   'optional-options',
   'overlay/datagram/',
   'overlay/transport/',
@@ -124,7 +125,7 @@ const simulations = [
 ]
 
 /** The impure files that `npm test` runs: real peers with real tasks and routes, and the layers. */
-const smoke = ['architecture', 'cluster/security/audit', 'cluster/traffic/http', 'cluster/services/waiting']
+const smoke = ['architecture', 'message-matching', 'cluster/security/audit', 'cluster/traffic/http', 'cluster/services/waiting']
 
 /** The files of each of these folders share a process. */
 const batched = [

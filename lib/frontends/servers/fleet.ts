@@ -68,7 +68,9 @@ export async function openServers(targets: readonly string[], o: SshOptions) {
   const open = async (target: string): Promise<Server> => {
     const shell = await openShell(target, { ...o, mayPrompt: false }).catch((error: unknown) => {
       const mayAsk =
-        o.mayPrompt && isSkeinError(error, 'ERR_SKEIN_SERVER') && /refused-key|unknown-host/.test(error.detail.reason)
+        o.mayPrompt &&
+        isSkeinError(error, 'ERR_SKEIN_SERVER') &&
+        ['refused-key', 'unknown-host-key'].includes(error.detail.reason)
       return mayAsk ? prompting(() => openShell(target, o)) : Promise.reject(error)
     })
     opened.push(shell)

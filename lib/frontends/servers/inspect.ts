@@ -1,9 +1,10 @@
 /** Finds out what a server has. It changes nothing. */
 import * as v from 'valibot'
 import { commandText } from '../../base/text/command-text.js'
+import { ownMark } from '../../model/legacy-text/markers.js'
 import { flagValue } from './settings.js'
 import { type Shell, serverError } from './ssh.js'
-import { expand, ownMark, paths, readEnv, readUnit, type UnitText } from './unit.js'
+import { expand, paths, readEnv, readUnit, type UnitText } from './unit.js'
 
 export interface Server {
   readonly shell: Shell

@@ -1,5 +1,6 @@
 /** Reads a peer's systemd unit, and writes the files that start the peer. Pure. @see systemd.syntax(7), systemd.exec(5) */
 import { commandText } from '../../base/text/command-text.js'
+import { ownMark } from '../../model/legacy-text/markers.js'
 
 export const paths = {
   /** Holds a folder for each version, the link `current`, and `node_modules/acme-client` for all of them. */
@@ -38,7 +39,6 @@ export interface UnitSetup {
   readonly folder: string
 }
 
-export const ownMark = '# Written by skein server add.'
 const escapes: Readonly<Record<string, string>> = { n: '\n', t: '\t', r: '\r', s: ' ' }
 
 /** Reads the output of `systemctl cat`. Returns undefined unless the unit runs `skein up`. */

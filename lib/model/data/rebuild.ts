@@ -1,4 +1,6 @@
 /** A cluster that was founded from an off-site run, and the bindings whose data has yet to return. */
+
+import { lostEnding } from '../legacy-text/markers.js'
 import type { Node } from '../nodes/node.js'
 import type { VolumeBinding } from './volume.js'
 
@@ -11,9 +13,6 @@ export interface Rebuild {
   /** Present during a rehearsal: the ids of the services that may run. */
   readonly started?: readonly string[]
 }
-
-/** No node can have a name with this ending, so the binding does not pass to a node that joins under the old name. */
-const lostEnding = ' of the old cluster'
 
 /** A binding whose data lay on this node, and is now only in a backup. The import that brings the data replaces it. */
 export function lostBinding(name: string, oldNode: string): VolumeBinding {

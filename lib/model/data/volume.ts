@@ -38,9 +38,6 @@ export interface VolumeBinding {
   readonly leftBy?: { readonly slot: number; readonly turn: number }
 }
 
-/** The node's id and name in a binding whose data a backup does not locate. No node can have this name. */
-export const unknownNode = 'an unknown node'
-
 /** The mark of a path that the engine has, but that its peer cannot see. */
 export const unseenMark = 'unseen'
 

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { abortable } from '../../base/async/abort.js'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { messageOf } from '../../base/errors.js'
+import { droppedText, missingText } from '../../model/legacy-text/markers.js'
 import type { LogOptions, UnitLogLine } from '../../model/tasks/task-io.js'
 import type { RecordSink } from './driver.js'
 import { LineSplitter } from './line-splitter.js'
@@ -20,8 +21,6 @@ export interface TaskLogOptions {
 
 const newline = 0x0a
 const goesOn = 0x2b
-const droppedText = '[skein: the lines of this task made room for others]'
-export const missingText = '[skein: lines are missing here: they were dropped before they were read]'
 
 /**
  * A task's bounded log. The oldest lines are dropped first, and the log can be read while it grows. Each record is `<ISO time>

@@ -12,7 +12,7 @@ import {
   headBytes,
   readHead,
 } from '../../../lib/features/backup/index.js'
-import { unknownNode } from '../../../lib/model/data/volume.js'
+import { unknownNode } from '../../../lib/model/legacy-text/markers.js'
 import type { Node } from '../../../lib/model/nodes/node.js'
 import { isRestoredNode } from '../../../lib/model/nodes/restored-node.js'
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'

@@ -2,7 +2,8 @@
 import type { Situation } from '../../../lib/frontends/servers/draft.js'
 import type { Facts } from '../../../lib/frontends/servers/inspect.js'
 import type { Work } from '../../../lib/frontends/servers/plan.js'
-import { expand, ownMark, paths, readEnv, readUnit } from '../../../lib/frontends/servers/unit.js'
+import { expand, paths, readEnv, readUnit } from '../../../lib/frontends/servers/unit.js'
+import { ownMark } from '../../../lib/model/legacy-text/markers.js'
 
 export const build = { skein: '0.6.0-aaaaaaaaaa', acme: '5.4.0-bbbbbbbbbb', acmeCommand: 'npm install acme-client' }
 

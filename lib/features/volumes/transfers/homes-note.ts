@@ -2,7 +2,8 @@
 
 import { isLost } from '../../../model/data/rebuild.js'
 import { ageText } from '../../../model/data/transfer.js'
-import { bindCommand, dataWords, shellName, unknownNode, waitsForData } from '../../../model/data/volume.js'
+import { bindCommand, dataWords, shellName, waitsForData } from '../../../model/data/volume.js'
+import { unknownNode } from '../../../model/legacy-text/markers.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { copiesOf, nodeOfSpare } from '../../../protocol/store/nouns/transfer/queries.js'
 import { homesOfTask } from '../../../protocol/store/nouns/volume/queries.js'

@@ -2,6 +2,7 @@
 import { isUtf8 } from 'node:buffer'
 import { messageOf } from '../../../base/errors.js'
 import { setImmediate } from '../../../base/timers.js'
+import { missingText } from '../../../model/legacy-text/markers.js'
 import { parseTaskId } from '../../../model/tasks/task.js'
 import type { UnitLogLine } from '../../../model/tasks/task-io.js'
 import {
@@ -16,7 +17,7 @@ import {
   textTest,
 } from '../../../protocol/contract/insight/log-search.js'
 import type { LogRequest, NodeLine } from '../../../protocol/contract/insight/logs.js'
-import { decodeLines, isNotice, missingText } from '../../drivers/task-log.js'
+import { decodeLines, isNotice } from '../../drivers/task-log.js'
 import type { LogArchive } from './archive.js'
 import type { LogCollector } from './collector.js'
 import { type Extent, extentsOf, type LineSource, linesAfter } from './unkept-lines.js'

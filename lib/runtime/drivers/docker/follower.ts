@@ -3,7 +3,7 @@
  * skips those in between. A new request reads all files, so the follower asks again wherever a file may have been skipped.
  */
 import { deferred } from '../../../base/async/deferred.js'
-import { missingText } from '../task-log.js'
+import { missingText } from '../../../model/legacy-text/markers.js'
 import type { StampedLines } from './output.js'
 
 export interface FollowerWorld {
