@@ -84,7 +84,7 @@ t.test('a follower without room keeps running, and says why', async (t) => {
   const web = world.put('web', { ...reserving({ cpus: 2 }), placement: { with: ['cache'] } })
   world.put('cache', { placement: on('b') })
   t.equal(world.where('web'), 'a')
-  t.match(heldUpdate(world.tables, world.running(web)[0]!), /^cannot follow cache: .*lacks CPU/)
+  t.match(heldUpdate(world.tables, world.running(web)[0]!), { code: 'move-blocked', detail: /^cannot follow cache: .*lacks CPU/ })
 })
 
 t.test('a global follower runs on exactly the nodes of its service', async (t) => {

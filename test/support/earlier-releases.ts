@@ -58,7 +58,7 @@ function build(release: EarlierRelease): void {
     symlinkSync(join(root, 'node_modules'), join(dir, 'node_modules'))
     writeFileSync(join(dir, 'tsconfig.release.json'), JSON.stringify({ extends: './tsconfig.json', include: ['lib', 'bench'] }))
     run(process.execPath, 'node_modules/typescript-native/bin/tsc', '-p', 'tsconfig.release.json', '--noCheck')
-    run(process.execPath, '-e', "import('./scripts/bundle.mjs').then(({ bundle }) => bundle(process.cwd()))")
+    run(process.execPath, '-e', 'import(process.argv[1]).then(({ bundle }) => bundle(process.cwd()))', './scripts/bundle.mjs')
     // Without this stamp, the release's `prepare` script would build everything again.
     writeFileSync(join(dir, 'dist', '.built'), '')
     run('npm', 'pack', '--offline', '--silent', '--no-update-notifier', '--cache', join(dir, '.npm'))

@@ -44,7 +44,8 @@ t.test('every call refuses unknown options by name before sending, and accepts t
     call: async (verb: string) => {
       asked.push(verb)
       if (verb.endsWith('.list')) return { items: [], version: 1, stale: false, more: false }
-      return { id: 'id-web', version: 1, createdAt: new Date(0), updatedAt: new Date(0), name: 'web', labels: {}, spec }
+      if (verb === 'tasks.why') return { task: { why: '' }, history: [] }
+      return { id: 'id-web', why: '', version: 1, createdAt: new Date(0), updatedAt: new Date(0), name: 'web', labels: {}, spec }
     },
     stream(verb: string) {
       asked.push(verb)
