@@ -1,3 +1,4 @@
+import { reasonsByCode } from '../../base/error-advice.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { visibleJson, visibleMessage } from '../../base/text/visible.js'
 import { withNamespaceFlag } from '../../model/tenants/namespace-flag.js'
@@ -23,13 +24,19 @@ export function sayFailure(world: CliWorld, error: unknown, format: 'text' | 'js
   const stack =
     error instanceof Error && !(error instanceof SkeinError) && world.env.DEBUG !== undefined ? error.stack : undefined
   if (stack !== undefined) world.stderr.write(`${visibleMessage(stack)}\n`)
-  if (format === 'json') writeJsonFailure(world, codeOf(error), messageOf(error))
+  if (format === 'json') writeJsonFailure(world, jsonFailure(error))
 }
 
-export function jsonFailure(error: unknown): { readonly error: { readonly code: string; readonly message: string } } {
-  return { error: { code: codeOf(error), message: messageOf(error) } }
+interface JsonFailure {
+  readonly error: { readonly code: string; readonly reason?: string; readonly message: string }
 }
 
-export function writeJsonFailure(world: CliWorld, code: string, message: string): void {
-  world.stdout.write(`${visibleJson(JSON.stringify({ error: { code, message } }))}\n`)
+export function jsonFailure(error: unknown): JsonFailure {
+  const isOverloaded = error instanceof SkeinError && error.code in reasonsByCode
+  const reason = isOverloaded ? (error.detail as { readonly reason?: string } | undefined)?.reason : undefined
+  return { error: { code: codeOf(error), ...(reason !== undefined && { reason }), message: messageOf(error) } }
+}
+
+export function writeJsonFailure(world: CliWorld, failure: JsonFailure): void {
+  world.stdout.write(`${visibleJson(JSON.stringify(failure))}\n`)
 }

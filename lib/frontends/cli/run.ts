@@ -58,7 +58,7 @@ async function runCommand(argv: readonly string[], world: CliWorld, isUnread: ()
     const hint = hintFor(error.message)
     if (hint !== undefined) world.stderr.write(`(here: ${hint})\n`)
     const words = error.code === 'commander.help' ? 'expected a command' : error.message.replace(/^error: /, '')
-    if (isJson) writeJsonFailure(world, 'ERR_SKEIN_INVALID_OPTION', words)
+    if (isJson) writeJsonFailure(world, { error: { code: 'ERR_SKEIN_INVALID_OPTION', message: words } })
     return exitCodes.usage
   }
 }

@@ -105,7 +105,7 @@ function textOf(reason: TaskReason): string {
     case 'exited':
       return `exited with code ${reason.exitCode}`
     default: {
-      if (!('detail' in reason)) return plainTexts[reason.code]
+      if (reason.detail === undefined) return plainTexts[reason.code as keyof typeof plainTexts]
       const [, prefix = '', separator = ''] = prefixes.find(([code]) => code === reason.code) ?? []
       return reason.detail === '' ? prefix : prefix + separator + reason.detail
     }

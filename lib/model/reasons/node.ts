@@ -21,7 +21,7 @@ export type NodeReasonCode =
 
 /** Why a node is in its state. Test `code`. Later releases may add codes, which this release reports as `unknown`. */
 export type NodeReason =
-  | { readonly code: NodeReasonCode }
+  | { readonly code: NodeReasonCode; readonly detail?: undefined }
   | { readonly code: 'driver-problem' | 'unknown'; readonly detail: string }
 
 const sentences: Readonly<Record<NodeReasonCode, string>> = {
@@ -44,7 +44,7 @@ const sentences: Readonly<Record<NodeReasonCode, string>> = {
 }
 
 export function describeNodeReason(reason: NodeReason): string {
-  return 'detail' in reason ? reason.detail : sentences[reason.code]
+  return reason.detail ?? sentences[reason.code]
 }
 
 /** A code that this release does not know becomes `unknown`, with the text that came with it. */

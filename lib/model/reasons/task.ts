@@ -70,7 +70,7 @@ export const detailedTaskCodes = [
  * Why a task is in its state. Test `code`; `detail` is text for people. Later releases may add codes, which this release reports
  * as `unknown`. `before` is set if the task exited before it first passed its health check or its ready check.
  */
-export type TaskReason = { readonly before?: 'healthy' | 'ready' } & (
+export type TaskReason = { readonly detail?: string; readonly before?: 'healthy' | 'ready' } & (
   | { readonly code: (typeof plainTaskCodes)[number] }
   | { readonly code: (typeof detailedTaskCodes)[number]; readonly detail: string }
   | { readonly code: 'unschedulable'; readonly obstacles: readonly PlacementObstacle[]; readonly detail: string }
@@ -140,6 +140,6 @@ function sentenceOf(reason: TaskReason): string {
     case 'peer-restarted':
       return 'the peer restarted'
     default:
-      return 'detail' in reason ? reason.detail : reason.code
+      return reason.detail ?? reason.code
   }
 }

@@ -37,7 +37,7 @@ const routine: ReadonlySet<TaskReason['code']> = new Set([
 export function taskStatus(reason: TaskReason, charsMax = Number.POSITIVE_INFINITY): TaskStatus {
   const message = legacyTaskText(reason)
   const excess = message.length - charsMax
-  if (excess > 0 && 'detail' in reason) return taskStatus({ ...reason, detail: reason.detail.slice(0, -excess) })
+  if (excess > 0 && reason.detail !== undefined) return taskStatus({ ...reason, detail: reason.detail.slice(0, -excess) })
   return routine.has(reason.code) ? { message: message.slice(0, charsMax) } : { message, reason }
 }
 
