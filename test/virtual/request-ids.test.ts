@@ -100,3 +100,38 @@ t.test('requests are remembered across leader changes and restarts', async (t) =
     await t.rejects(client.kv.increment('orders', 1, call), reused)
   }
 })
+
+t.test('a retry of a one-off job returns the first run', async (t) => {
+  const run = (name: string) => client.jobs.run({ name, task: idle('').task }, { requestId: t.name })
+  t.equal((await run('report')).id, (await run('report')).id)
+  await t.rejects(run('export'), reused)
+})
+
+t.test('a retry of a purge spares the jobs that came later', async (t) => {
+  const purge = () => client.queues.purge('later', { states: ['waiting'], requestId: t.name })
+  await createQueue(client, 'later').add(1)
+  t.equal(await purge(), 1)
+  const { id } = await createQueue(client, 'later').add(2)
+  t.equal(await purge(), 1)
+  t.match(await client.queues.job('later', id), { state: 'waiting' })
+})
+
+t.test("the keys that an added job writes belong to the request's target", async (t) => {
+  const add = (key: string) => createQueue(client, 'orders').add(1, { writes: [{ key, value: 'x' }], requestId: t.name })
+  t.equal((await add('o1')).id, (await add('o1')).id)
+  await t.rejects(add('o2'), reused)
+})
+
+t.test('a retried update is applied once, also after version conflicts', async (t) => {
+  const count = async (name: string, requestId: string) => {
+    const { spec } = await client.services.update(name, (was) => ({ ...was, labels: { n: `${was.labels?.n ?? ''}+` } }), {
+      requestId,
+    })
+    return spec.labels?.n
+  }
+  for (const name of ['counted', 'counted-too']) await client.services.create(idle(name))
+  const ids = ['a', 'b', 'c']
+  await Promise.all(ids.map((id) => count('counted', id)))
+  for (const id of ids) t.equal(await count('counted', id), '+++')
+  t.equal(await count('counted-too', 'a'), '+', 'the update of another service is carried out')
+})

@@ -1,7 +1,6 @@
 /** The public `services`. */
 
 import { isSkeinError } from '../../base/errors.js'
-import { retry } from '../../base/retry.js'
 import { unsentPathOf } from '../../model/data/files.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import type { ServicePlan } from '../../model/tasks/service-plan.js'
@@ -14,6 +13,7 @@ import { type Calls, filterOf, followOptions, waiting } from './calls.js'
 import { converge } from './follow/converge.js'
 import { type ChangeKind, goalAfter, kindOfWrite } from './follow/goals.js'
 import { rebalance } from './rebalance.js'
+import { updateService } from './update-service.js'
 
 /** `workflowsOver` adds the rest. */
 export type PlainServices = Omit<Services, 'wait' | 'run' | 'addresses'>
@@ -24,9 +24,6 @@ export interface SpecFiles {
   sendFilesOf(calls: Calls, spec: ServiceSpec, o?: SendOptions): Promise<ServiceSpec>
   withPathsOf(given: ServiceSpec | undefined, planned: ServiceSpec): ServiceSpec
 }
-
-/** Attempts that `services.update` makes when the spec is changed concurrently. */
-const updateTriesMax = 10
 
 /** A spec that is no object is refused by the call that takes it. */
 const hasUnsent = (spec: ServiceSpec): boolean => unsentPathOf(spec?.task ?? {}) !== undefined
@@ -110,16 +107,10 @@ export function servicesOver(calls: Calls, loadFiles: () => Promise<SpecFiles>):
       changed(o, async () => {
         headOf('services.update', o, waiting.own)
         checkWait('services.update', o)
-        const attempt = async (): Promise<Service> => {
-          const { spec, version, id } = await services.get(ref, withoutRequestId(o))
-          // Each attempt is a different write, so it gets a fresh request id.
-          return await writing(change(spec), o, (sent) =>
-            call('services.replace', { ref: id, spec: sent, version }, withoutRequestId(o)),
-          )
-        }
-        return await retry(attempt, (error, retries) => {
-          if (retries + 1 === updateTriesMax || !isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT')) throw error
-        })
+        const each = withoutRequestId(o)
+        const write = ({ id, spec, version }: Service, requestId: string) =>
+          writing(change(spec), o, (sent) => call('services.replace', { ref: id, spec: sent, version }, { ...each, requestId }))
+        return await updateService(() => services.get(ref, each), write, o?.requestId)
       }),
     rollback: (ref, o) =>
       changed(o, () => {

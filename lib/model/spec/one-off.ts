@@ -10,6 +10,11 @@ export const oneOffLabel = 'skein.one-off'
 /** The labels of a pre-deploy job: the id of its service, and the time that its command may take. */
 export const preDeployLabels = { service: 'skein.pre-deploy.service', timeoutMs: 'skein.pre-deploy.timeout-ms' } as const
 
+/** The name that the caller asked for. Clients add a random suffix to the name of a one-off job, anew for each retry. */
+export function requestedName(spec: Partial<ServiceSpec> | undefined): string | undefined {
+  return spec?.labels?.[oneOffLabel] === undefined ? spec?.name : String(spec.name).replace(/(?<=-run)-[0-9a-z]{8}$/, '')
+}
+
 export function isOneOff({ mode, labels = {} }: ServiceSpec): boolean {
   return mode?.job !== undefined && (oneOffLabel in labels || preDeployLabels.service in labels)
 }

@@ -1,6 +1,7 @@
 /** Services: creating, changing and removing them. */
 
 import * as v from 'valibot'
+import { requestedName } from '../../model/spec/one-off.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import type { Call, WaitingCall } from './call.js'
 import { returns, verb } from './define.js'
@@ -159,7 +160,7 @@ export const serviceVerbs = {
     params: v.strictObject({ spec }),
     result: returns<Service>(),
     effect: 'write',
-    target: { of: ({ spec }) => [spec?.name] },
+    target: { of: ({ spec }) => [requestedName(spec)] },
     access: 'operators',
     keyRole: 'deployer',
     level: 1,

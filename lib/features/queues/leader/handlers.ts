@@ -71,10 +71,11 @@ export function queueHandlers(world: QueueWorld): Handlers<keyof typeof queueVer
       const own = { ...context, requestId: `${context.requestId}.${step}`, audit: step === 0 ? context.audit : undefined }
       // The steps of an earlier attempt of this call are already missing from `left`.
       const isRepeated = store.view().outcomeOf(own.requestId) !== undefined
-      if (!isRepeated && step > 0 && left <= 0) return total
       const { result = 0 } = await submit({ ...op, count: Math.min(left, jobsPerCommand) }, own)
+      // Every call ends with an empty step. A retry stops there too, and spares the jobs that have arrived since.
+      if (result === 0) return total
       total += result
-      if (!isRepeated) left = result === 0 ? 0 : left - result
+      if (!isRepeated) left = Math.max(0, left - result)
     }
   }
 

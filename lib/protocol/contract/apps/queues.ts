@@ -267,7 +267,13 @@ export const queueVerbs = {
     }),
     result: returns<readonly (readonly boolean[] | Pick<SkeinError, 'code' | 'message' | 'detail'>)[]>(),
     effect: 'write',
-    target: { of: ({ queue, entries }) => [queue, ...entries.flatMap(({ jobs }) => jobs.map(([id]) => id)).sort()] },
+    target: {
+      of: ({ queue, entries }) => [
+        queue,
+        ...entries.flatMap(({ jobs }) => jobs.map(([id]) => id)).sort(),
+        entries.flatMap(({ keys }) => keys?.writes.map(({ key }) => key) ?? []).sort(),
+      ],
+    },
     ...ofApps,
     isBrief: true,
     isQueued: true,

@@ -1,0 +1,31 @@
+/** The read-modify-write loop of `services.update`. */
+import { createHash } from 'node:crypto'
+import { nanoid } from 'nanoid'
+import { isSkeinError } from '../../base/errors.js'
+import { unknownOutcome } from '../../protocol/contract/control.js'
+import type { Service } from '../../protocol/contract/service-state.js'
+
+const conflictsMax = 10
+
+/**
+ * Repeats the write after each version conflict. The cluster may remember a conflict under the write's id, so the caller's id gives
+ * a sequence of ids. The loop skips only those with a remembered conflict. A retry therefore reaches the id that succeeded.
+ */
+export async function updateService(
+  read: () => Promise<Service>,
+  write: (service: Service, requestId: string) => Promise<Service>,
+  givenId: string | undefined,
+): Promise<Service> {
+  let skipped = 0
+  for (let conflicts = 0; ; ) {
+    const [service, callId] = [await read(), givenId ?? nanoid()]
+    try {
+      return await write(service, createHash('sha256').update(`${service.id} ${skipped} ${callId}`).digest('base64url'))
+    } catch (error) {
+      if (isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN')) throw unknownOutcome('services.replace', callId, error)
+      if (!isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT')) throw error
+      const isRemembered = givenId !== undefined && error.detail.expected < service.version
+      if ((isRemembered ? ++skipped : ++conflicts) === conflictsMax) throw error
+    }
+  }
+}
