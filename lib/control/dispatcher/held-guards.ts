@@ -1,4 +1,6 @@
 /** Routes apply at once, but old tasks answer until a rollout has replaced them. A path keeps its guards for that long. Pure. */
+
+import { hasEnded, lastGood } from '../../model/tasks/rollout.js'
 import { type ResolvedRoute, RouteIndex, routeKey } from '../../model/traffic/http-route.js'
 import { guardingSpellings } from '../../model/traffic/route-guards.js'
 import { isGuarded } from '../../model/traffic/route-options.js'
@@ -8,13 +10,15 @@ import type { View } from '../../protocol/store/view.js'
 
 /** The guarded routes of the service's old tasks, whose requests an open route of the service would take now. Oldest first. */
 export function exposedRoutes(view: View, id: string): readonly ResolvedRoute[] {
-  const { rollout, specVersion = 0 } = view.service(id) ?? {}
+  const { rollout, kept, specVersion = 0 } = view.service(id) ?? {}
   const routes = view.spec(id, specVersion)?.routes
   if (rollout === undefined || routes === undefined) return []
   const old = [...sharesOf(view.taskCounts(id))].filter(
     (share) => share.specVersion < rollout.specVersion && share.meantToRun > 0,
   )
-  const versions = [...new Set(old.map((share) => share.specVersion))].sort((a, b) => a - b)
+  // Until the rollout ends, the last good version can start again, even if none of its tasks is left.
+  const good = hasEnded(rollout) ? undefined : lastGood(kept)
+  const versions = [...new Set([...old, ...(good ? [good] : [])].map((share) => share.specVersion))].sort((a, b) => a - b)
   const index = new RouteIndex(routes)
   return versions
     .flatMap((version) => view.spec(id, version)?.routes?.filter(isGuarded) ?? [])
