@@ -22,6 +22,7 @@ import { planReaping } from './reaper.js'
 import { planRebalances } from './rebalance/plan-rebalances.js'
 import { planServices } from './replicated.js'
 import type { TrafficOf } from './rollout/canary-verdict.js'
+import { planRouteSwitches } from './route-switches.js'
 import { planCopies } from './volumes/plan-copies.js'
 import { planTransfers } from './volumes/plan-transfers.js'
 import { waitsFor } from './waiting.js'
@@ -182,6 +183,7 @@ export class Reconciler {
       () => planTransfers(view(), time.now()),
       () => planServices(view(), time.now(), silence, this.#deps.traffic),
       () => (waitMs > 0 ? [] : reporting(placementSteps(view(), time.now()), reports)),
+      () => planRouteSwitches(view()),
       () => planRebalances(view(), time.now()),
       () => planReaping(view(), time.now(), silence),
     ]

@@ -16,6 +16,7 @@ import type { SettingGroup } from '../tenants/tenant.js'
 import type { ResolvedRoute, Route } from '../traffic/http-route.js'
 import type { NetworkRef } from '../traffic/network.js'
 import type { Port, ResolvedPort, TaskPort } from '../traffic/port.js'
+import type { Served } from '../traffic/served.js'
 import type { Autoscale, Autoscaled, ParkedSlot } from './autoscale.js'
 import type { ContainerSettings } from './container.js'
 import type { HealthCheck, ReadyCheck } from './health.js'
@@ -291,6 +292,8 @@ export interface Service extends InNamespace {
   readonly portCheck?: PortCheck
   /** The handles of the moved tasks that have lately accepted a connection. Needs level 6. */
   readonly arrived?: readonly number[]
+  /** Set while a route, port or certificate changes hands. Needs level 7. */
+  readonly served?: Served
 }
 
 /** What `services.ensure` remembers. See `model/spec/ensure`. */

@@ -9,6 +9,7 @@ import type { Service } from '../../model/spec/service.js'
 import { type Task, taskId } from '../../model/tasks/task.js'
 import { secretsOfRoutes } from '../../model/traffic/http-route.js'
 import type { Network } from '../../model/traffic/network.js'
+import { retainedRoutes } from '../../model/traffic/served.js'
 import { steadyTaskOf } from './nouns/task/task-counts.js'
 import type { View } from './view.js'
 import type { NamespaceView } from './within.js'
@@ -54,7 +55,9 @@ export function servicesUsing(view: View, kind: PayloadKind | 'network', id: str
     (service) =>
       view.spec(service.id, service.specVersion)?.task[`${kind}s`].some((used) => used.id === id) ||
       (kind === 'secret' &&
-        secretsOfRoutes(service.spec.routes).some((name) => view.secretByName(name, service.namespace)?.id === id)),
+        secretsOfRoutes([...(service.spec.routes ?? []), ...retainedRoutes(service.served)]).some(
+          (name) => view.secretByName(name, service.namespace)?.id === id,
+        )),
   )
 }
 

@@ -123,7 +123,7 @@ function checked(view: View, service: Service, { failure }: RollbackCause, given
     const resolved = withReplicas(resolveIn(view, namespace, spec).resolved, count?.replicas)
     refuseCycle(spec, (name) => view.serviceByName(name, namespace)?.spec)
     admitService(view, { id, spec, resolved, isRescue: failure !== undefined })
-    claimPorts(view, id, resolved)
+    claimPorts(view, id, resolved, 'rollback')
     return { spec }
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error

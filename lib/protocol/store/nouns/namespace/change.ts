@@ -48,6 +48,14 @@ function refuseTakingBack(view: View, next: Namespace): void {
   }
   const ranges = portRanges(next.ports)
   for (const { name, engine } of view.networksIn(next.name)) refuseClosed(`network ${name}`, groupsOfNetwork(engine))
+  for (const { spec, served } of view.servicesIn(next.name))
+    for (const {
+      route,
+      port: { published = 0 },
+    } of served?.held ?? []) {
+      const isGranted = route ? coversHost(next.hosts ?? [], route.host) : coversPort(ranges, published)
+      if (!isGranted) refuse(`service ${spec.name}`, route ? `the host ${route.host}` : `the port ${published}`)
+    }
   for (const service of view.servicesIn(next.name))
     for (const spec of versionsInUse(view, service)) {
       const user = `service ${spec.name}`

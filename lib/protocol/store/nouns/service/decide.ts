@@ -24,7 +24,9 @@ export function decide(view: View, ops: readonly Op[]): readonly Op[] {
     if (op.op !== 'service.create' && op.op !== 'service.update') return op
     const namespace = op.op === 'service.create' ? op.namespace : view.service(op.id)?.namespace
     refuseCycle(op.spec, (name) => view.serviceByName(name, namespace)?.spec)
-    return op.op === 'service.create' ? decideCreate(view, op) : decideUpdate(view, op)
+    const { handover } = op
+    const writes = op.op === 'service.create' ? [decideCreate(view, op)] : decideUpdate(view, op)
+    return writes.map((write) => (handover && write.op === 'service.write' ? { ...write, handover } : write))
   })
 }
 
@@ -42,7 +44,8 @@ function decideUpdate(view: View, op: OpOf<'service.update'>): readonly Op[] {
   if (spec.name !== was.spec.name) throw renamed(was, spec.name)
   if (rollback !== undefined)
     return [{ op: 'service.write', id, spec, resolved: packSpec(resolved), was: was.version, isNewSpec: true, rollback }]
-  if (isDeepStrictEqual(spec, was.spec)) return []
+  const wantsBack = op.handover !== undefined && was.served?.yielded !== undefined
+  if (isDeepStrictEqual(spec, was.spec) && !wantsBack) return []
   // Compare the variables first. They can be very many, and a difference makes the other comparisons unnecessary.
   const isNewSpec = !isDeepStrictEqual(spec.task.env ?? {}, was.spec.task.env ?? {}) || !makesSameTasksToday(view, was, resolved)
   const next = isNewSpec || was.namespace === undefined ? { resolved, isNewSpec } : withDefaultsOf(view, was, resolved)

@@ -39,6 +39,7 @@ import { unpackSpec } from './forms.js'
 import { slotKey, specKey } from './keys.js'
 import { claimPorts } from './published-ports.js'
 import { withRollout } from './rollout-ops.js'
+import { settleServed, writingServed } from './served-ops.js'
 
 // Apply validates the spec, with better error messages than the decoder could give.
 const spec = anything as Reader<ServiceSpec>
@@ -52,19 +53,20 @@ const decidedSpec: Reader<ServiceSpec> = (value, path) => {
 }
 
 const rollback = optional(object({ to: natural, failure: optional(string), failedTask: optional(string) }))
+const handover = optional(object({ keeps: array(string) }))
 
 export const serviceOps = {
   'service.create': operation(
-    { level: 1, fields: { id: string, spec, namespace: optional(string) } },
+    { level: 1, fields: { id: string, spec, namespace: optional(string), handover } },
     (draft, { id, spec: given, namespace }) => {
       const { spec, resolved } = resolveIn(draft.tables, namespace, given)
       addService(draft, id, spec, resolved)
     },
-    (op) => needOfNamespace(op) ?? needOfSpec(op.spec),
+    (op) => needOfHandover(op) ?? needOfNamespace(op) ?? needOfSpec(op.spec),
   ),
   /** Only a changed task, placement or restart policy is a new spec version; scaling and labels are not. */
   'service.update': operation(
-    { level: 1, fields: { id: string, spec, ifVersion: optional(natural), rollback } },
+    { level: 1, fields: { id: string, spec, ifVersion: optional(natural), rollback, handover } },
     (draft, { id, spec: given, ifVersion, rollback }) => {
       const was = serviceOf(draft, id)
       if (ifVersion !== undefined && ifVersion !== was.version) throw changedSince(was, ifVersion)
@@ -75,7 +77,7 @@ export const serviceOps = {
       const isSame = rollback === undefined && old !== undefined && haveSameVersion(old, resolved)
       replaceSpec(draft, was, spec, resolved, isSame ? was.specVersion : was.specVersion + 1, rollback)
     },
-    ({ spec }) => needOfSpec(spec),
+    (op) => needOfHandover(op) ?? needOfSpec(op.spec),
   ),
   /**
    * Starts a new spec version with an unchanged spec. This resets restart attempts, which are counted per spec version.
@@ -122,25 +124,25 @@ export const serviceOps = {
         /** Starts a new spec version, because the task template, placement or restart policy changed. */
         isNewSpec: boolean,
         rollback,
+        handover,
       },
     },
     (draft, op) => {
-      const { id, spec, resolved: packed, was: version, isNewSpec, rollback } = op
+      const { id, spec, resolved: packed, was: version, isNewSpec, rollback, handover } = op
       const count = countAfterWrite(draft.tables, draft.tables.service(id), spec, { isNewVersion: isNewSpec, atMs: draft.atMs })
       const wanted = withReplicas(unpackSpec(packed, spec), count?.replicas)
       admitService(draft.tables, { id, spec, resolved: wanted, isRescue: rollback?.failure !== undefined, atMs: draft.atMs })
-      const resolved = claimPorts(draft.tables, id, wanted)
+      const resolved = claimPorts(draft.tables, id, wanted, handover ? 'handover' : rollback && 'rollback')
       refuseMissing(draft, resolved)
       useBlobs(draft, blobsOfTask(resolved.task), resolved.task.namespace)
-      if (version === undefined) {
-        addService(draft, id, spec, resolved, count)
-        return
-      }
-      const was = serviceOf(draft, id)
-      if (version !== was.version) throw changedSince(was, version)
-      replaceSpec(draft, was, spec, resolved, isNewSpec ? was.specVersion + 1 : was.specVersion, rollback, count)
+      writingServed(draft, { id, resolved, handover, isRollback: rollback !== undefined }, () => {
+        if (version === undefined) return addService(draft, id, spec, resolved, count)
+        const was = serviceOf(draft, id)
+        if (version !== was.version) throw changedSince(was, version)
+        replaceSpec(draft, was, spec, resolved, isNewSpec ? was.specVersion + 1 : was.specVersion, rollback, count)
+      })
     },
-    ({ spec }) => needOfSpec(spec),
+    (op) => needOfHandover(op) ?? needOfSpec(op.spec),
   ),
   /**
    * One of the service's routes has a new ACME certificate.
@@ -256,6 +258,7 @@ function retireService(draft: Draft, { id }: { readonly id: string }): void {
   draft.write({ kind: 'service', key: id, record: undefined })
   forgetSpecsOf(draft, was)
   forgetSlotsIfUnused(draft, id)
+  if ((was.spec.routes ?? was.spec.ports ?? was.served) !== undefined) settleServed(draft)
 }
 
 /** Deletes the specs that only this outdated record referred to. */
@@ -308,6 +311,10 @@ export function changedSince({ id, spec, version }: Service, expected: number): 
 export function renamed({ spec }: Service, name: string): SkeinError<'ERR_SKEIN_PRECONDITION'> {
   const words = `service ${spec.name} cannot be renamed to ${name}; create a new one and remove this one`
   return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rename', reason: 'not-applicable' })
+}
+
+function needOfHandover({ handover }: { readonly handover?: unknown }): Need | undefined {
+  return handover === undefined ? undefined : { what: 'a handover of routes and ports', level: 7 }
 }
 
 function needOfSpec(spec: ServiceSpec): Need {

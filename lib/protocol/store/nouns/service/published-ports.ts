@@ -1,35 +1,40 @@
-/** Gives each published port to one service. This runs during apply, so concurrent writes cannot take the same port. Pure. */
+/** Gives each route and published port to one service. This runs during apply, so concurrent writes cannot take the same port. Pure. */
 
 import { SkeinError } from '../../../../base/errors.js'
+import { levelOf } from '../../../../model/level.js'
 import type { ResolvedServiceSpec } from '../../../../model/spec/service.js'
 import { coversPort, type PortRange, portRanges } from '../../../../model/tenants/grants.js'
-import { claimsOfTask, collide, formatClaim, type PortClaim, type ResolvedPort } from '../../../../model/traffic/port.js'
-import { ingressClaims, withPorts } from '../../../../model/traffic/resolve-ports.js'
+import type { ResolvedPort } from '../../../../model/traffic/port.js'
+import { withPorts } from '../../../../model/traffic/resolve-ports.js'
 import type { View } from '../../view.js'
 import { grantedPorts } from '../namespace/grants.js'
-import { refuseTakenRoutes } from './http-routes.js'
+import {
+  type Address,
+  addressesBesides,
+  addressesOf,
+  clash,
+  isInStackOf,
+  type OwnedAddress,
+  ownedAddresses,
+} from './served-addresses.js'
 
 /** Swarm's range. Linux takes the ports of outgoing connections from 32768 up. */
 const freeRange: PortRange = [30_000, 32_767]
 
-type Services = Pick<View, 'service' | 'services' | 'spec' | 'namespace' | 'namespaces'>
+type Services = Pick<View, 'cluster' | 'service' | 'services' | 'spec' | 'namespace' | 'namespaces'>
 
-interface Holder extends PortClaim {
-  readonly service: string
-  readonly isOnEveryNode: boolean
-}
+/** These writes may declare an address that another service of their stack has. */
+type Sharing = 'handover' | 'rollback'
 
 /**
  * Returns the spec with a free port in place of each `published: 0`. A service keeps such ports across updates.
  * @throws {SkeinError} ERR_SKEIN_PORT_IN_USE naming the service that has the port, or one of the routes
  */
-export function claimPorts(view: Services, id: string, spec: ResolvedServiceSpec): ResolvedServiceSpec {
+export function claimPorts(view: Services, id: string, spec: ResolvedServiceSpec, sharing?: Sharing): ResolvedServiceSpec {
   if (spec.ports === undefined) return spec
-  refuseTakenRoutes(view, id, spec)
-  const holders = holdersExcept(view, id)
-  const own = holdersOf(spec)
-  for (const claim of own) refuseTaken(claim, holders.get(claim.port) ?? [])
-  const taken = new Set([...holders.keys(), ...own.map(({ port }) => port)])
+  const [own, others] = [addressesOf(spec), addressesBesides(view, id)]
+  refuseTaken(view, id, spec, others, levelOf(view.cluster) < 7 ? undefined : sharing)
+  const taken = new Set([...others, ...own].flatMap(({ claim }) => claim?.port ?? []))
   const before = view.spec(id, view.service(id)?.specVersion ?? 0)?.ports ?? []
   const pool = poolOf(view, spec.task.namespace)
   const ports = spec.ports
@@ -53,30 +58,37 @@ function poolOf(view: Services, namespace: string | undefined): Pool {
   return { ranges: portRanges(view.namespace(namespace)?.ports), remedy, reserved: () => [] }
 }
 
-function holdersExcept(view: Services, except: string): ReadonlyMap<number, readonly Holder[]> {
-  const holders = new Map<number, Holder[]>()
-  for (const { id, specVersion } of view.services()) {
-    const spec = view.spec(id, specVersion)
-    if (id === except || spec?.ports === undefined) continue
-    for (const holder of holdersOf(spec)) holders.set(holder.port, [...(holders.get(holder.port) ?? []), holder])
-  }
-  return holders
-}
-
-function holdersOf(spec: ResolvedServiceSpec): readonly Holder[] {
-  return [
-    ...ingressClaims(spec).map((claim) => ({ ...claim, service: spec.name, isOnEveryNode: true })),
-    ...claimsOfTask(spec.task).map((claim) => ({ ...claim, service: spec.name, isOnEveryNode: false })),
-  ]
-}
-
-/** Two services may bind their tasks to the same port: the scheduler keeps them on different nodes. */
-function refuseTaken(claim: Holder, others: readonly Holder[]): void {
-  const other = others.find((each) => (each.isOnEveryNode || claim.isOnEveryNode) && collide(each, claim))
-  if (other === undefined) return
-  const address = formatClaim(claim)
-  const words = `service ${claim.service}: port ${address} is taken by service ${other.service}; choose another port, or remove it there`
-  throw new SkeinError('ERR_SKEIN_PORT_IN_USE', words, { address, reason: 'port-taken' })
+function refuseTaken(
+  view: Services,
+  id: string,
+  spec: ResolvedServiceSpec,
+  others: readonly OwnedAddress[],
+  sharing: Sharing | undefined,
+): void {
+  const was = view.service(id)
+  const before = was === undefined ? [] : ownedAddresses(view, was)
+  const byPlace = new Map<string | number, OwnedAddress[]>()
+  const placeOf = ({ claim, key }: Address) => claim?.port ?? key
+  for (const other of others) byPlace.set(placeOf(other), [...(byPlace.get(placeOf(other)) ?? []), other])
+  const refused = addressesOf(spec).flatMap((address) => {
+    const rivals = byPlace.get(placeOf(address))?.filter((other) => clash(address, other)) ?? []
+    if (rivals.length === 0) return []
+    const had = before.find(({ key, proxied }) => key === address.key && !proxied === !address.proxied)
+    const mayShare = (rival: OwnedAddress): boolean => {
+      if (!isInStackOf(rival.service, spec)) return false
+      if (had !== undefined && (had.state !== 'serving' || rival.state !== 'serving')) return true
+      if (rival.service !== rivals[0]?.service) return false
+      return sharing === 'handover' || rival.state === 'held' || (sharing === 'rollback' && address.proxied !== undefined)
+    }
+    return rivals.filter((rival) => !mayShare(rival)).map((rival) => ({ address, rival }))
+  })
+  // The refusal is stored, so all releases must name the same address: the first route in the tables, or the spec's first port.
+  const routes = refused.filter(({ address }) => address.claim === undefined)
+  const first = routes.sort((a, b) => others.indexOf(a.rival) - others.indexOf(b.rival))[0] ?? refused[0]
+  if (first === undefined) return
+  const { key: address, claim } = first.address
+  const words = `service ${spec.name}: ${claim ? 'port' : 'route'} ${address} is taken by service ${first.rival.service.spec.name}; choose another ${claim ? 'port' : 'host or path'}, or remove it there`
+  throw new SkeinError('ERR_SKEIN_PORT_IN_USE', words, { address, reason: claim ? 'port-taken' : 'host-taken' })
 }
 
 function take(port: ResolvedPort, published: number, taken: Set<number>): ResolvedPort {

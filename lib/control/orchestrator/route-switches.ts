@@ -1,0 +1,34 @@
+/** Gives a route or port to the service that waits for it, once that service works. Pure. */
+import { isFailing } from '../../model/spec/health.js'
+import type { Service } from '../../model/spec/service.js'
+import { haveSameProgram } from '../../model/spec/spec-change.js'
+import { openCanaryOf } from '../../model/tasks/canary.js'
+import { isProven } from '../../model/tasks/rollout.js'
+import { portWaitOf } from '../../protocol/store/nouns/service/port-wait.js'
+import { pendingSwitches } from '../../protocol/store/nouns/service/served-addresses.js'
+import type { View } from '../../protocol/store/view.js'
+import type { PlanStep } from './plan.js'
+
+export function* planRouteSwitches(view: View): Generator<PlanStep, void> {
+  for (const { id } of [...view.services()].filter(({ served }) => served?.waiting !== undefined)) {
+    const service = view.service(id)
+    if (service === undefined || !isReadyToServe(view, service)) continue
+    const addresses = pendingSwitches(view, service).flatMap(({ address, isContested }) => (isContested ? [] : address))
+    if (addresses.length > 0) yield { ops: [{ op: 'routes.switch', id, addresses }], wakeAtMs: undefined }
+  }
+}
+
+/** A healthy task accepts connections, and no task of an earlier version, which does not know the route, gets requests. */
+function isReadyToServe(view: View, service: Service): boolean {
+  const spec = view.spec(service.id, service.specVersion)
+  if (spec === undefined || portWaitOf(view, service) !== undefined || openCanaryOf(service) !== undefined) return false
+  if (service.autoscaled?.replicas === 0) return isProven(service)
+  const running = [...view.tasksOfService(service.id)].filter(
+    ({ desired, observed }) => desired === 'running' && observed === 'running',
+  )
+  const versions = new Set(running.map(({ specVersion }) => specVersion))
+  return (
+    running.some((task) => !isFailing(task) && view.node(task.node ?? '')?.state === 'ready') &&
+    [...versions].every((version) => haveSameProgram(view.spec(service.id, version) ?? spec, spec))
+  )
+}

@@ -1,0 +1,100 @@
+/** Which service serves a route or port, and which waits for it. Apply reads these answers, so other rules need a level. Pure. */
+
+import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
+import { stackLabel } from '../../../../model/stacks/stack-label.js'
+import { isBelow, type ResolvedRoute, type RouteIndex, routeKey } from '../../../../model/traffic/http-route.js'
+import { claimsOfTask, collide, formatClaim, type PortClaim, type ResolvedPort } from '../../../../model/traffic/port.js'
+import { ingressClaims } from '../../../../model/traffic/resolve-ports.js'
+import type { Held } from '../../../../model/traffic/served.js'
+import type { View } from '../../view.js'
+
+type Services = Pick<View, 'services' | 'spec'>
+
+/** A route, an ingress port, or a port that tasks bind on their nodes. */
+export interface Address {
+  readonly key: string
+  readonly claim?: PortClaim
+  /** What the proxies serve. Absent for a port that tasks bind, which no proxy can hand over. */
+  readonly proxied?: Held
+}
+
+export interface OwnedAddress extends Address {
+  readonly service: Service
+  readonly state: 'serving' | 'held' | 'waiting' | 'yielded'
+}
+
+export interface PendingSwitch {
+  readonly address: string
+  readonly owner: Service
+  /** The owner still declares the same address, so only a release decides when it moves. */
+  readonly isContested: boolean
+}
+
+export function addressesOf({ routes = [], ports = [], task }: ResolvedServiceSpec): readonly Address[] {
+  return [
+    ...routes.flatMap((route) => proxiedAddress({ route, port: ports[route.portIndex] as ResolvedPort })),
+    ...ports.flatMap((port) => proxiedAddress({ port })),
+    ...claimsOfTask(task).map((claim) => ({ key: formatClaim(claim), claim })),
+  ]
+}
+
+/** Empty for a port that is not published in ingress mode. */
+export function proxiedAddress(proxied: Held): readonly Address[] {
+  if (proxied.route !== undefined) return [{ key: routeKey(proxied.route), proxied }]
+  return ingressClaims({ ports: [proxied.port] }).map((claim) => ({ key: formatClaim(claim), claim, proxied }))
+}
+
+export function ownedAddresses(view: Pick<View, 'spec'>, service: Service): readonly OwnedAddress[] {
+  const spec = view.spec(service.id, service.specVersion)
+  const { waiting = [], yielded = [], held = [] } = service.served ?? {}
+  const stateOf = (key: string): OwnedAddress['state'] =>
+    waiting.some(({ address }) => address === key) ? 'waiting' : yielded.includes(key) ? 'yielded' : 'serving'
+  return [
+    ...(spec?.ports === undefined ? [] : addressesOf(spec)).map((each) => ({ ...each, service, state: stateOf(each.key) })),
+    ...held.flatMap(proxiedAddress).map((each) => ({ ...each, service, state: 'held' as const })),
+  ]
+}
+
+export function addressesBesides(view: Services, id: string): readonly OwnedAddress[] {
+  return [...view.services()].flatMap((service) => (service.id === id ? [] : ownedAddresses(view, service)))
+}
+
+export function isServed({ state }: OwnedAddress): boolean {
+  return state === 'serving' || state === 'held'
+}
+
+/** Two services may bind their tasks to the same port: the scheduler keeps them on different nodes. */
+export function clash(a: Address, b: Address): boolean {
+  if (a.claim === undefined || b.claim === undefined) return a.claim === b.claim && a.key === b.key
+  return (a.proxied ?? b.proxied) !== undefined && collide(a.claim, b.claim)
+}
+
+export function isInStackOf({ spec, namespace }: Service, { labels, task }: ResolvedServiceSpec): boolean {
+  return labels[stackLabel] !== undefined && labels[stackLabel] === spec.labels?.[stackLabel] && namespace === task.namespace
+}
+
+export function routesAmong(addresses: readonly OwnedAddress[]): readonly (ResolvedRoute & { readonly service: Service })[] {
+  return addresses.flatMap(({ proxied, service }) => (proxied?.route ? { ...proxied.route, service } : []))
+}
+
+/** The routes that would lose requests to a new route: the one that has its path, and longer paths of less specific hosts. */
+export function displacedBy<Entry extends ResolvedRoute>(
+  index: RouteIndex<Entry>,
+  { host, path }: ResolvedRoute,
+): readonly Entry[] {
+  const below = index.ofHost(host).filter((each) => each.host !== host && isBelow(each.path, path))
+  const found = [path, ...below.map((each) => each.path)].flatMap((each) => index.find(host, each) ?? [])
+  return [...new Set(found)].filter((each) => each.host !== host || each === index.find(host, path))
+}
+
+/** The addresses that the service waits for. */
+export function pendingSwitches(view: Services, service: Service): readonly PendingSwitch[] {
+  if (service.served?.waiting === undefined) return []
+  const [own, others] = [ownedAddresses(view, service), addressesBesides(view, service.id).filter(isServed)]
+  return service.served.waiting.flatMap(({ address, from }) => {
+    const wanted = own.find(({ key }) => key === address)
+    const rivals = others.filter((other) => wanted !== undefined && clash(wanted, other))
+    const owner = rivals[0] ?? others.find(({ key, claim }) => key === from && claim === undefined)
+    return owner ? { address, owner: owner.service, isContested: rivals.some(({ state }) => state === 'serving') } : []
+  })
+}
