@@ -12,13 +12,12 @@ import { isTerminal, rank, type Task, taskId } from '../../model/tasks/task.js'
 import { fillTemplates } from '../../model/tasks/task-templates.js'
 import type { CatalogService, CatalogTask, CatalogUpdate } from '../../model/traffic/catalog.js'
 import type { Endpoint } from '../../protocol/contract/networks.js'
-import { pemOf } from '../../protocol/store/nouns/service/http-routes.js'
 import type { View } from '../../protocol/store/view.js'
 import type { Change } from '../../protocol/store/watch/changes.js'
 import type { OpenSecret } from './assignments.js'
 import { canaryEntryOf, canaryKeyOf, canaryMarksOf } from './canary-entries.js'
 import { standInId, withGuardsHidden } from './guarded-routes.js'
-import { exposedRoutes, routesWith } from './held-guards.js'
+import { RouteEntries } from './route-entries.js'
 
 /** A worker that is more changes behind than half of this number may receive the whole table again. */
 const journalMax = 8_192
@@ -26,8 +25,7 @@ const journalMax = 8_192
 export class CatalogSource {
   readonly #services = new Map<string, CatalogService>()
   readonly #tasks = new Map<string, CatalogTask>()
-  /** The services that hold guards for old tasks. Their entries also depend on tasks, and on the routes of other services. */
-  readonly #holding = new Set<string>()
+  readonly #routes = new RouteEntries()
   /** The ids of the latest changes, oldest first. The last one made `#version`. */
   #journal: string[] = []
   #version = 0
@@ -38,24 +36,31 @@ export class CatalogSource {
   }
 
   begin(view: View): void {
-    for (const { id } of view.services()) this.#readService(view, id)
+    for (const id of this.#routes.update(
+      view,
+      Array.from(view.services(), (service) => service.id),
+    ))
+      this.#readService(view, id)
   }
 
   /** Returns whether an entry changed. */
   apply(view: View, changes: readonly Change[]): boolean {
     const before = this.#version
+    const written = new Map<string, Service | undefined>()
+    const withChangedTasks = new Set<string>()
     for (const change of changes) {
-      if (change.kind === 'service') this.#readService(view, (change.type === 'set' ? change.object : change.was).id, change.was)
-      else if (this.#services.size + this.#tasks.size === 0) continue
-      else if (change.kind === 'task') this.#readTask(view, change.type === 'set' ? change.object : change.was)
+      if (change.kind === 'task') withChangedTasks.add((change.type === 'set' ? change.object : change.was).service)
+      if (change.kind !== 'service') continue
+      const { id } = change.type === 'set' ? change.object : change.was
+      if (!written.has(id)) written.set(id, change.was)
+    }
+    for (const id of this.#routes.update(view, written.keys(), withChangedTasks))
+      this.#readService(view, id, written.has(id) ? written.get(id) : view.service(id))
+    if (this.#services.size + this.#tasks.size === 0) return this.#version > before
+    for (const change of changes) {
+      if (change.kind === 'task') this.#readTask(view, change.type === 'set' ? change.object : change.was)
       else if (change.kind === 'node' && change.was !== undefined)
         for (const task of view.tasksOfNode(change.was.id)) this.#readTask(view, task)
-    }
-    for (const id of this.#holding) {
-      const isAffected = changes.some(
-        (change) => change.kind === 'service' || (change.kind === 'task' && change.was?.service === id),
-      )
-      if (isAffected) this.#readService(view, id, view.service(id))
     }
     return this.#version > before
   }
@@ -96,17 +101,13 @@ export class CatalogSource {
   }
 
   #readService(view: View, id: string, was?: Service): void {
-    const wasRouted = this.#services.has(id)
-    const entry = serviceEntryOf(view, id)
-    const exposed = exposedRoutes(view, id)
-    if (exposed.length > 0) this.#holding.add(id)
-    else this.#holding.delete(id)
-    const routes = routesWith(view, id, exposed)
-    const [sent, standIn] = entry === undefined ? [] : withGuardsHidden({ ...entry, ...httpOf(view, id, routes, this.#open) })
+    const [before, service, entry] = [this.#services.get(id), view.service(id), serviceEntryOf(view, id)]
+    const [sent, standIn] =
+      entry && service ? withGuardsHidden({ ...entry, ...this.#routes.entryOf(view, service, this.#open) }) : []
     this.#set(this.#services, id, sent)
     this.#set(this.#services, standInId(id), standIn)
-    const movesCanaries = canaryKeyOf(was) !== canaryKeyOf(view.service(id))
-    if (wasRouted !== this.#services.has(id) || movesCanaries)
+    const movesCanaries = canaryKeyOf(was) !== canaryKeyOf(service)
+    if ((before === undefined) !== (sent === undefined) || movesCanaries || !isDeepStrictEqual(before?.versions, sent?.versions))
       for (const task of view.tasksOfService(id)) this.#readTask(view, task)
   }
 
@@ -114,7 +115,8 @@ export class CatalogSource {
     const task = this.#services.has(changed.service) ? view.task(changed.handle) : undefined
     const entry = task && taskEntryOf(view, task)
     const ports = entry && this.#tasks.get(entry.id)?.ports
-    this.#set(this.#tasks, taskId(changed), entry && { ...entry, ...(ports && { ports }) })
+    const version = this.#routes.versionOf(changed)
+    this.#set(this.#tasks, taskId(changed), entry && { ...entry, ...(ports && { ports }), ...(version && { version }) })
   }
 
   #set<Entry>(entries: Map<string, Entry>, id: string, entry: Entry | undefined): void {
@@ -135,13 +137,13 @@ export function isInCatalog(view: View, service: string, task?: Task): boolean {
 function reachableSpecOf(view: View, id: string): ResolvedServiceSpec | undefined {
   const service = view.service(id)
   const spec = service && view.spec(id, service.specVersion)
-  return spec !== undefined && (spec.ports !== undefined || isContainer(spec.task)) ? spec : undefined
+  return spec !== undefined && ((spec.ports ?? service?.served?.held) !== undefined || isContainer(spec.task)) ? spec : undefined
 }
 
-function serviceEntryOf(view: View, id: string): CatalogService | undefined {
+function serviceEntryOf(view: View, id: string): Omit<CatalogService, 'ports'> | undefined {
   const [service, spec] = [view.service(id), reachableSpecOf(view, id)]
   if (spec === undefined) return undefined
-  const { task, ports = [], drainMs } = spec
+  const { task, drainMs } = spec
   const { namespace, networks, container: { aliases, hostname = '' } = {} } = task
   const names = namespace === undefined ? namesOf(spec) : { name: id, tenant: { namespace, ...namesOf(spec) } }
   const host = fillTemplates(hostname, { 'Service.Name': spec.name, 'Task.Slot': '#' })
@@ -152,7 +154,6 @@ function serviceEntryOf(view: View, id: string): CatalogService | undefined {
     // A name with a dot would hide a public host. Only the task's own node can fill in the other templates.
     ...(/^[-\w#]+$/.test(host) && { hostname: host.toLowerCase() }),
     networks,
-    ports,
     ...(service && gaugeEntryOf(service)),
     ...(drainMs !== undefined && { drainMs }),
     ...(service && canaryEntryOf(service)),
@@ -175,25 +176,6 @@ function gaugeEntryOf({ spec }: Service): Pick<CatalogService, 'gauge'> {
   if (spec.autoscale?.metric === undefined) return {}
   const { name, path = autoscaleDefaults.metricPath, port } = spec.autoscale.metric
   return { gauge: { name, path, ...(port !== undefined && { port }) } }
-}
-
-function httpOf(
-  view: View,
-  id: string,
-  routes: CatalogService['routes'],
-  open: OpenSecret,
-): Pick<CatalogService, 'routes' | 'certificates' | 'users'> {
-  if (routes === undefined) return {}
-  const hostsByPem = new Map<string, readonly string[]>()
-  for (const route of routes) {
-    const pem = pemOf(view, route, view.service(id)?.namespace, open)
-    if (pem !== undefined) hostsByPem.set(pem, [...(hostsByPem.get(pem) ?? []), route.host])
-  }
-  const users = [...new Set(routes.flatMap(({ basicAuth }) => basicAuth?.secret ?? []))].map((secret) => {
-    const found = view.secretByName(secret, view.service(id)?.namespace)
-    return { secret, text: new TextDecoder().decode(found && open(found.id)) }
-  })
-  return { routes, certificates: [...hostsByPem].map(([pem, hosts]) => ({ pem, hosts })), ...(users.length > 0 && { users }) }
 }
 
 function taskEntryOf(view: View, task: Task): CatalogTask | undefined {

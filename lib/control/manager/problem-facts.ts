@@ -68,6 +68,7 @@ export type Topic =
   | 'dial'
   | 'ports'
   | 'reach'
+  | 'switch'
   | 'listener'
   | 'blobs'
   | 'disk'

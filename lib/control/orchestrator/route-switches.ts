@@ -13,7 +13,12 @@ export function* planRouteSwitches(view: View): Generator<PlanStep, void> {
   for (const { id } of [...view.services()].filter(({ served }) => served?.waiting !== undefined)) {
     const service = view.service(id)
     if (service === undefined || !isReadyToServe(view, service)) continue
-    const addresses = pendingSwitches(view, service).flatMap(({ address, isContested }) => (isContested ? [] : address))
+    // The owner cannot take back an address that it no longer declares, so the successor must be past its automatic rollback.
+    const isDue = (address: string): boolean =>
+      isProven(service) || !service.served?.waiting?.some((each) => each.address === address && each.from === address)
+    const addresses = pendingSwitches(view, service).flatMap(({ address, isContested }) =>
+      isContested || !isDue(address) ? [] : address,
+    )
     if (addresses.length > 0) yield { ops: [{ op: 'routes.switch', id, addresses }], wakeAtMs: undefined }
   }
 }

@@ -10,9 +10,10 @@ import type { Op } from '../../protocol/store/command.js'
 import { isRehearsal } from '../../protocol/store/nouns/cluster/rebuild.js'
 import { quotaOf } from '../../protocol/store/nouns/namespace/quotas.js'
 import { allRoutes } from '../../protocol/store/nouns/service/http-routes.js'
+import { type ServedRoute, servedRoutes } from '../../protocol/store/nouns/service/served-routes.js'
 import { newKey, type OrderWorld, orderCertificate } from './acme-order.js'
 import { pauseAfter, retryAfterMs } from './acme-retry.js'
-import { renewalMs } from './certificates.js'
+import { readValidity, renewalMs } from './certificates.js'
 import { challengeRecord, type DnsRecord, runDnsCommand } from './dns-command.js'
 import { OrderBudget } from './order-budget.js'
 
@@ -100,6 +101,7 @@ export class AcmeKeeper {
   async #round(): Promise<Next> {
     const { clock, store } = this.#world
     if (isRehearsal(store.view())) return undefined
+    await this.loop.submit(this.#interimEnds())
     const hosts = this.#hosts()
     for (const host of this.#failures.keys()) if (!hosts.has(host)) this.#failures.delete(host)
     for (const host of this.#asked) if (!hosts.has(host)) this.#asked.delete(host)
@@ -118,6 +120,18 @@ export class AcmeKeeper {
       await this.#removeRecord()
     }
     return { againMs: Math.max(pollMs, this.#planNext() - clock.wallMs()) }
+  }
+
+  /** A host that returns to ACME may still have a certificate from before, and then needs no order. */
+  #interimEnds(): readonly Op[] {
+    return [...this.#interimHosts()]
+      .filter((host) => (readValidity(this.#read(host))?.toMs ?? 0) > this.#world.clock.wallMs())
+      .map((host) => ({ op: 'routes.certified', host }))
+  }
+
+  #interimHosts(): ReadonlySet<string> {
+    const services = [...this.#world.store.view().services()]
+    return new Set(services.flatMap(({ served }) => served?.certificates?.map(({ host }) => host) ?? []))
   }
 
   /** Returns when the next order can begin, at the latest in an hour, and notes which hosts wait for a budget. */
@@ -252,10 +266,14 @@ export class AcmeKeeper {
     const { store, random, seal, acme } = this.#world
     const [id, name, labels] = [makeId(random), acmeSecretName(subject), { [directoryLabel]: acme?.directory ?? '' }]
     const old = store.view().secretByName(name)
-    const users = new Set(allRoutes(store.view()).flatMap(({ host, service }) => (host === subject ? [service.id] : [])))
+    const routes: readonly ServedRoute[] = [...allRoutes(store.view()), ...servedRoutes(store.view())]
+    const users = new Set(
+      routes.flatMap(({ host, certificate, service }) => ([host, certificate?.host].includes(subject) ? service.id : [])),
+    )
     const ops: Op[] = old === undefined ? [] : [{ op: 'secret.remove', id: old.id }]
     ops.push({ op: 'secret.create', id, name, labels, sealed: seal(id, Buffer.from(pem)) })
     for (const user of users) ops.push({ op: 'service.certified', id: user })
+    if (this.#interimHosts().has(subject)) ops.push({ op: 'routes.certified', host: subject })
     await store.submit(ops, { by: 'acme', signal: this.loop.signal })
   }
 }

@@ -7,7 +7,7 @@ import { certificateHandlers } from './certificate-handlers.js'
 import { certificateWatch } from './certificate-watch.js'
 import { certificateWorld, refuseBadCertificates } from './certificates.js'
 import { routeHandlers } from './handlers.js'
-import { certificateProblems } from './problems.js'
+import { routeProblems } from './problems.js'
 import { judgeRouteCertificates } from './route-certificates.js'
 import { refuseBadUsers } from './users.js'
 
@@ -26,7 +26,7 @@ export function routesManager(world: FeatureWorld & Pick<AcmeWorld, 'acme'>) {
       () => watch.hold(certificateWatch(world, judgeCertificates)),
       () => acme.hold(new AcmeKeeper({ ...world, ...secrets, failed: () => watch.peek()?.wake() })).loop,
     ],
-    problems: certificateProblems,
+    problems: routeProblems,
     offers: {
       judgeCertificates,
       routeCertificates: () => judgeCertificates().map(({ changesAtMs: _, pem: _pem, ...certificate }) => certificate),

@@ -4,8 +4,12 @@ import { type Answer, closed, headOf, recovered, unknown } from '../../control/m
 import type { Facts, Found } from '../../control/manager/problem-facts.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
 import { renewalMs } from './certificates.js'
+import { endOfSwitch, findSwitches } from './switch-problems.js'
 
-export const certificateProblems = { finders: [findCertificates], endings: { certificate: endOfCertificate } }
+export const routeProblems = {
+  finders: [findCertificates, findSwitches],
+  endings: { certificate: endOfCertificate, switch: endOfSwitch },
+}
 
 function* findCertificates({ view, certificates }: Facts): Generator<Found> {
   for (const certificate of certificates) {

@@ -14,11 +14,13 @@ import { openCanaryOf } from '../../model/tasks/canary.js'
 import type { Task } from '../../model/tasks/task.js'
 import { taskId } from '../../model/tasks/task.js'
 import { defaultNamespace, sees, type Visibility } from '../../model/tenants/namespace.js'
-import { RouteIndex } from '../../model/traffic/http-route.js'
+import { closedSecret } from '../../model/traffic/held-rules.js'
+import { RouteIndex, routeKey } from '../../model/traffic/http-route.js'
 import type { ResolvedPort, TaskPort } from '../../model/traffic/port.js'
 import type { UrlTarget } from '../../model/traffic/url-target.js'
 import type { PathStep } from '../../protocol/contract/routes.js'
-import { allRoutes, type OwnedRoute, pemOf } from '../../protocol/store/nouns/service/http-routes.js'
+import { allRoutes, type OwnedRoute } from '../../protocol/store/nouns/service/http-routes.js'
+import { type ServedRoute, servedPemOf, servedRoutes, servedSpecOf } from '../../protocol/store/nouns/service/served-routes.js'
 import type { View } from '../../protocol/store/view.js'
 import { type NamespaceView, within } from '../../protocol/store/within.js'
 import { type CertificateWorld, certificateFault, validityOf } from './certificates.js'
@@ -50,9 +52,11 @@ function found(step: PathStep['step'], state: PathStep['state'], what: string | 
 
 export async function walkUrl(world: WalkWorld, target: UrlTarget, addresses: readonly string[]): Promise<readonly PathStep[]> {
   const { view, proxies, visibility } = world
-  const [seen, routes] = [within(view, visibility), allRoutes(view).filter(({ service }) => sees(visibility, service))]
+  const served = servedRoutes(view)
+  const [seen, routes] = [within(view, visibility), served.filter(({ service }) => sees(visibility, service))]
   const { scheme, host, port, path } = target
-  const index = new RouteIndex(routes)
+  // A certificate serves all routes of its host, whichever namespace has it.
+  const [index, whole] = [new RouteIndex(routes), new RouteIndex(served)]
   const route = index.find(host, path)
   const inner = addresses.length === 0 && route?.host !== host ? namedBackend(view, seen, target) : undefined
   if (inner !== undefined)
@@ -76,25 +80,48 @@ export async function walkUrl(world: WalkWorld, target: UrlTarget, addresses: re
     steps.push(found('route', 'ok', { code: 'published-port', port, service: published.service.spec.name }))
     return [...steps, ...(await walkTasks(world, published, published.port.mode === 'host' ? [] : entries))]
   }
-  if (route === undefined) return [...steps, missingRoute(target, [...index.ofHost(host), ...routes], visibility)]
+  const pending = pendingRoute(world, target)
+  if (route === undefined)
+    return [
+      ...steps,
+      pending ? found('route', 'broken', pending) : missingRoute(target, [...index.ofHost(host), ...routes], visibility),
+    ]
+  if (route.basicAuth?.secret === closedSecret)
+    return [
+      ...steps,
+      found(
+        'route',
+        'broken',
+        `${pending ?? `${route.host}${route.path} is changing hands`}; requests get 503 until then, because service ${route.service.spec.name} cannot apply its access rules`,
+      ),
+    ]
 
   const { service, portIndex } = route
-  const isRedirected = scheme === 'http' && index.redirects(host, route)
+  const isRedirected = scheme === 'http' && whole.redirects(host, route)
   steps.push(
     found(
       'route',
-      'ok',
-      `${route.host}${route.path} goes to service ${service.spec.name}${isRedirected ? ', after a redirect to HTTPS' : ''}`,
+      pending ? 'warning' : 'ok',
+      `${route.host}${route.path} goes to service ${service.spec.name}${isRedirected ? ', after a redirect to HTTPS' : ''}${pending ? `; ${pending}` : ''}`,
     ),
   )
-  if (scheme === 'https' || isRedirected) steps.push(judgeCertificate(world, host, index.ofHost(host)))
+  if (scheme === 'https' || isRedirected) steps.push(judgeCertificate(world, host, whole.ofHost(host)))
   steps.push(...optionSteps(view, route))
   if (route.redirectTo !== undefined && route.redirectTo !== host) return steps
   return [...steps, ...(await walkTasks(world, { service, port: portsOf(view, service)[portIndex] as TaskPort }, entries))]
 }
 
-function portsOf(view: View, { id, specVersion }: Service): readonly ResolvedPort[] {
-  return view.spec(id, specVersion)?.ports ?? []
+/** Says which service will take the request once it is ready. */
+function pendingRoute({ view, visibility }: WalkWorld, { host, path }: UrlTarget): string | undefined {
+  const waits = (route: OwnedRoute): boolean =>
+    route.service.served?.waiting?.some(({ address }) => address === routeKey(route)) === true
+  const routes = allRoutes(view).filter(({ service }) => sees(visibility, service))
+  const next = new RouteIndex([...routes.filter(waits), ...routes]).find(host, path)
+  return next && waits(next) ? `service ${next.service.spec.name} takes ${routeKey(next)} once it is ready` : undefined
+}
+
+function portsOf(view: View, service: Service): readonly ResolvedPort[] {
+  return servedSpecOf(view, service).ports
 }
 
 /** The service that `web` or `web.stack` names within the cluster. */
@@ -148,14 +175,27 @@ function missingRoute({ host, path, port }: UrlTarget, others: readonly OwnedRou
   return found('route', 'broken', known.length === 0 ? words : `${words}; there are routes for ${known.join(', ')}`)
 }
 
-function judgeCertificate({ view, open, wallMs, acmeFailure }: WalkWorld, host: string, routes: readonly OwnedRoute[]): PathStep {
+function judgeCertificate(
+  { view, open, wallMs, acmeFailure, visibility }: WalkWorld,
+  host: string,
+  routes: readonly ServedRoute[],
+): PathStep {
   if (!routes.some(({ tls }) => tls)) return found('certificate', 'broken', `${host} has no certificate; set tls on its route`)
-  const pem = routes.map((route) => pemOf(view, route, route.service.namespace, open)).find((each) => each !== undefined)
-  const failure = acmeFailure(routes.find(({ tls }) => tls === 'acme')?.host ?? host)
+  const source = routes.find((route) => servedPemOf(view, route, open) !== undefined)
+  const pem = source && servedPemOf(view, source, open)
+  // Any client sees the certificate, but the errors of another namespace's orders are private.
+  const failure = acmeFailure(routes.find(({ tls, service }) => tls === 'acme' && sees(visibility, service))?.host ?? host)
+  const isInterim = source?.service.served?.certificates?.some((each) => each.host === source.host)
   if (pem === undefined)
     return found('certificate', 'broken', `${host} has no certificate yet: ${failure ?? 'it is being ordered'}`)
   const fault = certificateFault(pem, host, wallMs)
   const words = `the certificate ${fault ?? `is valid until ${new Date(validityOf(pem).toMs).toISOString()}`}`
+  if (isInterim)
+    return found(
+      'certificate',
+      fault ? 'broken' : 'warning',
+      `${words}, and serves until ACME has issued its replacement: ${failure ?? 'it is being ordered'}`,
+    )
   return found(
     'certificate',
     fault ? 'broken' : failure ? 'warning' : 'ok',

@@ -14,12 +14,13 @@ export interface NewestField {
 }
 
 export function newestFieldOf(spec: ServiceSpec): NewestField {
+  const newest = newestIn(spec, specFields)
+  if (newest.level > 5) return newest
   // Older managers refuse mounts without an image.
   if (spec.task?.image === undefined && spec.task?.mounts?.length) return { path: 'task.mounts', level: 5 }
   // Older managers refuse a wildcard by ACME.
   if (Array.isArray(spec.routes) && spec.routes.some((route) => route?.tls === 'acme' && isWildcard(route.host)))
     return { path: 'routes.tls for a wildcard', level: 5 }
-  const newest = newestIn(spec, specFields)
   // The mode 'global' has a level of its own.
   return typeof spec.mode === 'string' && newest.level < 3 ? { path: 'mode', level: 3 } : newest
 }

@@ -22,6 +22,8 @@ export interface CatalogService extends InNamespace {
   readonly networks: readonly NetworkRef[]
   readonly ports: readonly ResolvedPort[]
   readonly routes?: readonly ResolvedRoute[]
+  /** Set while several versions may serve, if their routes differ or have `assets`. Releases before 0.7.0 ignore it. */
+  readonly versions?: readonly CatalogVersion[]
   readonly drainMs?: number
   readonly gauge?: GaugeSource
   /** The service scales on requests or to zero, so no connection may bypass the proxy. */
@@ -48,6 +50,17 @@ export interface CatalogService extends InNamespace {
   readonly isStandIn?: true
 }
 
+/** How the tasks of one version expect their requests. */
+export interface CatalogVersion {
+  /** Absent for the current version. */
+  readonly version?: number
+  readonly routes: readonly UpstreamRoute[]
+  readonly ports: readonly ResolvedPort[]
+}
+
+/** The settings of a route that follow the chosen task's version. */
+export type UpstreamRoute = Pick<ResolvedRoute, 'host' | 'path' | 'portIndex' | 'stripPath' | 'h2c' | 'requestHeaders'>
+
 /** Where the node of each task reads the gauge of `autoscale.metric`. */
 export interface GaugeSource {
   readonly name: string
@@ -70,6 +83,8 @@ export interface CatalogTask {
   readonly address: string
   /** Only a `ready` task gets new connections. A task that runs and must get none is `starting`, which all releases understand. */
   readonly state: 'starting' | 'ready' | 'draining'
+  /** The task's entry in its service's `versions`. Absent for the current version. */
+  readonly version?: number
   /** The task's last health probe failed, so it is used only while no task of its service is healthy. */
   readonly isFailing?: boolean
   /** The task has been ready, and fails its ready check now. */

@@ -4,7 +4,7 @@ import { isContainer } from '../nodes/driver-abilities.js'
 import type { ResolvedServiceSpec } from '../spec/service.js'
 import { specFields } from '../spec/spec-fields.js'
 import { invalid } from '../validate.js'
-import type { ResolvedRoute, Route } from './http-route.js'
+import { isBelow, type ResolvedRoute, type Route } from './http-route.js'
 import type { ResolvedPort } from './port.js'
 import { withPorts } from './resolve-ports.js'
 
@@ -28,6 +28,8 @@ export function resolveRoutes(spec: ResolvedServiceSpec, given: readonly Route[]
         `ACME needs a host name or a wildcard such as *.example.com, got ${host}; give the certificate as a secret`,
         host,
       )
+    if (route.assets !== undefined && !isBelow(route.assets, route.path))
+      throw invalid(`${at}.assets`, `expected a path below ${route.path}, as the browser requests it`, route.assets)
     routes.push(route)
   }
   return { ...withPorts(spec, ports), routes }

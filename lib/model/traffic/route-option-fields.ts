@@ -5,6 +5,7 @@ import type { Table } from '../spec/spec-field.js'
 import { bytesFrom, dayMs, milliseconds, someMilliseconds } from '../spec/spec-values.js'
 import { flag, flagOr, listOf, mapOf, oneOf, type Schema, such, text, wholeNumber } from '../validate.js'
 import { isAddressRange } from './address-ranges.js'
+import { pathForm } from './http-route.js'
 import type { RouteOptions } from './route-options.js'
 
 const option = { level: 5, change: 'keep', tenant: true } as const
@@ -122,6 +123,7 @@ export const routeOptionFields = {
       domain: { ...option, schema: text(/^[-\w.]{1,253}$/, 'a domain') },
     },
   },
+  assets: { ...option, level: 7, schema: text(pathForm, 'a path such as /assets') },
   compress: {
     ...option,
     schema: (settings: Schema) => flagOr(settings),

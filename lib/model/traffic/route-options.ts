@@ -25,6 +25,11 @@ export interface RouteOptions {
   readonly responseHeaders?: Readonly<Record<string, string>>
   /** Keeps each client with one task, by a cookie. Default false. */
   readonly sticky?: boolean | StickyCookie
+  /**
+   * The URL path below which files are named after their content, such as `/assets`. While two versions serve, a GET or HEAD
+   * there that gets status 404 is retried once on the other version. Default: no retries.
+   */
+  readonly assets?: string
   /** Compresses responses with brotli or gzip. Default false. */
   readonly compress?: boolean | Compression
   /** How long the proxy waits for the task. */
@@ -120,6 +125,11 @@ export function resolveRateLimit({ requests, periodMs = 1_000, burst = requests 
 /** Whether an option decides who may send a request. */
 export function isGuarded({ allow, deny, basicAuth, forwardAuth }: RouteOptions): boolean {
   return (allow ?? deny ?? basicAuth ?? forwardAuth) !== undefined
+}
+
+/** Whether clients send credentials, which must not travel over plain HTTP by accident. */
+export function hasLogin({ basicAuth, forwardAuth }: RouteOptions): boolean {
+  return (basicAuth ?? forwardAuth) !== undefined
 }
 
 /** Whether an option decides who may send a request, or how often. */

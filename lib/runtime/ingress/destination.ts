@@ -11,6 +11,8 @@ export type Carries = 'tcp' | 'session' | 'http'
 
 export interface Destination extends Choice {
   readonly port: PortRef
+  /** Replaces `port` for the chosen task, whose version may listen elsewhere. Called after `reuse`. */
+  chosenPort?(): PortRef
   /** Default 'tcp'. */
   readonly carries?: Carries
   /** Connect to this task only, by id. */

@@ -53,8 +53,8 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     promise: 'privacy',
   },
   'a guard goes before its version': {
-    file: 'control/dispatcher/held-guards',
-    returns: ['exposedRoutes', '[]'],
+    file: 'protocol/store/nouns/service/earlier-versions',
+    returns: ['earlierVersions', '[]'],
     pair: 'start-first: drop-guard + deploy',
     promise: 'settings',
   },

@@ -80,6 +80,7 @@ const routeKeys: Keys = {
   'guard-prefix': field('guardPrefix', isOn),
   'request-header': header('requestHeaders'),
   'response-header': header('responseHeaders'),
+  assets: field('assets'),
   sticky: toggled('sticky'),
   'sticky-cookie': within('sticky', field('cookie')),
   'sticky-max-age': within('sticky', field('maxAgeMs', duration)),

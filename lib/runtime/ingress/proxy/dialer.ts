@@ -178,7 +178,7 @@ export class Dialer {
     const uncount = (): void => balancer.count(task.id, -1)
     balancer.count(task.id, 1)
     try {
-      const stream = await this.open(task, to)
+      const stream = await this.open(task, to.chosenPort ? { ...to, port: to.chosenPort() } : to)
       if (stream.destroyed) throw stream.errored
       return stream.on('close', uncount)
     } catch (error) {

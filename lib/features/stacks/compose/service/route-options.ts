@@ -61,6 +61,7 @@ export function routeOptionReaders(readSecret: Reader<string>) {
       same_site: choiceOf('lax', 'strict', 'none'),
       domain: readText,
     }),
+    assets: readText,
     compress: shortOr(readFlag, { min_size: readMemory, types: readWords, except_types: readWords }),
     timeouts: section({ response: readDuration, idle: readDuration }),
   }

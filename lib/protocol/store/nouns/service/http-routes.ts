@@ -8,11 +8,13 @@ type Services = Pick<View, 'services' | 'spec'>
 
 export type OwnedRoute = ResolvedRoute & { readonly service: Service }
 
-/** The routes that specs declare. During a handover, two services declare the same route. */
+/** The routes that services declare or still hold. During a handover, two services have the same route. */
 export function allRoutes(view: Services): readonly OwnedRoute[] {
-  return [...view.services()].flatMap(
-    (service) => view.spec(service.id, service.specVersion)?.routes?.map((route) => ({ ...route, service })) ?? [],
-  )
+  return [...view.services()].flatMap((service) => routesOf(view, service).map((route) => ({ ...route, service })))
+}
+
+export function routesOf(view: Services, { id, specVersion, served }: Service): readonly ResolvedRoute[] {
+  return [...(view.spec(id, specVersion)?.routes ?? []), ...(served?.held?.flatMap(({ route }) => route ?? []) ?? [])]
 }
 
 /** The PEM text of a route's certificate and key. Undefined without `tls`, and while a secret is missing. ACME's secrets are the cluster's, and lie in `default`. */

@@ -1,6 +1,8 @@
 /** Passes one request to a task and its response back. Bodies are streamed with backpressure. */
 import type { Duplex, Readable } from 'node:stream'
 import { messageOf } from '../../../../base/errors.js'
+import { withoutPrefix } from '../../../../model/traffic/http-route.js'
+import type { RouteOptions } from '../../../../model/traffic/route-options.js'
 import type { Destination } from '../../destination.js'
 import type { Passage, ProxyContext } from '../context.js'
 import type { Connected } from '../dialer.js'
@@ -15,13 +17,16 @@ import {
   isEventStream,
   isSafe,
   requestTrailers,
+  type Target,
   wantsUpgrade,
 } from './messages.js'
-import type { RequestContext } from './request-context.js'
+import { setRequestHeaders } from './options/headers.js'
+import { type RequestContext, setHeader } from './request-context.js'
 import type { Failure, Receiver, Sender, Sending } from './upstream/sender.js'
 import { sendWithH2c } from './upstream/with-h2c.js'
 import { sendWithNode } from './upstream/with-node.js'
 import { sendWithUndici } from './upstream/with-undici.js'
+import { isAsset, taskOfOtherVersion, type Upstream } from './versions.js'
 
 export interface ExchangeWorld extends Pick<ProxyContext, 'dialer' | 'balancer' | 'counters' | 'catalog' | 'passages'> {
   readonly pool: IdlePool
@@ -29,10 +34,13 @@ export interface ExchangeWorld extends Pick<ProxyContext, 'dialer' | 'balancer' 
 }
 
 /** What the exchange needs of the request's route. */
-export interface Forwarded {
+export interface Forwarded extends RouteOptions {
   readonly to: Destination
   readonly bodyBytesMax?: number
-  readonly h2c?: boolean
+  /** The request arrives with the path that these settings give it. */
+  readonly upstream: Upstream
+  /** The settings for a task of this version. Undefined if the route has gained an access rule while the request waited. */
+  upstreamFor(target: Target, version: number | undefined): Upstream | undefined
 }
 
 const failures = {
@@ -59,6 +67,13 @@ export class Exchange implements Receiver {
   readonly #request: RequestContext
   readonly #forwarded: Forwarded
   readonly #passage: Passage
+  /** As the route's options left them. */
+  readonly #headers: string[]
+  /** The version of the chosen task, and its settings. */
+  #version: number | undefined
+  #upstream: Upstream | undefined
+  /** Asks another version for an asset in place of this exchange. */
+  #retry: Exchange | undefined
   /** Runs while the client waits for status 100. */
   #continueTimer: NodeJS.Timeout | undefined
   #responseTimer: NodeJS.Timeout | undefined
@@ -68,7 +83,7 @@ export class Exchange implements Receiver {
   #kind = ''
   #sending: Sending | undefined
   /** Only HTTP/2 can refuse a request unread. */
-  readonly #copy: BodyCopy | undefined
+  #copy: BodyCopy | undefined
   /** The task of each refusal. */
   readonly #refusedBy: string[] = []
   /** Set while a canary has not answered. */
@@ -81,25 +96,30 @@ export class Exchange implements Receiver {
   /** The task's response has ended or failed, or the client has gone. */
   #isOver = false
 
-  constructor(world: ExchangeWorld, request: RequestContext, forwarded: Forwarded) {
+  constructor(world: ExchangeWorld, request: RequestContext, forwarded: Forwarded, passage?: Passage) {
     this.#world = world
     this.#request = request
     this.#forwarded = forwarded
-    this.#copy = forwarded.h2c ? new BodyCopy(world.copies) : undefined
-    this.#passage = { socket: request.downstream.carrier, carries: 'http', service: world.catalog.service(forwarded.to.service) }
+    this.#headers = request.headers
+    this.#passage = passage ?? {
+      socket: request.downstream.carrier,
+      carries: 'http',
+      service: world.catalog.service(forwarded.to.service),
+    }
   }
 
   start(): void {
     const { downstream, silenceMs } = this.#request
-    const { head, body, sink } = downstream
-    const { bodyBytesMax = Number.POSITIVE_INFINITY, h2c } = this.#forwarded
+    const { head, sink } = downstream
+    const { bodyBytesMax = Number.POSITIVE_INFINITY } = this.#forwarded
     if (downstream.carrier.destroyed) return
     this.#world.passages.add(sink, this.#passage)
     if (silenceMs !== undefined) downstream.limitSilence(silenceMs)
-    sink.on('timeout', () => this.#fail(504, 'no byte passed for too long')).on('close', () => this.#end())
+    sink
+      .on('timeout', () => (this.#retry ?? this).#fail(504, 'no byte passed for too long'))
+      .on('close', () => (this.#retry ?? this).#end())
     if (Number(head.headers['content-length']) > bodyBytesMax) this.#fail(413, `the body exceeds ${bodyBytesMax} bytes`)
-    else if (wantsUpgrade(head)) void this.#attempt('node', 'pooled')
-    else void this.#attempt(h2c ? 'h2c' : body === undefined && isSafe(head) ? 'undici' : 'node', 'pooled')
+    else void this.#attempt('pooled')
   }
 
   onInterim(status: number, message: string, headers: readonly string[]): void {
@@ -115,7 +135,7 @@ export class Exchange implements Receiver {
     const request = this.#request
     this.#endWait()
     this.#copy?.drop()
-    if (this.#isOver) return
+    if (this.#isOver || (status === 404 && this.#retriesAsset())) return
     // The proxy offered no other transfer coding. Without its header, the client would take the coded bytes for the content.
     if (!/^(?:chunked|identity)?$/i.test(headerOf(headers, 'transfer-encoding') ?? '')) {
       this.#fail(502, 'the response has an unknown transfer coding')
@@ -176,7 +196,7 @@ export class Exchange implements Receiver {
 
   onError(error: Error, kind: Failure): void {
     const { isAnswered, isGrpc, downstream } = this.#request
-    const { h2c } = this.#forwarded
+    const h2c = this.#upstream?.h2c
     if (this.#isOver) return
     const hint = h2c ? (isAnswered ? '' : '; does the task speak h2c?') : isGrpc ? '; gRPC needs a route with h2c' : ''
     // The task may have closed the kept connection just now. Only a request without effects can be sent again.
@@ -184,7 +204,7 @@ export class Exchange implements Receiver {
     if (kind === 'refused') this.#onRefusal()
     else if (isRepeatable && (kind === 'unsupported' || (kind === 'closed' && this.#isReused))) {
       this.#connected?.stream.destroy()
-      void this.#attempt(h2c && !wantsUpgrade(downstream.head) ? 'h2c' : 'node', 'new')
+      void this.#attempt('new')
     } else this.#fail(502, messageOf(error) + hint)
   }
 
@@ -205,18 +225,56 @@ export class Exchange implements Receiver {
       request.downstream.body?.unpipe().pause()
       this.#sending = undefined
       stream.destroy()
-      void this.#attempt('h2c', 'new')
+      void this.#attempt('new')
     }
   }
 
-  async #attempt(sender: keyof typeof senders, connection: 'pooled' | 'new'): Promise<void> {
-    const { dialer, pool } = this.#world
+  /** A page of one version names files that the other version does not have. */
+  #retriesAsset(): boolean {
+    const [request, { service }] = [this.#request, this.#forwarded.to]
+    const { method, target, downstream } = request
+    const isRead = (method === 'GET' || method === 'HEAD') && downstream.body === undefined && !wantsUpgrade(downstream.head)
+    if (!isRead || request.isOnOtherVersion || !isAsset(this.#forwarded, target)) return false
+    if ((this.#version ?? this.#world.catalog.service(service)?.versions) === undefined) return false
+    // The file may exist in a moment, so no cache may remember that it is missing.
+    request.onAnswer(({ status, headers }) => status === 404 && setHeader(headers, 'Cache-Control', 'no-store'))
+    const other = taskOfOtherVersion(this.#world, { service, version: this.#version }, performance.now())
+    if (other === undefined) return false
+    this.#end()
+    request.isOnOtherVersion = true
+    request.preferredTask = other
+    request.headers = this.#headers
+    // The first task's response is still arriving, so the retry needs a receiver of its own.
+    this.#retry = new Exchange(this.#world, request, this.#forwarded, this.#passage)
+    void this.#retry.#attempt('pooled')
+    return true
+  }
+
+  /** Gives the request the path and the headers that the chosen task expects. */
+  #shape({ prefix, requestHeaders }: Upstream): void {
+    const [request, given] = [this.#request, this.#forwarded.upstream.prefix]
+    request.path = withoutPrefix(request.target.path, prefix) + request.target.query
+    request.headers = prefix === given && requestHeaders === undefined ? this.#headers : [...this.#headers]
+    if (prefix !== given) {
+      const all = headerOf(request.headers, 'x-forwarded-prefix') ?? ''
+      setHeader(request.headers, 'X-Forwarded-Prefix', all.slice(0, all.length - given.length) + prefix || undefined)
+    }
+    if (requestHeaders !== undefined) setRequestHeaders(request.headers, requestHeaders, this.#forwarded)
+  }
+
+  async #attempt(connection: 'pooled' | 'new'): Promise<void> {
+    const { dialer, pool, catalog, copies } = this.#world
     const { service, port } = this.#forwarded.to
     const request = this.#request
     const { head, body, carrier } = request.downstream
-    this.#kind = `${sender} ${port.name}/${port.target}`
+    const plain = connection === 'pooled' && body === undefined && isSafe(head) ? 'undici' : 'node'
+    const sender = (): keyof typeof senders => (wantsUpgrade(head) ? 'node' : this.#upstream?.h2c ? 'h2c' : plain)
+    const chosenPort = () => this.#upstream?.port ?? port
     this.#isReused = false
     const reuse = (task: string): Duplex | undefined => {
+      this.#version = catalog.task(task)?.version
+      this.#upstream = this.#forwarded.upstreamFor(request.target, this.#version)
+      this.#kind = `${sender()} ${chosenPort().name}/${chosenPort().target}`
       const stream = connection === 'pooled' ? pool.take(task, this.#kind) : undefined
       request.task = task
       this.#isReused = stream !== undefined
@@ -226,16 +284,22 @@ export class Exchange implements Receiver {
       const { client, preferredTask, balance = this.#forwarded.to.balance } = request
       const [source, prefer, isRepeat] = [client.address, this.#refusedBy.at(-1) ?? preferredTask, request.isDialled]
       request.isDialled = true
-      this.#connected = await dialer.dial({ service, port, balance, source, prefer, reuse, isRepeat, carries: 'http' }, carrier)
+      this.#connected = await dialer.dial(
+        { service, port, chosenPort, balance, source, prefer, reuse, isRepeat, carries: 'http' },
+        carrier,
+      )
     } catch (error) {
       return this.#fail(503, messageOf(error))
     }
     if (this.#isOver) return void this.#connected.stream.destroy()
     if (this.#hasSent && body !== undefined && this.#copy?.bytes === undefined)
       return this.#fail(502, 'the task refused the request, whose body is too large to send again')
+    if (this.#upstream === undefined) return this.#fail(503, 'the route has gained an access rule while the request waited')
+    if (this.#upstream.h2c) this.#copy ??= new BodyCopy(copies)
+    this.#shape(this.#upstream)
     request.isRefused = false
     try {
-      this.#sending = senders[sender](this.#connected.stream, request, this)
+      this.#sending = senders[sender()](this.#connected.stream, request, this)
     } catch (error) {
       return this.onError(error as Error, 'closed')
     }

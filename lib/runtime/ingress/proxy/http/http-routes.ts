@@ -4,29 +4,29 @@ import { isIP } from 'node:net'
 import { createSecureContext, type SecureContext } from 'node:tls'
 import { messageOf } from '../../../../base/errors.js'
 import { legacyPathStepText } from '../../../../model/legacy-text/path-step.js'
-import type { CatalogService } from '../../../../model/traffic/catalog.js'
+import type { CatalogService, CatalogVersion } from '../../../../model/traffic/catalog.js'
 import type { ClosedPort } from '../../../../model/traffic/closed-port.js'
 import { type HttpPorts, plainHost, type ResolvedRoute, RouteIndex, withoutPrefix } from '../../../../model/traffic/http-route.js'
 import { collide, type PortClaim, type ResolvedPort } from '../../../../model/traffic/port.js'
-import { portRefOf } from '../../../discovery/index.js'
-import type { Destination } from '../../destination.js'
 import type { ProxyContext, ProxyPart } from '../context.js'
 import type { Wanted } from '../listeners.js'
 import type { Downstream } from './downstream.js'
-import { Exchange, type ExchangeWorld } from './exchange.js'
+import { Exchange, type ExchangeWorld, type Forwarded } from './exchange.js'
 import { believedClient } from './forwarded.js'
 import { Front } from './front.js'
 import { IdlePool } from './idle-pool.js'
 import { mayLeave, type Origin, readTarget, requestHeaders, type Target } from './messages.js'
+import { accessRulesFor } from './options/other-spellings.js'
 import { RateLimits } from './options/rate-limit.js'
 import { stepsOf } from './options/steps.js'
 import { headerOf, RequestContext, type Step, setHeader } from './request-context.js'
 import type { RequestTrace } from './request-trace.js'
+import { type Upstream, upstreamOf, upstreamOfVersion } from './versions.js'
 
 type Scheme = keyof HttpPorts
 
-interface Entry extends ResolvedRoute {
-  readonly to: Destination
+interface Entry extends ResolvedRoute, Forwarded {
+  readonly service: CatalogService
   readonly pem: string | undefined
   /** The route's options. */
   readonly steps: readonly Step[]
@@ -113,13 +113,41 @@ export class HttpRoutes implements ProxyPart {
   }
 
   #read(services: readonly CatalogService[]): void {
-    const entries = services.flatMap((service) => entriesOf(service, stepsOf(service, this.#context, this.#rateLimits)))
+    const entries = services.flatMap((service) => this.#entriesOf(service))
     this.#rateLimits.keepOnly(services)
     this.#services = services
     this.#index = new RouteIndex(entries)
     this.#addresses = entries.filter(({ host, pem }) => pem !== undefined && isIP(host) !== 0).map(({ host }) => host)
     this.#front?.forgetCertificates()
     this.#schemes = entries.length === 0 ? [] : entries.some(({ tls }) => tls) ? ['http', 'https'] : ['http']
+  }
+
+  #entriesOf(service: CatalogService): readonly Entry[] {
+    const { id, ports, routes = [], certificates = [] } = service
+    const steps = stepsOf(service, this.#context, this.#rateLimits)
+    return routes.map((route, index) => {
+      const upstream = upstreamOf(route, ports)
+      const entry: Entry = {
+        ...route,
+        service,
+        upstream,
+        pem: certificates.find(({ hosts }) => hosts.includes(route.host))?.pem,
+        steps: steps[index] as readonly Step[],
+        to: { service: id, port: upstream.port, balance: ports[route.portIndex]?.balance },
+        upstreamFor: (target, version) => this.#upstreamFor(entry, target, version),
+      }
+      return entry
+    })
+  }
+
+  /** A request may wait for a task while the routes change, for example in a rollback to a version with a login. */
+  #upstreamFor(entry: Entry, target: Target, version: number | undefined): Upstream | undefined {
+    const service = this.#context.catalog.service(entry.service.id) ?? entry.service
+    if (service === entry.service) return upstreamOfVersion(service, version, target) ?? entry.upstream
+    const passed = accessRulesFor(entry.service.routes ?? [], target)
+    if (accessRulesFor(service.routes ?? [], target).some((rule) => !passed.includes(rule))) return undefined
+    const route = new RouteIndex(service.routes ?? []).find(target.host, target.path)
+    return upstreamOfVersion(service, version, target) ?? (route ? upstreamOf(route, service.ports) : entry.upstream)
   }
 
   #wanted(scheme: Scheme): Wanted {
@@ -153,7 +181,7 @@ export class HttpRoutes implements ProxyPart {
     const request = new RequestContext(downstream, target ?? noTarget, origin, this.#ended)
     request.service = entry?.to.service
     counters.add('requests')
-    if (target === undefined || mayLeave(entry?.path ?? '/', target.path)) {
+    if (target === undefined || (entry !== undefined && mayLeaveRoute(entry, target))) {
       const cause = 'the host or path of the request is malformed'
       counters.add('malformed_requests')
       request.answer(400, { cause, body: `${cause}\n`, headers: ['Connection', 'close'] })
@@ -168,7 +196,7 @@ export class HttpRoutes implements ProxyPart {
     } else if (origin.scheme === 'http' && this.#index.redirects(target.host, entry)) {
       request.answer(308, { cause: 'the route redirects to HTTPS', headers: ['Location', this.#secureUrl(target)] })
     } else {
-      const prefix = entry.stripPath && entry.path !== '/' ? entry.path : ''
+      const { prefix } = entry.upstream
       request.path = withoutPrefix(target.path, prefix) + target.query
       request.headers = requestHeaders(downstream.head, target, origin)
       request.headers.push('X-Request-Id', request.id)
@@ -210,18 +238,8 @@ export class HttpRoutes implements ProxyPart {
   }
 }
 
-function entriesOf(
-  { id: service, ports, routes = [], certificates = [] }: CatalogService,
-  steps: readonly (readonly Step[])[],
-): readonly Entry[] {
-  return routes.map((route, index) => {
-    const port = ports[route.portIndex] as ResolvedPort
-    const pem = certificates.find(({ hosts }) => hosts.includes(route.host))?.pem
-    return {
-      ...route,
-      pem,
-      steps: steps[index] as readonly Step[],
-      to: { service, port: portRefOf(port, ports), balance: port.balance },
-    }
-  })
+/** An earlier version may route a longer prefix than the served route does. */
+function mayLeaveRoute({ path, service }: Entry, target: Target): boolean {
+  const leaves = ({ version }: CatalogVersion) => mayLeave(upstreamOfVersion(service, version, target)?.path ?? '/', target.path)
+  return mayLeave(path, target.path) || service.versions?.some(leaves) === true
 }

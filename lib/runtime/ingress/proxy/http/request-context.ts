@@ -74,6 +74,8 @@ export class RequestContext implements Outcome {
   grpcStatus: number | undefined
   /** The proxy has begun to look for a task. */
   isDialled = false
+  /** One version did not have the asset, so the request went to another. */
+  isOnOtherVersion = false
   /** The last task that got the request has refused it unread. */
   isRefused = false
   /** The request has opened a lasting stream, and was counted then. */

@@ -2,14 +2,16 @@
 import type { RouteOptions } from '../../../../../model/traffic/route-options.js'
 import { type Step, setHeader } from '../request-context.js'
 
-export function requestHeaders({ requestHeaders: given, basicAuth, forwardAuth }: RouteOptions): Step | undefined {
-  if (given === undefined) return undefined
+/** Runs once the task is chosen, because the headers are those of its version. */
+export function setRequestHeaders(
+  headers: string[],
+  given: RouteOptions['requestHeaders'],
+  { basicAuth, forwardAuth }: RouteOptions,
+): void {
   // A guard has replaced these headers already, with the user that it found.
   const ofGuards = [basicAuth?.userHeader ?? [], forwardAuth?.responseHeaders ?? []].flat().map(plainName)
-  const changes = Object.entries(given).filter(([name]) => !ofGuards.includes(plainName(name)))
-  return ({ headers }) => {
-    for (const [name, value] of changes) replaceHeader(headers, name, value === '' ? [] : [value])
-  }
+  for (const [name, value] of Object.entries(given ?? {}))
+    if (!ofGuards.includes(plainName(name))) replaceHeader(headers, name, value === '' ? [] : [value])
 }
 
 export function responseHeaders({ responseHeaders: given }: RouteOptions): Step | undefined {

@@ -2,7 +2,9 @@
  * Guards a path against its other spellings. With `/admin` guarded and `/` open, the route `/` takes `/ADMIN`, `//admin` and
  * `/admin;x`, and many servers read them as `/admin`. So an open route runs the guards of its service's routes for such paths.
  */
-import { hostPatterns, type ResolvedRoute, sharesHost } from '../../../../../model/traffic/http-route.js'
+import { hostPatterns, type ResolvedRoute, RouteIndex, sharesHost } from '../../../../../model/traffic/http-route.js'
+import { guardsOf } from '../../../../../model/traffic/route-guards.js'
+import { hasLogin, isGuarded } from '../../../../../model/traffic/route-options.js'
 import type { Step } from '../request-context.js'
 import { replaceHeader } from './headers.js'
 
@@ -26,15 +28,33 @@ export function otherSpellings(own: ResolvedRoute, all: readonly Guarded[]): Ste
     for (const name of pathHeaders) replaceHeader(request.headers, name, [])
     const [path, hosts] = [loosePath(request.target.path), hostPatterns(request.target.host)]
     for (const { route, guards, prefix } of others) {
-      // An open route below a guarded route is open on purpose.
-      const mayMean = path === undefined || (prefix.length > ownPrefix.length && begins(path, prefix, route))
-      if (!mayMean || !hosts.includes(route.host)) continue
+      if (!mayMean(path, ownPrefix, prefix, route) || !hosts.includes(route.host)) continue
+      if (route.redirect && route.tls && hasLogin(route) && request.client.scheme === 'http')
+        return request.answer(403, { cause: `the login of ${route.path} needs HTTPS`, body: 'this path needs HTTPS\n' })
       for (const guard of guards) {
         await guard(request)
         if (request.isAnswered || request.isClosed) return
       }
     }
   }
+}
+
+/** The names of the access rules that a request must pass at a service with these routes. */
+export function accessRulesFor(
+  routes: readonly ResolvedRoute[],
+  { host, path }: Pick<ResolvedRoute, 'host' | 'path'>,
+): readonly string[] {
+  const own = new RouteIndex(routes).find(host, path)
+  if (own === undefined) return []
+  const applies = (route: ResolvedRoute): boolean =>
+    hostPatterns(host).includes(route.host) &&
+    mayMean(loosePath(path), loosePath(own.path) ?? '', loosePath(route.path) ?? '', route)
+  return routes.filter((route) => isGuarded(route) && (route === own || applies(route))).flatMap(guardsOf)
+}
+
+/** An open route below a guarded route is open on purpose. */
+function mayMean(path: string | undefined, ownPrefix: string, prefix: string, route: ResolvedRoute): boolean {
+  return path === undefined || (prefix.length > ownPrefix.length && begins(path, prefix, route))
 }
 
 /** `/admin.json` counts as `/admin`, but `/administrator` does not. */

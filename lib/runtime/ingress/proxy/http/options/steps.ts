@@ -8,7 +8,7 @@ import { basicAuth } from './basic-auth.js'
 import { compress } from './compress.js'
 import { cors } from './cors.js'
 import { forwardAuth } from './forward-auth.js'
-import { requestHeaders, responseHeaders } from './headers.js'
+import { responseHeaders } from './headers.js'
 import { otherSpellings } from './other-spellings.js'
 import type { RateLimits } from './rate-limit.js'
 import { redirect } from './redirect.js'
@@ -41,7 +41,6 @@ export function stepsOf(
       limit, // before the logins, whose checks are costly
       ...logins,
       otherSpellings(route, guarded),
-      requestHeaders(route),
       sticky(route, service, context.catalog),
       compress(route),
       timeouts(route),

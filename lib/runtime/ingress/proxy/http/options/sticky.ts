@@ -36,7 +36,7 @@ export function sticky(
     request.preferredTask = preferred
     if (engineIo.test(request.target.query)) request.balance = 'source'
     request.onAnswer(({ task, headers }) => {
-      if (task === undefined || task === preferred) return
+      if (task === undefined || task === preferred || request.isOnOtherVersion) return
       const isSecure = secure ?? request.client.scheme === 'https'
       headers.push('Set-Cookie', `${name}=${digestOf(task)}${attributes}${isSecure ? '; Secure' : ''}`)
     })

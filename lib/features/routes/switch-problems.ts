@@ -1,0 +1,53 @@
+/** Lists the routes, ports and certificates that are not served as their specs declare. Pure. */
+
+import { type Answer, closed, recovered } from '../../control/manager/problem-answer.js'
+import { type Facts, type Found, joined } from '../../control/manager/problem-facts.js'
+import { namespaceOf } from '../../model/tenants/namespace.js'
+import { addressesBesides, clash, ownedAddresses, pendingSwitches } from '../../protocol/store/nouns/service/served-addresses.js'
+
+/** Most switches take a few seconds, and should raise no alert. */
+const graceMs = 30_000
+
+export function* findSwitches({ view }: Facts): Generator<Found> {
+  for (const service of view.services()) {
+    const { id, spec, served, namespace } = service
+    if (served === undefined) continue
+    const pending = pendingSwitches(view, service)
+    // A held address that a successor waits for is listed with that successor.
+    const unwanted = ownedAddresses(view, service).filter(
+      (own) => own.state === 'held' && !addressesBesides(view, id).some((other) => clash(own, other)),
+    )
+    const detail = joined(
+      ...pending.map(
+        ({ address, owner }) => `${address} stays with ${owner.namespace === namespace ? owner.spec.name : 'another service'}`,
+      ),
+      ...(served.yielded ?? []).map((address) => `${address} has moved to another service`),
+      ...unwanted.map(({ key }) => `${key} is kept for a successor that does not exist`),
+      ...(served.certificates ?? []).map(
+        ({ host, source }) => `${host} ${source ? 'keeps its old certificate' : 'stays on HTTP'} until ACME has issued one`,
+      ),
+    )
+    if (detail === '') continue
+    const needsDeploy = pending.some(({ isContested }) => isContested) || served.yielded !== undefined || unwanted.length > 0
+    yield {
+      id: `switch/${id}`,
+      kind: 'route',
+      severity: 'warning',
+      title: `${spec.name} has a pending route switch`,
+      detail,
+      remedy: needsDeploy
+        ? "let the stack's deploy finish, or deploy it again"
+        : pending.length > 0
+          ? `see why it is not ready: skein service ps ${spec.name}`
+          : 'see skein certificate ls',
+      scope: namespaceOf(service),
+      service: id,
+      sinceMs: service.updatedAtMs,
+      graceMs,
+    }
+  }
+}
+
+export function endOfSwitch({ view }: Facts, id: string): Answer {
+  return view.service(id) === undefined ? closed('the service was removed') : recovered
+}

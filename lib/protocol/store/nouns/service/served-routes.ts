@@ -1,0 +1,152 @@
+/**
+ * The routes and ports that proxies serve now. Every access rule is expressed as an ordinary route of the service that gets the
+ * requests, so proxies of earlier releases enforce it too. Apply does not read this. Pure.
+ */
+
+import type { Service } from '../../../../model/spec/service.js'
+import { stackLabel } from '../../../../model/stacks/stack-label.js'
+import { closedSecret, rulesOf, rulesOfBoth, withHeldRules } from '../../../../model/traffic/held-rules.js'
+import { hostPatterns, isBelow, type ResolvedRoute, RouteIndex, routeKey } from '../../../../model/traffic/http-route.js'
+import type { ResolvedPort } from '../../../../model/traffic/port.js'
+import { guardingSpellings } from '../../../../model/traffic/route-guards.js'
+import { hasLogin, isGuarded } from '../../../../model/traffic/route-options.js'
+import type { View } from '../../view.js'
+import { earlierVersions } from './earlier-versions.js'
+import { type OwnedRoute, pemOf } from './http-routes.js'
+import { displacedBy, isServed, ownedAddresses, routesAmong } from './served-addresses.js'
+
+export interface ServedRoute extends OwnedRoute {
+  /** Set if the certificate is not the one that `tls` names in the service's namespace. */
+  readonly certificate?: Pick<ResolvedRoute, 'host' | 'tls'> & { readonly namespace: string | undefined }
+}
+
+/** What a service serves by its own records. `portIndex` refers to `ports`. */
+export interface ServedSpec {
+  readonly routes: readonly ResolvedRoute[]
+  readonly ports: readonly ResolvedPort[]
+}
+
+export function servedSpecOf(view: View, service: Service): ServedSpec {
+  const { routes: declared = [], ports: declaredPorts = [] } = view.spec(service.id, service.specVersion) ?? {}
+  if (service.served === undefined) return { routes: declared, ports: declaredPorts }
+  const unserved = new Set(
+    ownedAddresses(view, service).flatMap((each) => (isServed(each) ? [] : (each.proxied?.route ?? each.proxied?.port))),
+  )
+  const routes = declared.filter((route) => !unserved.has(route))
+  const ports = declaredPorts.map((port) => (unserved.has(port) ? unpublished(port) : port))
+  for (const { route, port } of service.served.held ?? []) {
+    if (route === undefined) ports.push(port)
+    else {
+      const same = ports.findIndex(
+        ({ name, target, protocol }) => protocol === 'tcp' && name === port.name && target === port.target,
+      )
+      const portIndex = same >= 0 ? same : new RouteIndex(declared).find(route.host, route.path)?.portIndex
+      routes.push({ ...route, portIndex: portIndex ?? ports.push(unpublished(port)) - 1 })
+    }
+  }
+  return { routes, ports }
+}
+
+function unpublished({ published: _published, address: _address, proxyProtocol: _header, ...port }: ResolvedPort): ResolvedPort {
+  return port
+}
+
+/** @param services Must include all services that share a host with the routes of interest. */
+export function servedRoutes(view: View, services: readonly Service[] = [...view.services()]): readonly ServedRoute[] {
+  const own = services
+    .map((service) => ({ service, routes: servedSpecOf(view, service).routes }))
+    .filter(({ routes }) => routes.length > 0)
+  const owners = new RouteIndex(own.flatMap(({ service, routes }) => routes.map((route) => ({ ...route, service }))))
+  const table = new Map<string, ServedRoute>()
+  for (const { service, routes } of own)
+    for (const route of protectedRoutes(view, service, routes)) {
+      // Another service has the path, but its other spellings still lead to this one.
+      const placed = owners.find(route.host, route.path)?.service === service ? route : guardingSpellings(route, service.id)
+      table.set(routeKey(placed), { ...placed, service })
+    }
+
+  const changing = services.filter(({ served }) => served !== undefined)
+  if (changing.length === 0) return [...table.values()]
+  const pending = routesAmong(
+    changing.flatMap((service) => ownedAddresses(view, service)).filter(({ state }) => state === 'waiting'),
+  )
+  const desired = new RouteIndex<ServedRoute>([...pending, ...table.values()])
+  for (const route of pending.filter(isGuarded).sort((a, b) => a.path.length - b.path.length))
+    for (const serving of displacedBy(new RouteIndex([...table.values()]), route)) {
+      const both = standingIn(serving, route)
+      table.set(routeKey(both), both)
+    }
+  const secured = [...table.values()].map((route) => (hasLogin(route) ? withHttps(route, desired) : route))
+  return withInterimCertificates(secured, changing)
+}
+
+export function servedPemOf(view: View, route: ServedRoute, open: (id: string) => Uint8Array | undefined): string | undefined {
+  const { certificate, service } = route
+  return certificate ? pemOf(view, certificate, certificate.namespace, open) : pemOf(view, route, service.namespace, open)
+}
+
+/** Adds the rules of the service's old tasks, and of the routes that it declares while another service serves them. */
+function protectedRoutes(view: View, service: Service, routes: readonly ResolvedRoute[]): readonly ResolvedRoute[] {
+  const declared = service.served && view.spec(service.id, service.specVersion)?.routes
+  const index = declared && new RouteIndex(routes)
+  const elsewhere = declared?.filter(
+    (route) => isGuarded(route) && !routes.includes(route) && index?.find(route.host, route.path),
+  )
+  return earlierVersions(view, service).reduce<readonly ResolvedRoute[]>(
+    (all, { spec }) => withHeldRules(all, spec.routes ?? []),
+    [...routes, ...(elsewhere ?? [])],
+  )
+}
+
+/** The route by which `serving` takes the requests of a protected route that is pending. */
+function standingIn(serving: ServedRoute, pending: OwnedRoute): ServedRoute {
+  const { tls, service, portIndex } = serving
+  const path = isBelow(serving.path, pending.path) ? serving.path : pending.path
+  const place = { host: pending.host, path, ...(tls && { tls, certificate: certificateOf(serving) }) }
+  // The names of secrets are local to a namespace, and those of services to a stack.
+  const isForeign =
+    service.namespace !== pending.service.namespace ||
+    (pending.forwardAuth !== undefined && service.spec.labels?.[stackLabel] !== pending.service.spec.labels?.[stackLabel])
+  const stripsOtherPrefix = serving.stripPath && serving.path !== '/' && serving.path !== path
+  // A successor's value for the very same route is an edit, such as a new password.
+  const rules = routeKey(serving) === routeKey(pending) ? rulesOf(pending) : rulesOfBoth(serving, pending)
+  if (rules === undefined || isForeign || stripsOtherPrefix)
+    return {
+      ...place,
+      service,
+      portIndex,
+      basicAuth: { secret: closedSecret },
+      ...(pending.guardPrefix && { guardPrefix: true }),
+    }
+  return { ...serving, ...rules, ...place, ...(serving.stripPath && serving.path !== path && { stripPath: false }) }
+}
+
+/** A login is redirected to HTTPS already if it will be after the switch. */
+function withHttps(route: ServedRoute, desired: RouteIndex<ServedRoute>): ServedRoute {
+  const { host, path } = route
+  const source = route.tls ? route : desired.ofHost(host).find(({ tls }) => tls)
+  if (source?.tls === undefined || ![route, desired.find(host, path) ?? route].some((each) => desired.redirects(host, each)))
+    return route
+  return { ...route, tls: source.tls, certificate: certificateOf(source), redirect: true }
+}
+
+function certificateOf({ certificate, host, tls, service }: ServedRoute): NonNullable<ServedRoute['certificate']> {
+  return certificate ?? { host, ...(tls && { tls }), namespace: service.namespace }
+}
+
+/** A host keeps its old certificate until ACME has issued the new one. Without one it stays on HTTP, except for its logins. */
+function withInterimCertificates(routes: readonly ServedRoute[], services: readonly Service[]): readonly ServedRoute[] {
+  const interim = new Map(
+    services.flatMap(({ served, namespace }) =>
+      (served?.certificates ?? []).map(({ host, source }) => [host, source && { ...source, namespace }] as const),
+    ),
+  )
+  const secure = new Set(routes.flatMap(({ host, tls }) => (tls ? host : [])))
+  return routes.map((route) => {
+    const host = route.tls ? certificateOf(route).host : hostPatterns(route.host).find((each) => secure.has(each))
+    if (host === undefined || !interim.has(host) || typeof route.tls === 'object') return route
+    const certificate = interim.get(host)
+    if (certificate === undefined) return hasLogin(route) ? route : { ...route, redirect: false }
+    return route.tls ? { ...route, certificate } : route
+  })
+}

@@ -1,0 +1,52 @@
+/** While several versions of a service run, each task gets requests as its own version's routes state. Pure. */
+import type { CatalogService, CatalogVersion, UpstreamRoute } from '../../../../model/traffic/catalog.js'
+import { isBelow, RouteIndex } from '../../../../model/traffic/http-route.js'
+import type { ResolvedPort } from '../../../../model/traffic/port.js'
+import type { RouteOptions } from '../../../../model/traffic/route-options.js'
+import { type Balancer, type Catalog, type PortRef, portRefOf } from '../../../discovery/index.js'
+
+/** How a request is sent to a task. */
+export interface Upstream extends UpstreamRoute {
+  readonly port: PortRef
+  /** What is removed from the request's path. */
+  readonly prefix: string
+}
+
+interface Place {
+  readonly host: string
+  readonly path: string
+}
+
+const indexes = new WeakMap<CatalogVersion, RouteIndex<Upstream>>()
+
+export function upstreamOf(route: UpstreamRoute, ports: readonly ResolvedPort[]): Upstream {
+  const prefix = route.stripPath && route.path !== '/' ? route.path : ''
+  return { ...route, port: portRefOf(ports[route.portIndex] as ResolvedPort, ports), prefix }
+}
+
+/** Undefined if the version has no settings of its own for this request. The served route's settings apply then. */
+export function upstreamOfVersion(
+  { versions }: CatalogService,
+  version: number | undefined,
+  { host, path }: Place,
+): Upstream | undefined {
+  const found = versions?.find((each) => each.version === version)
+  if (found === undefined) return undefined
+  const index = indexes.get(found) ?? new RouteIndex(found.routes.map((route) => upstreamOf(route, found.ports)))
+  indexes.set(found, index)
+  return index.find(host, path)
+}
+
+export function isAsset({ assets }: Pick<RouteOptions, 'assets'>, { path }: Place): boolean {
+  return assets !== undefined && isBelow(path, assets.replace(/(?<=.)\/$/, ''))
+}
+
+/** The id of a ready task of another version. A withheld canary is not ready, and a failed one is left out. */
+export function taskOfOtherVersion(
+  { catalog, balancer }: { readonly catalog: Catalog; readonly balancer: Balancer },
+  { service, version }: { readonly service: string; readonly version?: number | undefined },
+  nowMs: number,
+): string | undefined {
+  const unsuited = catalog.ready(service).filter((task) => task.version === version || task.canary === 'abandoned')
+  return balancer.pick({ service }, nowMs, new Set(unsuited.map(({ id }) => id)))?.id
+}
