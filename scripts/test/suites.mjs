@@ -44,6 +44,7 @@ const named = {
     'system/rebuild/servers',
     'system/engine/off-site',
     'cluster/upgrade',
+    'cluster/traffic/old-proxy',
     'cluster/thread/chaos-all',
     ...restoreKills,
   ],

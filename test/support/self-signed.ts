@@ -10,13 +10,12 @@ const oids = {
 }
 
 /** A key and its self-signed certificate for 3 days, as PEM. @param names Such as `DNS:a.test,IP:127.0.0.1`. */
-export function selfSigned(names: string, organization?: string): string {
+export function selfSigned(names: string, organization?: string, nowMs = Date.now()): string {
   const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
   const algorithm = der.sequence(der.oid(oids.ecdsaWithSha256))
   const part = (id: string, value: string) => der.set(der.sequence(der.oid(id), der.utf8String(value)))
   const subject = der.sequence(...(organization ? [part(oids.organization, organization)] : []), part(oids.commonName, 'test'))
   const extension = (id: string, ...parts: Buffer[]) => der.sequence(der.oid(id), der.octetString(der.sequence(...parts)))
-  const nowMs = Date.now()
   const body = der.sequence(
     der.explicit(0, der.integer(2)), // version 3
     der.integer(randomInt(1, 2 ** 31)),

@@ -3,6 +3,7 @@ export type PromiseName =
   | 'data'
   | 'serving'
   | 'settings'
+  | 'routes'
   | 'evidence'
   | 'share'
   | 'due'

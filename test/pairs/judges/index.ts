@@ -11,6 +11,7 @@ import { DataJudge } from './data.js'
 import { DueJudge } from './due.js'
 import { EvidenceJudge } from './evidence.js'
 import type { Finding } from './finding.js'
+import { RoutesJudge } from './routes.js'
 import { ServingJudge } from './serving.js'
 import { SettingsJudge } from './settings.js'
 import { ShareJudge } from './share.js'
@@ -21,6 +22,7 @@ export class Judges implements Witness {
   readonly data: DataJudge
   readonly serving: ServingJudge
   readonly settings: SettingsJudge
+  readonly routes: RoutesJudge
   readonly evidence: EvidenceJudge
   readonly share: ShareJudge
   readonly due: DueJudge
@@ -36,6 +38,7 @@ export class Judges implements Witness {
     this.data = new DataJudge(world)
     this.serving = new ServingJudge(world)
     this.settings = new SettingsJudge(world)
+    this.routes = new RoutesJudge(world)
     this.evidence = new EvidenceJudge(world)
     this.share = new ShareJudge(world)
     this.due = new DueJudge(world)
@@ -80,6 +83,7 @@ export class Judges implements Witness {
     const { settings } = ledger
     const service = await operator.read()
     this.data.look()
+    this.routes.look()
     if (service.stale) return
     if (settings === ledger.settings) this.settings.read(service)
     if (settings === ledger.settings && service.desired > 1 && this.#world.serving().length > 1) ledger.replacesLoneTask = false

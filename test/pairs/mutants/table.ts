@@ -52,6 +52,24 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     pair: 'start-first: docker-deploy; rollback',
     promise: 'privacy',
   },
+  'a path moves before its service works': {
+    file: 'control/orchestrator/route-switches',
+    returns: ['isReadyToServe', 'true'],
+    pair: 'start-first: split-path + deploy',
+    promise: 'routes',
+  },
+  'a new route setting reaches old tasks': {
+    file: 'runtime/ingress/proxy/http/versions',
+    returns: ['upstreamOfVersion', 'undefined'],
+    pair: 'start-first: strip-path + deploy',
+    promise: 'routes',
+  },
+  'a certificate goes before its replacement exists': {
+    file: 'protocol/store/nouns/service/served-ops',
+    returns: ['interimCertificate', 'undefined'],
+    pair: 'start-first: delay-certificate + deploy',
+    promise: 'routes',
+  },
   'a guard goes before its version': {
     file: 'protocol/store/nouns/service/earlier-versions',
     returns: ['earlierVersions', '[]'],

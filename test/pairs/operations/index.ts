@@ -7,6 +7,7 @@ import type { Operation } from './operation.js'
 import { places } from './places.js'
 import { restores } from './restores.js'
 import { rollouts } from './rollouts.js'
+import { routes } from './routes.js'
 import { settings } from './settings.js'
 import { stacks } from './stacks.js'
 import { surroundings } from './surroundings.js'
@@ -16,6 +17,7 @@ const operations = {
   ...stacks,
   ...counts,
   ...settings,
+  ...routes,
   ...places,
   ...restores,
   ...backups,

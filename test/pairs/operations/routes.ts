@@ -1,0 +1,112 @@
+/** Changes of routes, each on a site of its own. The judge of routes requests its URLs after every commit. */
+import type { ServiceSpec } from '../../../lib/model/spec/service.js'
+import { acmeSecretName, type Route } from '../../../lib/model/traffic/http-route.js'
+import { selfSigned } from '../../support/self-signed.js'
+import { sideSpec } from '../world/shapes.js'
+import type { World } from '../world/world.js'
+import type { Operation } from './operation.js'
+
+const allow = ['10.0.0.0/8']
+const settleMs = 60_000
+
+export const routes = {
+  'split-path': {
+    verbs: ['services.create'],
+    shape: 'start-first',
+    async play(world, meanwhile) {
+      const site = new Site(world)
+      await site.create('web', 'v0-good', [{}])
+      await site.change(async () => {
+        await site.create('api', 'v1-deaf', [{ path: '/api' }, { path: '/admin', allow }])
+        await meanwhile()
+        await site.update('api', 'v2-good', [{ path: '/api' }, { path: '/admin', allow }])
+      })
+    },
+  },
+  'strip-path': {
+    verbs: ['services.replace'],
+    shape: 'start-first',
+    async play(world, meanwhile) {
+      const [site, api] = [new Site(world), { path: '/api', assets: '/api/assets' }]
+      await site.create('web', 'v0-good', [{}, api, { path: '/admin', allow }])
+      await site.change(async () => {
+        await site.update('web', 'v1-good', [{}, { ...api, stripPath: true }])
+        await meanwhile()
+      })
+    },
+  },
+  'delay-certificate': {
+    verbs: ['services.replace'],
+    shape: 'start-first',
+    async play(world, meanwhile) {
+      const site = new Site(world)
+      await site.certify(site.name)
+      await site.create('web', 'v0-good', [{ tls: { secret: site.name } }])
+      await site.change(async () => {
+        await site.update('web', 'v0-good', [{ tls: 'acme' }])
+        await meanwhile()
+        // The simulation has no authority. The leader finds this certificate at the service's next change.
+        await site.certify(acmeSecretName(site.host))
+        await site.update('web', 'v1-good', [{ tls: 'acme' }])
+      })
+    },
+  },
+} satisfies Record<string, Operation>
+
+class Site {
+  readonly name: string
+  readonly host: string
+  readonly #world: World
+  readonly #services: string[] = []
+  /** A fault has cut a command off. */
+  #isIncomplete = false
+
+  constructor(world: World) {
+    this.#world = world
+    this.name = `site${world.serial()}`
+    this.host = `${this.name}.test`
+  }
+
+  async create(part: string, version: string, routes: readonly Route[]): Promise<void> {
+    const spec = this.#specOf(part, version, routes)
+    this.#services.push(spec.name)
+    await this.#run(`create ${spec.name}`, () => this.#world.cluster.services.create(spec, { wait: version.endsWith('good') }))
+  }
+
+  async update(part: string, version: string, routes: readonly Route[]): Promise<void> {
+    const spec = this.#specOf(part, version, routes)
+    await this.#run(`update ${spec.name}`, () => this.#world.cluster.services.update(spec.name, () => spec))
+  }
+
+  async certify(name: string): Promise<void> {
+    const { cluster, time } = this.#world
+    const data = selfSigned(`DNS:${this.host}`, undefined, time.clock.wallMs() - 3_600_000)
+    await this.#run(`create secret ${name}`, () => cluster.secrets.create({ name, data }))
+  }
+
+  /** Judges the site until `work` has taken effect, and then removes it. */
+  async change(work: () => Promise<void>): Promise<void> {
+    const world = this.#world
+    const isSettled = (name: string): boolean => {
+      const service = world.hosts
+        .find(({ peer }) => peer?.isLeading)
+        ?.peer?.manager.store.view()
+        .serviceByName(name)
+      return service !== undefined && service.served === undefined && service.rollout?.phase !== 'updating'
+    }
+    await world.judge.routes.during(this.host, async () => {
+      await work()
+      if (!this.#isIncomplete && !(await world.within(settleMs, () => this.#services.every(isSettled))))
+        world.judge.finds({ promise: 'routes', text: `the switch of ${this.host} does not finish` })
+    })
+    for (const name of this.#services) await this.#run(`remove ${name}`, () => world.cluster.services.remove(name))
+  }
+
+  #specOf(part: string, version: string, routes: readonly Route[]): ServiceSpec {
+    return { ...sideSpec(`${this.name}-${part}`, version), routes: routes.map((route) => ({ host: this.host, ...route })) }
+  }
+
+  async #run(words: string, write: () => Promise<unknown>): Promise<void> {
+    if ((await this.#world.operator.run({ words, write })) !== undefined) this.#isIncomplete = true
+  }
+}

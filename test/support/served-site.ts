@@ -1,0 +1,48 @@
+/** What a proxy would do with a URL after the latest commit of a store, by the real catalog, route index and access rules. */
+import { CatalogSource } from '../../lib/control/dispatcher/catalog-source.js'
+import { RouteIndex, withoutPrefix } from '../../lib/model/traffic/http-route.js'
+import type { Store } from '../../lib/protocol/store/store.js'
+import { Catalog } from '../../lib/runtime/discovery/index.js'
+import { accessRulesFor } from '../../lib/runtime/ingress/proxy/http/options/other-spellings.js'
+import { upstreamOf, upstreamOfVersion } from '../../lib/runtime/ingress/proxy/http/versions.js'
+
+export class ServedSite {
+  readonly catalog = new Catalog()
+
+  constructor(store: Pick<Store, 'view' | 'onChange'>, committed?: () => void) {
+    // A secret's name stands for its value.
+    const source = new CatalogSource((id) => Buffer.from(store.view().secret(id)?.name ?? ''))
+    const next = source.reader()
+    source.begin(store.view())
+    store.onChange((changes) => {
+      source.apply(store.view(), changes)
+      const update = next()
+      if (update !== undefined) this.catalog.apply(update)
+      committed?.()
+    })
+  }
+
+  request(host: string, path: string) {
+    const index = new RouteIndex(
+      this.catalog.services().flatMap((service) => service.routes?.map((route) => ({ ...route, service })) ?? []),
+    )
+    const route = index.find(host, path)
+    if (route === undefined) return undefined
+    const { service } = route
+    const certificates = index
+      .ofHost(host)
+      .flatMap((each) => each.service.certificates?.filter(({ hosts }) => hosts.includes(each.host)) ?? [])
+    return {
+      route,
+      service,
+      rules: accessRulesFor(service.routes ?? [], { host, path }),
+      redirects: index.redirects(host, route),
+      certificate: certificates[0]?.pem,
+      /** Each task that may get the request, with the path that it would see. */
+      deliveries: this.catalog.ready(service.id).map((task) => {
+        const { prefix } = upstreamOfVersion(service, task.version, { host, path }) ?? upstreamOf(route, service.ports)
+        return { task, path: withoutPrefix(path, prefix) }
+      }),
+    }
+  }
+}
