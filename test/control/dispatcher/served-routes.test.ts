@@ -150,6 +150,13 @@ t.test('a certificate follows its route to a successor until ACME has replaced i
   t.equal(at('/')?.certificate, acmeSecretName(host))
 })
 
+t.test('a host keeps its certificate if only a pending route names it', async (t) => {
+  const { write, at } = await shop([{ tls: { secret: 'pem' } }])
+  await write('api', [{ path: '/api', tls: { secret: 'pem' } }])
+  await write('web', [{}])
+  t.match(at('/api'), { service: { name: 'web' }, certificate: 'pem', redirects: true })
+})
+
 t.test('a plain site stays on HTTP until it has a certificate, except for its logins', async (t) => {
   for (const [name, routes] of Object.entries<Route[]>({ web: [{ tls: 'acme' }, admin], office: [{ ...admin, tls: 'acme' }] })) {
     const { write, at } = await shop([{}])

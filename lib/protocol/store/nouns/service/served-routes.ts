@@ -76,7 +76,10 @@ export function servedRoutes(view: View, services: readonly Service[] = [...view
       const both = standingIn(serving, route)
       table.set(routeKey(both), both)
     }
-  const secured = [...table.values()].map((route) => (hasLogin(route) ? withHttps(route, desired) : route))
+  // A host's only route with `tls` may be pending, and its certificate serves the other routes too.
+  const certified = new Set([...table.values()].flatMap(({ host, tls }) => (tls ? host : [])))
+  const borrows = ({ host }: ServedRoute) => !certified.has(host) && pending.some((each) => each.host === host && each.tls)
+  const secured = [...table.values()].map((route) => (hasLogin(route) || borrows(route) ? withHttps(route, desired) : route))
   return withInterimCertificates(secured, changing)
 }
 
@@ -121,13 +124,13 @@ function standingIn(serving: ServedRoute, pending: OwnedRoute): ServedRoute {
   return { ...serving, ...rules, ...place, ...(serving.stripPath && serving.path !== path && { stripPath: false }) }
 }
 
-/** A login is redirected to HTTPS already if it will be after the switch. */
+/** Gives the route the certificate and the redirect that it will have after the switch. */
 function withHttps(route: ServedRoute, desired: RouteIndex<ServedRoute>): ServedRoute {
   const { host, path } = route
   const source = route.tls ? route : desired.ofHost(host).find(({ tls }) => tls)
-  if (source?.tls === undefined || ![route, desired.find(host, path) ?? route].some((each) => desired.redirects(host, each)))
-    return route
-  return { ...route, tls: source.tls, certificate: certificateOf(source), redirect: true }
+  if (source?.tls === undefined) return route
+  const redirect = [route, desired.find(host, path) ?? route].some((each) => desired.redirects(host, each))
+  return redirect || source.host === host ? { ...route, tls: source.tls, certificate: certificateOf(source), redirect } : route
 }
 
 function certificateOf({ certificate, host, tls, service }: ServedRoute): NonNullable<ServedRoute['certificate']> {
