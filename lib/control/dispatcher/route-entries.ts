@@ -63,7 +63,7 @@ export class RouteEntries {
     const earlier = this.#earlier.get(service.id)?.map((each) => versionEntryOf(service, own, each))
     return {
       ports: own.ports,
-      routes: routes.map(({ service: _service, certificate: _certificate, ...route }) => route),
+      routes: routes.map(({ service: _service, certificate: _certificate, isClosed: _isClosed, ...route }) => route),
       ...(earlier && { versions: [{ ports: own.ports, routes: own.routes.map(upstreamOf) }, ...earlier] }),
       certificates: [...hostsByPem].map(([pem, hosts]) => ({ pem, hosts })),
       ...(users.length > 0 && { users }),

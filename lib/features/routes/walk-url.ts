@@ -14,7 +14,6 @@ import { openCanaryOf } from '../../model/tasks/canary.js'
 import type { Task } from '../../model/tasks/task.js'
 import { taskId } from '../../model/tasks/task.js'
 import { defaultNamespace, sees, type Visibility } from '../../model/tenants/namespace.js'
-import { closedSecret } from '../../model/traffic/held-rules.js'
 import { RouteIndex, routeKey } from '../../model/traffic/http-route.js'
 import type { ResolvedPort, TaskPort } from '../../model/traffic/port.js'
 import type { UrlTarget } from '../../model/traffic/url-target.js'
@@ -86,7 +85,7 @@ export async function walkUrl(world: WalkWorld, target: UrlTarget, addresses: re
       ...steps,
       pending ? found('route', 'broken', pending) : missingRoute(target, [...index.ofHost(host), ...routes], visibility),
     ]
-  if (route.basicAuth?.secret === closedSecret)
+  if (route.isClosed)
     return [
       ...steps,
       found(

@@ -4,9 +4,6 @@ import { hostPatterns, type ResolvedRoute, RouteIndex, routeKey } from './http-r
 import { guardsOf } from './route-guards.js'
 import { hasLogin, isGuarded, type RouteOptions } from './route-options.js'
 
-/** No secret can have this name. Proxies of every release respond 503 to a login without users, also for other spellings. */
-export const closedSecret = '(pending route)'
-
 /** The routes with the rules that an earlier version had for the same requests. A rule that both have keeps its present value. */
 export function withHeldRules(routes: readonly ResolvedRoute[], earlier: readonly ResolvedRoute[]): readonly ResolvedRoute[] {
   if (!earlier.some(isGuarded)) return routes

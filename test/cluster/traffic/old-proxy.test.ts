@@ -40,6 +40,8 @@ t.test('a 0.6.0 proxy never serves a pending path without its login', { skip, ti
     t.equal((await ask('club.test', path, 'member')).status, 503, 'one route cannot have two logins')
   }
   t.equal((await ask('club.test', '/', 'member')).status, 200)
+  const { broken } = await cluster.why(`http://club.test:${port}/admin`, { address: '127.0.0.1' })
+  t.match(broken, { step: 'route', text: /office takes .* 503/ })
 
   await cluster.services.scale('office', 1)
   const statuses = new Set<string>()

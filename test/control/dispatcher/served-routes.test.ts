@@ -5,7 +5,6 @@ import { seededRandom } from '../../../lib/base/random.js'
 import type { Facts } from '../../../lib/control/manager/problem-facts.js'
 import { findSwitches } from '../../../lib/features/routes/switch-problems.js'
 import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
-import { closedSecret } from '../../../lib/model/traffic/held-rules.js'
 import { acmeSecretName, type Route, routeKey } from '../../../lib/model/traffic/http-route.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { refuseAbove } from '../../../lib/protocol/store/level-reached.js'
@@ -70,7 +69,8 @@ t.test('a pending path is closed if one route cannot have the rules of both', as
   for (const wider of [{ basicAuth: users }, { path: '/app', stripPath: true }]) {
     const { write, at } = await shop([wider])
     await write('office', [{ ...admin, path: '/app/admin' }])
-    t.equal(at('/app/admin')?.route.basicAuth?.secret, closedSecret)
+    const { route, service } = at('/app/admin') ?? {}
+    t.equal(service?.users?.find(({ secret }) => secret === route?.basicAuth?.secret)?.text, '', 'a login without users')
   }
 })
 

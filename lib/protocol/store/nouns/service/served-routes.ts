@@ -5,7 +5,7 @@
 
 import type { Service } from '../../../../model/spec/service.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
-import { closedSecret, rulesOf, rulesOfBoth, withHeldRules } from '../../../../model/traffic/held-rules.js'
+import { rulesOf, rulesOfBoth, withHeldRules } from '../../../../model/traffic/held-rules.js'
 import { hostPatterns, isBelow, type ResolvedRoute, RouteIndex, routeKey } from '../../../../model/traffic/http-route.js'
 import type { ResolvedPort } from '../../../../model/traffic/port.js'
 import { guardingSpellings } from '../../../../model/traffic/route-guards.js'
@@ -16,6 +16,8 @@ import { type OwnedRoute, pemOf } from './http-routes.js'
 import { displacedBy, isServed, ownedAddresses, routesAmong } from './served-addresses.js'
 
 export interface ServedRoute extends OwnedRoute {
+  /** The route responds 503, because it cannot apply the access rules of a pending route. */
+  readonly isClosed?: true
   /** Set if the certificate is not the one that `tls` names in the service's namespace. */
   readonly certificate?: Pick<ResolvedRoute, 'host' | 'tls'> & { readonly namespace: string | undefined }
 }
@@ -25,6 +27,9 @@ export interface ServedSpec {
   readonly routes: readonly ResolvedRoute[]
   readonly ports: readonly ResolvedPort[]
 }
+
+/** No secret can have this name. Proxies respond 503 to a login without users, also for the path's other spellings. */
+const closedSecret = '(pending route)'
 
 export function servedSpecOf(view: View, service: Service): ServedSpec {
   const { routes: declared = [], ports: declaredPorts = [] } = view.spec(service.id, service.specVersion) ?? {}
@@ -113,11 +118,12 @@ function standingIn(serving: ServedRoute, pending: OwnedRoute): ServedRoute {
   const stripsOtherPrefix = serving.stripPath && serving.path !== '/' && serving.path !== path
   // A successor's value for the very same route is an edit, such as a new password.
   const rules = routeKey(serving) === routeKey(pending) ? rulesOf(pending) : rulesOfBoth(serving, pending)
-  if (rules === undefined || isForeign || stripsOtherPrefix)
+  if (rules === undefined || serving.isClosed || isForeign || stripsOtherPrefix)
     return {
       ...place,
       service,
       portIndex,
+      isClosed: true,
       basicAuth: { secret: closedSecret },
       ...(pending.guardPrefix && { guardPrefix: true }),
     }
