@@ -1,5 +1,6 @@
 /** What a proxy would do with a URL after the latest commit of a store, by the real catalog, route index and access rules. */
 import { CatalogSource } from '../../lib/control/dispatcher/catalog-source.js'
+import { emptyCatalog } from '../../lib/model/traffic/catalog.js'
 import { RouteIndex, withoutPrefix } from '../../lib/model/traffic/http-route.js'
 import type { Store } from '../../lib/protocol/store/store.js'
 import { Catalog } from '../../lib/runtime/discovery/index.js'
@@ -14,6 +15,7 @@ export class ServedSite {
     const source = new CatalogSource((id) => Buffer.from(store.view().secret(id)?.name ?? ''))
     const next = source.reader()
     source.begin(store.view())
+    this.catalog.apply(next() ?? emptyCatalog)
     store.onChange((changes) => {
       source.apply(store.view(), changes)
       const update = next()

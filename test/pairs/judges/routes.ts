@@ -25,7 +25,7 @@ const paths = ['/', '/admin', '/ADMIN', '/api/users', '/api/assets/app.js']
 export class RoutesJudge {
   readonly #world: World
   readonly #hosts = new Set<string>()
-  readonly #followed = new WeakSet<object>()
+  readonly #followed = new Map<Store, () => void>()
 
   constructor(world: World) {
     this.#world = world
@@ -35,6 +35,7 @@ export class RoutesJudge {
   async during(host: string, work: () => Promise<void>): Promise<void> {
     this.#hosts.add(host)
     this.look()
+    for (const judge of this.#followed.values()) judge()
     await work()
     this.#hosts.delete(host)
   }
@@ -47,9 +48,8 @@ export class RoutesJudge {
   }
 
   #follow(store: Store): void {
-    this.#followed.add(store)
     const last = new Map<string, Outcome | undefined>()
-    const site: ServedSite = new ServedSite(store, () => {
+    const judge = (): void => {
       for (const url of [...this.#hosts].flatMap((host) => paths.map((path) => ({ host, path })))) {
         const key = url.host + url.path
         const [before, now] = [last.get(key), site.request(url.host, url.path)]
@@ -60,8 +60,10 @@ export class RoutesJudge {
           : before && 'has lost its route'
         if (fault !== undefined) this.#world.judge.finds({ promise: 'routes', text: `${key} ${fault}` })
       }
-    })
+    }
+    const site = new ServedSite(store, judge)
     const balancer = new Balancer(site.catalog, () => 0)
+    this.#followed.set(store, judge)
   }
 }
 
