@@ -262,6 +262,7 @@ export type {
 export type {
   DeployOptions,
   DeployResult,
+  FollowReleaseOptions,
   PlannedFiles,
   PlanOptions,
   RemovedStack,

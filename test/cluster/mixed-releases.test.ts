@@ -17,7 +17,7 @@ t.test('a cluster mixes release 0.6.0 and this build', { skip, timeout }, async 
   const yard = new ReleaseYard('0.6.0')
   t.teardown(() => yard.close())
   const start = (release: Release, name: string, ...flags: string[]) =>
-    yard.start(release, name, '--no-docker', '--publish-address', '127.0.0.1', ...flags)
+    yard.start(release, name, '--no-docker', '--http-port', '0', '--https-port', '0', '--publish-address', '127.0.0.1', ...flags)
   const old: { connect: typeof connect } = await import(pathToFileURL(join(yard.cli('0.6.0'), '..', 'index.js')).href)
   let m1 = await start('0.6.0', 'm1', '--invite')
   const { manager = '', worker = '' } = m1.ready.invite ?? {}
@@ -46,6 +46,7 @@ t.test('a cluster mixes release 0.6.0 and this build', { skip, timeout }, async 
   await t.test('all managers are old', { timeout }, async (t) => {
     await eventually('feature level 6', async () => (await status()).level === 6)
     await checkRetries(t, 'old-cluster')
+    await checkRename(t, newClient)
   })
 
   const newManagers = await Promise.all([start('this', 'm2', '--join', manager), start('this', 'm3', '--join', manager)])
@@ -81,6 +82,7 @@ t.test('a cluster mixes release 0.6.0 and this build', { skip, timeout }, async 
     await Promise.all(['m1', 'm2', 'm3'].map((name) => start('this', name)))
     await eventually('the feature level rises', async () => (await status()).level === releaseLevel)
     await checkRetries(t, 'new-level')
+    await checkRename(t, oldClient)
     await checkWorkers(t, 'c')
   })
 })
@@ -128,6 +130,22 @@ async function checkFailures(t: Test, { services, tasks }: Cluster, node: string
   await eventually(`${name} is rolled back`, async () => (await services.get(name)).rollout?.endedAt && (await running()))
   t.match(await services.get(name), { spec: specWith(unhealthy), rollout: { rollback: { from: 2, to: 1, isAutomatic: true } } })
   t.match((await services.versions(name)).slice(1), [{ verdict: 'failed' }, { verdict: 'good' }])
+}
+
+async function checkRename(t: Test, { stacks }: Cluster): Promise<void> {
+  const deploy = '{ update_config: { monitor: 200ms, x-skein-skip-port-check: true } }'
+  const fileOf = (name: string) => ({
+    name: 'shop',
+    text: `services: { ${name}: { command: sleep 1000, x-skein-routes: [{ host: shop.test }], deploy: ${deploy} } }`,
+  })
+  await stacks.deploy(fileOf('web'))
+  t.match(await stacks.deploy(fileOf('site'), { prune: true }), {
+    created: ['shop_site'],
+    removed: ['shop_web'],
+    converged: true,
+  })
+  t.match((await stacks.get('shop')).services, [{ spec: { routes: [{ host: 'shop.test' }] } }], 'the route has moved')
+  await stacks.remove('shop')
 }
 
 async function failedTasksOf({ tasks }: Cluster) {

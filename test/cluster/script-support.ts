@@ -7,12 +7,14 @@ import t from 'tap'
 import { systemClock, systemRandom } from '../../lib/base/system.js'
 import { connect, processDriver } from '../../lib/index.js'
 import { fakeWorld, run } from '../frontends/cli/fake-world.js'
+import { freePort } from '../support/ports.js'
 import { freshDir, startPeer } from './support.js'
 
 t.setTimeout(300_000)
 const dir = freshDir(t)
 export const files = freshDir(t)
-export const peer = await startPeer(t, { dir, drivers: [processDriver()] })
+export const httpPort = await freePort()
+export const peer = await startPeer(t, { dir, httpPort, drivers: [processDriver()] })
 export const { services } = peer
 const main = fileURLToPath(new URL('../../npm/cli.js', import.meta.url))
 

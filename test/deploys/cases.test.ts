@@ -9,17 +9,17 @@ import { type DeploySite, fileOf, onSite } from './site.js'
 const prune = { prune: true }
 
 /** Starts a deploy that prunes, and resolves when it is about to make the call. The returned function lets it finish. */
-function heldAt(site: DeploySite, at: Verb, file: ReturnType<typeof fileOf>) {
-  return held(site, at, (stacks) => stacks.deploy(file, prune))
+function heldAt(site: DeploySite, at: Verb, file: ReturnType<typeof fileOf>, level?: number) {
+  return held(site, at, (stacks) => stacks.deploy(file, prune), level)
 }
 
-async function held<T>(site: DeploySite, at: Verb, run: (stacks: Stacks) => Promise<T>) {
+async function held<T>(site: DeploySite, at: Verb, run: (stacks: Stacks) => Promise<T>, level?: number) {
   const [reached, go] = [deferred(), deferred()]
   const { stacks } = site.client(async (verb) => {
     if (verb !== at) return
     reached.resolve()
     await go.promise
-  })
+  }, level)
   const ended = run(stacks)
   await Promise.race([reached.promise, ended])
   return () => {
@@ -35,6 +35,7 @@ t.test('a write, an unchanged success, an older client and a removal each overta
     const { stacks } = site.client()
     const older = site.client(failing('releases.enter', new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', '', { method: '' })))
     const cases = [
+      [() => stacks.remove('app'), /overtaken by \w.* was removed/, []],
       [() => stacks.deploy(fileOf({ web: 'v1' })), /overtaken by \w.* as release 1/, ['app_web:v1']],
       [() => stacks.deploy(fileOf({ web: 'v1' })), /overtaken by \w.* without changes/, ['app_web:v1']],
       [() => older.stacks.deploy(fileOf({ web: 'v2' })), /overtaken by \w.* as release 2/, ['app_web:v2']],
@@ -54,7 +55,7 @@ t.test('a later deploy that fails before its first write overtakes nobody', (t) 
     await site.client().stacks.deploy(fileOf({ web: 'v0', mailer: 'v0' }))
     const first = site.client().stacks.deploy(fileOf({ web: 'v1' }), prune)
     await site.until(() => site.running().includes('app_web:v1'))
-    await rejects(site.client(failing('services.replace', new Error('refused'))).stacks.deploy(fileOf({ web: 'v2' })), /refused/)
+    await rejects(site.client(failing('releases.submit', new Error('refused'))).stacks.deploy(fileOf({ web: 'v2' })), /refused/)
     t.match(await first, { removed: ['app_mailer'], release: 4 })
     t.match((await site.client().stacks.history('app')).items, [{ outcome: 'succeeded' }, { outcome: 'failed' }, { number: 1 }])
   }),
@@ -117,10 +118,10 @@ t.test('a renamed service keeps its room, also for its return, but not for ever'
     t.strictSame(own(), ['app_db1:v1'])
     await rejects(stacks.deploy(large({ db2: 'bad' }), prune))
     await site.until(() => own().join() === 'app_db1:v1')
-    await heldAt(site, 'services.create', large({ db3: 'v3' }))
+    await heldAt(site, 'services.create', large({ db3: 'v3' }), 6)
     await stacks.deploy(large({ db1: 'v1' }), prune)
     t.strictSame(own(), ['app_db1:v1'], 'the next deploy starts what a dead client has stopped')
-    await heldAt(site, 'services.create', large({ db3: 'v3' }))
+    await heldAt(site, 'services.create', large({ db3: 'v3' }), 6)
     await site.until(() => site.running().length === 3, 330_000)
     t.strictSame(own(), [])
   }),
@@ -152,5 +153,21 @@ t.test('a confirmed prune removes no service that its plan did not show', (t) =>
     await earlier()
     await rejects(confirmed(), { code: 'ERR_SKEIN_VERSION_CONFLICT', message: /has changed since the plan/ })
     t.strictSame(site.running(), ['app_mailer:v1'])
+  }),
+)
+
+t.test('the last deploy also wins if its first write outlasts its claim', (t) =>
+  onSite(14, async (site) => {
+    await site.client().stacks.deploy(fileOf({ web: 'v0' }))
+    for (const [level, write] of [
+      [6, 'services.replace'],
+      [7, 'releases.submit'],
+    ] as const) {
+      const earlier = await heldAt(site, 'services.list', fileOf({ web: 'earlier' }), level)
+      const last = await heldAt(site, write, fileOf({ web: `v${level}` }), level)
+      await earlier()
+      await last()
+      t.strictSame(site.running(), [`app_web:v${level}`])
+    }
   }),
 )

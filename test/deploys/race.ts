@@ -3,7 +3,7 @@ import { deepStrictEqual, ok } from 'node:assert'
 import { deferred } from '../../lib/base/async/deferred.js'
 import { SkeinError } from '../../lib/base/errors.js'
 import { below } from '../../lib/base/random.js'
-import { isOvertaken } from '../../lib/features/stacks/deploy/place.js'
+import { isOvertaken } from '../../lib/features/stacks/run/place.js'
 import { traitsOf } from '../../lib/protocol/contract/control.js'
 import { tagOf } from '../drill/simulated/programs.js'
 import { type DeploySite, fileOf, forever, onSite } from './site.js'
@@ -59,22 +59,25 @@ function changed({ time: { random } }: DeploySite, was: Versions): Versions {
   return Object.fromEntries(names.map((name) => [name, versionOf(name)]))
 }
 
-/** The last deploy prunes and is not killed. Any client may stall for longer than its claim lasts. */
+/** The last deploy prunes and is not killed. Any client may stall for longer than its claim lasts, or execute its release itself. */
 function start(site: DeploySite, name: string, versions: Versions, { isLast, saysYes }: Manner) {
   const { random } = site.time
   const [begun, killed] = [deferred(), deferred<Ending>()]
   const o = { prune: isLast || random() < 0.7, wait: isLast || random() < 0.85 }
   let writesLeft = !isLast && random() < 0.3 ? 2 + below(random, 8) : Infinity
-  const { stacks } = site.client(async (verb) => {
-    if (verb !== 'releases.enter') begun.resolve()
-    const isWrite = traitsOf(verb).effect === 'write'
-    if (isWrite) writesLeft--
-    if (writesLeft < 0) killed.resolve('killed')
-    if (writesLeft < 0) await forever
-    if (isWrite) await site.sleep(random() < 0.02 ? 12_000 : 200 * random() ** 3)
-    if (verb === 'builds.read') await site.sleep(6_000 * random())
-    if (isWrite) site.tell(`${name}: ${verb}`)
-  })
+  const { stacks } = site.client(
+    async (verb) => {
+      if (verb !== 'releases.enter') begun.resolve()
+      const isWrite = traitsOf(verb).effect === 'write'
+      if (isWrite) writesLeft--
+      if (writesLeft < 0) killed.resolve('killed')
+      if (writesLeft < 0) await forever
+      if (isWrite) await site.sleep(random() < 0.02 ? 12_000 : 200 * random() ** 3)
+      if (verb === 'builds.read') await site.sleep(6_000 * random())
+      if (isWrite) site.tell(`${name}: ${verb}`)
+    },
+    random() < 0.3 ? 6 : undefined,
+  )
   site.tell(`${name}: ${JSON.stringify({ ...versions, ...o })}`)
   const ended = stacks.deploy(fileOf(versions), { ...o, ...(saysYes && yes) }).then(
     (): Ending => 'succeeded',

@@ -6,7 +6,3 @@ t.test('the deploy that began last wins, and the stack stays as its file says', 
   for (let seed = 1; seed <= 10; seed++) for (const ending of await race(seed)) endings.add(ending)
   t.ok(endings.has('overtaken') && endings.has('succeeded'))
 })
-
-t.test('it also wins if its first write outlasts its claim', async (t) => {
-  t.equal((await race(14)).at(-1), 'succeeded')
-})

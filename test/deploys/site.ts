@@ -58,13 +58,18 @@ export class DeploySite extends Site {
       .sort()
   }
 
-  /** A client in the namespace `team`. Its builds are pretended. @param before Delays or fails a call. */
-  client(before: (verb: Verb) => unknown = () => undefined) {
+  /**
+   * A client in the namespace `team`. Its builds are pretended.
+   * @param before Delays or fails a call.
+   * @param level The feature level that the client sees. Below 7 it executes its releases itself, as older clients do.
+   */
+  client(before: (verb: Verb) => unknown = () => undefined, level?: number) {
     const inner = callerIn('team', this.terminal.caller)
     const digest = `sha256:${createHash('sha256').digest('hex')}`
     const built = { build: 'b', node: 'n', nodeName: 'h1' }
     const call: ControlCaller['call'] = async (verb, params, head) => {
       await before(verb)
+      if (verb === 'status' && level !== undefined) return { ...(await inner.call('status', {}, head)), level } as never
       if (!verb.startsWith('builds.')) return await inner.call(verb, params, head)
       return (verb === 'builds.read' ? { lines: [], next: 0, end: { digest } } : built) as never
     }
@@ -73,13 +78,18 @@ export class DeploySite extends Site {
 }
 
 /** Rejects with the end of the story. */
-export async function onSite(seed: number, play: (site: DeploySite) => Promise<void>): Promise<void> {
+export async function onSite(
+  seed: number,
+  play: (site: DeploySite) => Promise<void>,
+  release: 'previous' | 'present' = 'present',
+): Promise<void> {
   const site = new DeploySite(seed, { engines: 0.25, tickMs: 1_500 })
+  for (const host of site.hosts) host.release = release
   for (const keys of await clusterKeys(1)) found(site, keys, seededRandom(1))
   const run = async (): Promise<void> => {
     for (const host of site.hosts) host.startPeer()
     await site.until(() => clusterUnrest(site) === undefined)
-    await site.admin.namespaces.create({ name: 'team' })
+    if (release === 'present') await site.admin.namespaces.create({ name: 'team' })
     await Promise.race([play(site), site.escaped.promise.then((error) => Promise.reject(error))])
   }
   await withCollectableSignals(() => site.time.run(run())).catch((cause: unknown) => {

@@ -43,6 +43,11 @@ export class Workflow<in Event = never> {
     this.#startMs = world.clock.now()
   }
 
+  /** A workflow without the signal, the deadline and the listener, for work that must follow an abort or a timeout. */
+  forCleanup(): Workflow {
+    return new Workflow({ ...this.calls, cluster: this.cluster, logger: this.#logger }, this.name, undefined)
+  }
+
   /** Milliseconds left of the deadline, at least 1; undefined when there is none. */
   get remainingMs(): number | undefined {
     const { deadlineMs } = this.#options

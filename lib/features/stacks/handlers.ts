@@ -1,4 +1,4 @@
-/** The verbs about the releases of stacks. The deploy itself runs in the client. */
+/** The verbs about the history of stacks, and the order of their deploys. */
 
 import { isDeepStrictEqual } from 'node:util'
 import { isSkeinError, SkeinError } from '../../base/errors.js'

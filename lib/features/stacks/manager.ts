@@ -1,8 +1,14 @@
 import { managerFeature } from '../../control/manager/feature.js'
 import type { FeatureWorld } from '../../control/manager/feature-list.js'
 import { releaseHandlers, restorationOps } from './handlers.js'
+import { releaseRunHandlers } from './run/handlers.js'
+import { releaseKeeper } from './run/leader-run.js'
 
-/** The releases of stacks. The deploy itself runs in the client. */
+/** Records the releases of stacks, and executes those that clients submit. */
 export function stacksManager(world: FeatureWorld) {
-  return managerFeature({ handlers: releaseHandlers(world, world.writer), offers: { opsAfterWrite: restorationOps } })
+  return managerFeature({
+    handlers: { ...releaseHandlers(world, world.writer), ...releaseRunHandlers(world) },
+    keepers: [() => releaseKeeper(world)],
+    offers: { opsAfterWrite: restorationOps },
+  })
 }

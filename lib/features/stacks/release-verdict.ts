@@ -3,6 +3,7 @@
 import { presentService } from '../../control/manager/api/present/present.js'
 import { clipped } from '../../model/event.js'
 import { isClaimed, type Release, type ReleasedService, type ReleaseOutcome } from '../../model/stacks/release.js'
+import { nextStep } from '../../model/stacks/release-run.js'
 import { isProven, isUnderWay } from '../../model/tasks/rollout.js'
 import { verdictOnReplaced } from '../../protocol/store/nouns/service/version-verdict.js'
 import type { View } from '../../protocol/store/view.js'
@@ -11,6 +12,7 @@ export type ReleaseVerdict = Pick<Release, 'outcome' | 'reason'>
 
 /** The release's outcome as of now. A release that has failed succeeds after all if its services recover. */
 export function verdictOn(view: View, release: Release, nowMs: number): ReleaseVerdict {
+  if (nextStep(release.run)) return { outcome: 'under-way', reason: '' }
   return judge(view, release, nowMs, 'open')
 }
 

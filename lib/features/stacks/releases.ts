@@ -1,7 +1,11 @@
 /** The calls about releases that `cluster.stacks` is made of. They are not public themselves. */
+import { createHash } from 'node:crypto'
 import { isSkeinError } from '../../base/errors.js'
 import type { Calls } from '../../control/client/calls.js'
+import type { Workflow } from '../../control/client/workflow.js'
+import { submissionLevel } from '../../model/stacks/release-run.js'
 import type { Call } from '../../protocol/contract/call.js'
+import { headOf } from '../../protocol/contract/call-options.js'
 import type { Params } from '../../protocol/contract/control.js'
 
 export function releasesOver({ call }: Calls) {
@@ -12,6 +16,12 @@ export function releasesOver({ call }: Calls) {
     leave: (params: Params<'releases.leave'>, o: Call) => call('releases.leave', params, o, { name: 'stacks.deploy' }),
     begin: (params: Params<'releases.begin'>, o: Call) => call('releases.begin', params, o, { name: 'stacks.deploy' }),
     report: (params: Params<'releases.report'>, o: Call) => call('releases.report', params, o),
+    announce: (params: Params<'releases.announce'>, o: Call) => call('releases.announce', params, o, { name: 'stacks.deploy' }),
+    stage: (params: Params<'releases.stage'>, o: Call) => call('releases.stage', params, o, { name: 'stacks.deploy' }),
+    submit: (params: Params<'releases.submit'>, o: Call) => call('releases.submit', params, o, { name: 'stacks.deploy' }),
+    cancel: (params: Params<'releases.cancel'>, o: Call) => call('releases.cancel', params, o),
+    read: (params: Params<'releases.read'>, o: Call) => call('releases.read', params, o, { name: 'stacks.follow' }),
+    recall: (params: Params<'releases.recall'>, o: Call) => call('releases.recall', params, o),
     forget: (stack: string, o: Call) => call('releases.forget', { stack }, o),
   }
 }
@@ -21,4 +31,18 @@ export function withoutHistory(error: unknown): undefined {
   if (isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) return undefined
   if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'level') return undefined
   throw error
+}
+
+export async function leaderRunsReleases({ cluster, call }: Workflow): Promise<boolean> {
+  return ((await cluster.clusterStatus(call)).level ?? 1) >= submissionLevel
+}
+
+/** Identifies a call by its method, its target and the caller's request id. Undefined without that id. */
+export function requestOf(method: string, o: Call | undefined, ...target: readonly unknown[]): string | undefined {
+  if (o?.requestId === undefined) return undefined
+  const { requestId } = headOf(method, { requestId: o.requestId })
+  return createHash('sha256')
+    .update(JSON.stringify([method, requestId, target]))
+    .digest('base64url')
+    .slice(0, 27)
 }

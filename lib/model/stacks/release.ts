@@ -1,5 +1,7 @@
 /** The replicated record of one deploy of a stack. It needs level 5 and holds no `undefined`. */
+
 import type { InNamespace } from '../tenants/namespace.js'
+import type { ReleaseRun } from './release-run.js'
 
 export const releasesLevel = 5
 /** The number of releases that a stack keeps. Its last successful release stays in any case. */
@@ -72,6 +74,19 @@ export interface Release extends InNamespace {
   readonly rollbackTo?: number
   /** Only in the newest release of a namespace's stack, if its deploy prunes or shrinks a service. */
   readonly overlap?: Overlap
+  /** From level 7, the specs that the leader will write or may have to restore. */
+  readonly staged?: readonly HeldSpec[]
+  /** From level 7, the work that the client has submitted to the leader. */
+  readonly run?: ReleaseRun
+  /** From level 7, identifies the call of a rollback, so that its retry finds this release. */
+  readonly request?: string
+}
+
+type HeldSpec = Pick<ReleasedService, 'name' | 'digest' | 'sizeBytes'>
+
+/** The specs that a release keeps in the store, together with their images and files. */
+export function specsHeldBy({ services, staged }: Release): readonly HeldSpec[] {
+  return staged === undefined ? services : [...services, ...staged]
 }
 
 /** What a deploy will give back, by quota. Its own writes may use that room in advance. */
@@ -128,6 +143,8 @@ export interface StackFence extends InNamespace {
   readonly writer: number
   readonly version: number
   readonly room?: HandoverRoom
+  /** From level 7: a first deploy of the stack has begun, and has written nothing yet. */
+  readonly isAnnounced?: true
 }
 
 /** What the tasks on one node reserve: `cpuNanos`, `memoryBytes`, and `generic KIND`. */

@@ -65,12 +65,18 @@ export function yielding(spec: ServiceSpec, others: readonly Claims[]): ServiceS
     const name = own !== undefined && isTaken(own) ? (own.name ?? own.target) : port
     return { ...route, ...(name !== undefined && { port: name }) }
   })
-  const { routes: _routes, ...rest } = spec
   return {
-    ...rest,
+    ...withOnlyRoutes(spec, kept),
     ports: ports.map((port) => (isTaken(port) || port.published === undefined ? unpublished(port) : port)),
-    ...(kept.length > 0 && { routes: kept }),
   }
+}
+
+/** A canary's `percent` is a share of a route's requests, so it goes with the last route. */
+export function withOnlyRoutes({ routes: _routes, ...spec }: ServiceSpec, routes: readonly Route[]): ServiceSpec {
+  if (routes.length > 0) return { ...spec, routes }
+  if (spec.update?.canary === undefined) return spec
+  const { percent: _percent, ...canary } = spec.update.canary
+  return { ...spec, update: { ...spec.update, canary } }
 }
 
 export function routesWanted({ routes = [] }: ServiceSpec, others: readonly Claims[]): readonly Route[] {

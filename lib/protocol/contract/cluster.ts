@@ -34,6 +34,7 @@ import type { Level } from './level.js'
 import { type Namespaces, namespaceVerbs } from './namespaces.js'
 import { type Networks, networkVerbs } from './networks.js'
 import { type Nodes, nodeVerbs } from './nodes.js'
+import { releaseRunVerbs } from './release-runs.js'
 import { releaseVerbs } from './releases.js'
 import { rolloutVerbs } from './rollouts.js'
 import { type Certificates, certificateVerbs, routeVerbs, type UrlWhy } from './routes.js'
@@ -207,6 +208,7 @@ export const verbs = {
   ...queueVerbs,
   ...rebuildVerbs,
   ...releaseVerbs,
+  ...releaseRunVerbs,
   ...rolloutVerbs,
   ...routeVerbs,
   ...certificateVerbs,

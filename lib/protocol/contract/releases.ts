@@ -118,6 +118,8 @@ export const releaseVerbs = {
       place: v.optional(count),
       scaled: v.pipe(v.array(v.pipe(v.string(), v.maxLength(63))), v.maxLength(scaledMax)),
       rollbackTo: v.optional(count),
+      /** From level 7: see `Release.request`. */
+      request: v.optional(shortText),
       /** For the quotas of a namespace: the specs that the deploy will write, and the services that it will prune. */
       services: v.optional(v.array(spec)),
       removed: v.optional(v.array(shortText)),

@@ -158,6 +158,8 @@ export const rolloutVerbs = {
       specs: v.array(spec),
       missing: v.picklist(['refuse', 'assume']),
       removed: v.optional(v.array(shortText)),
+      /** From level 7: plans the specs as one release. `unbuilt` are changed services whose images do not exist yet. */
+      release: v.optional(v.strictObject({ pruned: v.array(shortText), unbuilt: v.array(spec) })),
     }),
     result: returns<{ readonly items: readonly ServicePlan[] }>(),
     effect: 'read',

@@ -27,7 +27,7 @@ export interface Stacks {
    * @throws Before anything is changed: ERR_SKEIN_INVALID_STACK with `detail.problems`, ERR_SKEIN_INVALID_OPTION,
    * ERR_SKEIN_ALREADY_EXISTS (a name belongs to something outside the stack), ERR_SKEIN_NOT_FOUND (something `external` is
    * missing), ERR_SKEIN_PRECONDITION (a build failed, or the cluster's level is too low), ERR_SKEIN_VERSION_CONFLICT (`ifVersion`),
-   * ERR_SKEIN_TIMEOUT
+   * ERR_SKEIN_PORT_IN_USE, ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_TIMEOUT
    * @throws Later: ERR_SKEIN_ROLLED_BACK, ERR_SKEIN_UPDATE_PAUSED, ERR_SKEIN_TASKS_EXHAUSTED, ERR_SKEIN_NOT_CONVERGED,
    * ERR_SKEIN_ABORTED. The event `failed` then says what became of each service.
    */
@@ -40,6 +40,14 @@ export interface Stacks {
    * if (plan.hasChanges) await cluster.stacks.deploy(source, { ifVersion: plan.version })
    */
   plan(source: StackSource, o?: PlanOptions): Promise<StackPlan>
+  /**
+   * Waits for a release that any client has started, and reports as `deploy` does. Aborting this call does not cancel the release.
+   * It needs the role `deployer` and feature level 7.
+   * @example
+   * const { converged } = await cluster.stacks.follow('shop', { release: 12 })
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (the cluster's level is below 7), and the later errors of `deploy`
+   */
+  follow(name: string, o?: FollowReleaseOptions): Promise<DeployResult>
   /**
    * The stack's kept releases, newest first. Each deploy or rollback that changes something is one.
    * @example
@@ -137,6 +145,12 @@ export interface DeployOptions extends PlanOptions {
   readonly confirm?: ((diff: StackDiff) => boolean | Promise<boolean>) | undefined
   /** With true, the answer of `confirm` also holds if the stack changes meanwhile, as with `skein deploy --yes`. Default false. */
   readonly acceptsAny?: boolean | undefined
+}
+
+/** Chooses the release that `stacks.follow` waits for. */
+export interface FollowReleaseOptions extends LongCall<StackEvent> {
+  /** The `number` of a release. Default: the newest. */
+  readonly release?: number | undefined
 }
 
 /** Chooses the release to which a stack would return. */
@@ -275,6 +289,8 @@ export type StackEvent =
       readonly doneBytes: number
       readonly sizeBytes: number
     }
+  /** From here on the leader completes the release, even if this process exits. Pass `release` to `stacks.follow`. */
+  | { readonly type: 'submitted'; readonly stack: string; readonly release: number }
   /** The cluster has recorded a change. */
   | ({ readonly type: 'change' } & StackChange)
   /** A write has failed. `result` has the writes that were confirmed. */

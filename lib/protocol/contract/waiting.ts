@@ -5,7 +5,7 @@ import type { Goal, Progress } from './watch.js'
 
 /**
  * Options of a call that is made of many calls. `signal` and `deadlineMs` end the call, and undo nothing. `requestId` has no
- * effect, because each step has its own.
+ * effect, because each step has its own. The exceptions are `stacks.rollback` and `stacks.remove`, whose retries apply once.
  */
 export interface LongCall<Event> extends Call {
   /**

@@ -3,7 +3,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { freePorts } from '../../support/ports.js'
-import { broken, deploy, files, good, peer, services, skein, stack } from '../script-support.js'
+import { broken, deploy, files, good, httpPort, peer, services, skein, stack } from '../script-support.js'
 import { eventually } from '../support.js'
 
 const publishedPorts = async (count: number) => (await freePorts(count)).map((port) => ({ target: port, published: port }))
@@ -48,7 +48,9 @@ await t.test('nothing is pruned, and no route moves, before the successor works'
   }
   const deaf = { ...good, ...route, deploy: { update_config: { monitor: '100ms', 'x-skein-progress-deadline': '1s' } } }
   t.match(await stack('deploy --prune', 'r', { deaf }), { code: 4, error: { message: /r_deaf does not serve its route/ } })
-  t.strictSame(await holders(), ['r_old'])
+  t.strictSame(await holders(), ['r_deaf', 'r_old'], 'both declare the route')
+  const walk = JSON.stringify(await peer.why(`http://shop.test:${httpPort}/`, { address: '127.0.0.1' }))
+  t.equal(/r_(old|deaf)/.exec(walk)?.[0], 'r_old', 'the route still leads to the old service')
   await services.remove('r_deaf')
   const nowhere = { ...good, deploy: { mode: 'global', placement: { constraints: ['node.labels.a==1'] } } }
   t.match(await stack('deploy --prune', 'r', { agent: nowhere }), { code: 124, error: { message: /nothing is pruned/ } })
@@ -82,7 +84,7 @@ await t.test('a route moves in one write, so no request finds it missing', async
   const written = []
   for await (const change of peer.watch({ kinds: ['service'], since })) {
     if (change.type === 'removed') break
-    if (change.type === 'set') written.push(`${change.object.id} ${change.object.version}`)
+    if (change.type === 'set') written.push(`${change.object.id} ${Math.ceil(change.version)}`)
   }
   const versionsOf = (id: string, all: string[]) => all.filter((each) => each.startsWith(id)).map((each) => each.split(' ')[1])
   const [given] = versionsOf(green.id, written)

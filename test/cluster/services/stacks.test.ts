@@ -60,7 +60,7 @@ secrets: {key: {file: key.txt}}`
     converged: true,
     services: [{ state: 'converged' }, { state: 'converged' }],
   })
-  t.match(events.map(({ type }) => type).join(' '), /^change change change waiting (progress )+waited/)
+  t.match(events.map(({ type }) => type).join(' '), /^change submitted change change waiting (progress )+waited/)
   t.match(await stacks.list(), { items: [{ name: 'shop', running: 2, desired: 2 }] })
   t.match(await stacks.get('shop'), { services: [{ name: 'shop_db' }, { name: 'shop_web' }], secrets: [{ name: 'shop_key' }] })
   t.equal((await stacks.plan(source)).hasChanges, false)

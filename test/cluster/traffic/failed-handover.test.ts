@@ -35,10 +35,11 @@ t.test('a guarded route stays with its holder if its successor is rolled back', 
   await deploy(service('serve', site, open), service('serve', own))
   const dependant = { ...successor, ...service('serve', own, open), depends_on: ['web'] }
   await t.rejects(deploy(service('serve', site), dependant), { code: 'ERR_SKEIN_ROLLED_BACK' })
-  t.match((await services.get('shop_web')).spec.routes, [site, open], 'an open route leaves at once, and returns')
+  const rival = { name: 'rival', task: { driver: 'inline', command: ['serve'] }, routes: [open] }
+  await t.rejects(services.create(rival), /admin is taken by service shop_web/, 'an open route stays with its holder too')
 })
 
-t.test('a dependency is updated first, and its guarded route moves in one write', async (t) => {
+t.test('a dependency is updated first, and drops its guarded route only after the successor has it', async (t) => {
   const peer = await startPeer(t, { drivers: [inlineDriver({ functions })], httpPort: 0 })
   const deploy = (services: object) => peer.stacks.deploy({ name: 'shop', text: JSON.stringify({ services }) })
   const site = { host: 'shop.test' }
@@ -59,6 +60,6 @@ t.test('a dependency is updated first, and its guarded route moves in one write'
     if (holds === (name === 'shop_office') && !movedAt.has(name)) movedAt.set(name, Math.ceil(change.version))
     if (movedAt.size === 2) break
   }
-  t.equal(movedAt.get('shop_web'), movedAt.get('shop_office'))
+  t.strictSame([...movedAt.keys()], ['shop_office', 'shop_web'])
   t.match(await deploy(files), { unchanged: { length: 2 } })
 })

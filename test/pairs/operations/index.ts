@@ -5,6 +5,7 @@ import { counts } from './counts.js'
 import { faults } from './faults.js'
 import type { Operation } from './operation.js'
 import { places } from './places.js'
+import { releases } from './releases.js'
 import { restores } from './restores.js'
 import { rollouts } from './rollouts.js'
 import { routes } from './routes.js'
@@ -15,6 +16,7 @@ import { surroundings } from './surroundings.js'
 const operations = {
   ...rollouts,
   ...stacks,
+  ...releases,
   ...counts,
   ...settings,
   ...routes,

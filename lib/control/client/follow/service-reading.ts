@@ -14,7 +14,8 @@ import { progressInMode } from './progress-modes.js'
 import { failedRunError, failureOf, progressInRollout, supersededError } from './rollout-end.js'
 
 export interface ServiceReading {
-  readonly goal: ServiceGoal
+  /** Only the leader sets `ignoresDraining`, before a release switches routes. */
+  readonly goal: ServiceGoal & { readonly ignoresDraining?: boolean }
   readonly service: Service
   readonly tasks: readonly Task[]
   /** The caller has seen this service's rollout under way. */
@@ -29,7 +30,10 @@ interface Judgement {
 }
 
 export async function judgeService(caller: ControlCaller, reading: ServiceReading): Promise<Judgement> {
-  const { goal, service, tasks, hasSeenRollout, monitorMs } = reading
+  const { goal, service, hasSeenRollout, monitorMs } = reading
+  const tasks = goal.ignoresDraining
+    ? reading.tasks.filter(({ desired, observed }) => desired !== 'shutdown' || observed !== 'running')
+    : reading.tasks
   const { specVersion: awaited, acceptsPause, awaitsRun } = goal
   if (awaitsRun && service.job !== undefined) return await judgeRun(caller, service, tasks, awaited ?? service.specVersion)
   if (acceptsPause && isHeldBack(service)) return await judgePause(caller, service, tasks, awaited)

@@ -48,8 +48,9 @@ export async function followAll(
   flow: Workflow,
   goals: readonly NamedGoal[],
   onOutcome?: (outcome: GoalOutcome) => void,
+  follow: Workflow['cluster']['follow'] = (...given) => flow.cluster.follow(...given),
 ): Promise<readonly GoalOutcome[]> {
-  const { cluster, clock, remainingMs } = flow
+  const { clock, remainingMs } = flow
   const startMs = clock.now()
   const nameOf = new Map(goals.map(({ name, goal }) => [keyOf(goal), name]))
   const ended = new Map<string, GoalOutcome>()
@@ -57,7 +58,7 @@ export async function followAll(
   const limits = { ...signalOf(flow.call), ...(remainingMs !== undefined && { timeoutMs: remainingMs }) }
   flow.emit({ type: 'waiting', goals })
   try {
-    for await (const followed of cluster.follow(
+    for await (const followed of follow(
       goals.map(({ goal }) => goal),
       limits,
     )) {

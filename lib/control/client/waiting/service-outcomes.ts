@@ -17,6 +17,8 @@ const readsMax = 8
 const outdatedAfterMs = 1_000
 const unplacedShownMax = 3
 
+type Follow = Workflow['cluster']['follow']
+
 export class ServiceOutcomes {
   readonly #flow: Workflow
   /** By name, as last read. */
@@ -33,8 +35,8 @@ export class ServiceOutcomes {
     return [...this.#services.values()]
   }
 
-  outcomeOf(name: string): GoalOutcome | undefined {
-    return this.#outcomes.get(name)
+  has(name: string): boolean {
+    return this.#services.has(name)
   }
 
   /** Notes a service as a write has returned it. */
@@ -46,17 +48,24 @@ export class ServiceOutcomes {
 
   /**
    * Waits for all services at once, so that one failure does not hide another.
+   * @param follow Replaces `cluster.follow` as the source of progress and verdicts.
    * @throws {SkeinError} the gravest failure, once all services have ended; ERR_SKEIN_ABORTED
    */
-  async wait(goalOf: (service: Service) => ServiceGoal = (service) => goalAfter('deploy', service)): Promise<void> {
+  async wait(
+    goalOf: (service: Service) => ServiceGoal = (service) => goalAfter('deploy', service),
+    follow?: Follow,
+  ): Promise<void> {
     // A short deadline must not end the wait with success while a rollout may still fail.
     const awaited = this.services.map((service) => ({
       name: service.name,
       goal: { ...goalOf(service), ...(isUnderWay(service.rollout) && { awaitsProof: true }) },
     }))
-    await this.#follow(awaited)
+    await this.#follow(awaited, follow)
     const lastMs = Math.max(...[...this.#outcomes.values()].map(({ tookMs }) => tookMs))
-    await this.#follow(awaited.filter(({ name }) => this.#hasRelapsed(name, lastMs)))
+    await this.#follow(
+      awaited.filter(({ name }) => this.#hasRelapsed(name, lastMs)),
+      follow,
+    )
     const outcomes = awaited.flatMap(({ name }) => this.#outcomes.get(name) ?? [])
     for (const outcome of outcomes) if (outcome.error === undefined) this.#remarkOn(outcome)
     throwGravest(this.#flow, outcomes)
@@ -69,9 +78,9 @@ export class ServiceOutcomes {
     })
   }
 
-  async #follow(awaited: readonly NamedGoal[]): Promise<void> {
+  async #follow(awaited: readonly NamedGoal[], follow: Follow | undefined): Promise<void> {
     if (awaited.length === 0) return
-    await followAll(this.#flow, awaited, (outcome) => this.#outcomes.set(outcome.name, outcome))
+    await followAll(this.#flow, awaited, (outcome) => this.#outcomes.set(outcome.name, outcome), follow)
     const { services } = this.#flow.cluster
     const [inTurn, signal] = [limited(readsMax), AbortSignal.timeout(readWithinMs)]
     const hasTime = (this.#flow.remainingMs ?? readWithinMs) >= readWithinMs

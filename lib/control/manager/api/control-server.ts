@@ -148,7 +148,7 @@ export class ControlServer implements ControlCaller {
   }
 
   /** Executes a verb on this manager, which must be the leader. @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
-  async carryOut<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
+  async carryOut<V extends Verb>(verb: V, params: Params<V>, head: CallHead & Pick<CallContext, 'amend'>): Promise<Result<V>> {
     if (traitsOf(verb).stale === 'always') return await this.#handle(verb, params, head)
     if (!this.#world.leading()) {
       const leader = this.#world.leaderNode()

@@ -5,6 +5,7 @@ import type { AuditFacts } from '../../../model/tenants/audit.js'
 import type { Visibility } from '../../../model/tenants/namespace.js'
 import type { AnyVerb, Params, Result, StreamVerb } from '../../../protocol/contract/control.js'
 import type { Principal } from '../../../protocol/contract/principal.js'
+import type { Op } from '../../../protocol/store/command.js'
 
 /** What a handler knows about its call. `within(view, context)` has the objects that the call may see. */
 export interface CallContext extends Visibility {
@@ -21,6 +22,8 @@ export interface CallContext extends Visibility {
   readonly signal?: AbortSignal
   /** The call is a write of this deploy or removal. */
   readonly deploy?: DeployFence | StackWrite | undefined
+  /** Set only by the leader itself: completes the command of a release's step. */
+  readonly amend?: (ops: readonly Op[], requestId: string) => readonly Op[]
 }
 
 export interface StreamContext extends Visibility {

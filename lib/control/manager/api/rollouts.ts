@@ -77,7 +77,7 @@ export function rolloutHandlers(world: ControlWorld, { submit, once }: Writer): 
       return plan
     },
     'services.planRebalance': async ({ ref }, context) => rebalancePlanOf(view(), find(ref, context), store.time.peek()),
-    'rollouts.plan': async ({ specs: given, missing, removed = [] }, context) => {
+    'rollouts.plan': async ({ specs: given, missing, removed = [], release }, context) => {
       const specs: ServiceSpec[] = []
       for (const spec of given) {
         const was = view().serviceByName(spec.name, context.namespace)
@@ -86,7 +86,13 @@ export function rolloutHandlers(world: ControlWorld, { submit, once }: Writer): 
       }
       const tenant = view().namespace(context.namespace)
       if (tenant) refuseEndState(view(), tenant, { services: specs, removed })
-      const options = { version: view().version, nowMs: store.time.peek(), missing, namespace: context.namespace }
+      const options = {
+        version: view().version,
+        nowMs: store.time.peek(),
+        missing,
+        namespace: context.namespace,
+        ...(release && { release }),
+      }
       return { items: await inSlices(dryRun(store.rows(), specs, options), clock, context) }
     },
   }

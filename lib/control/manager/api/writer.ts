@@ -63,5 +63,8 @@ function fenced(view: View, ops: readonly Op[], context: CallContext): readonly 
     return [...stackOps(view, `stack.${context.deploy.kind}`, context.deploy.stack, context), ...ops]
   const { stack, place, release, handover } = context.deploy
   const of = { stack, ...inNamespace(context.namespace), ...(release !== undefined && { release }) }
-  return [{ op: 'deploy.write', ...of, ...(handover && { handover }), place, by: callerName(view, context) }, ...ops]
+  return [
+    { op: 'deploy.write', ...of, ...(handover && { handover }), place, by: callerName(view, context) },
+    ...(context.amend?.(ops, context.requestId) ?? ops),
+  ]
 }

@@ -10,14 +10,19 @@ import { digestsOfFiles } from '../../../model/data/blob.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { changedFields } from '../../../model/spec/changed-fields.js'
 import type { Service, ServiceSpec } from '../../../model/spec/service.js'
+import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
+import type { FoundService, IntendedService } from '../../../model/stacks/release-run.js'
+import { specOfStep } from '../../../model/stacks/step-specs.js'
 import { openCanaryOf } from '../../../model/tasks/canary.js'
 import type { DrainedService, ServicePlan } from '../../../model/tasks/service-plan.js'
 import { isTerminal, rank, type Task, type TaskState } from '../../../model/tasks/task.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import { secretsOfRoutes } from '../../../model/traffic/http-route.js'
+import type { Handover } from '../../../model/traffic/served.js'
 import { applyCommand } from '../../../protocol/store/apply.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { blobKey } from '../../../protocol/store/nouns/blob/rows.js'
+import { foundIn } from '../../../protocol/store/nouns/release/queries.js'
 import { decide } from '../../../protocol/store/nouns/service/decide.js'
 import { portWaitOf } from '../../../protocol/store/nouns/service/port-wait.js'
 import type { Row } from '../../../protocol/store/rows.js'
@@ -43,6 +48,8 @@ export interface DryRunOptions {
   readonly namespace?: string
   /** What to do about secrets, configs and networks that do not exist. */
   readonly missing: 'refuse' | 'assume'
+  /** Plans the specs as one release of a stack. The services in `unbuilt` take part, but get no plan. */
+  readonly release?: { readonly pruned: readonly string[]; readonly unbuilt: readonly ServiceSpec[] }
 }
 
 /**
@@ -56,6 +63,7 @@ export function* dryRun(
 ): Generator<void, readonly ServicePlan[]> {
   const stage = new Stage(options)
   for (const row of rows) yield stage.copy(row)
+  if (options.release !== undefined) return yield* playRelease(stage, specs, options.release)
   const plans: ServicePlan[] = []
   for (const spec of specs) {
     stage.assumeFilesOf(spec)
@@ -63,6 +71,34 @@ export function* dryRun(
     plans.push(yield* stage.play(spec))
   }
   return plans
+}
+
+/** Plays the steps that the leader would execute, and assumes that each wait succeeds. */
+function* playRelease(
+  stage: Stage,
+  specs: readonly ServiceSpec[],
+  { pruned, unbuilt }: NonNullable<DryRunOptions['release']>,
+): Generator<void, readonly ServicePlan[]> {
+  const intended = (name: string, spec?: ServiceSpec): IntendedService => {
+    const found = stage.find(name)
+    return { name, action: spec ? 'write' : 'prune', ...(spec && { spec }), ...(found && { found }) }
+  }
+  const services = [...[...specs, ...unbuilt].map((spec) => intended(spec.name, spec)), ...pruned.map((name) => intended(name))]
+  const planner = new ReleasePlanner({ services, inherited: [], isDetached: false, isRollback: false, sharesAddresses: true })
+  const plans = new Map<string, ServicePlan>()
+  for (const step of planner.steps()) {
+    if (!('name' in step)) continue
+    if (step.type === 'remove') yield* stage.remove(step.name)
+    // A lender's two writes are shown as one, because the second only drops routes.
+    if (step.type === 'write' && plans.has(step.name)) continue
+    const spec = step.type === 'write' ? planner.specs.get(step.name) : specOfStep(planner, step, stage.find(step.name))
+    if (spec === undefined || (step.type === 'write' && unbuilt.some(({ name }) => name === step.name))) continue
+    stage.assumeFilesOf(spec)
+    stage.assumeNeedsOf(spec)
+    const plan = yield* stage.play(spec, step.type === 'write' ? { keeps: planner.keptBy(step.name) } : undefined)
+    if (step.type === 'write') plans.set(step.name, plan)
+  }
+  return specs.flatMap(({ name }) => plans.get(name) ?? [])
 }
 
 /** Plans the drain of a node, one service after the other. Yields wherever the caller may pause. */
@@ -95,6 +131,18 @@ class Stage {
     if (row.kind !== 'kv' && row.kind !== 'tenantKey' && row.kind !== 'request' && row.kind !== 'audit') this.#tables.write(row)
   }
 
+  find(name: string): FoundService | undefined {
+    return foundIn(this.#tables, name, this.#namespace)
+  }
+
+  *remove(name: string): Generator<void> {
+    const id = this.find(name)?.id
+    if (id === undefined) return
+    this.#apply([{ op: 'service.remove', id }])
+    yield
+    this.#apply([{ op: 'tasks.observe', updates: this.#obedientReports(id) }])
+  }
+
   /** A plan sends no files. */
   assumeFilesOf({ task }: ServiceSpec): void {
     for (const digest of digestsOfFiles(task)) {
@@ -125,7 +173,7 @@ class Stage {
       if (!tables.networkByName(name, this.#namespace)) tables.write({ kind: 'network', ...row(name, {}) })
   }
 
-  *play(spec: ServiceSpec): Generator<void, ServicePlan> {
+  *play(spec: ServiceSpec, handover?: Handover): Generator<void, ServicePlan> {
     const tables = this.#tables
     const was = tables.serviceByName(spec.name, this.#namespace)
     const id = was?.id ?? this.#newId()
@@ -135,7 +183,7 @@ class Stage {
     const write: Op = was
       ? { op: 'service.update', id, spec: ungated }
       : { op: 'service.create', id, spec: ungated, ...inNamespace(this.#namespace) }
-    this.#applyOverQuota([write, ...newDeploy(tables, id, spec)])
+    this.#applyOverQuota([{ ...write, ...(handover && { handover }) }, ...newDeploy(tables, id, spec)])
     const log = new StepLog(tables, id)
     const report = yield* this.#playOut(id, log, was?.specVersion ?? 0)
     const unplaced = unplacedOf(tables, id, report)

@@ -6,21 +6,24 @@ import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import type { StackChange } from '../../../protocol/contract/releases.js'
 import type { DeployResult, StackEvent } from '../../../protocol/contract/stacks.js'
 import type { GoalOutcome } from '../../../protocol/contract/waiting.js'
-import type { OpenRelease } from './open-release.js'
+import type { OpenRelease } from '../run/open-release.js'
+
+/** A follower of another client's release does not know the services of its files. */
+type Files = Pick<Stack, 'name' | 'notHonoured' | 'warnings'> & Partial<Pick<Stack, 'services'>>
 
 export class DeployRecord {
   readonly outcomes: ServiceOutcomes
-  readonly release: OpenRelease
-  readonly unchanged: string[] = []
+  readonly release: Pick<OpenRelease, 'number'>
+  unchanged: readonly string[] = []
   readonly ended: GoalOutcome[] = []
   /** By the name of the service. */
   readonly addresses = new Map<string, readonly string[]>()
   readonly #flow: Workflow<StackEvent>
-  readonly #stack: Stack
+  readonly #stack: Files
   readonly rollbackTo: number | undefined
   readonly #changes = new Map<string, StackChange>()
 
-  constructor(flow: Workflow<StackEvent>, stack: Stack, release: OpenRelease, rollbackTo: number | undefined) {
+  constructor(flow: Workflow<StackEvent>, stack: Files, release: Pick<OpenRelease, 'number'>, rollbackTo: number | undefined) {
     this.release = release
     this.rollbackTo = rollbackTo
     this.outcomes = new ServiceOutcomes(flow)
@@ -38,10 +41,6 @@ export class DeployRecord {
 
   get isEmpty(): boolean {
     return this.#changes.size === 0
-  }
-
-  has(action: StackChange['action'], service: string): boolean {
-    return this.#changes.has(`service ${action} ${service}`)
   }
 
   /** Records that the opposite write has taken back the creation or the removal of a service. */
@@ -81,7 +80,9 @@ export class DeployRecord {
       configsRemoved: names('config', 'remove'),
       notHonoured: this.#stack.notHonoured,
       warnings: this.#stack.warnings,
-      converged: services.length === this.#stack.services.length && services.every(({ state }) => state === 'converged'),
+      converged:
+        services.length === (this.#stack.services?.length ?? Math.max(1, services.length)) &&
+        services.every(({ state }) => state === 'converged'),
       services,
       ended: [...this.ended],
     }

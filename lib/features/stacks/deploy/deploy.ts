@@ -13,17 +13,20 @@ import type { Call } from '../../../protocol/contract/call.js'
 import { invalidOption } from '../../../protocol/contract/call-options.js'
 import type { RollbackTarget } from '../../../protocol/contract/releases.js'
 import type { DeployOptions, DeployResult, StackEvent, StackSource } from '../../../protocol/contract/stacks.js'
+import { leaderRunsReleases, releasesOver } from '../releases.js'
+import { OpenRelease } from '../run/open-release.js'
+import { isOutdated, takePlace } from '../run/place.js'
 import { serviceChangesOf } from './admit.js'
+import { runInClient } from './client-run.js'
 import { DeployRecord } from './deploy-record.js'
 import { withImagesBuilt } from './images.js'
-import { OpenRelease } from './open-release.js'
+import { intentOf } from './intent.js'
 import { removeOutdated } from './payloads.js'
-import { isOutdated, takePlace } from './place.js'
 import { diffOf, versionOf } from './plan.js'
 import { type PreparedDeploy, type PrepareOptions, prepareDeploy } from './prepare.js'
-import { ServiceWriter } from './service-writer.js'
 import { loadSource } from './source.js'
 import { sendFiles } from './stack-files.js'
+import { runOnLeader } from './submit.js'
 
 const kinds = ['secret', 'config'] as const
 /** A deploy starts over each time another deploy of the stack has written first. Each of those costs it about two attempts. */
@@ -45,7 +48,8 @@ export async function deployStack(world: ClientWorld, source: StackSource, o: De
   return await deployLoaded(flow, await loadSource(flow, source), { ...options, place: await place })
 }
 
-type CheckedOptions = ReturnType<typeof checkDeployOptions> & PrepareOptions & { readonly place: number | undefined }
+type CheckedOptions = ReturnType<typeof checkDeployOptions> &
+  PrepareOptions & { readonly place: number | undefined; readonly request?: string | undefined }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function checkDeployOptions(flow: Workflow, o: DeployOptions | undefined) {
@@ -69,6 +73,7 @@ export async function deployLoaded(
   const isConfirmed = confirm !== undefined && !o.acceptsAny
   const first = await prepareDeploy(flow, given, o)
   refuseChangedStack(first, ifVersion)
+  for (const text of first.sharedVolumes) flow.warn('volume', text)
   if (
     confirm !== undefined &&
     (await flow.within(confirm({ ...diffOf(first), ...(target && { rollbackTo: target.number }) }))) !== true
@@ -76,6 +81,7 @@ export async function deployLoaded(
     throw new SkeinError('ERR_SKEIN_ABORTED', `the deploy of ${given.name} was not confirmed; nothing was changed`, {
       what: 'confirm',
     })
+  await announceNewStack(flow, first, o.place)
   const { builds } = first.stack
   const built = builds.length > 0 ? await withImagesBuilt(flow, { ...given, builds }, o.place) : given
   // Builds can take minutes, so the cluster is read again afterwards.
@@ -94,6 +100,17 @@ export async function deployLoaded(
   }
 }
 
+/** Builds and uploads can take minutes, during which a new stack has nothing that `stacks.remove` could find. */
+async function announceNewStack(
+  flow: Workflow,
+  { stack, services, files }: PreparedDeploy,
+  place: number | undefined,
+): Promise<void> {
+  const isSlow = stack.builds.length + files.uploads.length > 0
+  if (place === undefined || !isSlow || services.create.length < stack.services.length) return
+  if (await leaderRunsReleases(flow)) await releasesOver(flow.calls).announce({ stack: stack.name, place }, flow.call)
+}
+
 /** Resolves with a conflict if another deploy has written first, without overtaking this deploy. Nothing was changed then. */
 async function attemptDeploy(
   flow: Workflow<StackEvent>,
@@ -105,14 +122,14 @@ async function attemptDeploy(
   await sendFiles(flow, prepared.files.uploads)
   let release: OpenRelease
   try {
-    release = await beginRelease(flow, prepared, o.place, target)
+    release = await beginRelease(flow, prepared, o, target)
   } catch (conflict) {
     if (isOutdated(conflict)) return { conflict }
     throw conflict
   }
   const record = new DeployRecord(flow, prepared.stack, release, target?.number)
   try {
-    await carryOut(flow, prepared, record, o)
+    await carryOut(flow, prepared, { record, release }, o)
     return { result: record.result() }
   } catch (cause) {
     // Another deploy's write shows in many ways, such as a service that is gone.
@@ -136,7 +153,7 @@ async function attemptDeploy(
 async function beginRelease(
   flow: Workflow,
   prepared: PreparedDeploy,
-  place: number | undefined,
+  { place, request }: CheckedOptions,
   target: RollbackTarget | undefined,
 ): Promise<OpenRelease> {
   const { stack, since } = prepared
@@ -148,6 +165,7 @@ async function beginRelease(
   return await OpenRelease.begin(flow, {
     ...attempt,
     scaled,
+    ...(request !== undefined && { request }),
     ...(prepared.namespace !== undefined && serviceChangesOf(prepared)),
     ...(target && { rollbackTo: target.number }),
   })
@@ -176,19 +194,23 @@ async function reserveData(flow: Workflow, specs: readonly ServiceSpec[], call: 
 async function carryOut(
   flow: Workflow<StackEvent>,
   prepared: PreparedDeploy,
-  record: DeployRecord,
-  o: { readonly wait: boolean },
+  { record, release }: { readonly record: DeployRecord; readonly release: OpenRelease },
+  o: CheckedOptions,
 ): Promise<void> {
-  await record.writing(() => writeDefinitions(flow, prepared, record))
+  await record.writing(() => writeDefinitions(flow, prepared, record, release))
+  const work = { intent: intentOf(prepared.stack.services, prepared.services, o), release, record }
   try {
-    await new ServiceWriter(flow, prepared, record).deploy(o)
+    if (release.ticket !== undefined && (await leaderRunsReleases(flow))) {
+      // Another deploy of the same files may have ended their reservation meanwhile.
+      await sendFiles(flow, prepared.files.uploads)
+      await runOnLeader(flow, release.ticket, work)
+    } else await runInClient(flow, prepared, work)
   } finally {
     // These remarks may explain a failure, and must not replace its error.
     await noteUnreachableNames(flow, record.outcomes.services).catch(() => undefined)
     await warnOfKeptFiles(flow, record.outcomes.services).catch(() => undefined)
     await warnOfImageVolumes(flow, record.outcomes.services).catch(() => undefined)
   }
-  const { release } = record
   const { hasChanges } = diffOf(prepared)
   if (!hasChanges) await release.succeedUnchanged()
   await release.finish(record.result().converged)
@@ -202,19 +224,24 @@ async function carryOut(
   for (const service of services) record.addresses.set(service.name, await addressesOf(flow, service))
 }
 
-async function writeDefinitions(flow: Workflow, prepared: PreparedDeploy, record: DeployRecord): Promise<void> {
+async function writeDefinitions(
+  flow: Workflow,
+  prepared: PreparedDeploy,
+  record: DeployRecord,
+  release: OpenRelease,
+): Promise<void> {
   const { cluster } = flow
   for (const network of prepared.networks) {
-    await cluster.networks.create(network, await record.release.claim())
+    await cluster.networks.create(network, await release.claim())
     record.add('network', 'create', network.name)
   }
   for (const kind of kinds) {
     for (const payload of prepared[`${kind}s`].create) {
-      await cluster[`${kind}s`].create(payload, await record.release.claim())
+      await cluster[`${kind}s`].create(payload, await release.claim())
       record.add(kind, 'create', payload.name)
     }
     for (const { current, labels } of prepared[`${kind}s`].relabel) {
-      await cluster[`${kind}s`].update(current.id, { labels }, await record.release.claim())
+      await cluster[`${kind}s`].update(current.id, { labels }, await release.claim())
       record.add(kind, 'update', current.name)
     }
   }

@@ -6,6 +6,7 @@ import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import type { StackChange } from '../../../protocol/contract/releases.js'
 import type { PlanOptions, StackDiff, StackEvent, StackPlan, StackSource } from '../../../protocol/contract/stacks.js'
+import { leaderRunsReleases } from '../releases.js'
 import { type PreparedDeploy, type PrepareOptions, prepareDeploy } from './prepare.js'
 import { loadSource } from './source.js'
 
@@ -19,6 +20,7 @@ export async function planStack(world: ClientWorld, source: StackSource, o: Plan
 export async function planLoaded(flow: Workflow, given: Stack, o: PrepareOptions): Promise<StackPlan> {
   const prepared = await prepareDeploy(flow, given, o)
   const { stack, services } = prepared
+  for (const text of prepared.sharedVolumes) flow.warn('volume', text)
   const changed = new Map([...services.create, ...services.update.map(({ spec }) => spec)].map((spec) => [spec.name, spec]))
   // An image that has yet to be built cannot be pinned, so its service cannot be planned.
   const built = stack.builds.map(({ service }) => service)
@@ -28,7 +30,11 @@ export async function planLoaded(flow: Workflow, given: Stack, o: PrepareOptions
   const specs = stack.services.flatMap((spec) => (built.includes(spec.name) ? [] : (tried.get(spec.name) ?? [])))
   // The quotas were judged with all services, so those that are left out here must not count with their old size.
   const removed = [...services.remove.map(({ name }) => name), ...built]
-  const all = await flow.cluster.services.planAll(specs, { ...flow.call, ...(prepared.namespace !== undefined && { removed }) })
+  const release = { pruned: services.remove.map(({ name }) => name), unbuilt: built.flatMap((name) => changed.get(name) ?? []) }
+  const all = (await leaderRunsReleases(flow))
+    ? (await flow.calls.call('rollouts.plan', { specs, missing: 'assume', removed, release }, flow.call, { name: flow.name }))
+        .items
+    : await flow.cluster.services.planAll(specs, { ...flow.call, ...(prepared.namespace !== undefined && { removed }) })
   return { ...diffOf(prepared), services: all.filter((plan) => changed.has(plan.name) || plan.unplaced !== undefined) }
 }
 

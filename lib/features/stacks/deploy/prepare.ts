@@ -8,6 +8,8 @@ import { newServiceSpec } from '../../../model/spec/new-spec.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { levelOfSpec, newestFieldOf } from '../../../model/spec/spec-level.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import { refuseTakenAddresses, sharedVolumeWarnings } from '../../../model/stacks/release-conflicts.js'
+import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { Route } from '../../../model/traffic/http-route.js'
 import { isGuarded } from '../../../model/traffic/route-options.js'
@@ -20,6 +22,7 @@ import { refuseLostRoutes } from '../compose/traefik/withheld-routes.js'
 import { admitDeploy, namespaceOfDeploy, withDataInVolumes } from './admit.js'
 import { withExternalVolumes } from './external-volumes.js'
 import { possibleBuilds, withImagesPinned } from './images.js'
+import { intentOf } from './intent.js'
 import { type PayloadPlan, planPayloads } from './payloads.js'
 import { refuseRemoteLacks } from './remote.js'
 import type { StackFiles } from './stack-files.js'
@@ -38,6 +41,8 @@ export interface PreparedDeploy {
   readonly since: number
   /** Undefined in `default`. */
   readonly namespace: string | undefined
+  /** Warnings about volumes that another stack defines too. */
+  readonly sharedVolumes: readonly string[]
 }
 
 export interface PrepareOptions {
@@ -77,7 +82,9 @@ export async function prepareDeploy(flow: Workflow, given: Stack, o: PrepareOpti
   refuseImpossible(services)
   refuseLostRoutes(stack.notHonoured, services)
   if (namespace !== undefined || !stale) await admitDeploy(flow, namespace, { stack, services, networks, secrets, configs })
-  return { stack, services, networks, secrets, configs, files, since, namespace }
+  if (!stale) refuseTakenAddresses(new ReleasePlanner(intentOf(stack.services, services, o)), stack.name, current)
+  const sharedVolumes = sharedVolumeWarnings(stack.name, stack.services, current)
+  return { stack, services, networks, secrets, configs, files, since, namespace, sharedVolumes }
 }
 
 function refuseImpossible({ taken: [taken], create, update }: DeployPlan<Service>): void {

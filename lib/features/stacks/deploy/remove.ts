@@ -4,7 +4,7 @@ import { isSkeinError, messageOf } from '../../../base/errors.js'
 import type { ClientWorld } from '../../../control/client/calls.js'
 import { reachAll } from '../../../control/client/waiting/goals.js'
 import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
-import { resolveDependency } from '../../../model/spec/order.js'
+import { removalWaves } from '../../../model/stacks/release-planner.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import { withFence } from '../../../protocol/contract/call-options.js'
@@ -12,7 +12,7 @@ import type { StackChange } from '../../../protocol/contract/releases.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { RemovedStack, RemoveStackOptions, StackEvent } from '../../../protocol/contract/stacks.js'
 import type { GoalOutcome } from '../../../protocol/contract/waiting.js'
-import { releasesOver, withoutHistory } from '../releases.js'
+import { releasesOver, requestOf, withoutHistory } from '../releases.js'
 import { getStack } from './read.js'
 
 export async function removeStacks(
@@ -25,11 +25,13 @@ export async function removeStacks(
   refuseNonFlags(flow.name, { wait })
   const { cluster } = flow
   // Look up all stacks before removing any, so that a typo removes nothing.
-  const names = [...new Set([named].flat())]
-  await Promise.all(names.map((name) => refuseUnknownStack(flow, name)))
+  const given = [...new Set([named].flat())]
+  const callFor = (name: string): Call => ({ ...flow.call, requestId: requestOf(flow.name, o, name) })
+  const isDue = await Promise.all(given.map((name) => isToBeRemoved(flow, name, callFor(name))))
+  const names = given.filter((_, at) => isDue[at])
   flow.throwIfOver()
   // The history goes first. That stops a deploy that is still at work, and frees the images together with the services.
-  for (const name of names) await releasesOver(flow.calls).forget(name, flow.call).catch(withoutHistory)
+  for (const name of names) await releasesOver(flow.calls).forget(name, callFor(name)).catch(withoutHistory)
   // Such a deploy may have written until now.
   const stacks = (await Promise.all(names.map((name) => getStack(cluster, name, flow.call).catch(noneIfGone)))).flat()
   const writeOf = (labels: Service['spec']['labels']) =>
@@ -65,6 +67,22 @@ export async function removeStacks(
   return { removed: done.service, secretsRemoved: done.secret, configsRemoved: done.config, networksRemoved: done.network, ended }
 }
 
+/**
+ * A retry finishes its removal, but leaves alone a stack that was deployed again since.
+ * @throws {SkeinError} ERR_SKEIN_NOT_FOUND
+ */
+async function isToBeRemoved(flow: Workflow, stack: string, call: Call): Promise<boolean> {
+  const recall = () => releasesOver(flow.calls).recall({ stack }, call).catch(withoutHistory)
+  const removal = call.requestId === undefined ? undefined : (await recall())?.removal
+  if (removal !== undefined) return removal === 'begun'
+  await refuseUnknownStack(flow, stack).catch(async (error: unknown) => {
+    if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
+    // The first write of a deploy replaces its announcement, and may have come just now.
+    if (!(await recall().catch(() => undefined))?.isAnnounced) await refuseUnknownStack(flow, stack)
+  })
+  return true
+}
+
 /** A stack whose objects were removed one by one still has its history. */
 async function refuseUnknownStack({ cluster, calls, call }: Workflow, name: string): Promise<void> {
   await getStack(cluster, name, call).catch(async (error: unknown) => {
@@ -85,19 +103,16 @@ function noneIfGone(error: unknown): [] {
  * services still are, because their last writes need their dependencies.
  * @param onRemoved Called as soon as the record of a service is gone.
  */
-export async function removeInOrder(
+async function removeInOrder(
   flow: Workflow,
   services: readonly Service[],
   { wait, claim }: { readonly wait: boolean; readonly claim: (service: Service) => Promise<Call> },
   onRemoved: (name: string) => void,
 ): Promise<readonly GoalOutcome[]> {
   const ended: GoalOutcome[] = []
-  for (let left = services; left.length > 0; ) {
-    const needed = new Set(left.flatMap(({ spec }) => (spec.dependsOn ?? []).map((each) => resolveDependency(each).service)))
-    const free = left.filter(({ name }) => !needed.has(name))
-    // Two concurrent writes can close a cycle, which has no order.
-    const wave = free.length > 0 ? free : left
-    left = left.filter((service) => !wave.includes(service))
+  const waves = removalWaves(services)
+  for (const [at, wave] of waves.entries()) {
+    const left = waves.slice(at + 1).flat()
     for (const service of wave) {
       await flow.cluster.services.remove(service.id, await claim(service))
       onRemoved(service.name)
@@ -115,7 +130,10 @@ export async function removeInOrder(
 }
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_CONVERGED, ERR_SKEIN_ABORTED */
-export async function waitUntilEnded(flow: Workflow, removed: readonly Service[]): Promise<readonly GoalOutcome[]> {
+export async function waitUntilEnded(
+  flow: Workflow,
+  removed: readonly Pick<Service, 'id' | 'name'>[],
+): Promise<readonly GoalOutcome[]> {
   if (removed.length === 0) return []
   return await reachAll(
     flow,

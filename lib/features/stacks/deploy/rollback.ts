@@ -18,9 +18,10 @@ import type {
   StackPlan,
   StackRollbackOptions,
 } from '../../../protocol/contract/stacks.js'
-import { releasesOver } from '../releases.js'
+import { leaderRunsReleases, releasesOver, requestOf } from '../releases.js'
+import { takePlace } from '../run/place.js'
 import { checkDeployOptions, deployLoaded } from './deploy.js'
-import { takePlace } from './place.js'
+import { followRelease } from './follow.js'
 import { planLoaded } from './plan.js'
 
 const wholly = { prune: true, build: false, isRollback: true }
@@ -33,9 +34,14 @@ export async function rollBackStack(
   const flow = new Workflow<StackEvent>(world, 'stacks.rollback', o, ['to', 'wait', 'ifVersion', 'confirm'])
   const options = checkDeployOptions(flow, o)
   const place = await takePlace(flow)
-  const { stack, target } = await restoredStack(flow, name, o?.to)
+  const request = o?.requestId !== undefined && (await leaderRunsReleases(flow)) ? requestOf(flow.name, o, name, o.to) : undefined
+  const { rollback: earlier } =
+    request === undefined ? {} : await releasesOver(flow.calls).recall({ stack: name, request }, flow.call)
+  if (earlier?.isSubmitted) return await followRelease(flow, name, earlier.id, options)
+  // The release of an interrupted attempt has moved the default target.
+  const { stack, target } = await restoredStack(flow, name, earlier?.to ?? o?.to)
   flow.note('rollout', `${name} returns to release ${target.number}`)
-  return await deployLoaded(flow, stack, { ...options, ...wholly, place }, target)
+  return await deployLoaded(flow, stack, { ...options, ...wholly, place, request }, target)
 }
 
 export async function planRollback(world: ClientWorld, name: string, o: RollbackPlanOptions | undefined): Promise<StackPlan> {

@@ -2,8 +2,10 @@
 
 import type { PayloadKind } from '../../../../model/data/payload.js'
 import { sealingBytesMax } from '../../../../model/data/secret.js'
+import { levelOf } from '../../../../model/level.js'
 import { resolveServiceSpec } from '../../../../model/spec/resolve-service.js'
 import type { Overlap, Release } from '../../../../model/stacks/release.js'
+import { submissionLevel } from '../../../../model/stacks/release-run.js'
 import { type Namespace, namespaceOf } from '../../../../model/tenants/namespace.js'
 import type { QuotaName } from '../../../../model/tenants/quota.js'
 import type { CheckedChange, SizedPayload } from '../../../../protocol/contract/namespaces.js'
@@ -96,7 +98,9 @@ export function forecastOf(
   const tenant = view.namespace(namespaceOf(of))
   if (tenant === undefined) return {}
   const ends = new Map(removed.map((name) => [name, nothing]))
-  let comingBytes = removed.length * entryBytes
+  // From level 7 the record also lists each service, and about one step for each change.
+  const listed = levelOf(view.cluster) < submissionLevel ? 0 : 2 * (services.length + removed.length) + 1
+  let comingBytes = (removed.length + listed) * entryBytes
   for (const given of services) {
     const { spec, resolved } = resolveServiceSpec(given)
     ends.set(spec.name, demandOf(view, tenant, spec, resolved))

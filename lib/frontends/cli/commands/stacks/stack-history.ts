@@ -1,4 +1,4 @@
-/** `skein stack history` and `skein stack rollback`. */
+/** `skein stack history`, `skein stack follow` and `skein stack rollback`. */
 
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import type { StackRelease } from '../../../../protocol/contract/releases.js'
@@ -50,6 +50,15 @@ function changesText({ changes, services, rollbackTo, isFound, reason }: StackRe
   })
   const head = rollbackTo === undefined ? '' : `rollback to ${rollbackTo}: `
   return `${head}${texts.join(', ') || 'no service changed'}${reason === undefined ? '' : `; ${reason}`}`
+}
+
+export async function followStack(
+  session: Session,
+  stack: string,
+  { release }: { readonly release?: number },
+): Promise<ExitCode> {
+  const { stacks } = await session.cluster()
+  return await showDeploy(session, (call) => stacks.follow(stack, { ...call, release }))
 }
 
 interface RollbackFlags {

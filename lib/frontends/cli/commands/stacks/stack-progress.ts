@@ -35,6 +35,7 @@ export function shownStackCall(session: Session, onFailed?: (result: DeployResul
   let endRepair: (() => void) | undefined
   const onProgress = (event: StackEvent): void => {
     switch (event.type) {
+      case 'submitted':
       case 'change':
         break // the result lists them
       case 'build':

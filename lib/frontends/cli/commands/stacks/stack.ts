@@ -12,7 +12,7 @@ import { inSlotOrder, taskColumns } from '../services/task.js'
 import { type DeployFlags, deploy } from './stack-deploy.js'
 import { printExport } from './stack-export.js'
 import { addFileOptions, printConfig } from './stack-files.js'
-import { history, rollBackStack } from './stack-history.js'
+import { followStack, history, rollBackStack } from './stack-history.js'
 import { planStack } from './stack-plan.js'
 import { shownStackCall } from './stack-progress.js'
 import { servicesOf } from './stack-services.js'
@@ -43,6 +43,9 @@ export function addStackCommands(program: Command, act: Act): void {
     .option('--registry <prefix>', 'where you will push built images, such as ghcr.io/team')
     .action(act(printExport))
   add('history <stack>', 'list its releases: who deployed what, when, and how it ended').action(act(history))
+  add('follow <stack>', 'wait for a release that any client has started, and exit as its deploy does')
+    .option('--release <number>', 'a release from skein stack history (default: the newest)', count)
+    .action(act(followStack))
   add('rollback <stack>', 'return to an earlier release with its images, secrets and configs, and wait')
     .option(
       '--to <release>',

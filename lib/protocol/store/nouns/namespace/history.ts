@@ -3,7 +3,8 @@
 import { blobsOfTask } from '../../../../model/data/blob.js'
 import { levelOf } from '../../../../model/level.js'
 import type { Service } from '../../../../model/spec/service.js'
-import { lastSuccess, type Release } from '../../../../model/stacks/release.js'
+import { lastSuccess, type Release, specsHeldBy } from '../../../../model/stacks/release.js'
+import { nextStep } from '../../../../model/stacks/release-run.js'
 import { hasEnded, isProven, lastGood } from '../../../../model/tasks/rollout.js'
 import { isTerminal } from '../../../../model/tasks/task.js'
 import { defaultNamespace } from '../../../../model/tenants/namespace.js'
@@ -64,14 +65,14 @@ export function dropHistoryOf(draft: Draft, namespace: string, keys: ReadonlySet
   }
 }
 
-/** The newest release, what it restores, and the last good release are still in use. */
+/** A running release, the newest, what it restores, and the last good release are still in use. */
 function endOf(release: Release, all: readonly Release[]): number {
-  if (release === lastSuccess(all) || release.number === all.at(-1)?.rollbackTo) return stillUsed
+  if (nextStep(release.run) || release === lastSuccess(all) || release.number === all.at(-1)?.rollbackTo) return stillUsed
   return all[all.indexOf(release) + 1]?.startedAtMs ?? stillUsed
 }
 
 function needsOfRelease(view: View, release: Release): readonly string[] {
-  const digests = release.services.flatMap(({ digest }) => blobsOfTask(view.releasedSpec(release, digest)?.task ?? {}))
+  const digests = specsHeldBy(release).flatMap(({ digest }) => blobsOfTask(view.releasedSpec(release, digest)?.task ?? {}))
   return [...withLayers(view, digests, release.namespace).map(({ digest }) => digest), ...release.uses.map(({ id }) => id)]
 }
 

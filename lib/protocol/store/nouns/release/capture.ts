@@ -5,6 +5,7 @@ import { encode } from '../../../../base/wire/codec.js'
 import { isOneOff } from '../../../../model/spec/one-off.js'
 import type { Service, ServiceSpec } from '../../../../model/spec/service.js'
 import type { Release, ReleaseChange, ReleasedService, UsedDefinition } from '../../../../model/stacks/release.js'
+import { specsHeldBy } from '../../../../model/stacks/release.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import { namespaceOf } from '../../../../model/tenants/namespace.js'
 import { secretsOfRoutes } from '../../../../model/traffic/http-route.js'
@@ -76,10 +77,10 @@ function changesOfServices(release: Release, now: readonly ReleasedService[]): r
 
 /** Replaces the releases of one stack. `was` must be all of them. */
 export function writeReleases(draft: Draft, was: readonly Release[], now: readonly Release[]): void {
-  const held = new Set(now.flatMap(({ services }) => services.map(({ digest }) => digest)))
+  const held = new Set(now.flatMap(specsHeldBy).map(({ digest }) => digest))
   for (const release of was.filter((each) => !now.includes(each))) {
     draft.write({ kind: 'release', key: releaseKey(release), record: undefined })
-    for (const { digest } of release.services)
+    for (const { digest } of specsHeldBy(release))
       if (!held.has(digest)) draft.write({ kind: 'releasedSpec', key: releasedSpecKey(release, digest), record: undefined })
   }
   for (const record of now.filter((each) => !was.includes(each)))

@@ -23,6 +23,16 @@ const bareFencesKept = 200
 export const fenceOps = {
   /** The command's version is the deploy's place. Nothing is stored, so a deploy that dies holds nobody up. */
   'deploy.enter': operation({ level: 6, fields: {} }, () => undefined),
+  /** Makes a stack known to `stack rm` during its first build. It overtakes nobody. */
+  'deploy.announce': operation(
+    { level: 7, fields: { stack: string, namespace: optional(string), place: natural } },
+    (draft, op) => {
+      checkNamespace(draft.tables, op.namespace)
+      refuseOvertaken(draft.tables, op)
+      const fence = draft.tables.stackFence(op) ?? { ...op, place: 0, by: '', writer: 0, version: 0 }
+      writeFence(draft, { ...fence, isAnnounced: true }, draft.tables.stackFence(op)?.room)
+    },
+  ),
   /** Precedes the operations of each write of a deploy. */
   'deploy.write': operation(
     { level: 6, fields: { ...ofDeploy, release: optional(string), handover: optional(array(string)) } },
@@ -69,8 +79,14 @@ export function overtakeAll(draft: Draft, write: OfStack & Pick<StackFence, 'by'
 /** @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT with `overtakenBy` */
 export function refuseOvertaken(view: View, deploy: Deploy): void {
   refuseUnknownPlace(view, deploy)
+  const error = overtakingOf(view, deploy)
+  if (error !== undefined) throw error
+}
+
+/** The error for a deploy that has been overtaken. */
+export function overtakingOf(view: View, deploy: Deploy): SkeinError | undefined {
   const fence = view.stackFence(deploy)
-  if (fence !== undefined && fence.place > deploy.place) throw overtaken('deploy', deploy.place, fence)
+  return fence !== undefined && fence.place > deploy.place ? overtaken('deploy', deploy.place, fence) : undefined
 }
 
 function overtaken(loser: 'deploy' | 'removal', expected: number, fence: StackFence): SkeinError {
@@ -122,12 +138,22 @@ function refuseUnknownPlace({ version }: View, { stack, place }: Deploy): void {
 
 function writeFence(
   draft: Draft,
-  { stack, namespace, place, by, writer, version, kind }: Omit<StackFence, 'release'>,
+  { stack, namespace, place, by, writer, version, kind, isAnnounced }: Omit<StackFence, 'release'>,
   room?: HandoverRoom,
 ): void {
   const [{ tables }, of] = [draft, { stack, ...inNamespace(namespace) }]
   const release = tables.releasesOf(of).at(-1)?.number ?? 0
-  const record = { ...of, place, by, writer, version, release, ...(kind && { kind }), ...(room && { room }) }
+  const record = {
+    ...of,
+    place,
+    by,
+    writer,
+    version,
+    release,
+    ...(kind && { kind }),
+    ...(room && { room }),
+    ...(isAnnounced && { isAnnounced }),
+  }
   if (tables.stackFence(record) === undefined) {
     const bare = [...tables.stackFencesIn(namespace)].filter((each) => tables.releasesOf(each).length === 0)
     forgetFences(draft, bare.sort((a, b) => b.place - a.place).slice(bareFencesKept))

@@ -11,6 +11,7 @@ import {
   releaseStages,
   releasesKept,
 } from '../../../../model/stacks/release.js'
+import { nextStep, submissionLevel } from '../../../../model/stacks/release-run.js'
 import { defaultNamespace, inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
@@ -40,6 +41,7 @@ export const releaseOps = {
         place: optional(natural),
         scaled: array(string),
         rollbackTo: optional(natural),
+        request: optional(string),
         /** The leader's verdict on what the new release replaces. */
         replaced: verdict,
         overlap: optional(object({ before: record(number), leaving: array(object({ id: string, keeps: record(number) })) })),
@@ -47,7 +49,7 @@ export const releaseOps = {
         comingBytes: optional(natural),
       },
     },
-    (draft, { since, place, replaced, rollbackTo, namespace, overlap, comingBytes = 0, ...given }) => {
+    (draft, { since, place, replaced, rollbackTo, request, namespace, overlap, comingBytes = 0, ...given }) => {
       const { tables, atMs, version } = draft
       checkNamespace(tables, namespace)
       const head = { ...given, ...inNamespace(namespace), startedAtMs: atMs, stageAtMs: atMs, version }
@@ -61,7 +63,7 @@ export const releaseOps = {
       if (newest !== undefined && newest.version > since) throw changedMeanwhile(newest, since)
       const found: Release = { ...captured(draft, { ...blank, stage: 'writing', outcome: 'under-way' }), changes: [] }
       const closed: readonly Release[] = newest
-        ? [...was.slice(0, -1), { ...withoutOverlap(stoppedWriting(draft, newest)), ...replaced }]
+        ? [...was.slice(0, -1), { ...asReplaced(stoppedWriting(draft, newest)), ...replaced }]
         : found.services.length > 0
           ? [{ ...found, id: '', by: '', stage: 'written', ...replaced }]
           : []
@@ -70,6 +72,7 @@ export const releaseOps = {
         number: (closed.at(-1)?.number ?? 0) + 1,
         ...(rollbackTo !== undefined && { rollbackTo }),
         ...(overlap && { overlap }),
+        ...(request !== undefined && { request }),
       }
       const all = [...closed, next]
       const isKept = (each: Release, at: number): boolean => at >= all.length - releasesKept || isIndispensable(each, all)
@@ -77,7 +80,7 @@ export const releaseOps = {
       refuseOverQuota(tables, namespace, 'releaseBytes', { subject: `the history of stack ${given.stack}`, used, more })
       if (place === undefined) overtakeAll(draft, head)
     },
-    needOfPlace,
+    (op) => (op.request === undefined ? needOfPlace(op) : { what: 'the request id of a rollback', level: submissionLevel }),
   ),
   /** The deploy's own report. An overtaken deploy may still say how it ended, but may not write again. No quota refuses it. */
   'release.report': operation(
@@ -139,19 +142,20 @@ function resume(draft: Draft, deploy: OfStack & { readonly place: number }, id: 
   const outcome = newest.outcome === 'under-way' ? 'superseded' : newest.outcome
   writeReleases(draft, was, [
     ...was.slice(0, -1).filter((each) => each !== own),
-    { ...withoutOverlap(stoppedWriting(draft, newest)), outcome },
+    { ...asReplaced(stoppedWriting(draft, newest)), outcome },
     { ...own, number: newest.number + 1, outcome: 'under-way', reason: '' },
   ])
 }
 
-/** The newest release, what it restores, and what a rollback would restore. */
+/** A running release, the newest, what it restores, and what a rollback would restore. */
 function isIndispensable(release: Release, all: readonly Release[]): boolean {
   const newest = all.at(-1)
+  if (nextStep(release.run)) return true
   return release === newest || release.number === newest?.rollbackTo || release === lastSuccess(all.slice(0, -1))
 }
 
 /** At its quota a namespace loses its oldest releases. Returns the use before, and the growth with `comingBytes`. */
-function writeMakingRoom(
+export function writeMakingRoom(
   draft: Draft,
   of: Pick<Release, 'namespace' | 'stack'>,
   was: readonly Release[],
@@ -177,8 +181,9 @@ function writeMakingRoom(
   return { used, more: releaseBytesIn(tables, namespace) + comingBytes - used }
 }
 
-function withoutOverlap({ overlap: _, ...release }: Release): Release {
-  return release
+/** Drops what only the newest release needs: its overlap, and specs that were staged but never submitted. */
+function asReplaced({ overlap: _, staged, ...release }: Release): Release {
+  return { ...release, ...(staged && release.run && { staged }) }
 }
 
 function stoppedWriting(draft: Draft, release: Release): Release {

@@ -1,12 +1,17 @@
 /** What the histories of stacks hold. Pure. */
+
+import { encode } from '../../../../base/wire/codec.js'
 import type { ServiceSpec } from '../../../../model/spec/service.js'
+import { specsHeldBy } from '../../../../model/stacks/release.js'
+import type { FoundService } from '../../../../model/stacks/release-run.js'
+import { isUnderWay } from '../../../../model/tasks/rollout.js'
 import type { View } from '../../view.js'
 
 /** What a rollback of any stack may bring back, each spec once. The images and blobs that these specs name must be kept. */
 export function* releasedSpecs(view: View): Generator<{ readonly namespace: string | undefined; readonly spec: ServiceSpec }> {
   const seen = new Set<ServiceSpec>()
   for (const release of view.releases())
-    for (const { digest } of release.services) {
+    for (const { digest } of specsHeldBy(release)) {
       const spec = view.releasedSpec(release, digest)
       if (spec === undefined || seen.has(spec)) continue
       seen.add(spec)
@@ -21,9 +26,22 @@ export const entryBytes = 128
 export function releaseBytesIn(view: View, namespace: string): number {
   const specs = new Map<string, number>()
   let entries = 0
-  for (const { services, uses, changes, scaled, overlap } of view.releasesIn(namespace)) {
+  for (const release of view.releasesIn(namespace)) {
+    const { services, uses, changes, scaled, overlap, run } = release
+    if (run) entries += run.intent.services.length + run.steps.length
+    if (run?.failure) entries += Math.ceil(encode(run.failure).length / entryBytes)
     entries += 8 + services.length + uses.length + changes.length + scaled.length + (overlap?.leaving.length ?? 0)
-    for (const { digest, sizeBytes } of services) specs.set(digest, sizeBytes)
+    for (const { digest, sizeBytes } of specsHeldBy(release)) specs.set(digest, sizeBytes)
   }
   return [...specs.values()].reduce((sum, each) => sum + each, entries * entryBytes)
+}
+
+/** A service as the planner of releases needs it. */
+export function foundIn(view: View, name: string, namespace: string | undefined): FoundService | undefined {
+  const service = view.serviceByName(name, namespace)
+  if (service === undefined) return undefined
+  const { id, version, specVersion, spec, rollout, served: { waiting = [], yielded = [] } = {} } = service
+  const { ports = [], mode } = view.spec(id, specVersion) ?? {}
+  const standby = [...waiting.flatMap(({ address, from }) => (address === from ? address : [])), ...yielded]
+  return { id, version, specVersion, spec, ports, replicas: mode?.replicas ?? 0, isRolling: isUnderWay(rollout), standby }
 }

@@ -48,7 +48,13 @@ export function releasedSpecKey(of: OfStack, digest: string): string {
 
 export const releases = noun({
   kinds: {
-    release: kindOfRow({ code: 29, key: string, form: releaseForm, backup: { save: unchanged, restore: withRaisedVersion } }),
+    /** A restored cluster continues no release, because it has lost the fences that order them. */
+    release: kindOfRow({
+      code: 29,
+      key: string,
+      form: releaseForm,
+      backup: { save: unchanged, restore: ({ run: _run, ...release }, restoring) => withRaisedVersion(release, restoring) },
+    }),
     releasedSpec: kindOfRow({ code: 30, key: string, form: userSpec, backup: { save: unchanged, restore: withBuilderByName } }),
     /** Key: `prefixOf(stack)`. */
     stackFence: kindOfRow({

@@ -4,7 +4,7 @@ import { isSkeinError, messageOf } from '../../../base/errors.js'
 import { isPromotionError } from '../../../control/client/follow/canary-wait.js'
 import type { Workflow } from '../../../control/client/workflow.js'
 import { clipped } from '../../../model/event.js'
-import { claimMs, type ReleaseStage } from '../../../model/stacks/release.js'
+import { claimMs, type Release, type ReleaseStage } from '../../../model/stacks/release.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import { withFence } from '../../../protocol/contract/call-options.js'
 import type { Params } from '../../../protocol/contract/control.js'
@@ -32,12 +32,37 @@ export class OpenRelease {
     return new OpenRelease(flow, params, begun ?? undefined)
   }
 
+  /** The leader's handle on a submitted release. @param nowMs By the store's clock. */
+  static resume(flow: Workflow, record: Release, place: number, nowMs: number): OpenRelease {
+    const release = new OpenRelease(flow, { stack: record.stack, since: record.version, place }, record)
+    release.#stage = record.stage
+    release.#claimedAtMs -= nowMs - record.stageAtMs
+    return release
+  }
+
   constructor(flow: Workflow, attempt: Attempt, begun?: { readonly id: string; readonly number: number }) {
     this.number = begun?.number
     this.#flow = flow
     this.#attempt = attempt
     this.#ref = begun && { stack: attempt.stack, id: begun.id }
     this.#claimedAtMs = flow.clock.wallMs()
+  }
+
+  /** What a submission names. Undefined if no release was opened, or the deploy has no place in line. */
+  get ticket(): { readonly stack: string; readonly id: string; readonly place: number } | undefined {
+    const { place } = this.#attempt
+    return this.#ref === undefined || place === undefined ? undefined : { ...this.#ref, place }
+  }
+
+  /** From now on the leader reports on the release. */
+  handOver(): void {
+    this.#hasEnded = true
+  }
+
+  /** The leader has written everything. The client may add the outcome of its last wait. */
+  takeBack(): void {
+    this.#hasEnded = false
+    this.#stage = 'written'
   }
 
   /** The options for a write. @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if a later deploy or a removal has taken over */

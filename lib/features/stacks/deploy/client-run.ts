@@ -1,0 +1,49 @@
+/** Executes a release in the client: below feature level 7, and for a deploy that changes nothing and so opens no release. */
+
+import type { Workflow } from '../../../control/client/workflow.js'
+import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
+import { endsProven, nextStep, type ReleaseIntent, withFailure } from '../../../model/stacks/release-run.js'
+import type { StackEvent } from '../../../protocol/contract/stacks.js'
+import type { OpenRelease } from '../run/open-release.js'
+import { carryOutStep, failureOf } from '../run/steps.js'
+import { storedError } from '../run/stored-error.js'
+import type { DeployRecord } from './deploy-record.js'
+import type { PreparedDeploy } from './prepare.js'
+import { type ReportedRun, RunReport } from './run-report.js'
+import { sendFiles } from './stack-files.js'
+
+export async function runInClient(
+  flow: Workflow<StackEvent>,
+  { files, services }: PreparedDeploy,
+  { intent, release, record }: { readonly intent: ReleaseIntent; readonly release: OpenRelease; readonly record: DeployRecord },
+): Promise<void> {
+  const [planner, report, { outcomes }] = [new ReleasePlanner(intent), new RunReport(flow, record), record]
+  let run: ReportedRun = { intent, steps: planner.steps(), results: [] }
+  let cause: unknown
+  for (let step = nextStep(run); step !== undefined; step = nextStep(run)) {
+    const world = { flow: run.failure ? flow.forCleanup() : flow, planner, release, outcomes, run }
+    report.catchUp(run)
+    if (run.failure === undefined && (step.type === 'prove' || step.type === 'end'))
+      for (const service of services.unchanged) if (!outcomes.has(service.name)) outcomes.add(service)
+    try {
+      const name = step.type === 'write' ? step.name : undefined
+      // Another deploy of the same files may have ended their reservation meanwhile.
+      await sendFiles(
+        flow,
+        files.uploads.filter(({ service }) => service === name),
+      )
+      const service = await carryOutStep(world, step)
+      run = { ...run, results: [...run.results, service ? { service } : {}] }
+    } catch (error) {
+      const failure = failureOf(world, error)
+      cause ??= error
+      run = run.failure
+        ? { ...run, results: [...run.results, { error: storedError(error) }] }
+        : withFailure(run, failure, planner.restoringSteps(run, failure))
+    }
+  }
+  report.catchUp(run)
+  if (run.failure !== undefined) throw cause
+  if (!endsProven(run)) await release.rest('written')
+  await report.waitForEnd(run, !intent.isDetached)
+}

@@ -1,0 +1,64 @@
+/** `stacks.follow`: the progress and the result of a release that any client has started. */
+
+import { SkeinError } from '../../../base/errors.js'
+import type { ClientWorld } from '../../../control/client/calls.js'
+import { addressesOf } from '../../../control/client/waiting/addresses.js'
+import { Workflow } from '../../../control/client/workflow.js'
+import { submissionLevel } from '../../../model/stacks/release-run.js'
+import { invalidOption } from '../../../protocol/contract/call-options.js'
+import type { ReleaseReading } from '../../../protocol/contract/release-runs.js'
+import type { DeployResult, FollowReleaseOptions, StackEvent } from '../../../protocol/contract/stacks.js'
+import { releasesOver } from '../releases.js'
+import { DeployRecord } from './deploy-record.js'
+import { ReleaseFollower } from './follower.js'
+
+export async function followStack(world: ClientWorld, stack: string, o: FollowReleaseOptions | undefined): Promise<DeployResult> {
+  const flow = new Workflow<StackEvent>(world, 'stacks.follow', o, ['release'])
+  const { release } = o ?? {}
+  if (release !== undefined && !(Number.isSafeInteger(release) && release >= 0))
+    throw invalidOption('release', `${flow.name}: release: expected the number of a release`, release)
+  const { level = 1 } = await flow.cluster.clusterStatus(flow.call)
+  if (level >= submissionLevel) return await followRelease(flow, stack, release, { wait: true })
+  const words = `${flow.name} needs level ${submissionLevel}, and the cluster is at level ${level}; see skein level show`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' })
+}
+
+/** @param release An id or a number. Default: the newest. */
+export async function followRelease(
+  flow: Workflow<StackEvent>,
+  stack: string,
+  release: string | number | undefined,
+  { wait }: { readonly wait: boolean },
+): Promise<DeployResult> {
+  const first = await releasesOver(flow.calls).read({ stack, ...(release !== undefined && { release }) }, flow.call)
+  const record = new DeployRecord(
+    flow,
+    { name: stack, notHonoured: [], warnings: [] },
+    { number: first.number },
+    first.rollbackTo,
+  )
+  const follower = new ReleaseFollower(flow, record, { stack, id: first.id })
+  try {
+    const last = await follower.follow({ wait, showsProofs: first.isNewest })
+    for (const { kind, action, name } of last.changes) if (kind !== 'service' || !last.run) record.add(kind, action, name)
+    // The services say nothing about a release that another has replaced.
+    const isLive = last.isNewest && last.run !== undefined && first.outcome !== 'succeeded'
+    if (isLive) await follower.waitForEnd(last, wait)
+    else if (last.outcome !== 'succeeded') throw errorOfOutcome(stack, last)
+    for (const service of record.outcomes.services) record.addresses.set(service.name, await addressesOf(flow, service))
+    const result = record.result()
+    return isLive
+      ? result
+      : { ...result, converged: true, services: result.services.map((each) => ({ ...each, state: 'converged' })) }
+  } catch (error) {
+    flow.emit({ type: 'failed', error, result: record.result() })
+    throw error
+  }
+}
+
+function errorOfOutcome(stack: string, { number, outcome, reason }: ReleaseReading): SkeinError {
+  const words = `release ${number} of stack ${stack} ${outcome === 'failed' ? 'has' : 'was'} ${outcome}${reason && `: ${reason}`}`
+  return outcome === 'superseded'
+    ? new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, { expected: number, current: { id: stack, version: 0 } })
+    : new SkeinError('ERR_SKEIN_NOT_CONVERGED', words, { service: stack, running: 0, desired: 0 })
+}

@@ -1,0 +1,202 @@
+/** Follows a release that the leader executes. */
+
+import { abortable } from '../../../base/async/abort.js'
+import { isOneOf, SkeinError } from '../../../base/errors.js'
+import { pause } from '../../../base/pause.js'
+import { isDisconnect } from '../../../base/retry.js'
+import type { Workflow } from '../../../control/client/workflow.js'
+import { awaitedVersions, nextStep } from '../../../model/stacks/release-run.js'
+import { signalOf } from '../../../protocol/contract/call-options.js'
+import type { ReleaseReading } from '../../../protocol/contract/release-runs.js'
+import type { StackEvent } from '../../../protocol/contract/stacks.js'
+import type { Followed, Goal, Progress } from '../../../protocol/contract/watch.js'
+import { releasesOver } from '../releases.js'
+import { goalIn } from '../run/steps.js'
+import { revivedError } from '../run/stored-error.js'
+import type { DeployRecord } from './deploy-record.js'
+import { type ReportedRun, RunReport } from './run-report.js'
+
+/** A follower without a deadline gives up after this long without a leader. */
+const patienceMs = 60_000
+const retryMs = 250
+/** The leader enforces the same deadline, and its error says more. This is how long the follower waits for that error. */
+const verdictGraceMs = 500
+/** An aborted caller waits this long for the cancellation, unless a stopped service must start again. */
+const cancelWithinMs = 800
+
+export class ReleaseFollower {
+  readonly #flow: Workflow<StackEvent>
+  readonly #record: DeployRecord
+  readonly #report: RunReport
+  readonly #ref: { readonly stack: string; readonly id: string }
+  readonly #endMs: number
+  /** The spec version with which each service was added to the outcomes. */
+  readonly #added = new Map<string, number | undefined>()
+  #last: ReleaseReading | undefined
+
+  constructor(flow: Workflow<StackEvent>, record: DeployRecord, ref: { readonly stack: string; readonly id: string }) {
+    this.#flow = flow
+    this.#record = record
+    this.#report = new RunReport(flow, record)
+    this.#ref = ref
+    this.#endMs = flow.clock.now() + (flow.remainingMs ?? Infinity) + verdictGraceMs
+  }
+
+  /**
+   * Resolves when the leader has finished. Without `wait`, also at a wait that an inherited takeover or a moved volume has added.
+   * @throws {SkeinError} the error of the release; ERR_SKEIN_ABORTED, ERR_SKEIN_NOT_CONVERGED
+   */
+  async follow({
+    wait,
+    showsProofs = true,
+  }: {
+    readonly wait: boolean
+    readonly showsProofs?: boolean
+  }): Promise<ReleaseReading> {
+    const report = this.#report
+    for (let reading = await this.#read(); ; ) {
+      const { run } = reading
+      if (run === undefined && reading.outcome !== 'under-way') return this.#withServices(reading)
+      if (run !== undefined) {
+        const at = run.steps.findIndex(
+          ({ type }, index) => type === 'prove' && index >= report.count && index <= run.results.length,
+        )
+        const next = nextStep(run)
+        if (at >= 0 || next === undefined) this.#withServices(reading)
+        report.catchUp(run, at < 0 ? undefined : at)
+        if (!wait && !run.failure && (next?.type === 'prove' || next?.type === 'wait')) return this.#withServices(reading)
+        if (at >= 0) {
+          if (showsProofs) await this.#showProof(run, at)
+          reading = await this.#readPast(at)
+          report.catchUp(reading.run ?? run, at + 1)
+          continue
+        }
+        if (next === undefined && run.failure) throw revivedError(run.failure.error)
+        if (next === undefined) return reading
+      }
+      reading = await this.#read()
+    }
+  }
+
+  async waitForEnd({ run }: ReleaseReading, wait: boolean): Promise<void> {
+    if (run !== undefined && nextStep(run) === undefined) await this.#report.waitForEnd(run, wait)
+  }
+
+  /**
+   * Call this if the submitter stops following. It cancels the release after an abort, and waits until stopped services start again.
+   * Resolves with the release's own error, if there is one. Never rejects.
+   */
+  async abandon({ stopsServices }: { readonly stopsServices: boolean }): Promise<SkeinError | undefined> {
+    const { clock, calls, call } = this.#flow
+    const isOpen = (): boolean => this.#last?.run === undefined || nextStep(this.#last.run) !== undefined
+    const isAborted = call.signal?.aborted === true
+    // A lost connection cancels nothing.
+    const isDeliberate = isAborted || clock.now() >= this.#endMs
+    const deadlineMs = stopsServices ? 10_000 : cancelWithinMs
+    try {
+      if (!isOpen() || !isDeliberate) return undefined
+      this.#report.setRestoring(stopsServices)
+      if (isAborted) await releasesOver(calls).cancel(this.#ref, { deadlineMs })
+      do this.#last = await this.#readOnce({ deadlineMs })
+      while (stopsServices && this.#last.run && isOpen() && !this.#last.stale)
+      const { run } = this.#withServices(this.#last)
+      return run?.failure && revivedError(run.failure.error)
+    } catch {
+      this.#flow.note('rollout', `the cluster may still complete this release; see skein stack follow ${this.#ref.stack}`)
+      return undefined
+    } finally {
+      if (this.#last?.run) this.#report.catchUp(this.#last.run)
+      this.#report.setRestoring(false)
+    }
+  }
+
+  #withServices(reading: ReleaseReading): ReleaseReading {
+    const versions = reading.run && awaitedVersions(reading.run.intent, reading.run)
+    for (const service of reading.services) {
+      const version = versions?.get(service.name)?.specVersion
+      if (!this.#added.has(service.name) || this.#added.get(service.name) !== version) this.#record.outcomes.add(service)
+      this.#added.set(service.name, version)
+    }
+    return reading
+  }
+
+  async #showProof(run: ReportedRun, at: number): Promise<void> {
+    const versions = awaitedVersions(run.intent, run)
+    await this.#record.outcomes
+      .wait(
+        (service) => goalIn(versions, service),
+        (goals) => this.#verdicts(goals, at),
+      )
+      .catch((error: unknown) => {
+        // The error of the release is thrown once restoring has finished.
+        if (this.#last?.run?.failure === undefined || this.#flow.call.signal?.aborted) throw error
+      })
+  }
+
+  /** The progress comes from this client's own watch. The verdicts are the leader's, because only those have consequences. */
+  async *#verdicts(goals: readonly Goal[], at: number): AsyncGenerator<Followed> {
+    const { cluster, call } = this.#flow
+    const stop = new AbortController()
+    const decided = this.#readPast(at).finally(() => stop.abort())
+    decided.catch(() => undefined)
+    const seen = new Map<Goal, Progress>()
+    try {
+      for await (const { goal, progress } of cluster.follow(goals, { signal: stop.signal })) {
+        if (progress === undefined) continue
+        seen.set(goal, progress)
+        yield { goal, state: 'under way', progress }
+      }
+    } catch (error) {
+      if (!stop.signal.aborted) throw error
+    }
+    const { run, services } = await (call.signal ? abortable(decided, call.signal, this.#flow.name) : decided)
+    const failure = run?.failure?.at === at ? run.failure : undefined
+    for (const goal of goals) {
+      const service = [...services, ...this.#record.outcomes.services].find(({ id }) => 'service' in goal && id === goal.service)
+      const { name, running = 0, desired = 0 } = service ?? {}
+      const verdict = failure?.verdicts.find((each) => each.name === name)
+      const progress = seen.get(goal)
+      if (verdict?.error) yield { goal, state: 'failed', error: revivedError(verdict.error), progress }
+      else if (failure === undefined || verdict !== undefined)
+        yield {
+          goal,
+          state: 'reached',
+          progress: progress?.phase === 'converged' ? progress : { slots: [], ...progress, running, desired, phase: 'converged' },
+        }
+    }
+  }
+
+  async #readPast(at: number): Promise<ReleaseReading> {
+    let reading = this.#last
+    while (reading === undefined || (reading.run?.results.length ?? Infinity) <= at) reading = await this.#read()
+    return reading
+  }
+
+  /** Outlasts elections and a lost quorum. */
+  async #read(): Promise<ReleaseReading> {
+    const flow = this.#flow
+    const { clock, call } = flow
+    const endMs = Number.isFinite(this.#endMs) ? this.#endMs : clock.now() + patienceMs
+    for (; clock.now() < endMs; await pause(clock, retryMs, call.signal)) {
+      flow.throwIfAborted()
+      const answer = this.#readOnce({ ...signalOf(call), deadlineMs: Math.min(10_000, Math.max(retryMs, endMs - clock.now())) })
+      const reading = await (call.signal ? abortable(answer, call.signal, flow.name) : answer).catch((error: unknown) => {
+        const isOutage = isDisconnect(error) || isOneOf(error, ['ERR_SKEIN_NO_QUORUM', 'ERR_SKEIN_TIMEOUT'])
+        if (!isOutage || isOneOf(error, ['ERR_SKEIN_STOPPED']) || clock.now() + retryMs >= endMs) throw error
+      })
+      if (reading === undefined || reading.stale) continue
+      this.#last = reading
+      this.#record.release.number = reading.number
+      return reading
+    }
+    const { stack } = this.#ref
+    const words = `the release of stack ${stack} did not finish in time; see skein stack follow ${stack}`
+    throw new SkeinError('ERR_SKEIN_NOT_CONVERGED', words, { service: stack, running: 0, desired: 0 })
+  }
+
+  #readOnce(call: Workflow['call']): Promise<ReleaseReading> {
+    const { stack, id } = this.#ref
+    const from = this.#last === undefined ? 0 : (this.#last.run?.results.length ?? -1) + 1
+    return releasesOver(this.#flow.calls).read({ stack, release: id, from }, call)
+  }
+}

@@ -1,0 +1,85 @@
+/** Turns the finished steps of a release into the events and the result of a deploy, whoever has executed them. */
+
+import type { Workflow } from '../../../control/client/workflow.js'
+import {
+  awaitedVersions,
+  endsProven,
+  nextStep,
+  type Step,
+  type StepResult,
+  writtenBy,
+} from '../../../model/stacks/release-run.js'
+import type { ReleaseReading } from '../../../protocol/contract/release-runs.js'
+import type { StackEvent } from '../../../protocol/contract/stacks.js'
+import { goalIn } from '../run/steps.js'
+import type { DeployRecord } from './deploy-record.js'
+import { waitUntilEnded } from './remove.js'
+
+export type ReportedRun = NonNullable<ReleaseReading['run']>
+
+export class RunReport {
+  /** The number of steps that have been reported. */
+  count = 0
+  readonly #flow: Workflow<StackEvent>
+  readonly #record: DeployRecord
+  #isRestoring = false
+
+  constructor(flow: Workflow<StackEvent>, record: DeployRecord) {
+    this.#flow = flow
+    this.#record = record
+  }
+
+  /** Reports the finished steps before the index `end`. */
+  catchUp(run: ReportedRun, end = run.results.length): void {
+    const { steps, results, failure, intent } = run
+    for (const step of steps.slice(this.count, end)) {
+      if (this.count !== failure?.at) this.#report(run, step, results[this.count] ?? {})
+      else {
+        if (step.type !== 'prove') this.#flow.emit({ type: 'halted', result: this.#record.result() })
+        this.setRestoring(steps.some(({ phase, takeover }) => phase === 'restoring' && takeover !== undefined))
+      }
+      this.count++
+    }
+    if (steps[this.count]?.type === 'prove' || (failure === undefined && nextStep(run) === undefined))
+      this.#record.unchanged = intent.services.flatMap(({ name, action }) =>
+        action === 'keep' || action === 'retry' ? name : [],
+      )
+  }
+
+  setRestoring(isRestoring: boolean): void {
+    if (isRestoring !== this.#isRestoring) this.#flow.emit({ type: isRestoring ? 'restoring' : 'restored' })
+    this.#isRestoring = isRestoring
+  }
+
+  /** The last waits of a deploy. No step depends on them, so they are the client's alone. */
+  async waitForEnd(run: ReportedRun, wait: boolean): Promise<void> {
+    const versions = awaitedVersions(run.intent, run)
+    const hasWaited = run.steps.some(({ type }) => type === 'prove')
+    if ((wait || hasWaited) && !endsProven(run)) await this.#record.outcomes.wait((service) => goalIn(versions, service))
+    const removed = Array.from(writtenBy(run, 'remove'), ([name, { id }]) => ({ name, id }))
+    if (wait) this.#record.ended.push(...(await waitUntilEnded(this.#flow, removed)))
+  }
+
+  #report({ intent }: ReportedRun, step: Step, { service, error }: StepResult): void {
+    const record = this.#record
+    const note = (text: string): void => this.#flow.note('handover', text)
+    if ('text' in step) this.#flow.emit({ type: step.type, about: step.about, text: step.text })
+    if (step.type === 'end') this.setRestoring(false)
+    if (error !== undefined)
+      note(
+        `${step.type === 'return-routes' ? `${step.name} did not get its routes back` : `${step.takeover} stays stopped`}: ${error.message}`,
+      )
+    if (service === undefined || !('name' in step)) return
+    const { name, type, phase } = step
+    if (type === 'write')
+      record.add('service', intent.services.some((each) => each.name === name && each.found) ? 'update' : 'create', name)
+    else if (type === 'return-routes') note(`${name} has its routes again, until a deploy succeeds`)
+    else if (type === 'restart') {
+      record.takeBack('remove', name)
+      note(`${name} starts again`)
+    } else if (type === 'remove' && phase === 'restoring') {
+      record.takeBack('create', name)
+      note(`${name} is removed again`)
+    } else if (type === 'remove') record.add('service', 'remove', name)
+  }
+}

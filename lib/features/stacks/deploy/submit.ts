@@ -1,0 +1,83 @@
+/** Hands a release to the leader, and follows it. */
+
+import { isSkeinError } from '../../../base/errors.js'
+import { encode } from '../../../base/wire/codec.js'
+import type { Workflow } from '../../../control/client/workflow.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
+import type { ReleaseIntent } from '../../../model/stacks/release-run.js'
+import type { StackEvent } from '../../../protocol/contract/stacks.js'
+import { releasesOver } from '../releases.js'
+import type { OpenRelease } from '../run/open-release.js'
+import type { DeployRecord } from './deploy-record.js'
+import { ReleaseFollower } from './follower.js'
+
+/** A third of a command, which leaves space for the steps. */
+const batchBytesMax = 512 * 1024
+
+export async function runOnLeader(
+  flow: Workflow<StackEvent>,
+  { place, ...ref }: NonNullable<OpenRelease['ticket']>,
+  { intent, release, record }: { readonly intent: ReleaseIntent; readonly release: OpenRelease; readonly record: DeployRecord },
+): Promise<void> {
+  const [releases, planner, { isDetached }] = [
+    releasesOver(flow.calls),
+    new ReleasePlanner({ ...intent, sharesAddresses: true }),
+    intent,
+  ]
+  const services = intent.services.map(({ name, action, found }) => ({
+    name,
+    action,
+    ...(found && { seen: { id: found.id, version: found.version, specVersion: found.specVersion, isRolling: found.isRolling } }),
+  }))
+  const wait = !isDetached || planner.steps().some(({ type }) => type === 'prove')
+  await record.writing(async () => {
+    const [specs = [], ...more] = batchesOf([...planner.specs.values()])
+    for (const batch of more) await releases.stage({ ...ref, specs: batch }, await release.claim())
+    const { signal: _signal, ...call } = await release.claim()
+    const { remainingMs } = flow
+    flow.throwIfAborted()
+    // An abort must not leave it unknown whether there is a release to cancel.
+    await releases
+      .submit(
+        {
+          ...ref,
+          place,
+          specs,
+          services,
+          isDetached,
+          ...(wait && remainingMs !== undefined && { withinMs: Math.ceil(remainingMs) }),
+        },
+        call,
+      )
+      .catch((error: unknown) => {
+        if (isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN')) release.handOver()
+        throw error
+      })
+  })
+  release.handOver()
+  flow.emit({ type: 'submitted', stack: ref.stack, release: release.number ?? 0 })
+  const follower = new ReleaseFollower(flow, record, ref)
+  const reading = await follower.follow({ wait }).catch(async (error: unknown) => {
+    const own = await follower.abandon({ stopsServices: planner.takeovers.length > 0 })
+    throw flow.call.signal?.aborted ? error : (own ?? error)
+  })
+  release.takeBack()
+  await follower.waitForEnd(reading, !isDetached)
+}
+
+/** The first batch is sent with the submission, and is empty if the first spec alone is too large for that. */
+function batchesOf(specs: readonly ServiceSpec[]): readonly (readonly ServiceSpec[])[] {
+  const batches: ServiceSpec[][] = [[]]
+  let usedBytes = 0
+  for (const spec of specs) {
+    const { length } = encode(spec)
+    if (usedBytes + length > batchBytesMax) {
+      batches.push([])
+      usedBytes = 0
+    }
+    batches.at(-1)?.push(spec)
+    usedBytes += length
+  }
+  return batches
+}

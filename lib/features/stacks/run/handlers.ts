@@ -1,0 +1,144 @@
+/** The verbs by which clients submit, follow and cancel the releases that the leader executes. */
+
+import { deferred } from '../../../base/async/deferred.js'
+import { SkeinError } from '../../../base/errors.js'
+import { withoutUndefined } from '../../../base/filled.js'
+import { settlesWithin } from '../../../base/pause.js'
+import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
+import { checkChange } from '../../../control/manager/api/namespace-policy.js'
+import { presentService } from '../../../control/manager/api/present/present.js'
+import type { FeatureWorld } from '../../../control/manager/feature-list.js'
+import { refuseUnsent } from '../../../model/spec/checks/check-files.js'
+import { newServiceSpec } from '../../../model/spec/new-spec.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import type { Release } from '../../../model/stacks/release.js'
+import { refuseTakenAddresses } from '../../../model/stacks/release-conflicts.js'
+import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
+import { awaitedVersions, mapSpecs, nextStep, type ReleaseRun } from '../../../model/stacks/release-run.js'
+import { inNamespace } from '../../../model/tenants/namespace.js'
+import { refuseObjections } from '../../../model/tenants/wall.js'
+import type { releaseRunVerbs } from '../../../protocol/contract/release-runs.js'
+import { measured } from '../../../protocol/store/nouns/release/capture.js'
+import { displaced, refuseOvertaken } from '../../../protocol/store/nouns/release/fence-ops.js'
+import { verdictOn } from '../release-verdict.js'
+import { submittedIntent } from './submission.js'
+
+/** The longest time for which a read waits for the next step. */
+const pollMs = 2_000
+
+export function releaseRunHandlers({
+  store,
+  clock,
+  writer: { submit, once },
+}: FeatureWorld): Handlers<keyof typeof releaseRunVerbs> {
+  const view = () => store.view()
+  const stackIn = (stack: string, { namespace }: CallContext) => ({ stack, ...inNamespace(namespace) })
+  const checked = (specs: readonly ServiceSpec[], { namespace }: CallContext) =>
+    specs.map((given) => {
+      const spec = newServiceSpec(given, view().serviceByName(given.name, namespace)?.spec)
+      refuseUnsent(spec.task)
+      return spec
+    })
+  /** The client has checked this before its builds. The cluster may have changed since. */
+  const refuseImpossible = (planner: ReleasePlanner, stack: string, context: CallContext): void => {
+    const problems = checkChange(view(), context, { services: [...planner.specs.values()], removed: planner.pruned })
+    refuseObjections(context.namespace, `service ${problems[0]?.name}`, problems)
+    const existing = Array.from(view().servicesIn(context.namespace), ({ id, spec, specVersion }) => ({
+      spec,
+      ports: view().spec(id, specVersion)?.ports,
+    }))
+    refuseTakenAddresses(planner, stack, existing)
+  }
+  return {
+    'releases.announce': ({ stack, place }, context) =>
+      once(context, () => submit([{ op: 'deploy.announce', ...stackIn(stack, context), place }], context)),
+    'releases.stage': ({ stack, id, specs }, context) =>
+      once(context, () =>
+        submit([{ op: 'release.stage', ...stackIn(stack, context), id, specs: checked(specs, context) }], context),
+      ),
+    'releases.submit': (params, context) =>
+      once(context, () => {
+        const { stack, id, place, withinMs } = params
+        const ref = { ...stackIn(stack, context), id }
+        const release = view().releasesOf(ref).at(-1)
+        refuseOvertaken(view(), { ...ref, place })
+        if (release?.id !== id) throw displaced(view(), ref)
+        const specs = checked(params.specs, context)
+        const planner = new ReleasePlanner(submittedIntent(view(), release, { ...params, specs }))
+        refuseImpossible(planner, stack, context)
+        const { role: _role, ...submitter } = context.principal
+        const run: ReleaseRun = {
+          intent: mapSpecs(planner.intent, (spec) => measured(spec).digest),
+          takeovers: planner.takeovers.map((each) => ({ ...each, undo: measured(each.undo).digest })),
+          steps: planner.steps(),
+          results: [],
+          place,
+          submitter: withoutUndefined(submitter),
+          ...(withinMs !== undefined && { deadlineAtMs: store.time.peek() + withinMs }),
+        }
+        const ops = [
+          { op: 'release.stage', ...ref, specs },
+          { op: 'release.submit', ...ref, run },
+        ] as const
+        return submit(ops, { ...context, deploy: { stack, place, release: id } })
+      }),
+    'releases.cancel': ({ stack, id }, context) =>
+      once(context, () => submit([{ op: 'release.cancel', ...stackIn(stack, context), id }], context)),
+    'releases.read': async ({ stack, release: ref, from }, context) => {
+      const all = () => view().releasesOf(stackIn(stack, context))
+      const find = () => all().findLast(({ id, number }) => ref === undefined || ref === id || ref === number)
+      if (from !== undefined && !hasNews(find(), from)) {
+        const news = deferred()
+        const unsubscribe = store.onWrite(['release'], () => hasNews(find(), from) && news.resolve())
+        await settlesWithin(news.promise, clock, Math.min(pollMs, context.deadlineMs / 2)).finally(unsubscribe)
+      }
+      const release = find()
+      if (release === undefined) {
+        const words = `stack ${stack} has no release${typeof ref === 'number' ? ` ${ref}` : ' to follow'}; see skein stack history ${stack}`
+        throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'stack', ref: stack })
+      }
+      const { id, number, rollbackTo, run, changes } = release
+      const isNewest = release === all().at(-1)
+      const { outcome, reason } = isNewest ? verdictOn(view(), release, store.time.peek()) : release
+      const awaited = run ? [...awaitedVersions(run.intent, run).values()] : release.services
+      return {
+        id,
+        number,
+        isNewest,
+        outcome,
+        reason,
+        changes,
+        ...(rollbackTo !== undefined && { rollbackTo }),
+        ...(run && {
+          run: {
+            intent: mapSpecs(run.intent, () => null),
+            steps: run.steps,
+            results: run.results,
+            ...(run.failure && { failure: run.failure }),
+          },
+        }),
+        services: awaited.flatMap((each) => view().service(each.id) ?? []).map((each) => presentService(view(), each)),
+        stale: false,
+      }
+    },
+    'releases.recall': async ({ stack, request }, context) => {
+      const of = stackIn(stack, context)
+      const [fence, releases] = [view().stackFence(of), view().releasesOf(of)]
+      const { id, rollbackTo, run } = releases.findLast((each) => request !== undefined && each.request === request) ?? {}
+      const outcome = view().outcomeOf(context.requestId)
+      const isOvertaken = outcome?.ok && (releases.length > 0 || fence?.kind !== 'removal')
+      return {
+        isAnnounced: fence?.isAnnounced === true,
+        ...(outcome?.ok && { removal: isOvertaken ? 'overtaken' : 'begun' }),
+        ...(id !== undefined && rollbackTo !== undefined && { rollback: { id, to: rollbackTo, isSubmitted: run !== undefined } }),
+      }
+    },
+  }
+}
+
+/** A series of writes is reported at its end, because each response holds all services. */
+function hasNews(release: Release | undefined, from: number): boolean {
+  if (release?.run === undefined) return release?.outcome !== 'under-way'
+  const step = nextStep(release.run)
+  return step === undefined || (release.run.results.length >= from && (step.type === 'prove' || step.type === 'wait'))
+}

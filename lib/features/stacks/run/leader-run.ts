@@ -1,0 +1,248 @@
+/** Executes a submitted release on the leader. All its state is in the record, so the next leader continues at the same step. */
+
+import { assert } from '../../../base/assert.js'
+import { type ErrorCode, isOneOf, isSkeinError, SkeinError } from '../../../base/errors.js'
+import { callsOver } from '../../../control/client/calls.js'
+import { follow } from '../../../control/client/follow/follow.js'
+import { servicesOver } from '../../../control/client/services.js'
+import { ServiceOutcomes } from '../../../control/client/waiting/service-outcomes.js'
+import { Workflow } from '../../../control/client/workflow.js'
+import { idFrom } from '../../../control/manager/api/object-id.js'
+import type { FeatureWorld } from '../../../control/manager/feature-list.js'
+import { type KeeperLoop, keeper, type Round } from '../../../control/manager/keepers/keeper.js'
+import { OptionWarnings } from '../../../model/option-warnings.js'
+import type { Release } from '../../../model/stacks/release.js'
+import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
+import { endsProven, mapSpecs, nextStep, type ReleaseRun, type Step } from '../../../model/stacks/release-run.js'
+import { inNamespace } from '../../../model/tenants/namespace.js'
+import type { Call } from '../../../protocol/contract/call.js'
+import type { Cluster } from '../../../protocol/contract/cluster.js'
+import type { ControlCaller } from '../../../protocol/contract/control.js'
+import type { Principal } from '../../../protocol/contract/principal.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { refusalOfKey } from '../../../protocol/store/nouns/access-key/queries.js'
+import { servicesOfStack } from '../../../protocol/store/nouns/release/capture.js'
+import { displaced, overtakingOf } from '../../../protocol/store/nouns/release/fence-ops.js'
+import { OpenRelease } from './open-release.js'
+import { carryOutStep, failureOf, type StepWorld } from './steps.js'
+import { revivedError, storedError } from './stored-error.js'
+
+/** These say nothing about the release. This leader or the next tries the step again. */
+const transientCodes: readonly ErrorCode[] = [
+  'ERR_SKEIN_NOT_LEADER',
+  'ERR_SKEIN_NO_QUORUM',
+  'ERR_SKEIN_OUTCOME_UNKNOWN',
+  'ERR_SKEIN_TIMEOUT',
+  'ERR_SKEIN_STOPPED',
+  'ERR_SKEIN_BUSY',
+]
+const callWithinMs = 30_000
+
+export function releaseKeeper(world: FeatureWorld): KeeperLoop {
+  return keeper(world, {
+    name: 'releases',
+    subscribe: (wake) => [world.store.onWrite(['release'], () => wake())],
+    round(round) {
+      for (const release of round.view.releases())
+        if (nextStep(release.run)) round.spawn(release.id, () => new LeaderRun(world, round, release).complete())
+    },
+  })
+}
+
+class LeaderRun {
+  readonly #world: FeatureWorld
+  readonly #round: Round
+  readonly #ref: Pick<Release, 'namespace' | 'stack' | 'id'>
+  readonly #planner: ReleasePlanner
+
+  constructor(world: FeatureWorld, round: Round, { namespace, stack, id, run }: Release) {
+    assert(run !== undefined, 'the release was submitted')
+    this.#world = world
+    this.#round = round
+    this.#ref = { stack, id, ...inNamespace(namespace) }
+    this.#planner = new ReleasePlanner(
+      mapSpecs(run.intent, (digest) => {
+        const spec = world.store.view().releasedSpec(this.#ref, digest)
+        assert(spec !== undefined, 'a running release holds its specs')
+        return spec
+      }),
+    )
+  }
+
+  async complete(): Promise<void> {
+    while (!this.#round.signal.aborted) {
+      const release = this.#read()
+      const step = nextStep(release?.run)
+      if (release?.run === undefined || step === undefined) return
+      const op = await this.#attempt(release, release.run, step)
+      // A write has finished its step in its own command.
+      if (this.#read()?.run?.results.length === release.run.results.length) await this.#round.submit([op])
+    }
+  }
+
+  #read(): Release | undefined {
+    return this.#world.store
+      .view()
+      .releasesOf(this.#ref)
+      .find(({ id }) => id === this.#ref.id)
+  }
+
+  /** Resolves with the operation that records the step's result. */
+  async #attempt(record: Release, run: ReleaseRun, step: Step): Promise<Op> {
+    const { store } = this.#world
+    const done = { op: 'release.step', ...this.#ref, at: run.results.length } as const
+    const stop = new AbortController()
+    const isWait = step.type === 'prove' || step.type === 'wait'
+    const check = (): void => {
+      const obstacle = this.#round.signal.aborted ? this.#world.notLeader() : this.#obstacleTo(step)
+      if (obstacle !== undefined) stop.abort(obstacle)
+    }
+    const leftMs =
+      isWait && !run.failure && run.deadlineAtMs !== undefined
+        ? Math.max(1, Math.round(run.deadlineAtMs - store.time.peek()))
+        : undefined
+    const flow = this.#flowOf(run, step, { signal: stop.signal, deadlineMs: leftMs })
+    const release = OpenRelease.resume(flow, record, run.place, store.time.peek())
+    const world: StepWorld = { flow, run, release, planner: this.#planner, outcomes: new ServiceOutcomes(flow) }
+    // Only a wait is interrupted. The outcome of an interrupted write would be unknown.
+    const unsubscribe = isWait ? store.onWrite(['release', 'stackFence', 'accessKey'], check) : undefined
+    this.#round.signal.addEventListener('abort', check)
+    try {
+      check()
+      stop.signal.throwIfAborted()
+      if (step.type === 'end') await this.#end(release, run)
+      else if (step.type === 'scale') await this.#scale(step)
+      else if (step.type === 'serve') await this.#serve(record, run, step.name)
+      else await carryOutStep(world, step)
+      return done
+    } catch (cause) {
+      const errors = [cause, ...world.outcomes.entries().map(({ waited }) => waited?.error)]
+      const isTransient =
+        !stop.signal.aborted &&
+        errors.some((each) => isOneOf(each, transientCodes) || (release.isDisplacedBy(each) && this.#isBehindAnother()))
+      if (this.#round.signal.aborted || isTransient || step.type === 'end') throw cause
+      const error: unknown = stop.signal.reason ?? cause
+      if (run.failure !== undefined) return { ...done, error: storedError(error) }
+      const failure = failureOf(world, error)
+      return { op: 'release.fail', ...this.#ref, failure, restoring: this.#planner.restoringSteps(run, failure) }
+    } finally {
+      unsubscribe?.()
+      this.#round.signal.removeEventListener('abort', check)
+    }
+  }
+
+  /** Another deploy has opened a release. If it never writes, this release resumes. */
+  #isBehindAnother(): boolean {
+    return this.#world.store.view().releasesOf(this.#ref).at(-1)?.id !== this.#ref.id
+  }
+
+  /** After a cancellation or the deadline, updates are still written, but nothing is stopped, awaited or pruned. */
+  #obstacleTo({ type, phase }: Step): SkeinError | undefined {
+    const { store, clock } = this.#world
+    const [view, run, { stack }] = [store.view(), this.#read()?.run, this.#ref]
+    if (run === undefined) return displaced(view, this.#ref)
+    if (run.failure !== undefined || type === 'end') return undefined
+    const { key } = run.submitter
+    const refusal = overtakingOf(view, { ...this.#ref, place: run.place }) ?? (key && refusalOfKey(view, key.id, clock.wallMs()))
+    if (refusal !== undefined) return refusal
+    const isDestructive = type === 'stop' || type === 'remove'
+    if (run.isCancelled && (isDestructive || type === 'prove' || (type === 'wait' && phase !== 'applying')))
+      return new SkeinError('ERR_SKEIN_ABORTED', `the deploy of ${stack} was aborted by its caller`, { what: 'stacks.deploy' })
+    if (!isDestructive || store.time.peek() < (run.deadlineAtMs ?? Infinity)) return undefined
+    const words = `the deploy of ${stack} timed out, so nothing more is stopped or pruned; deploy again to continue`
+    return new SkeinError('ERR_SKEIN_NOT_CONVERGED', words, { service: stack, running: 0, desired: 0 })
+  }
+
+  async #end(release: OpenRelease, run: ReleaseRun): Promise<void> {
+    if (run.failure !== undefined) return await release.fail(revivedError(run.failure.error))
+    const view = this.#world.store.view()
+    if (overtakingOf(view, { ...this.#ref, place: run.place }) === undefined) {
+      const holders = servicesOfStack(view, this.#ref).filter(({ served }) => served?.held !== undefined)
+      await this.#round.submit(holders.map(({ id }) => ({ op: 'routes.release', id })))
+      // Only a release that writes can move to the stage in which the cluster judges it by its services.
+      if (!endsProven(run)) await release.claim()
+    }
+    await release.finish(endsProven(run))
+  }
+
+  async #serve({ by }: Release, { place }: ReleaseRun, name: string): Promise<void> {
+    const { id: _id, ...of } = this.#ref
+    const { id } = this.#world.store.view().serviceByName(name, of.namespace) ?? {}
+    if (id !== undefined)
+      await this.#round.submit([
+        { op: 'deploy.write', ...of, place, by },
+        { op: 'routes.switch', id },
+      ])
+  }
+
+  /** The successor starts with the replicas that the load needed, if its bounds and the quota allow them. */
+  async #scale({ name, like }: Extract<Step, { type: 'scale' }>): Promise<void> {
+    const service = this.#world.store.view().serviceByName(name, this.#ref.namespace)
+    if (service?.autoscaled === undefined) return
+    const {
+      id,
+      version,
+      spec,
+      autoscaled: { replicas: from },
+    } = service
+    const to = Math.min(this.#planner.found.get(like)?.replicas ?? 0, spec.autoscale?.max ?? 0)
+    if (to <= from) return
+    await this.#round
+      .submit([{ op: 'service.autoscaled', id, version, from, to, reason: `replaces ${like}` }])
+      .catch((error: unknown) => {
+        if (!isSkeinError(error, 'ERR_SKEIN_OVER_QUOTA')) throw error
+      })
+  }
+
+  #flowOf(run: ReleaseRun, step: Step, o: Call): Workflow {
+    const { clock, logger } = this.#world
+    const calls = callsOver(this.#callerOf(run, step), clock, new OptionWarnings(logger))
+    // An open stream of a replaced task must not delay a switch.
+    const ignoresDraining = step.type === 'prove' && run.steps[run.results.length + 1]?.type === 'serve'
+    // Steps use only these members. Staged specs name no files to upload.
+    const used: Pick<Cluster, 'follow' | 'clusterStatus'> & { readonly services: ReturnType<typeof servicesOver> } = {
+      services: servicesOver(calls, () => Promise.reject(new Error('a staged spec names a local file'))),
+      follow: (goals, limits) =>
+        follow(
+          calls.caller,
+          clock,
+          goals.map((goal) => ({ ...goal, ignoresDraining })),
+          limits,
+        ),
+      clusterStatus: (call) => calls.call('status', {}, call),
+    }
+    return new Workflow({ ...calls, logger, cluster: used as Cluster }, 'stacks.deploy', o)
+  }
+
+  /** Calls the ordinary handlers as the submitter, so that namespace policy, quotas and the audit trail apply to each step. */
+  #callerOf({ submitter, results, failure }: ReleaseRun, step: Step): ControlCaller {
+    const { store, clock } = this.#world
+    const [control, { namespace }, { key, ...named }] = [this.#world.control(), this.#ref, submitter]
+    const handover = (step.type === 'write' || step.type === 'restart') && { keeps: this.#planner.keptBy(step.name) }
+    // A key that is no longer valid permits only restoring.
+    const principalFor = (isChange: boolean): Principal =>
+      key && isChange && !(failure && refusalOfKey(store.view(), key.id, clock.wallMs()))
+        ? { ...named, role: 'key', key }
+        : { ...named, role: 'operator' }
+    return {
+      stream: (verb, params, signal) =>
+        control.carryOutStream(verb, params, signal, { namespace, principal: principalFor(false) }),
+      call: async (verb, params, given) => {
+        // Only the write of a step carries the fence.
+        const isChange = given.deploy !== undefined
+        const head = { ...given, namespace, deadlineMs: callWithinMs, principal: principalFor(isChange) }
+        const existing = 'name' in step ? store.view().serviceByName(step.name, namespace)?.id : undefined
+        const amend = (ops: readonly Op[], requestId: string): readonly Op[] => [
+          ...ops.map((op) => (handover && (op.op === 'service.create' || op.op === 'service.update') ? { ...op, handover } : op)),
+          { op: 'release.step', ...this.#ref, at: results.length, service: existing ?? idFrom(requestId) },
+        ]
+        try {
+          return await control.carryOut(verb, params, { ...head, ...(isChange && { amend }) })
+        } catch (error) {
+          if (isChange) await control.audit.failed(verb, params, head, error)
+          throw error
+        }
+      },
+    }
+  }
+}

@@ -1,0 +1,211 @@
+/** Carries out one step of a release through the control API. The leader and, below feature level 7, the client both use this. */
+
+import { isDeepStrictEqual } from 'node:util'
+import { isSkeinError, SkeinError } from '../../../base/errors.js'
+import { goalAfter, type ServiceGoal } from '../../../control/client/follow/goals.js'
+import { reachAll } from '../../../control/client/waiting/goals.js'
+import type { ServiceOutcomes } from '../../../control/client/waiting/service-outcomes.js'
+import type { Workflow } from '../../../control/client/workflow.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import type { ReleasePlanner } from '../../../model/stacks/release-planner.js'
+import {
+  awaitedVersions,
+  type FoundService,
+  type RunFailure,
+  type RunProgress,
+  type ServiceAction,
+  type Step,
+  type StepResult,
+  writtenBy,
+} from '../../../model/stacks/release-run.js'
+import { specOfStep } from '../../../model/stacks/step-specs.js'
+import { isUnderWay } from '../../../model/tasks/rollout.js'
+import { withRoutes } from '../../../model/traffic/handover.js'
+import { routeKey } from '../../../model/traffic/http-route.js'
+import type { Call } from '../../../protocol/contract/call.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import type { OpenRelease } from './open-release.js'
+import { isOutdated, isOvertaken } from './place.js'
+import { storedError } from './stored-error.js'
+
+export interface StepWorld {
+  /** For a restoring step, it has neither the signal nor the deadline of the deploy. */
+  readonly flow: Workflow
+  readonly planner: ReleasePlanner
+  readonly release: OpenRelease
+  readonly outcomes: ServiceOutcomes
+  readonly run: RunProgress
+}
+
+type ServiceStep = Step & ServiceAction
+
+/** The verdicts of one failure share this many bytes, because they must fit in a command. */
+const verdictBytesMax = 64_000
+
+/** Resolves with the service that the step has written or removed. `scale`, `serve` and `end` are left to the caller. */
+export async function carryOutStep(world: StepWorld, step: Step): Promise<StepResult['service']> {
+  const { flow, planner, run } = world
+  // A stopped service must not start while its successor may still run.
+  if (step.takeover !== undefined && run.results.some(({ error }, at) => error && run.steps[at]?.takeover === step.takeover))
+    return undefined
+  if ('name' in step) return await change(world, step)
+  if (step.type === 'prove') await prove(world, step)
+  if (step.type !== 'wait') return undefined
+  const written = writtenBy(run, 'write', 'remove')
+  const goals = step.names.map((name) => {
+    const { id = planner.found.get(name)?.id ?? name, specVersion } = written.get(name) ?? {}
+    const goal = {
+      type: step.until,
+      service: id,
+      ...(step.until === 'converged' && specVersion !== undefined && { specVersion }),
+    }
+    return { name, goal }
+  })
+  await reachAll(flow, goals)
+  return undefined
+}
+
+export function failureOf({ run, outcomes }: StepWorld, error: unknown): RunFailure {
+  const waited = outcomes.entries().flatMap((entry) => entry.waited ?? [])
+  const sizeMax = Math.min(16_000, Math.floor(verdictBytesMax / waited.filter((each) => each.error).length))
+  const verdicts = waited.map((each) => ({ name: each.name, ...(each.error && { error: storedError(each.error, sizeMax) }) }))
+  return { at: run.results.length, error: storedError(error), verdicts }
+}
+
+export function foundService({ id, version, specVersion, spec, ports = [], desired, rollout }: Service): FoundService {
+  return { id, version, specVersion, spec, ports, replicas: desired, isRolling: isUnderWay(rollout) }
+}
+
+/** Waits for the version that the release wrote, which may have been rolled back before the service was read. */
+export function goalIn(versions: ReadonlyMap<string, { readonly specVersion: number }>, service: Service): ServiceGoal {
+  return { ...goalAfter('deploy', service), specVersion: (versions.get(service.name) ?? service).specVersion }
+}
+
+async function prove(
+  { flow, planner, release, outcomes, run }: StepWorld,
+  { old: names, except }: Extract<Step, { type: 'prove' }>,
+): Promise<void> {
+  await release.rest('partial')
+  const versions = awaitedVersions(planner.intent, run)
+  const known = new Set(outcomes.services.map(({ id }) => id))
+  for (const [name, { id }] of versions)
+    if (!known.has(id) && !except.includes(name)) outcomes.add(await flow.cluster.services.get(id, flow.call))
+  const old = await Promise.all(
+    names.map(async (name) => ({ name, createdAt: (await read(flow, name))?.createdAt ?? new Date(0) })),
+  )
+  const olderThan = (service: Service) => old.filter(({ createdAt }) => createdAt < service.createdAt)
+  // A service that is newer than one that gives way may be its successor, and so must pass its whole monitor period.
+  await outcomes.wait((service) => ({
+    ...goalIn(versions, service),
+    ...(olderThan(service).length > 0 && { awaitsProof: true }),
+  }))
+  // A global service that suits no node converges without a task.
+  for (const service of outcomes.services) {
+    const { name, spec, desired, why = 'no node suits it' } = service
+    const older = olderThan(service).find((each) => planner.pruned.includes(each.name))
+    if (spec.mode !== 'global' || desired > 0 || older === undefined) continue
+    const words = `${name} runs nowhere, so nothing is pruned: ${why}; fix its placement, or run skein service rm ${older.name}`
+    throw new SkeinError('ERR_SKEIN_NOT_CONVERGED', words, { service: name, running: 0, desired })
+  }
+}
+
+async function change(world: StepWorld, step: ServiceStep): Promise<StepResult['service']> {
+  const { flow, planner, release, outcomes, run } = world
+  const { services } = flow.cluster
+  const { name, type } = step
+  if (type === 'write' && writtenBy(run, 'switch').has(name)) return undefined
+  if (type === 'promote') return await promote(world, step)
+  const current = await currentOf(world, step)
+  if (type === 'remove') {
+    if (current) await fenced(world, step, (call) => services.remove(current.id, call))
+    return current
+  }
+  if (type === 'switch' && ((await flow.cluster.clusterStatus(flow.call)).level ?? 1) < 5) return undefined
+  const spec =
+    type === 'return-routes' ? current && (await withLostRoutes(world, current.spec)) : specOfStep(planner, step, current)
+  if (spec === undefined) return undefined
+  try {
+    const written = await fenced(world, step, (call) =>
+      current
+        ? replace(flow, current, spec, { ...call, ...(type === 'switch' && { takeFrom: step.from }) })
+        : services.create(spec, call),
+    )
+    if (type === 'write' || type === 'switch' || type === 'retry') outcomes.add(written)
+    return written
+  } catch (error) {
+    // The switch would replace tasks. The following steps move the addresses in two writes instead.
+    if (type === 'switch' && isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'takeFrom') return undefined
+    // A later deploy with the same spec retries the service itself.
+    if (type === 'retry' && isOvertaken(error) && release.number === undefined) return undefined
+    throw error
+  }
+}
+
+/** The first write of a service is conditional on the version that the deploy compared with its files. */
+async function currentOf(
+  { flow, planner, run }: StepWorld,
+  { name, phase, type }: ServiceStep,
+): Promise<FoundService | undefined> {
+  const found = planner.found.get(name)
+  if ((phase === 'stopping' || phase === 'applying') && !writtenBy(run, 'yield', 'withdraw', 'stop').has(name)) return found
+  const id = type === 'remove' ? (found ?? writtenBy(run, 'write').get(name))?.id : name
+  // The creation failed because somebody else has created a service of this name.
+  if (id === undefined && run.failure?.error.code === 'ERR_SKEIN_ALREADY_EXISTS') return undefined
+  const service = await read(flow, id ?? name)
+  return service && { ...foundService(service), isRolling: phase === 'applying' && isUnderWay(service.rollout) }
+}
+
+function read(flow: Workflow, ref: string): Promise<Service | undefined> {
+  return flow.cluster.services.get(ref, flow.call).catch((error: unknown) => {
+    if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return undefined
+    throw error
+  })
+}
+
+/** The rollback of an earlier deploy's failed version must not reject the deploy that brings the fix. */
+async function replace(flow: Workflow, current: FoundService, spec: ServiceSpec, call: Call): Promise<Service> {
+  const { services } = flow.cluster
+  return await services.replace(current.id, spec, current.version, call).catch(async (error: unknown) => {
+    if (!isOutdated(error) || !current.isRolling) throw error
+    const { version, previous, rollout } = await services.get(current.id, flow.call)
+    const isRolledBack = rollout?.phase === 'rolling-back' || rollout?.phase === 'rolled-back'
+    if (!isRolledBack || !isDeepStrictEqual(previous, current.spec)) throw error
+    return await services.replace(current.id, spec, version, call)
+  })
+}
+
+async function promote(world: StepWorld, step: ServiceStep): Promise<undefined> {
+  const { flow, planner, outcomes } = world
+  const { id, specVersion, rollout } = await flow.cluster.services.get(step.name, flow.call)
+  const isOpen = rollout?.phase === 'updating' && (rollout.canary?.state ?? 'promoted') !== 'promoted'
+  if (isOpen && specVersion !== planner.found.get(step.name)?.specVersion)
+    outcomes.add(await fenced(world, step, (call) => flow.cluster.services.promoteRollout(id, call)))
+}
+
+/** Adds the routes that the service gave up and that nobody has, because their successor was rolled back or never written. */
+async function withLostRoutes({ flow, planner }: StepWorld, spec: ServiceSpec): Promise<ServiceSpec | undefined> {
+  const { items } = await flow.cluster.services.list({}, flow.call)
+  const held = new Set(items.flatMap((service) => service.spec.routes?.map(routeKey) ?? []))
+  const lost = planner.routesGivenBy(spec.name).filter((route) => !held.has(routeKey(route)))
+  if (lost.length === 0) return undefined
+  const wider = withRoutes(spec, lost)
+  if (wider !== undefined) return wider
+  const words = `no service has ${lost.map(routeKey).join(', ')} now; to go back, deploy the earlier files`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'routes', reason: 'changed' })
+}
+
+async function fenced<T>(
+  { flow, planner, release }: StepWorld,
+  step: ServiceStep,
+  write: (call: Call) => Promise<T>,
+): Promise<T> {
+  const takeover = planner.takeovers.find(({ name }) => name === step.name)
+  if (step.phase !== 'restoring')
+    return await write(await release.claim(flow.call, takeover && [step.name, ...takeover.successors]))
+  // Restoring claims the release only if it must, because the history would then show the undone state in place of the attempt.
+  return await write(release.fenced(flow.call)).catch(async (error: unknown) => {
+    // Other new services hold the quota, or another deploy has opened a release without writing.
+    if (!isSkeinError(error, 'ERR_SKEIN_OVER_QUOTA') && !isOutdated(error)) throw error
+    return await write(await release.claim(flow.call))
+  })
+}

@@ -1,0 +1,73 @@
+/** Turns a client's submission into the record that the leader executes. Pure. */
+
+import { SkeinError } from '../../../base/errors.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import type { Release } from '../../../model/stacks/release.js'
+import { type IntendedService, type ReleaseIntent, type Takeover, writtenBy } from '../../../model/stacks/release-run.js'
+import { isProven, lastGood } from '../../../model/tasks/rollout.js'
+import { isSetAside } from '../../../model/traffic/handover.js'
+import { invalidOption } from '../../../protocol/contract/call-options.js'
+import type { Params } from '../../../protocol/contract/control.js'
+import { displaced } from '../../../protocol/store/nouns/release/fence-ops.js'
+import { foundIn } from '../../../protocol/store/nouns/release/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+
+/**
+ * What restoring writes is read from the store and never taken from the caller, because it is written even after a revocation.
+ * @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if a service has changed since the client read it; ERR_SKEIN_INVALID_OPTION
+ */
+export function submittedIntent(view: View, release: Release, given: Params<'releases.submit'>): ReleaseIntent {
+  const staged = release.staged?.flatMap(({ digest }) => view.releasedSpec(release, digest) ?? []) ?? []
+  const specs = new Map<string, ServiceSpec>([...staged, ...given.specs].map((spec) => [spec.name, spec]))
+  const names = new Set(given.services.map(({ name }) => name))
+  if (names.size < given.services.length) throw invalidOption('services', 'services: expected each name once', undefined)
+  const services = given.services.flatMap(({ name, action, seen }): readonly IntendedService[] => {
+    const service = view.serviceByName(name, release.namespace)
+    const spec = action === 'write' ? specs.get(name) : undefined
+    // Staged specs are dropped when another deploy opens a release.
+    if (action === 'write' && spec === undefined) throw displaced(view, release)
+    if (action === 'prune' && service === undefined) return []
+    if (service !== undefined && seen === undefined)
+      throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', `service ${name} exists already`, { kind: 'service', name })
+    // The rollback of an earlier deploy's failed version must not reject the deploy that brings the fix.
+    const isRolledBack = seen?.isRolling && service?.rollout?.rollback !== undefined
+    if (service?.id !== seen?.id || (spec !== undefined && service?.version !== seen?.version && !isRolledBack)) {
+      const words = `service ${name} has changed since this deploy read it; deploy again`
+      const current = { id: service?.id ?? name, version: service?.version ?? 0 }
+      throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, { expected: seen?.version ?? 0, current })
+    }
+    const found = foundIn(view, name, release.namespace)
+    // The files equal the version that the client read, so that version must work.
+    const isOutdated = seen !== undefined && (action === 'keep' || action === 'retry') && service?.version !== seen.version
+    if (found && isOutdated) return [{ name, action: 'keep', found: { ...found, specVersion: seen.specVersion } }]
+    return [{ name, action, ...(spec && { spec }), ...(found && { found }) }]
+  })
+  const inherited = unfinishedTakeovers(view, release).filter(({ name }) =>
+    services.every((each) => each.name !== name || each.action === 'prune'),
+  )
+  const left = [...new Set(inherited.flatMap(({ name, successors }) => [name, ...successors]))]
+    .filter((name) => !names.has(name))
+    .flatMap((name) => foundIn(view, name, release.namespace) ?? [])
+    .map((found) => ({ name: found.spec.name, action: 'leave', found }) as const)
+  const isRollback = release.rollbackTo !== undefined
+  return { services: [...services, ...left], inherited, isDetached: given.isDetached, isRollback, sharesAddresses: true }
+}
+
+/** The services that the previous release has stopped, and that no working successor has replaced. */
+function unfinishedTakeovers(view: View, release: Release): readonly Takeover[] {
+  const { run } = view.releasesOf(release).findLast((each) => each.run !== undefined || each.outcome === 'succeeded') ?? {}
+  if (run === undefined) return []
+  const serviceOf = (name: string) => view.serviceByName(name, release.namespace)
+  const written = writtenBy(run, 'write')
+  const isCreated = (name: string) =>
+    written.get(name)?.id === serviceOf(name)?.id && run.intent.services.some((each) => each.name === name && !each.found)
+  return run.takeovers.flatMap((takeover) => {
+    const [stopped, undo] = [serviceOf(takeover.name), view.releasedSpec(release, takeover.undo)]
+    const isReplaceable = !run.takeovers.some(({ untried }) => untried.includes(takeover.name))
+    if (stopped === undefined || undo === undefined || !isSetAside(stopped.spec) || !isReplaceable) return []
+    const successors = takeover.successors.filter(serviceOf)
+    const untried = successors.filter((name) => takeover.untried.includes(name) || isCreated(name))
+    const hasWorked = untried.flatMap((name) => serviceOf(name) ?? []).some((each) => isProven(each) || lastGood(each.kept))
+    return hasWorked ? [] : { name: takeover.name, successors, untried, undo }
+  })
+}

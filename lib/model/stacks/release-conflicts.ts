@@ -1,0 +1,69 @@
+/** Compares the end state of a release with the other services of its namespace. Pure. */
+import { SkeinError } from '../../base/errors.js'
+import { isOneOff } from '../spec/one-off.js'
+import type { ServiceSpec } from '../spec/service.js'
+import { type Claims, claimsOf, contest } from '../traffic/handover.js'
+import { routeKey } from '../traffic/http-route.js'
+import { collide, formatClaim, type ResolvedPort } from '../traffic/port.js'
+import type { ReleasePlanner } from './release-planner.js'
+import { stackLabel } from './stack-label.js'
+
+interface Existing {
+  readonly spec: ServiceSpec
+  readonly ports?: readonly ResolvedPort[] | undefined
+}
+
+/** @throws {SkeinError} ERR_SKEIN_PORT_IN_USE if two services would have one route or port after the release */
+export function refuseTakenAddresses(planner: ReleasePlanner, stack: string, existing: readonly Existing[]): void {
+  const staying = existing.filter(
+    ({ spec: { name }, ports }) => ports && !planner.specs.has(name) && !planner.pruned.includes(name),
+  )
+  const earlier: Existing[] = []
+  for (const [name, spec] of planner.specs) {
+    if ((spec.ports ?? spec.routes) === undefined) continue
+    const wanted = planner.wanted(name)
+    for (const other of [...staying.filter((each) => mayContest(wanted, each)), ...earlier]) {
+      const holder = other.spec.name
+      const held = planner.specs.has(holder) ? planner.wanted(holder) : claimsOf(other.spec, other.ports)
+      if (!contest(wanted, held)) continue
+      const route = wanted.routes.find((each) => held.routes.includes(each))
+      const ports = [...wanted.published, ...wanted.bound].filter((a) =>
+        [...held.published, ...held.bound].some((b) => collide(a, b)),
+      )
+      const address = route ?? ports.slice(0, 1).map(formatClaim).join()
+      const isOrphan = other.spec.labels?.[stackLabel] === stack && !planner.intent.services.some((each) => each.name === holder)
+      const remedy = isOrphan
+        ? `to replace ${holder}, which the files no longer name, deploy with --prune (the option prune)`
+        : `choose another ${route ? 'host or path' : 'port'}, or remove it there`
+      const words = `service ${name}: ${route ? 'route' : 'port'} ${address} is taken by service ${holder}; ${remedy}; nothing was changed`
+      throw new SkeinError('ERR_SKEIN_PORT_IN_USE', words, { address, reason: route ? 'host-taken' : 'port-taken' })
+    }
+    earlier.push({ spec })
+  }
+}
+
+/** Saves resolving the spec of every service in the namespace. */
+function mayContest({ routes, published, bound }: Claims, { spec, ports = [] }: Existing): boolean {
+  if (spec.routes?.some((route) => routes.includes(routeKey(route)))) return true
+  return [...published, ...bound].some(({ port }) => ports.some((each) => each.published === port || each.target === port))
+}
+
+/** One warning for each volume that the stack defines and another stack mounts. An `external` volume has no stack label. */
+export function sharedVolumeWarnings(
+  stack: string,
+  specs: readonly ServiceSpec[],
+  existing: readonly Existing[],
+): readonly string[] {
+  const definedBy = (owner: string | undefined, { task }: ServiceSpec): readonly string[] =>
+    task.mounts?.flatMap((mount) => (mount.type === 'volume' && mount.labels?.[stackLabel] === owner && mount.source) || []) ?? []
+  // A template names another volume for each service.
+  const own = new Set(specs.flatMap((spec) => definedBy(stack, spec)).filter((name) => !name.includes('.Service.')))
+  return [...own].flatMap((volume) => {
+    const users = existing.flatMap(({ spec }) => {
+      const other = spec.labels?.[stackLabel] ?? stack
+      return other !== stack && !isOneOff(spec) && definedBy(other, spec).includes(volume) ? `${spec.name} of stack ${other}` : []
+    })
+    const remedy = 'remove its `name` to give each stack its own volume, or declare it `external` to share it on purpose'
+    return users.length === 0 ? [] : `volume ${volume} is also used by ${users.join(', ')}, so they share its data; ${remedy}`
+  })
+}

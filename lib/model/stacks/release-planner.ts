@@ -1,0 +1,438 @@
+/**
+ * Plans a release. An address moves to another service only once that service works, a volume's next owner starts only after the
+ * previous one has stopped, and nothing is pruned before all services work. Pure.
+ */
+
+import { resolveDependency } from '../spec/order.js'
+import type { ServiceSpec } from '../spec/service.js'
+import { type Claims, claimsOf, contest, excludes, givesGuard, isSetAside, routesWanted } from '../traffic/handover.js'
+import { formatClaim } from '../traffic/port.js'
+import { finderOf } from '../traffic/route-guards.js'
+import {
+  type Action,
+  type FoundService,
+  type IntendedService,
+  type ReleaseIntent,
+  type ReleasePhase,
+  type RunFailure,
+  type RunProgress,
+  type Step,
+  type Takeover,
+  writtenBy,
+} from './release-run.js'
+
+const noClaims: Claims = { routes: [], published: [], bound: [], volumes: [] }
+
+/** The services that hold an address which another service wants. */
+interface Roles {
+  /** Updated after the switch. */
+  readonly late: readonly string[]
+  /** Updated at once, because others depend on them or the deploy does not wait. */
+  readonly early: readonly string[]
+  /** Like `early`, but they keep a protected route until the switch. */
+  readonly lenders: readonly string[]
+  /** Pruned. */
+  readonly blockers: readonly string[]
+  readonly movesGuard: boolean
+}
+
+/** The steps before and after the services have proven themselves. */
+interface Handover {
+  readonly applying: readonly Action[]
+  readonly switching: readonly Action[]
+  /** The pruned services that `switching` removes. */
+  readonly removed: readonly string[]
+}
+
+export class ReleasePlanner {
+  readonly intent: ReleaseIntent
+  readonly takeovers: readonly Takeover[]
+  /** The final specs, by name. */
+  readonly specs = new Map<string, ServiceSpec>()
+  readonly found = new Map<string, FoundService>()
+  readonly pruned: readonly string[]
+  /** The services that may wait for an address. An unchanged service does so after an unfinished release. */
+  readonly #takers: readonly string[]
+  readonly #claims = new Map<object, Claims>()
+
+  constructor(intent: ReleaseIntent) {
+    this.intent = intent
+    for (const { name, spec, found } of intent.services) {
+      if (spec) this.specs.set(name, spec)
+      if (found) this.found.set(name, found)
+    }
+    this.pruned = intent.services.flatMap(({ name, action }) => (action === 'prune' ? name : []))
+    this.#takers = intent.services.flatMap(({ name, action }) =>
+      action === 'write' || (intent.sharesAddresses && (action === 'keep' || action === 'retry')) ? name : [],
+    )
+    this.takeovers = intent.services.flatMap((service) => this.#takeoverOf(service) ?? [])
+  }
+
+  /** What the service held when the release began. */
+  held(name: string): Claims {
+    const found = this.found.get(name)
+    return found ? this.#claimsOf(found, found) : noClaims
+  }
+
+  wanted(name: string): Claims {
+    const spec = this.specs.get(name)
+    return spec ? this.#claimsOf(spec, { spec }) : this.held(name)
+  }
+
+  wantedBesides(name: string): readonly Claims[] {
+    return this.#takers.flatMap((other) => (other === name ? [] : this.wanted(other)))
+  }
+
+  /** The steps of a release in which nothing fails. */
+  steps(): readonly Step[] {
+    const { isDetached, sharesAddresses } = this.intent
+    const roles = this.#roles()
+    const { early, late, lenders, blockers, movesGuard } = roles
+    const vacating = this.#vacateVolumes([...early, ...late, ...lenders, ...blockers])
+    const writes = this.intent.services.flatMap(({ name, action }): readonly Action[] => {
+      if (action === 'retry') return [{ type: 'retry', name }]
+      const isDue = action === 'write' && !late.includes(name) && !vacating.some((each) => 'name' in each && each.name === name)
+      return isDue ? this.#write(name) : []
+    })
+    const { applying, switching, removed } = sharesAddresses
+      ? this.#withServedAddresses(roles, writes)
+      : this.#withInterimSpecs(roles, writes)
+    const old = [...new Set([...this.pruned, ...late, ...lenders, ...this.takeovers.map(({ name }) => name)])]
+    const pruning = this.#remove([...new Set([...blockers, ...this.pruned])].filter((name) => !removed.includes(name)))
+    const provesAgain = pruning.length > 0 && switching.some(({ type }) => type === 'write')
+    return [
+      ...inPhase('stopping', [
+        ...noteIf(
+          isDetached && this.pruned.length > 0,
+          'prune waits until the services work, because only then is anything removed',
+          'prune',
+        ),
+        ...noteIf(isDetached && movesGuard, 'the deploy waits, because a guarded route moves to another service'),
+      ]),
+      ...this.takeovers.flatMap((takeover) => this.#stop(takeover)),
+      ...inPhase('applying', [...vacating, ...applying, ...(old.length > 0 ? [this.#prove(old)] : [])]),
+      ...inPhase('switching', [...switching, ...(provesAgain ? [this.#prove([])] : [])]),
+      ...inPhase('pruning', pruning),
+      { type: 'end', phase: 'done' },
+    ]
+  }
+
+  /** The addresses that the service must go on serving after its update, until their successors take them. */
+  keptBy(name: string): readonly string[] {
+    const held = addressesIn(this.held(name))
+    return held.length === 0
+      ? []
+      : this.wantedBesides(name)
+          .flatMap(addressesIn)
+          .filter((each) => held.includes(each))
+  }
+
+  /** The steps after a failure. They undo only unfinished takeovers: other updates continue, and nothing is pruned. */
+  restoringSteps(run: RunProgress, failure: RunFailure): readonly Step[] {
+    const end = { type: 'end', phase: 'done' } as const
+    if (run.steps.slice(0, failure.at).some(({ type }) => type === 'prove')) return [end]
+    const { early, late } = this.#roles()
+    const begun = new Set(run.steps.slice(0, failure.at + 1).map((step) => 'name' in step && step.takeover))
+    const stopped = this.takeovers.filter(
+      ({ name }) => begun.has(name) || this.intent.inherited.some((each) => each.name === name),
+    )
+    const kept = [...this.pruned, ...late].filter((name) => !stopped.some((each) => each.name === name))
+    const untried = this.takeovers.flatMap((each) => each.untried)
+    return [
+      ...inPhase(
+        'restoring',
+        noteIf(kept.length > 0, `${kept.join(', ')}: left as before, with all ports and routes, until a deploy succeeds`),
+      ),
+      ...stopped
+        .filter(({ name }) => !untried.includes(name))
+        .flatMap((takeover) => inPhase('restoring', this.#restore(takeover, run, failure), takeover.name)),
+      ...inPhase('restoring', this.intent.sharesAddresses ? [] : early.map((name) => ({ type: 'return-routes', name }))),
+      end,
+    ]
+  }
+
+  /** The routes that the service had, and that other services want. */
+  routesGivenBy(name: string) {
+    const found = this.found.get(name)
+    return found ? routesWanted(found.spec, this.wantedBesides(name)) : []
+  }
+
+  /** Resolving a spec validates it, which is slow. Most specs claim nothing. */
+  #claimsOf(key: object, { spec, ports }: Pick<FoundService, 'spec'> & Partial<FoundService>): Claims {
+    const claims = this.#claims.get(key) ?? ((spec.ports ?? spec.routes ?? spec.task.mounts) ? claimsOf(spec, ports) : noClaims)
+    this.#claims.set(key, claims)
+    return claims
+  }
+
+  /**
+   * The store keeps each address with its owner until a `serve` step. A lender goes on declaring its protected route, because the
+   * route would otherwise move as soon as its successor works, even if the release then fails.
+   */
+  #withServedAddresses({ late, lenders, blockers }: Roles, writes: readonly Action[]): Handover {
+    const serve = (name: string, owners: readonly string[]): readonly Action[] =>
+      owners.some((owner) => owner !== name && (contest(this.held(owner), this.wanted(name)) || this.#splits(owner, name)))
+        ? [{ type: 'serve', name }]
+        : []
+    const stopped = blockers.filter((name) => this.#isStopped(name))
+    const running = [...late, ...lenders, ...blockers.filter((name) => !stopped.includes(name))]
+    // A stopped owner serves nobody, so its successor need not prove itself first.
+    const serveEarly = (name: string) => (serve(name, running).length > 0 ? [] : serve(name, stopped))
+    return {
+      applying: [
+        ...this.#withdrawals(),
+        ...writes.flatMap((each) =>
+          each.type === 'write'
+            ? [lenders.includes(each.name) ? { ...each, lends: true as const } : each, ...serveEarly(each.name)]
+            : each,
+        ),
+      ],
+      switching: [
+        ...this.#takers.flatMap((name) => (late.includes(name) ? [] : serve(name, running))),
+        ...[...lenders, ...late].flatMap((name) => this.#write(name)),
+      ],
+      removed: [],
+    }
+  }
+
+  #withdrawals(): readonly Action[] {
+    const declares = (name: string, address: string): boolean => addressesIn(this.held(name)).includes(address)
+    const hasNewTaker = (address: string): boolean =>
+      this.#takers.some((name) => addressesIn(this.wanted(name)).includes(address) && !declares(name, address))
+    return [...this.found].flatMap(([name, { standby = [] }]) => {
+      const addresses = standby.filter(hasNewTaker)
+      return addresses.length === 0 ? [] : { type: 'withdraw', name, addresses }
+    })
+  }
+
+  /** The adapter for managers below level 7, which let only one service declare an address. */
+  #withInterimSpecs({ early, late, lenders, blockers }: Roles, writes: readonly Action[]): Handover {
+    const running = blockers.filter((name) => !this.#isStopped(name))
+    const from = [...running, ...late, ...lenders]
+    const first = writes.map((step): Action => {
+      if (step.type !== 'write') return step
+      const inTheWay = (names: readonly string[], part: Partial<Claims>) =>
+        names.filter((other) => other !== step.name && contest({ ...this.held(other), ...part }, this.wanted(step.name)))
+      const [routes, ports] = [inTheWay(from, { published: [], bound: [] }), inTheWay([...late, ...running], { routes: [] })]
+      return {
+        ...step,
+        ...(routes.length + ports.length > 0 && { awaits: { routes, ports } }),
+        ...(lenders.includes(step.name) && { lends: true }),
+      }
+    })
+    const interim = first.flatMap((each) => (each.type === 'write' && (each.awaits || each.lends) ? each.name : []))
+    const unfinished = [...this.specs.keys()].filter((name) => interim.includes(name) || late.includes(name))
+    // Addresses are given up in a write of their own, so that a rollback of the service does not ask for them back.
+    const yielding = (names: readonly string[], keepsRoutes: boolean) =>
+      names.map((name): Action => ({ type: 'yield', name, keepsRoutes }))
+    return {
+      applying: [...yielding(early, false), ...yielding(lenders, true), ...first],
+      switching: [
+        ...interim.flatMap((name): Action[] => (from.includes(name) ? [] : [{ type: 'switch', name, from }])),
+        ...this.#remove(blockers),
+        ...yielding([...late, ...lenders], false),
+        ...unfinished.flatMap((name) => this.#write(name)),
+      ],
+      removed: blockers,
+    }
+  }
+
+  /** A job that fails in a rollback must not keep the bad version. The client's last wait reports it. */
+  #prove(old: readonly string[]): Action {
+    const { isRollback, sharesAddresses } = this.intent
+    const isJob = (name: string): boolean => (this.specs.get(name) ?? this.found.get(name)?.spec)?.mode?.job !== undefined
+    return { type: 'prove', old, except: isRollback && sharesAddresses ? this.#takers.filter(isJob) : [] }
+  }
+
+  /** True if the taker adds a path that a wider route of the owner has served so far. */
+  #splits(owner: string, taker: string): boolean {
+    const routes = this.found.get(owner)?.spec.routes
+    if (routes === undefined || owner === taker) return false
+    const isNew = (key: string): boolean => ![...this.found.keys()].some((name) => this.held(name).routes.includes(key))
+    return this.wanted(taker).routes.some((key) => finderOf(routes)(key) !== undefined && isNew(key))
+  }
+
+  #roles(): Roles {
+    // The next version may lack the path that is split off. But the new service may need that version's pre-deploy command.
+    const isSplit = (name: string): boolean =>
+      this.intent.sharesAddresses &&
+      !this.specs.get(name)?.preDeploy &&
+      [...this.specs.keys()].some((taker) => this.#splits(name, taker))
+    const givers = [...this.specs.keys()].filter((name) => this.#isInTheWay(name) || isSplit(name))
+    const guarding = givers.filter((name) => {
+      const [found, spec] = [this.found.get(name), this.specs.get(name)]
+      return found && spec && givesGuard(found.spec, spec, this.wantedBesides(name))
+    })
+    const waits = !this.intent.isDetached || this.pruned.length > 0 || guarding.length > 0
+    const needed = new Set(
+      this.intent.services.flatMap(({ action, found, spec = found?.spec }) => (action === 'prune' ? [] : dependenciesOf(spec))),
+    )
+    const late = waits ? givers.filter((name) => !needed.has(name)) : []
+    const lenders = guarding.filter((name) => !late.includes(name))
+    const early = givers.filter((name) => !late.includes(name) && !lenders.includes(name))
+    return {
+      early,
+      late,
+      lenders,
+      blockers: this.pruned.filter((name) => this.#isInTheWay(name)),
+      movesGuard: guarding.length > 0,
+    }
+  }
+
+  #isInTheWay(name: string): boolean {
+    if (!this.found.get(name)?.ports.length) return false
+    return this.wantedBesides(name).some((wanted) => contest(this.held(name), wanted))
+  }
+
+  #isStopped(name: string): boolean {
+    return this.takeovers.some((each) => each.name === name)
+  }
+
+  /** A global service cannot be scaled to zero. It is removed, and created again if the release fails. */
+  #isRemovedFirst(name: string): boolean {
+    return this.#isStopped(name) && this.found.get(name)?.spec.mode === 'global'
+  }
+
+  #takeoverOf({ name, action, found }: IntendedService): Takeover | undefined {
+    const inherited = this.intent.inherited.find((each) => each.name === name)
+    if (found === undefined || (action !== 'prune' && inherited === undefined)) return undefined
+    const successors = [...new Set([...(inherited?.successors ?? []), ...this.#successorsOf(name, this.held(name))])]
+    return successors.length === 0 ? undefined : { name, untried: [], undo: found.spec, ...inherited, successors }
+  }
+
+  /** The changed services that cannot run beside these claims. A service that already shares the volume is not a successor. */
+  #successorsOf(owner: string, held: Claims): readonly string[] {
+    if (this.found.get(owner)?.spec.mode?.job !== undefined) return []
+    return [...this.specs].flatMap(([name, { mode }]) =>
+      name !== owner && mode?.job === undefined && excludes(held, this.wanted(name)) && !this.#ranBeside(held, name) ? name : [],
+    )
+  }
+
+  #ranBeside(held: Claims, name: string): boolean {
+    const found = this.found.get(name)
+    return found !== undefined && !isSetAside(found.spec) && excludes(held, this.held(name))
+  }
+
+  #stop({ name, successors }: Takeover): readonly Step[] {
+    const isRemoved = this.#isRemovedFirst(name)
+    const actions: readonly Action[] = [
+      note(`${name} is stopped first, because ${successors.join(', ')} needs its port or its volume`),
+      { type: isRemoved ? 'remove' : 'stop', name },
+      { type: 'wait', until: isRemoved ? 'removed' : 'converged', names: [name] },
+    ]
+    return inPhase('stopping', actions, name)
+  }
+
+  /** A service that stays, and passes a volume to another service, is updated first. That is impossible if it needs other changes. */
+  #vacateVolumes(givers: readonly string[]): readonly Action[] {
+    return [...this.specs].flatMap(([name, spec]): readonly Action[] => {
+      const volumes = this.held(name).volumes.filter((volume) => !this.wanted(name).volumes.includes(volume))
+      const successors = volumes.length === 0 ? [] : this.#successorsOf(name, { ...noClaims, volumes })
+      if (successors.length === 0) return []
+      const isEntangled =
+        dependenciesOf(spec).some((each) => this.specs.has(each)) ||
+        this.wanted(name).volumes.some((volume) => !this.held(name).volumes.includes(volume)) ||
+        givers.some((giver) => giver === name || contest(this.held(giver), this.wanted(name)))
+      if (!isEntangled) return [...this.#write(name), { type: 'wait', until: 'converged', names: [name] }]
+      const text = `${successors.join(', ')} may start while ${name} still writes to ${volumes.join(', ')}; to avoid that, remove the mount in a deploy of its own`
+      return [{ type: 'warning', about: 'volume', text }]
+    })
+  }
+
+  #write(name: string): readonly Action[] {
+    const write = { type: 'write', name } as const
+    const spec = this.specs.get(name)
+    // A rollback restores what has run before, and must not wait for a promotion.
+    if (this.found.has(name)) return this.intent.isRollback && spec?.update?.canary ? [write, { type: 'promote', name }] : [write]
+    const like = this.intent.sharesAddresses && spec?.autoscale && this.#predecessorOf(name)
+    return like ? [write, { type: 'scale', name, like }] : [write]
+  }
+
+  /** The pruned autoscaled service that has this service's address or volume, or else the only candidate. */
+  #predecessorOf(name: string): string | undefined {
+    const old = this.pruned.filter((each) => this.found.get(each)?.spec.autoscale !== undefined)
+    const added = [...this.specs.values()].filter((spec) => spec.autoscale !== undefined && !this.found.has(spec.name))
+    const rival = old.find((each) => [contest, excludes].some((test) => test(this.held(each), this.wanted(name))))
+    return rival ?? (old.length === 1 && added.length === 1 ? old[0] : undefined)
+  }
+
+  /** The last wave is not waited for, because no step needs it. */
+  #remove(names: readonly string[]): readonly Action[] {
+    const waves = removalWaves(
+      names.filter((name) => !this.#isRemovedFirst(name)).flatMap((name) => this.found.get(name) ?? []),
+    ).map((wave) => wave.map(({ spec }) => spec.name))
+    return waves.flatMap((wave): readonly Action[] => [
+      ...wave.map((name) => ({ type: 'remove', name }) as const),
+      ...(wave === waves.at(-1) ? [] : [{ type: 'wait', until: 'removed', names: wave } as const]),
+    ])
+  }
+
+  #restore({ name, successors, untried, undo }: Takeover, run: RunProgress, { at, verdicts }: RunFailure): readonly Action[] {
+    const written = writtenBy(run, 'write')
+    const writeOf = (each: string) =>
+      run.steps
+        .slice(0, at + 1)
+        .filter((step) => step.type === 'write')
+        .find((step) => step.name === each)
+    const verdictOn = (each: string) => verdicts.find((verdict) => verdict.name === each)
+    if (successors.some((each) => verdictOn(each) && !verdictOn(each)?.error && !writeOf(each)?.awaits))
+      return [note(`${name} stays stopped, because ${successors.join(', ')} has taken its place`)]
+    // Two writers would corrupt a volume, and only a rollback takes it from a service that has existed before.
+    const holder = successors
+      .filter((each) => this.found.has(each) && !untried.includes(each))
+      .find(
+        (each) =>
+          this.#ranBeside(this.held(name), each) ||
+          (written.has(each) && verdictOn(each)?.error?.code !== 'ERR_SKEIN_ROLLED_BACK'),
+      )
+    if (holder !== undefined)
+      return [
+        note(`${name} stays stopped, because ${holder} still has its port or its volume; to go back, deploy the earlier files`),
+      ]
+    // The failed write counts too, because it may succeed after its deadline.
+    const created = successors.filter((each) => untried.includes(each) || (!this.found.has(each) && writeOf(each)))
+    return [
+      ...created.map((each) => ({ type: 'remove', name: each }) as const),
+      ...(created.length > 0 ? [{ type: 'wait', until: 'removed', names: created } as const] : []),
+      // An earlier deploy may have left a successor of its own, which still has the volume.
+      isSetAside(undo)
+        ? note(`${name} stays stopped, as an earlier deploy left it; to go back, deploy the earlier files with --prune`)
+        : { type: 'restart', name },
+    ]
+  }
+}
+
+/** Each service is removed after the services that depend on it. */
+export function removalWaves<Each extends { readonly spec: ServiceSpec }>(
+  services: readonly Each[],
+): readonly (readonly Each[])[] {
+  const waves: (readonly Each[])[] = []
+  for (let left = services; left.length > 0; ) {
+    const needed = new Set(left.flatMap(({ spec }) => dependenciesOf(spec)))
+    const free = left.filter(({ spec }) => !needed.has(spec.name))
+    // Two concurrent writes can close a cycle, which has no order.
+    const wave = free.length > 0 ? free : left
+    waves.push(wave)
+    left = left.filter((service) => !wave.includes(service))
+  }
+  return waves
+}
+
+function addressesIn({ routes, published }: Claims): readonly string[] {
+  return [...routes, ...published.map(formatClaim)]
+}
+
+function dependenciesOf(spec: ServiceSpec | undefined): readonly string[] {
+  return spec?.dependsOn?.map((each) => resolveDependency(each).service) ?? []
+}
+
+function inPhase(phase: ReleasePhase, actions: readonly Action[], takeover?: string): readonly Step[] {
+  return actions.map((action) => ({ ...action, phase, ...(takeover !== undefined && { takeover }) }))
+}
+
+function note(text: string, about: 'prune' | 'handover' = 'handover'): Action {
+  return { type: 'note', about, text }
+}
+
+function noteIf(applies: boolean, ...words: Parameters<typeof note>): readonly Action[] {
+  return applies ? [note(...words)] : []
+}

@@ -1,0 +1,176 @@
+/** What a release must do, its steps, and how far it has come. From feature level 7 this is a part of the release's record. */
+import type { ServiceSpec } from '../spec/service.js'
+import type { KeyHolder } from '../tenants/access-key.js'
+import type { ResolvedPort } from '../traffic/port.js'
+
+export const submissionLevel = 7
+
+/** A service as the release found it. */
+export interface FoundService<Spec = ServiceSpec> {
+  readonly id: string
+  readonly version: number
+  readonly specVersion: number
+  readonly spec: Spec
+  /** Includes the free ports that the cluster chose. */
+  readonly ports: readonly ResolvedPort[]
+  readonly replicas: number
+  readonly isRolling: boolean
+  /** The addresses that it declares while another service serves them. Only the leader knows them. */
+  readonly standby?: readonly string[]
+}
+
+/** `retry` writes an unchanged spec again, which restarts a failed service. `leave` is neither in the files nor pruned. */
+export const serviceActions = ['write', 'keep', 'retry', 'prune', 'leave'] as const
+
+export interface IntendedService<Spec = ServiceSpec> {
+  readonly name: string
+  readonly action: (typeof serviceActions)[number]
+  /** The final spec. Only for `write`. */
+  readonly spec?: Spec
+  readonly found?: FoundService<Spec>
+}
+
+/** A service that stops before its successors start, because they need its volume or its node's port. */
+export interface Takeover<Spec = ServiceSpec> {
+  readonly name: string
+  readonly successors: readonly string[]
+  /** The successors that earlier releases have created, and that have never worked. */
+  readonly untried: readonly string[]
+  /** The spec that starts the service again. */
+  readonly undo: Spec
+}
+
+/** The planner's input. In the store, `Spec` is the digest of a staged spec. */
+export interface ReleaseIntent<Spec = ServiceSpec> {
+  /** In the order in which they are written. */
+  readonly services: readonly IntendedService<Spec>[]
+  /** The unfinished takeovers of a superseded release. */
+  readonly inherited: readonly Takeover<Spec>[]
+  readonly isDetached: boolean
+  readonly isRollback: boolean
+  /** The managers let an owner and its successor declare the same route or port. Otherwise the steps need interim specs. */
+  readonly sharesAddresses: boolean
+}
+
+export type ReleasePhase = 'stopping' | 'applying' | 'switching' | 'pruning' | 'restoring' | 'done'
+
+/** A step that changes one service. */
+export type ServiceAction = { readonly name: string } & (
+  | {
+      readonly type: 'write'
+      /** Below level 7: the services that still hold routes, and those that still hold ports, of this spec. */
+      readonly awaits?: { readonly routes: readonly string[]; readonly ports: readonly string[] }
+      /** The service keeps the routes that others will take. */
+      readonly lends?: true
+    }
+  /** Below level 7: writes the final spec, and takes its addresses from their holders in the same command. */
+  | { readonly type: 'switch'; readonly from: readonly string[] }
+  /** Below level 7: gives up the addresses that other services want. */
+  | { readonly type: 'yield'; readonly keepsRoutes: boolean }
+  /** Drops addresses that an unfinished handover has left in the spec, because at most two services may declare one. */
+  | { readonly type: 'withdraw'; readonly addresses: readonly string[] }
+  /** Gives the service the addresses that it declares and waits for. */
+  | { readonly type: 'serve' }
+  /** Copies the replica count of an autoscaled predecessor. */
+  | { readonly type: 'scale'; readonly like: string }
+  | { readonly type: 'stop' | 'remove' | 'retry' | 'promote' | 'restart' | 'return-routes' }
+)
+
+export type Action =
+  | ServiceAction
+  /** Waits until all services that are written or unchanged work. `old` are those that give way afterwards. */
+  | { readonly type: 'prove'; readonly old: readonly string[]; readonly except: readonly string[] }
+  | { readonly type: 'wait'; readonly until: 'converged' | 'removed'; readonly names: readonly string[] }
+  | { readonly type: 'note' | 'warning'; readonly about: 'prune' | 'handover' | 'volume'; readonly text: string }
+  | { readonly type: 'end' }
+
+export type Step = Action & {
+  readonly phase: ReleasePhase
+  /** The name of the stopped service whose takeover this step begins or undoes. */
+  readonly takeover?: string
+}
+
+export interface StoredError {
+  readonly code: string
+  readonly message: string
+  readonly detail: unknown
+}
+
+export interface StepResult {
+  /** The service that the step has written or removed. Absent if there was nothing to do. */
+  readonly service?: { readonly id: string; readonly specVersion: number }
+  /** Only a restoring step fails without ending the release. */
+  readonly error?: StoredError
+}
+
+export interface RunFailure {
+  /** The index of the step that failed. The restoring steps follow it. */
+  readonly at: number
+  readonly error: StoredError
+  /** The services for which a `prove` step has a verdict. */
+  readonly verdicts: readonly { readonly name: string; readonly error?: StoredError }[]
+}
+
+/** The steps are stored, so that a leader of another version continues the same plan. */
+export interface RunProgress {
+  readonly steps: readonly Step[]
+  /** One for each finished step. These are the numbered events that clients follow. */
+  readonly results: readonly StepResult[]
+  readonly failure?: RunFailure
+}
+
+export interface ReleaseRun extends RunProgress {
+  readonly intent: ReleaseIntent<string>
+  readonly takeovers: readonly Takeover<string>[]
+  readonly place: number
+  readonly submitter: { readonly name?: string; readonly node?: string; readonly from?: string; readonly key?: KeyHolder }
+  /** By the store's clock. */
+  readonly deadlineAtMs?: number
+  readonly isCancelled?: true
+}
+
+export function nextStep(run: RunProgress | undefined): Step | undefined {
+  return run?.steps[run.results.length]
+}
+
+/** Replaces the steps after the failed one. */
+export function withFailure<Run extends RunProgress>(run: Run, failure: RunFailure, restoring: readonly Step[]): Run {
+  return { ...run, failure, steps: [...run.steps.slice(0, failure.at + 1), ...restoring], results: [...run.results, {}] }
+}
+
+/** The last version that steps of these types have written, by the name of the service. */
+export function writtenBy({ steps, results }: RunProgress, ...types: readonly ServiceAction['type'][]) {
+  return new Map(
+    steps.flatMap((step, at) => {
+      const service = results[at]?.service
+      return service && 'name' in step && types.includes(step.type) ? [[step.name, service] as const] : []
+    }),
+  )
+}
+
+/** The versions that must work: those written so far, and those of the unchanged services. */
+export function awaitedVersions({ services }: ReleaseIntent<unknown>, run: RunProgress) {
+  const versions = writtenBy(run, 'write', 'switch')
+  const retried = writtenBy(run, 'retry')
+  for (const { name, action, found } of services)
+    if (found && (action === 'keep' || action === 'retry')) versions.set(name, retried.get(name) ?? found)
+  return versions
+}
+
+/** True if the services have been seen to work after the last write. */
+export function endsProven({ steps }: RunProgress): boolean {
+  const last = steps.findLast(({ type }) => type === 'prove' || type === 'write')
+  return last?.type === 'prove' && last.except.length === 0
+}
+
+export function mapSpecs<From, To>(intent: ReleaseIntent<From>, map: (spec: From) => To): ReleaseIntent<To> {
+  return {
+    ...intent,
+    services: intent.services.map(({ spec, found, ...rest }) => ({
+      ...rest,
+      ...(spec !== undefined && { spec: map(spec) }),
+      ...(found && { found: { ...found, spec: map(found.spec) } }),
+    })),
+    inherited: intent.inherited.map((each) => ({ ...each, undo: map(each.undo) })),
+  }
+}

@@ -1,0 +1,71 @@
+/** The verbs about releases that the leader executes. `cluster.stacks` is made of them. */
+
+import * as v from 'valibot'
+import type { Release } from '../../model/stacks/release.js'
+import { type ReleaseIntent, type RunProgress, serviceActions } from '../../model/stacks/release-run.js'
+import { returns, verb } from './define.js'
+import { count, shortText, spec } from './schemas.js'
+import type { Service } from './service-state.js'
+
+/** @internal A release as its followers see it. */
+export interface ReleaseReading extends Pick<Release, 'id' | 'number' | 'outcome' | 'reason' | 'changes' | 'rollbackTo'> {
+  readonly isNewest: boolean
+  /** Absent until the release is submitted, and for a release that its client executes. */
+  readonly run?: RunProgress & { readonly intent: ReleaseIntent<unknown> }
+  /** The present state of the services that are written or unchanged. */
+  readonly services: readonly Service[]
+  readonly stale: boolean
+}
+
+/** @internal What the cluster remembers of earlier calls about a stack. */
+export interface StackRecall {
+  /** A first deploy has begun, and has written nothing yet. */
+  readonly isAnnounced: boolean
+  /** A removal had the request id of this call. `overtaken`: the stack was deployed again since. */
+  readonly removal?: 'begun' | 'overtaken'
+  /** The release that was opened with `request`. */
+  readonly rollback?: { readonly id: string; readonly to: number; readonly isSubmitted: boolean }
+}
+
+const stack = shortText
+const deployers = { access: 'operators', keyRole: 'deployer', level: 7 } as const
+const write = { ...deployers, result: returns<null>(), effect: 'write', target: ['stack'] } as const
+const seen = v.strictObject({ id: shortText, version: count, specVersion: count, isRolling: v.boolean() })
+
+/** @internal */
+export const releaseRunVerbs = {
+  /** Makes a stack known before its first build, so that it can be removed meanwhile. */
+  'releases.announce': verb({ ...write, params: v.strictObject({ stack, place: count }), audit: 'refusals' }),
+  'releases.stage': verb({ ...write, params: v.strictObject({ stack, id: shortText, specs: v.array(spec) }), audit: 'refusals' }),
+  /** Overtakes earlier deploys. From here on the leader completes the release. Each of its steps is audited. */
+  'releases.submit': verb({
+    ...write,
+    params: v.strictObject({
+      stack,
+      id: shortText,
+      place: count,
+      /** The final specs that are not staged yet. */
+      specs: v.array(spec),
+      services: v.array(v.strictObject({ name: shortText, action: v.picklist(serviceActions), seen: v.optional(seen) })),
+      isDetached: v.boolean(),
+      withinMs: v.optional(count),
+    }),
+    audit: 'refusals',
+  }),
+  'releases.cancel': verb({ ...write, params: v.strictObject({ stack, id: shortText }) }),
+  /** `release` is an id or a number, by default the newest. With `from`, waits briefly until that many steps are finished. */
+  'releases.read': verb({
+    ...deployers,
+    params: v.strictObject({ stack, release: v.optional(v.union([shortText, count])), from: v.optional(count) }),
+    result: returns<ReleaseReading>(),
+    effect: 'read',
+    stale: 'marked',
+  }),
+  'releases.recall': verb({
+    ...deployers,
+    params: v.strictObject({ stack, request: v.optional(shortText) }),
+    result: returns<StackRecall>(),
+    effect: 'read',
+    stale: 'refused',
+  }),
+}

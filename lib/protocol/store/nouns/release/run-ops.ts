@@ -1,0 +1,117 @@
+/** The operations of a release that the leader executes. Pure. */
+
+import { SkeinError } from '../../../../base/errors.js'
+import { anything, array, natural, object, optional, type Reader, record, string } from '../../../../base/wire/decode.js'
+import type { ServiceSpec } from '../../../../model/spec/service.js'
+import type { Release } from '../../../../model/stacks/release.js'
+import { nextStep, type ReleaseRun, type Step, withFailure } from '../../../../model/stacks/release-run.js'
+import type { Draft } from '../../draft.js'
+import { operation } from '../../operation.js'
+import { refuseOverQuota } from '../namespace/quotas.js'
+import { userSpec } from '../service/forms.js'
+import { measured, writeReleases } from './capture.js'
+import { displaced } from './fence-ops.js'
+import { writeMakingRoom } from './ops.js'
+import { type OfStack, releasedSpecKey } from './rows.js'
+
+type Ref = OfStack & { readonly id: string }
+
+const ref = { stack: string, namespace: optional(string), id: string }
+const error = object({ code: string, message: string, detail: anything })
+/** The leader builds these values itself. None is taken from a caller. */
+const planned = <T>() => record(anything) as Reader<T>
+
+export const releaseRunOps = {
+  /** Stores final specs. A large release needs several commands. */
+  'release.stage': operation({ level: 7, fields: { ...ref, specs: array(userSpec.unpack) } }, (draft, op) =>
+    writeWithinQuota(draft, withStaged(draft, unsubmitted(draft, op), op.specs)),
+  ),
+  /** Hands the release to the leader, and keeps the specs that restoring may need. */
+  'release.submit': operation({ level: 7, fields: { ...ref, run: planned<ReleaseRun>() } }, (draft, { run, ...op }) => {
+    const { tables } = draft
+    const { services, inherited } = run.intent
+    const specOf = (digest: string, id = ''): ServiceSpec => {
+      const spec = tables.releasedSpec(op, digest) ?? tables.service(id)?.spec
+      if (spec === undefined || measured(spec).digest !== digest) throw displaced(tables, op)
+      return spec
+    }
+    const kept = [
+      ...services.flatMap(({ found }) => (found ? specOf(found.spec, found.id) : [])),
+      ...inherited.map(({ undo }) => specOf(undo)),
+    ]
+    writeWithinQuota(draft, { ...withStaged(draft, unsubmitted(draft, op), kept), run })
+  }),
+  /** Finishes a step. It follows the step's write in one command, so that no leader repeats or skips the step. */
+  'release.step': operation(
+    { level: 7, fields: { ...ref, at: natural, service: optional(string), error: optional(error) } },
+    (draft, { at, service: id, error, ...op }) => {
+      const release = atStep(draft, op, at)
+      const service = id !== undefined && { service: { id, specVersion: draft.tables.service(id)?.specVersion ?? 0 } }
+      const run = { ...release.run, results: [...release.run.results, { ...service, ...(error && { error }) }] }
+      // A later release may inherit a takeover.
+      const isKept = (digest: string) => nextStep(run) !== undefined || run.takeovers.some(({ undo }) => undo === digest)
+      replace(draft, { ...release, run, staged: release.staged?.filter(({ digest }) => isKept(digest)) ?? [] })
+    },
+  ),
+  'release.fail': operation(
+    {
+      level: 7,
+      fields: {
+        ...ref,
+        failure: object({ at: natural, error, verdicts: array(object({ name: string, error: optional(error) })) }),
+        restoring: array(planned<Step>()),
+      },
+    },
+    (draft, { failure, restoring, ...op }) => {
+      const release = atStep(draft, op, failure.at)
+      replace(draft, { ...release, run: withFailure(release.run, failure, restoring) })
+    },
+  ),
+  'release.cancel': operation({ level: 7, fields: ref }, (draft, op) => {
+    const release = find(draft, op)
+    if (release?.run && nextStep(release.run)) replace(draft, { ...release, run: { ...release.run, isCancelled: true } })
+  }),
+}
+
+function find({ tables }: Draft, ref: Ref): Release | undefined {
+  return tables.releasesOf(ref).find(({ id }) => id === ref.id)
+}
+
+function unsubmitted({ tables }: Draft, ref: Ref): Release {
+  const newest = tables.releasesOf(ref).at(-1)
+  if (newest?.id !== ref.id || newest.run !== undefined || newest.outcome !== 'under-way') throw displaced(tables, ref)
+  return newest
+}
+
+function atStep(draft: Draft, ref: Ref, at: number): Release & { readonly run: ReleaseRun } {
+  const release = find(draft, ref)
+  if (release?.run?.results.length === at) return { ...release, run: release.run }
+  const words = `the release of stack ${ref.stack} is no longer at step ${at}`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'step', reason: 'changed' })
+}
+
+function withStaged(draft: Draft, release: Release, specs: readonly ServiceSpec[]): Release {
+  const staged = new Map(release.staged?.map((each) => [each.digest, each]))
+  for (const spec of specs) {
+    const { digest, sizeBytes } = measured(spec)
+    staged.set(digest, { name: spec.name, digest, sizeBytes })
+    if (draft.tables.releasedSpec(release, digest) === undefined)
+      draft.write({ kind: 'releasedSpec', key: releasedSpecKey(release, digest), record: spec })
+  }
+  return { ...release, staged: [...staged.values()] }
+}
+
+function replace(draft: Draft, release: Release): void {
+  const was = draft.tables.releasesOf(release)
+  writeReleases(
+    draft,
+    was,
+    was.map((each) => (each.id === release.id ? release : each)),
+  )
+}
+
+function writeWithinQuota(draft: Draft, newest: Release): void {
+  const was = draft.tables.releasesOf(newest)
+  const growth = writeMakingRoom(draft, newest, was, was.with(-1, newest), 0)
+  refuseOverQuota(draft.tables, newest.namespace, 'releaseBytes', { subject: `the history of stack ${newest.stack}`, ...growth })
+}

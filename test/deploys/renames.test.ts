@@ -1,0 +1,44 @@
+import t from 'tap'
+import { onSite } from './site.js'
+
+const prune = { prune: true }
+const update = { monitor: '1s', 'x-skein-skip-port-check': true }
+const routed = (more = {}, deploy = {}) => ({
+  image: 'registry.test/web:v1',
+  'x-skein-routes': [{ host: 'shop.test', port: 80 }],
+  deploy: { update_config: update, restart_policy: { condition: 'none' }, ...deploy },
+  ...more,
+})
+const stackOf = (services: object, name = 'shop') => ({ name, text: JSON.stringify({ services }, null, 1) })
+
+t.test('a tenant at its quota and without ports renames a routed service', (t) =>
+  onSite(1, async (site) => {
+    await site.admin.namespaces.create({ name: 'shop', hosts: ['shop.test'], quota: { services: 2 } })
+    const { stacks } = site.admin.namespace('shop')
+    await stacks.deploy(stackOf({ web: routed() }))
+    await t.rejects(stacks.deploy(stackOf({ site: routed() })), { code: 'ERR_SKEIN_PORT_IN_USE', message: /--prune/ })
+    await t.rejects(stacks.deploy(stackOf({ web: routed() }, 'blog')), /taken by service shop_web.*nothing was changed/)
+    await t.rejects(stacks.deploy(stackOf({ bad: routed({ image: 'registry.test/web:bad' }) }), prune), {
+      code: 'ERR_SKEIN_TASKS_EXHAUSTED',
+    })
+    const next = stackOf({ site: routed({}, { update_config: { ...update, 'x-skein-canary': { percent: 20 } } }) })
+    const plan = await stacks.plan(next, prune)
+    const done = await stacks.deploy(next, prune)
+    t.strictSame(done.removed, ['shop_bad', 'shop_web'])
+    t.strictSame(
+      done.services.map(({ service }) => service.spec),
+      plan.services.map(({ spec }) => spec),
+    )
+  }),
+)
+
+t.test('a rename keeps the autoscaled count', (t) =>
+  onSite(1, async (site) => {
+    const { stacks, services } = site.admin
+    const scaled = (min: number) =>
+      routed({}, { restart_policy: {}, 'x-skein-autoscale': { min, max: 5, requests_per_second: 10 } })
+    await stacks.deploy(stackOf({ web: scaled(3) }))
+    await stacks.deploy(stackOf({ site: scaled(1) }), prune)
+    t.equal((await services.get('shop_site')).running, 3)
+  }),
+)

@@ -1,0 +1,76 @@
+import { ok } from 'node:assert'
+import t from 'tap'
+import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
+import type { ServiceSpec } from '../../../lib/model/spec/service.js'
+import { sharedVolumeWarnings } from '../../../lib/model/stacks/release-conflicts.js'
+import { ReleasePlanner } from '../../../lib/model/stacks/release-planner.js'
+import type { IntendedService, Step } from '../../../lib/model/stacks/release-run.js'
+import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
+
+type Files = Record<string, Partial<ServiceSpec>>
+
+const at = (...paths: string[]) => ({ routes: paths.map((path) => ({ host: 'shop.test', path })) })
+const mounting = (labels = {}) =>
+  ({ task: { image: 'db', mounts: [{ type: 'volume', source: 'data', target: '/data', labels }] } }) as const
+const data = mounting()
+const outline = (steps: readonly Step[]): string =>
+  steps.flatMap((step) => ('name' in step ? `${step.type} ${step.name}` : /note|end/.test(step.type) ? [] : step.type)).join(', ')
+
+function plannerOf(before: Files, after: Files, sharesAddresses: boolean): ReleasePlanner {
+  const services = Object.keys({ ...after, ...before }).map((name): IntendedService => {
+    const [was, spec] = [before[name], after[name]].map((each) => each && { name, task: { image: 'app' }, ...each })
+    const ports = (was && resolveServiceSpec(was).resolved.ports) ?? []
+    const found = was && { id: name, version: 1, specVersion: 1, spec: was, ports, replicas: 1, isRolling: false }
+    return { name, action: spec ? 'write' : 'prune', ...(spec && { spec }), ...(found && { found }) }
+  })
+  return new ReleasePlanner({ services, inherited: [], isDetached: false, isRollback: false, sharesAddresses })
+}
+
+/** Before, after, the leader's steps, and the adapter's if they differ. */
+const table: readonly (readonly [Files, Files, string, string?])[] = [
+  [{ a: at('/') }, { a: at('/') }, 'write a'],
+  [{ a: at('/') }, { b: at('/') }, 'write b, prove, serve b, remove a', 'write b, prove, switch b, remove a, write b'],
+  [{ a: at('/') }, { a: at('/'), b: at('/api') }, 'write b, prove, serve b, write a', 'write a, write b'],
+  [{ a: at('/') }, { a: {}, b: { ...at('/'), dependsOn: ['a'] } }, 'write a, write b', 'yield a, write a, write b'],
+  [{ a: data }, { b: data }, 'stop a, wait, write b, prove, remove a'],
+  [{ a: { ...data, mode: 'global' } }, { b: data }, 'remove a, wait, write b, prove'],
+  [{ a: data }, { b: data, a: {} }, 'write a, wait, write b'],
+  [{ a: {}, b: { dependsOn: ['a'] } }, {}, 'prove, remove b, wait, remove a'],
+]
+
+t.test('the steps of both executors', async (t) => {
+  for (const [before, after, leader, adapter = leader] of table)
+    t.strictSame(
+      [true, false].map((shares) => outline(plannerOf(before, after, shares).steps())),
+      [leader, adapter],
+    )
+})
+
+t.test(
+  'wherever a release fails, nothing is pruned, and a stopped service starts only after its successor has gone',
+  async () => {
+    for (const [before, after] of table) {
+      const planner = plannerOf(before, after, true)
+      const steps = planner.steps()
+      for (const failed of steps.keys()) {
+        const results = steps.slice(0, failed).map(() => ({ service: { id: '', specVersion: 1 } }))
+        const failure = { at: failed, error: { code: '', message: '', detail: {} }, verdicts: [] }
+        const [done, restoring] = [
+          outline(steps.slice(0, failed + 1)),
+          outline(planner.restoringSteps({ steps, results }, failure)),
+        ]
+        const isOpen = /^(stop|remove) a/.test(done) && !outline(steps.slice(0, failed)).includes('prove')
+        const expected = isOpen ? `${done.includes('write b') ? 'remove b, wait, ' : ''}restart a` : ''
+        ok(restoring === expected, `${done}: ${restoring}`)
+      }
+    }
+  },
+)
+
+t.test('a volume that two stacks define gets a warning, unless it is external', async (t) => {
+  const own = (stack: string) => ({ name: `${stack}_db`, labels: { [stackLabel]: stack }, ...mounting({ [stackLabel]: stack }) })
+  const existing = [{ spec: own('prod') }]
+  t.match(sharedVolumeWarnings('preview', [own('preview')], existing), [/volume data .* prod_db of stack prod/])
+  t.strictSame(sharedVolumeWarnings('preview', [{ ...own('preview'), ...data }], existing), [])
+  t.strictSame(sharedVolumeWarnings('prod', [own('prod')], existing), [])
+})

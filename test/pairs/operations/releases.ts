@@ -1,0 +1,75 @@
+/** A tenant at its quota and without ports renames both services of its stack, while the release is disturbed. */
+import { deferred } from '../../../lib/base/async/deferred.js'
+import { messageOf, SkeinError } from '../../../lib/base/errors.js'
+import { callerIn } from '../../../lib/control/client/namespaces.js'
+import type { ControlCaller } from '../../../lib/protocol/contract/control.js'
+import type { StackEvent } from '../../../lib/protocol/contract/stacks.js'
+import { clusterOver } from '../../support/cluster-over.js'
+import type { World } from '../world/world.js'
+import { faults } from './faults.js'
+import type { Meanwhile, Operation } from './operation.js'
+
+type Disturbance = 'none' | 'cancel' | 'revoke' | 'kill-client' | 'kill-leader'
+
+export const releases = {
+  rename: operationOf('none'),
+  'rename-cancelled': operationOf('cancel'),
+  'rename-revoked': operationOf('revoke'),
+  'rename-without-client': operationOf('kill-client'),
+  'rename-without-leader': operationOf('kill-leader'),
+} satisfies Record<string, Operation>
+
+function operationOf(disturbance: Disturbance): Operation {
+  return {
+    verbs: disturbance === 'cancel' ? ['releases.cancel'] : ['releases.submit'],
+    shape: 'start-first',
+    play: (world, meanwhile) => rename(world, disturbance, meanwhile),
+  }
+}
+
+function filesOf(team: string, edition: number) {
+  const common = { image: 'registry.test/side:v0-good', deploy: { update_config: { monitor: '2s' } } }
+  const web = { ...common, depends_on: [`api${edition}`], 'x-skein-routes': [{ host: `${team}.test`, port: 80 }] }
+  return { name: 'site', text: JSON.stringify({ services: { [`api${edition}`]: common, [`web${edition}`]: web } }, null, 1) }
+}
+
+async function rename(world: World, disturbance: Disturbance, meanwhile: Meanwhile): Promise<void> {
+  const { operator, cluster, time, ledger } = world
+  const team = `tenant${world.serial()}`
+  const { stacks, services } = cluster.namespace(team)
+  await operator.insist(() =>
+    cluster.namespaces.create({ name: team, hosts: [`${team}.test`], quota: { services: 2 } }, { requestId: team }),
+  )
+  await operator.insist(() => stacks.deploy(filesOf(team, 1)))
+  const key = { name: team, role: 'deployer', namespace: team } as const
+  const { id } = await operator.insist(() => cluster.access.create(key, { requestId: `${team}-key` }))
+  const [inner, submitted, stop] = [callerIn(team, world.terminal.caller), deferred<boolean>(), new AbortController()]
+  const call: ControlCaller['call'] = async (verb, params, head) => {
+    if (verb === 'releases.read' && disturbance === 'kill-client') await deferred().promise
+    if (verb !== 'releases.submit') return await inner.call(verb, params, head)
+    // Simulated links carry no identity.
+    const control = world.leader?.peer?.manager.control
+    if (control === undefined) throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'no leader', { leader: undefined })
+    const principal = { role: 'key', name: team, key: { ...key, id } } as const
+    return await control.call(verb, params, { ...head, requestId: `${team}-submit`, principal })
+  }
+  const onProgress = ({ type }: StackEvent) => void (type === 'submitted' && submitted.resolve(true))
+  world.tell(`$ stack deploy --prune in ${team}, disturbance: ${disturbance}`)
+  void clusterOver({ ...inner, call }, time.clock)
+    .stacks.deploy(filesOf(team, 2), { prune: true, signal: stop.signal, onProgress })
+    .catch((error: unknown) => world.tell(`  ${team}: ${messageOf(error)}`))
+    .finally(() => submitted.resolve(false))
+  const isSubmitted = await submitted.promise
+  const hadFault = ledger.faults > 0
+  if (disturbance === 'cancel') stop.abort()
+  if (disturbance === 'revoke') await operator.insist(() => cluster.access.revoke(id, { requestId: `${team}-revoke` }))
+  await (disturbance === 'kill-leader' ? faults['crash-leader'].play(world, meanwhile) : meanwhile())
+  const outcome = async () => (await operator.insist(() => stacks.history('site'))).items[0]?.outcome
+  await world.within(120_000, async () => (await outcome()) !== 'under-way')
+  const left = (await operator.insist(() => services.list())).items.map(({ name }) => name).join()
+  const [isRenamed, isKept] = [left === 'site_api2,site_web2', /api1.*web1/.test(left)]
+  const isStopped = disturbance === 'cancel' || disturbance === 'revoke'
+  // A fault may delay the submission or the disturbance, but must not leave half a stack.
+  const isRight = hadFault ? isRenamed || isKept : isSubmitted && (isStopped ? isKept : isRenamed)
+  if (!isRight) world.judge.finds({ promise: 'settling', text: `a rename is ${await outcome()}, and leaves ${left}` })
+}
