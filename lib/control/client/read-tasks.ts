@@ -11,6 +11,8 @@ type Filter = Omit<Params<'tasks.list'>, 'after'>
 export interface TaskReading extends List<Task> {
   /** The manager's wall clock at the last page, if the manager sent it. */
   readonly atMs: number | undefined
+  /** By node, as far as the manager has sent it. See `TaskPage`. */
+  readonly reportedUntilMs?: ReadonlyMap<string, number>
 }
 
 /**
@@ -27,13 +29,16 @@ export async function readTasks(
   const pages: (readonly Task[])[] = []
   let version: number | undefined
   let isStale = false
+  const reportedUntilMs = new Map<string, number>()
   for (let after = ''; ; ) {
     const page = await pageAfter(caller, filter, after, head())
-    if (page === undefined) return { ...(await caller.call('tasks.list', unpaged, head())), atMs: undefined }
+    if (page === undefined) return { ...(await caller.call('tasks.list', unpaged, head())), atMs: undefined, reportedUntilMs }
     pages.push(page.items)
+    // A later page's time says nothing about the tasks of an earlier page.
+    for (const [node, atMs] of page.reportedUntilMs ?? []) if (!reportedUntilMs.has(node)) reportedUntilMs.set(node, atMs)
     version ??= page.version
     isStale ||= page.stale
-    if (page.next === undefined) return { items: pages.flat(), version, stale: isStale, atMs: page.atMs }
+    if (page.next === undefined) return { items: pages.flat(), version, stale: isStale, atMs: page.atMs, reportedUntilMs }
     after = page.next
   }
 }

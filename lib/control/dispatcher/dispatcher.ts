@@ -65,6 +65,16 @@ export class Dispatcher implements SessionApi {
     return this.#term?.isUnheard(node) ?? true
   }
 
+  /** The leader time up to which the failures of the node's tasks are in the tables; 0 while this manager does not lead. */
+  reportedUntilMs(node: string): number {
+    return this.#term?.watermarks.untilMs(node) ?? 0
+  }
+
+  /** Times the node's heartbeats so that `reportedUntilMs` passes `atMs` as soon as it can. */
+  requestReport(node: string, atMs: number): void {
+    this.#term?.watermarks.request(node, atMs)
+  }
+
   /** Reports that a link to the node ended or could not be opened. The node may then be marked down sooner. */
   linkDown(node: string, evidence: Evidence): void {
     this.#term?.linkDown(node, evidence)

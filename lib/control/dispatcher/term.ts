@@ -37,6 +37,7 @@ import { beatPeriodMs, type HeartbeatSettings } from './heartbeat.js'
 import { LeaderConfirmation } from './leader-confirmation.js'
 import { type Membership, NodeWatch } from './node-watch.js'
 import { RegistrationLimit, type RegistrationLimitOptions } from './registration-limit.js'
+import { ReportWatermarks } from './report-watermarks.js'
 import { followRows } from './row-follower.js'
 import { Sessions } from './sessions.js'
 import { StatusBatch } from './status-batch.js'
@@ -61,6 +62,10 @@ export interface DispatcherWorld {
   readonly openSecret?: OpenSecret | undefined
   /** Task states that workers gossip. If omitted, states arrive only through sessions. */
   readonly rows?: Rows<TaskRow> | undefined
+  /** The leader's time. Default: the wall clock. */
+  readonly time?: { now(): number } | undefined
+  /** Called when a node has reported up to a time that a planner has requested. */
+  readonly onReported?: (() => void) | undefined
   /** The source of `CatalogTask.ports`. */
   readonly watchEndpoints?: Endpoints['watch'] | undefined
 }
@@ -85,6 +90,7 @@ const routesMs = 25
 const workerStates: ReadonlySet<TaskState> = new Set(reportedStates)
 
 export class Term {
+  readonly watermarks: ReportWatermarks
   readonly #world: DispatcherWorld
   readonly #sessions: Sessions
   readonly #admission: RegistrationLimit
@@ -112,6 +118,7 @@ export class Term {
 
   constructor(world: DispatcherWorld) {
     this.#world = world
+    this.watermarks = new ReportWatermarks(this.#leaderMs(), () => world.onReported?.())
     this.#sessions = new Sessions(world.random)
     this.#admission = new RegistrationLimit(world.random, world.admission)
     this.#awake = new AwakeTime(world.clock)
@@ -211,7 +218,9 @@ export class Term {
       this.#sessions.withdraw(node, session, clock.now())
       throw error
     }
-    return { session, heartbeatMs: beatPeriodMs(this.#world.settings(), this.#world.random), managers: this.#world.managers() }
+    const heartbeatMs = beatPeriodMs(this.#world.settings(), this.#world.random)
+    this.watermarks.registered(node, this.#leaderMs(), heartbeatMs)
+    return { session, heartbeatMs, managers: this.#world.managers() }
   }
 
   /** Older managers would drop a newer field, and their tables would diverge. */
@@ -249,7 +258,7 @@ export class Term {
   beat(node: string, session: string, agoMs = 0): BeatAnswer {
     this.#signOfLife(node, session, agoMs)
     this.#contacts.answer(node)
-    const heartbeatMs = beatPeriodMs(this.#world.settings(), this.#world.random)
+    const heartbeatMs = this.watermarks.beat(node, this.#leaderMs(), beatPeriodMs(this.#world.settings(), this.#world.random))
     const ledAgoMs = this.#confirmation?.agoMs()
     return { heartbeatMs, ...(ledAgoMs !== undefined && { ledAgoMs }) }
   }
@@ -292,7 +301,14 @@ export class Term {
     // A node that has left may still report how its tasks ended. Such a report is not a sign of life.
     if (!this.#sessions.hasLeft(node, session)) this.#signOfLife(node, session)
     const { updates, forget } = this.#updatesOf(node, reports)
-    await this.#tasks.add(updates)
+    const settle = this.watermarks.reporting(node)
+    try {
+      await this.#tasks.add(updates)
+    } catch (error) {
+      settle('failed')
+      throw error
+    }
+    settle('recorded')
     return { forget }
   }
 
@@ -410,10 +426,15 @@ export class Term {
   #nodeChanged(change: Extract<Change, { kind: 'node' }>): void {
     if (change.type === 'removed') {
       this.#sessions.forget(change.was.id)
+      this.watermarks.forget(change.was.id)
     } else if (change.was === undefined) {
       this.#sessions.expect(change.object.id, this.#world.clock.now())
       this.#watch.soon()
     }
+  }
+
+  #leaderMs(): number {
+    return this.#world.time?.now() ?? this.#world.clock.wallMs()
   }
 
   #wake(node: string): void {

@@ -41,7 +41,7 @@ export class LeaderTerm {
   constructor(world: TermWorld, term: number) {
     const { options, join, confirm } = world
     this.#world = world
-    this.dispatcher = dispatcherOf(world)
+    this.dispatcher = dispatcherOf(world, () => this.#replan?.())
     this.reconciler = this.#newReconciler()
     const shared: Term = { confirm, reconciler: this.reconciler, replan: () => this.#replan?.() }
     const voters = new VoterKeeper({ ...world, votersWanted: options.votersWanted })
@@ -92,6 +92,7 @@ export class LeaderTerm {
       clock,
       silence: Object.assign((node: string) => this.dispatcher.silentMs(node), {
         isUnheard: (node: string) => this.dispatcher.isUnheard(node),
+        reports: this.dispatcher,
       }),
       caughtUp: () => store.barrier(),
       logger: (message) => logger.warn({}, message),
@@ -114,12 +115,14 @@ export class LeaderTerm {
   }
 }
 
-function dispatcherOf({ store, options, survey, confirm, knownManagers }: TermWorld): Dispatcher {
+function dispatcherOf({ store, options, survey, confirm, knownManagers }: TermWorld, onReported: () => void): Dispatcher {
   const { clock, random, membership, rows, watchEndpoints } = options
   return new Dispatcher({
     store,
     clock,
     random,
+    time: store.time,
+    onReported,
     settings: () => store.view().cluster?.settings ?? defaultClusterSettings,
     managers: knownManagers,
     membership,

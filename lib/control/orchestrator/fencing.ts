@@ -5,6 +5,7 @@
 import type { ResolvedServiceSpec } from '../../model/spec/service.js'
 import { isTerminal, type Task } from '../../model/tasks/task.js'
 import type { View } from '../../protocol/store/view.js'
+import type { Reports } from './reports.js'
 
 /**
  * Milliseconds since this leader last replied to the node, or since its term began.
@@ -14,6 +15,8 @@ export interface Silence {
   (node: string): number
   /** True until the node has reported its tasks to this leader. Until then the tables may be out of date about them. */
   readonly isUnheard?: (node: string) => boolean
+  /** Default: `instantReports`. */
+  readonly reports?: Reports
 }
 
 /** Treats every node as just contacted, so a task counts as stopped only when its node reports that. */

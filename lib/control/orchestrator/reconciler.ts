@@ -180,7 +180,7 @@ export class Reconciler {
       () => planEnforcement(view()),
       () => planJobRuns(view(), { nowMs: time.now(), wallMs: this.#deps.clock.wallMs() }),
       () => planCopies(view(), { nowMs: time.now(), wallMs: this.#deps.clock.wallMs() }),
-      () => planTransfers(view(), time.now()),
+      () => planTransfers(view(), time.now(), silence.reports),
       () => planServices(view(), time.now(), silence, this.#deps.traffic),
       () => (waitMs > 0 ? [] : reporting(placementSteps(view(), time.now()), reports)),
       () => planRouteSwitches(view()),

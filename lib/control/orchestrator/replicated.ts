@@ -18,6 +18,7 @@ import { SlotFiller } from './fill.js'
 import { planJob } from './jobs/plan-job.js'
 import { type Layout, layoutOf } from './layout.js'
 import { inSteps, leftoversOf, type PlanStep } from './plan.js'
+import { instantReports } from './reports.js'
 import { canariesOf } from './rollout/canary-tasks.js'
 import { canaryVerdict, type Traffic, type TrafficOf } from './rollout/canary-verdict.js'
 import type { RolloutContext } from './rollout/context.js'
@@ -65,7 +66,8 @@ export function* planService(
   if (spec === undefined) return
   if (spec.mode.job !== undefined) return yield* planJob(view, service, nowMs, silence)
   const gate = gateOf(view, service, spec)
-  const standings = new Standings(view, service, nowMs)
+  const { reports = instantReports } = silence
+  const standings = new Standings(view, service, nowMs, reports)
   const context: RolloutContext = {
     view,
     service,
@@ -76,6 +78,7 @@ export function* planService(
     port: portWaitOf(view, service),
     policy: standings.policy,
     standings,
+    reports,
     freshness: new Freshness(view, service, spec),
   }
   const layout = yield* readLayout(context)

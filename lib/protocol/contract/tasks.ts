@@ -131,6 +131,8 @@ export interface TaskPage extends List<Task> {
   readonly next?: string
   /** The manager's wall clock, for comparison with the timestamps of tasks. Absent without paging. */
   readonly atMs?: number
+  /** The time up to which each node of these tasks has reported their failures. Absent before release 0.7.0. */
+  readonly reportedUntilMs?: readonly (readonly [node: string, atMs: number])[]
 }
 
 /** @internal */

@@ -4,28 +4,41 @@ import type { Clock } from '../../base/clock.js'
 import { momentOf } from '../../base/moment.js'
 import { afterFairly, noAnswer } from '../../overlay/transport/lateness.js'
 import type { SessionApi, SessionOpened } from '../../protocol/contract/peers/session.js'
+import type { Reporter } from './reporter.js'
 import type { Worker } from './worker.js'
 
 interface BeatParts {
   readonly node: string
   readonly api: Pick<SessionApi, 'beat'>
   readonly worker: Pick<Worker, 'confirmContact'>
+  readonly reporter: Pick<Reporter, 'onStarted'>
   readonly clock: Clock
 }
 
 const timeoutLeastMs = 1_000
 /** Lower bound for the period that a manager asks for. Prevents a tight loop. */
 const periodLeastMs = 10
+/** The leader times heartbeats to the end of a new task's monitor period, which it can do only in a reply. */
+const afterStartMs = 200
 
 /**
  * Sends a session's heartbeats until one fails. They are a third of an idle worker's work, so all share one abort listener.
  * @throws {SkeinError} ERR_SKEIN_TIMEOUT, ERR_SKEIN_ABORTED, or the error of `SessionApi.beat`
  */
-export async function beat({ api, clock, node, worker }: BeatParts, opened: SessionOpened, signal: AbortSignal): Promise<never> {
+export async function beat(
+  { api, clock, node, worker, reporter }: BeatParts,
+  opened: SessionOpened,
+  signal: AbortSignal,
+): Promise<never> {
   const failed = deferred<never>()
   let isOver = false
-  const sendAfter = (periodMs: number): (() => void) =>
-    clock.after(Math.max(periodLeastMs, periodMs), () => void send(Math.max(timeoutLeastMs, 2 * periodMs)).catch(failed.reject))
+  let dueMs = 0
+  const sendAfter = (periodMs: number): (() => void) => {
+    dueMs = clock.now() + periodMs
+    // An early heartbeat has as long for its reply as any other.
+    const timeoutMs = Math.max(timeoutLeastMs, 2 * periodMs, 2 * opened.heartbeatMs)
+    return clock.after(Math.max(periodLeastMs, periodMs), () => void send(timeoutMs).catch(failed.reject))
+  }
   const send = async (timeoutMs: number): Promise<void> => {
     if (signal.aborted) return
     const sent = momentOf(clock)
@@ -37,10 +50,16 @@ export async function beat({ api, clock, node, worker }: BeatParts, opened: Sess
     cancel = sendAfter(answer.heartbeatMs)
   }
   let cancel = sendAfter(opened.heartbeatMs)
+  const unsubscribe = reporter.onStarted(() => {
+    if (dueMs <= clock.now() + afterStartMs) return
+    cancel()
+    cancel = sendAfter(afterStartMs)
+  })
   try {
     return await abortable(failed.promise, signal, 'heartbeat')
   } finally {
     isOver = true
+    unsubscribe()
     cancel()
   }
 }

@@ -2,6 +2,7 @@ import { abortable } from '../../base/async/abort.js'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { changesHealth } from '../../model/spec/health.js'
 import { canAdvance, isTerminal } from '../../model/tasks/task.js'
+import { taskStatus } from '../../model/tasks/task-status.js'
 import type { TaskReport } from '../../protocol/contract/peers/session.js'
 
 /** The maximum number of reports in one message. The rest follows after the acknowledgement. */
@@ -27,6 +28,7 @@ export class Reporter {
   readonly #due = new Set<string>()
   #changed: Deferred<void> = deferred()
   #hasSession = false
+  readonly #startListeners = new Set<() => void>()
 
   constructor(sink?: ReportSink) {
     this.#sink = sink
@@ -41,6 +43,18 @@ export class Reporter {
     if (!this.#hasSession || isTerminal(report.state)) this.#sink?.set(report)
     this.#wake()
     return true
+  }
+
+  /** Reports a running task as failing, because its program has exited and that state is not stored yet. */
+  exited(id: string): void {
+    if (this.#latest.get(id)?.state === 'running')
+      this.update({ id, state: 'running', ...taskStatus({ code: 'program-exited' }) })
+  }
+
+  /** Calls the listener when the leader has recorded a running task. Returns a function that unsubscribes. */
+  onStarted(listener: () => void): () => void {
+    this.#startListeners.add(listener)
+    return () => this.#startListeners.delete(listener)
   }
 
   /** Stops reporting on the task. */
@@ -93,6 +107,7 @@ export class Reporter {
     for (const report of batch) {
       if (this.#latest.get(report.id) === report) this.#due.delete(report.id)
     }
+    if (batch.some(({ state }) => state === 'running')) for (const listener of this.#startListeners) listener()
     this.#wake()
     return forget
   }

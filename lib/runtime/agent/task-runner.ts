@@ -92,7 +92,7 @@ const unitParts = ['start', 'wait', 'stop', 'remove', 'logs'] as const satisfies
  */
 const sharedSignalMs = 500
 /** A shorter time costs most exits a second report. A longer time lets a dead program pass a short `monitorMs`. */
-const cleanupQuietMs = 100
+export const cleanupQuietMs = 100
 const sharedSignalCodes: ReadonlySet<number> = new Set(
   [signals.SIGTERM, signals.SIGHUP, signals.SIGINT].map((number) => 128 + number),
 )

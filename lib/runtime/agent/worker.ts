@@ -23,7 +23,7 @@ import type { ProbeTroubles } from './probe-troubles.js'
 import type { Reporter } from './reporter.js'
 import type { TaskRow, TaskRows } from './task-db.js'
 import type { TaskFolders } from './task-folders.js'
-import { assignedOf, type TaskPayloads, TaskRunner } from './task-runner.js'
+import { assignedOf, cleanupQuietMs, type TaskPayloads, TaskRunner } from './task-runner.js'
 import { type HaltReason, isStopWanted } from './task-states.js'
 import type { TaskTraffic } from './task-traffic.js'
 import type { TaskWitness } from './task-witness.js'
@@ -430,11 +430,13 @@ export class Worker {
   }
 
   async #record(task: AssignedTask, report: TaskReport): Promise<void> {
-    const { db, reporter, logger } = this.#options
+    const { db, reporter, logger, clock } = this.#options
     logger.debug({ task: report.id, state: report.state, why: report.message }, 'task')
     if (isTerminal(report.state)) this.#reserve(task, -1)
+    // Heartbeats continue while the disk is stalled, and would vouch for a task that has crashed.
+    const cancel = report.state === 'failed' ? clock.after(cleanupQuietMs, () => reporter.exited(report.id)) : undefined
     // Until a task is prepared, its stored assignment says all that a restart needs.
-    if (rank(report.state) >= rank('ready')) await db.write({ put: [{ task, report }] })
+    if (rank(report.state) >= rank('ready')) await db.write({ put: [{ task, report }] }).finally(cancel)
     if (isTerminal(report.state)) this.#generic.release(report.id)
     // Use the current desired state, which may have changed during the write.
     this.#options.witness?.saw(this.#runners.get(report.id)?.task ?? task, report)

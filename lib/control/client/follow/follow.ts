@@ -16,7 +16,15 @@ import type { Task } from '../../../protocol/contract/tasks.js'
 import type { Change, Followed, FollowOptions, Goal, Progress } from '../../../protocol/contract/watch.js'
 import { readTasks, readTasksOfRemoved, type TaskReading } from '../read-tasks.js'
 import { awaitsPromotion } from './canary-wait.js'
-import { notConvergedText, type ProgressCheck, progressOfEnds, restsText, trialLeftMs, trialMs } from './progress.js'
+import {
+  awaitsReports,
+  notConvergedText,
+  type ProgressCheck,
+  progressOfEnds,
+  restsText,
+  trialLeftMs,
+  trialMs,
+} from './progress.js'
 import { isAtWork } from './progress-modes.js'
 import { judgeService, type ServiceReading } from './service-reading.js'
 
@@ -24,6 +32,10 @@ import { judgeService, type ServiceReading } from './service-reading.js'
 const patienceMs = 60_000
 /** Goals are also polled at this interval, because the watch may lag or be refused. */
 const lookEveryMs = 1_000
+/** No change announces a node's report on a trial period, so it is polled for at this interval. */
+const reportPollMs = 100
+/** A healthy node's reports lag by up to two heartbeats. That must not make a short timeout expire. */
+const reportLagMs = 2_000
 /** The pause after a poll, as a multiple of its duration. Following 100,000 tasks must not keep a manager busy. */
 const restFactor = 4
 /** From this many slots on, a rollout's tasks are listed again only after `restPerSlotMs` for each slot. */
@@ -41,6 +53,7 @@ interface Look {
   readonly leaderMs: number | undefined
   /** The trial period of the service's tasks. */
   readonly monitorMs?: number
+  readonly reportedUntilMs?: TaskReading['reportedUntilMs']
   /** Set if the goal cannot be reached, for example because the service used up its restart attempts. */
   readonly failure: SkeinError | undefined
   /** Builds the timeout error, which explains why the goal is not reached. */
@@ -186,11 +199,12 @@ class GoalTracker {
     this.#stableSinceMs = checked.isReached && !isStale ? (this.#stableSinceMs ?? nowMs) : undefined
     if (this.#stableSinceMs !== undefined) {
       const leftMs = trialLeftMs(checked, nowMs - this.#stableSinceMs, leaderMs, look.monitorMs ?? 0)
-      if (leftMs <= 0) {
+      const excusedMs = this.#endMs - nowMs < lookEveryMs ? reportLagMs : 0
+      if (leftMs <= 0 && !awaitsReports(checked, look.reportedUntilMs, (look.monitorMs ?? 0) - excusedMs)) {
         this.isOver = true
         return { goal: this.#goal, state: 'reached', progress: { ...progress, phase: 'converged' } }
       }
-      this.#lookAtMs = Math.min(this.#lookAtMs, nowMs + leftMs)
+      this.#lookAtMs = Math.min(this.#lookAtMs, nowMs + (leftMs > 0 ? leftMs : Math.max(reportPollMs, -leftMs / 4)))
     }
     const leftMs = this.#endMs - nowMs
     if (leftMs <= 0) return this.#fail(look.describe(nowMs - this.#beganMs), progress)
@@ -233,7 +247,7 @@ class GoalTracker {
   async #readService(goal: ServiceReading['goal']): Promise<Look> {
     const service = await this.#caller.call('services.get', { ref: this.#id ?? goal.service }, this.#head())
     this.#id = service.id
-    const { items, stale, atMs } = await this.#tasksOf(service)
+    const { items, stale, atMs, reportedUntilMs } = await this.#tasksOf(service)
     const policyMs = service.spec.update?.monitorMs
     const shortMs = (this.#timeoutMs ?? patienceMs) / 3
     const isShort = policyMs === undefined && shortMs < trialMs && !goal.awaitsProof
@@ -254,6 +268,7 @@ class GoalTracker {
       checked,
       isStale: stale,
       leaderMs: atMs,
+      reportedUntilMs,
       monitorMs: ownMs ?? this.#proofMs ?? Math.min(policyMs ?? trialMs, trialMs),
       failure,
       describe: (afterMs) =>

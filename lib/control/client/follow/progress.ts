@@ -81,6 +81,19 @@ export function trialLeftMs(
   return monitorMs - Math.max(watchedMs, leaderMs - newestMs)
 }
 
+/** True while the node of some task has not reported on the task's whole trial period. */
+export function awaitsReports(
+  { onTrial }: Pick<ProgressCheck, 'onTrial'>,
+  reportedUntilMs: ReadonlyMap<string, number> | undefined,
+  monitorMs: number,
+): boolean {
+  const isUnreported = ({ node = '', updatedAt }: Task): boolean => {
+    const untilMs = reportedUntilMs?.get(node)
+    return untilMs !== undefined && untilMs < updatedAt.getTime() + monitorMs
+  }
+  return monitorMs > 0 && onTrial.some(isUnreported)
+}
+
 export function exhaustedError(service: Service, failed: Task, tail = ''): SkeinError<'ERR_SKEIN_TASKS_EXHAUSTED'> {
   const words = `${service.name}: gave up on ${failed.name} after its restart attempts; last: ${failed.why}${tail}`
   return new SkeinError('ERR_SKEIN_TASKS_EXHAUSTED', words, { task: failed })

@@ -38,12 +38,20 @@ export function taskHandlers(
         version,
         stale: false,
         atMs: world.store.time.peek(),
+        reportedUntilMs: reportTimesOf(world, tasks),
         ...(next !== undefined && { next }),
       }
     },
     'tasks.get': async ({ ref }, context) => presentTask(view(), findTask(within(view(), context), ref), facts()),
     'tasks.why': async ({ ref }, context) => why(view(), findTask(within(view(), context), ref), facts(), context.principal),
   }
+}
+
+function reportTimesOf(world: ControlWorld, tasks: readonly TaskRecord[]): readonly (readonly [string, number])[] {
+  return [...new Set(tasks.flatMap(({ node }) => node ?? []))].flatMap((node) => {
+    const untilMs = world.reportedUntilMs(node)
+    return untilMs === undefined ? [] : [[node, untilMs] as const]
+  })
 }
 
 /** Nodes and specs belong to no namespace, or are reached only through a task. */

@@ -75,6 +75,8 @@ export interface ControlWorld extends LiveFacts {
   turn(task: TaskRecord): Turn | undefined
   /** Why a runnable task has not been started yet. Only the leader knows. */
   waitsFor(task: TaskRecord): string | undefined
+  /** The leader time up to which the failures of a node's tasks are recorded. Only the leader knows. */
+  reportedUntilMs(node: string): number | undefined
   /** The addresses of a service's tasks, as reported by their nodes. */
   endpoints(service: string): readonly Endpoint[]
   readonly askTask?: AskTask | undefined

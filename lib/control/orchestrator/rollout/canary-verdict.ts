@@ -69,14 +69,17 @@ export function canaryVerdict(
   if (context.port !== undefined && tasks.length > 0) return { type: 'waits', reason: context.port.why ?? startsText(canaries) }
   const earliestMs = trialFromMs(service, service.rollout?.startedAtMs ?? 0)
   const sinceMs = tasks.reduce((latest, { observedAtMs }) => Math.max(latest, observedAtMs), earliestMs)
-  const isOnTrial = tally.waitsUntil(sinceMs + policy.monitorMs)
+  // Every canary's node is asked for its report, so the search must not stop at the first.
+  const watches = (periodMs: number): boolean =>
+    tasks.filter((task) => tally.monitors(task, sinceMs, periodMs)).length > 0 || tally.waitsUntil(sinceMs + periodMs)
+  const isOnTrial = watches(policy.monitorMs)
   if (canary.stage === 'starting')
     return isOnTrial ? { type: 'waits', reason: startsText(canaries) } : { type: 'watching', sinceMs }
   const atMs = promotionAtMs(service, canary)
   if (atMs === undefined) return { type: 'waits', reason: promotion }
   const after = `${Number(canary.promote) / 1000} s`
   const waits = { type: 'waits', reason: `watches the canary for ${after}` } as const
-  if (tally.waitsUntil(atMs) || isOnTrial) return waits
+  if (watches(atMs - sinceMs) || isOnTrial) return waits
   if (tasks.length === 0)
     return {
       type: 'doubted',

@@ -4,6 +4,7 @@ import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.j
 import type { OpenCanary } from '../../../model/tasks/canary.js'
 import type { PortWait } from '../../../protocol/store/nouns/service/port-wait.js'
 import type { View } from '../../../protocol/store/view.js'
+import type { Reports } from '../reports.js'
 import type { Gate } from '../start-condition-state.js'
 import type { Standings } from '../stops/standing.js'
 import type { Freshness } from '../update.js'
@@ -17,6 +18,7 @@ export interface RolloutContext {
   readonly policy: Policy
   readonly freshness: Freshness
   readonly standings: Standings
+  readonly reports: Reports
   readonly gate: Gate
   /** Set while a canary holds the rollout back. */
   readonly canary?: OpenCanary | undefined

@@ -55,7 +55,7 @@ function isRelieved(context: RolloutContext, tally: Tally, { task, successor }: 
   if (isSilent && tally.waitsUntil(successor.observedAtMs + policy.progressDeadlineMs)) return false
   if (mustLeave(view, task) && successor.specVersion === versionForMove(context, task)) return true
   if (port !== undefined && freshness.isCurrent(successor) && !freshness.isCurrent(task)) return false
-  return !tally.waitsUntil(trialFromMs(service, successor.observedAtMs) + overlapMs(policy, tally.total))
+  return !tally.monitors(successor, trialFromMs(service, successor.observedAtMs), overlapMs(policy, tally.total))
 }
 
 /** Tasks that no other node can take stop at once, unless the drain holds them or the service needs them. */

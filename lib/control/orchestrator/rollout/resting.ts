@@ -1,6 +1,6 @@
 /** Splits the slots of a service into those that a plan must read and those that it only counts. Pure. */
 import { levelOf } from '../../../model/level.js'
-import { hasEnded } from '../../../model/tasks/rollout.js'
+import { hasEnded, trialFromMs } from '../../../model/tasks/rollout.js'
 import { type Share, sharesOf, steadyTaskOf, type TaskCounts } from '../../../protocol/store/nouns/task/task-counts.js'
 import { nodeIsLost } from '../../../scheduler/index.js'
 import { slotAt } from '../slots.js'
@@ -18,19 +18,29 @@ export interface Resting {
   readonly outdatedCount: number
   /** The number of current tasks by the time at which they began to run. Only times within the monitoring or the delay. */
   readonly recent: ReadonlyMap<number, number>
+  /** The nodes that may have one of these tasks in its monitor period. `recent` does not say which task runs where. */
+  readonly witnesses: readonly string[]
+  /** The witness whose last report is the oldest. */
+  readonly slowest?: string | undefined
 }
 
-export const noneResting: Resting = { count: 0, newCount: 0, outdated: [], outdatedCount: 0, recent: new Map() }
+export const noneResting: Resting = { count: 0, newCount: 0, outdated: [], outdatedCount: 0, recent: new Map(), witnesses: [] }
+
+/** A node whose reports are older than this is not merely between two heartbeats. */
+const laggingMs = 3_000
 
 /** `restless` lists the other slots, ascending. The cost grows with their number and with the nodes, not with the replicas. */
 export function surveyOf(context: RolloutContext): { readonly resting: Resting; readonly restless: Uint32Array } {
-  const { view, service, freshness, policy, nowMs } = context
+  const { view, service, freshness, policy, nowMs, reports } = context
   const taskCounts = view.taskCounts(service.id)
   const read = isCalm(context, taskCounts) ? taskCounts.eventful : taskCounts.unsteady
   const restless = [...read.unordered]
   const newCount = taskCounts.unsteady.size - read.size
   const resting = { count: 0, newCount, outdated: [] as Share[], outdatedCount: 0, recent: new Map<number, number>() }
-  const recentFromMs = nowMs - Math.max(policy.monitorMs, policy.delayMs)
+  const witnesses = witnessesOf(context, taskCounts)
+  const [slowest] = witnesses.toSorted((a, b) => reports.reportedUntilMs(a) - reports.reportedUntilMs(b))
+  const knownUntilMs = slowest === undefined ? nowMs : Math.min(nowMs, reports.reportedUntilMs(slowest))
+  const recentFromMs = knownUntilMs - Math.max(policy.monitorMs, policy.delayMs)
   const note = (sinceMs: number, count: number): void => {
     if (sinceMs > recentFromMs) resting.recent.set(sinceMs, (resting.recent.get(sinceMs) ?? 0) + count)
   }
@@ -53,7 +63,28 @@ export function surveyOf(context: RolloutContext): { readonly resting: Resting; 
     for (const { steady } of others)
       for (const slot of steady) note(steadyTaskOf(slotAt(view, service.id, slot).tasks)?.observedAtMs ?? 0, -1)
   }
-  return { resting, restless: new Uint32Array(restless).sort() }
+  return { resting: { ...resting, witnesses, slowest }, restless: new Uint32Array(restless).sort() }
+}
+
+/** Reads the tasks only of a lagging node, which must not hold up a rollout if they have all passed their monitor period. */
+function witnessesOf(
+  { view, service, freshness, policy, reports, nowMs }: RolloutContext,
+  { cohorts }: TaskCounts,
+): readonly string[] {
+  const endOf = (sinceMs = 0): number => trialFromMs(service, sinceMs) + policy.monitorMs
+  const witnesses: string[] = []
+  for (const { shares, steadySince } of cohorts.values()) {
+    let newestMs = 0
+    for (const sinceMs of steadySince.keys()) newestMs = Math.max(newestMs, sinceMs)
+    for (const share of shares.values()) {
+      const untilMs = reports.reportedUntilMs(share.node)
+      if (untilMs >= endOf(newestMs) || share.steady.size === 0 || nodeIsLost(view, share) || !freshness.isCurrent(share))
+        continue
+      const isOpen = (slot: number): boolean => untilMs < endOf(steadyTaskOf(slotAt(view, service.id, slot).tasks)?.observedAtMs)
+      if (nowMs - untilMs < laggingMs || [...share.steady.unordered].some(isOpen)) witnesses.push(share.node)
+    }
+  }
+  return witnesses
 }
 
 /** True if no task is to be replaced. No budget then depends on the new slots, and they only wait for their nodes. */

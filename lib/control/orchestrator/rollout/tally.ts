@@ -7,6 +7,7 @@ import { isUnderWay, type Rollout, trialFromMs } from '../../../model/tasks/roll
 import { isTerminal, type Task } from '../../../model/tasks/task.js'
 import { transferHolding } from '../../../protocol/store/nouns/transfer/queries.js'
 import { isHomeless } from '../../../scheduler/index.js'
+import { awaitsReport } from '../reports.js'
 import { startsAtMs } from '../restart.js'
 import type { Slot } from '../slots.js'
 import { isMeantToRun, isServing, mustLeave } from '../task-facts.js'
@@ -19,6 +20,8 @@ import type { Resting } from './resting.js'
 
 /** A task that is pending for this long has found no room. The scheduler runs right after the plan that creates a task. */
 const placementMs = 200
+/** A rollout names the node whose report it has awaited for this long. */
+const reportMs = 3_000
 
 /** A slot with a running task, and that task. */
 export interface Serving {
@@ -58,6 +61,8 @@ export class Tally implements Counts {
   waitingForData: Task | undefined
   /** The first new task that has been ready and is not now. Its node never ends it, so it does not count as moving. */
   unready: Task | undefined
+  /** The name of the first node whose report on a monitor period is overdue. */
+  unresponsive: string | undefined
   /** Why a task may not make way for its successor. */
   whySpared: string | undefined
   /** Failures that the rollout's record does not have yet, by slot. */
@@ -70,7 +75,7 @@ export class Tally implements Counts {
   /** Undefined unless the rollout is under way. */
   readonly #rollout: Rollout | undefined
 
-  constructor(context: RolloutContext, { count, newCount, outdatedCount, recent }: Resting) {
+  constructor(context: RolloutContext, { count, newCount, outdatedCount, recent, witnesses, slowest }: Resting) {
     const { rollout } = context.service
     this.#context = context
     this.#rollout = isUnderWay(rollout) ? rollout : undefined
@@ -82,9 +87,14 @@ export class Tally implements Counts {
     let older = count - outdatedCount
     for (const [sinceMs, slots] of recent) {
       older -= slots
-      if (slots > 0) this.#addRunning(sinceMs, slots)
+      if (slots > 0) this.#addRunning({ node: slowest, observedAtMs: sinceMs }, slots)
     }
-    if (older > 0) this.#addRunning(Number.NEGATIVE_INFINITY, older)
+    if (older > 0) this.#addRunning({ node: slowest, observedAtMs: Number.NEGATIVE_INFINITY }, older)
+    // The next and the last monitor period to end. The plans that follow request the reports for those in between.
+    const starts = [...recent.keys()].sort((a, b) => a - b)
+    for (const sinceMs of [starts[0] ?? 0, starts.at(-1) ?? 0])
+      for (const node of witnesses)
+        awaitsReport(context.reports, { node }, trialFromMs(context.service, sinceMs), context.policy.monitorMs)
   }
 
   add(place: Place): void {
@@ -111,6 +121,16 @@ export class Tally implements Counts {
     return true
   }
 
+  /** True until the period is over and the task's node has reported on all of it. A node that never does is marked down. */
+  monitors(task: Pick<Task, 'node'>, fromMs: number, periodMs: number): boolean {
+    const { view, reports } = this.#context
+    const isUnreported = awaitsReport(reports, task, fromMs, periodMs)
+    if (this.waitsUntil(fromMs + periodMs)) return true
+    if (isUnreported && !this.waitsUntil(fromMs + periodMs + reportMs)) this.unresponsive ??= view.node(task.node ?? '')?.name
+    this.isMoving ||= isUnreported
+    return isUnreported
+  }
+
   #addServing(serving: Serving): void {
     const { view, freshness, port } = this.#context
     const { place, task } = serving
@@ -130,17 +150,19 @@ export class Tally implements Counts {
     }
     if (mustLeave(view, task)) this.leaving.push(serving)
     else if (!isCurrent) this.outdated.push(serving)
-    if (isCurrent) this.#addRunning(task.observedAtMs, 1)
+    if (isCurrent) this.#addRunning(task, 1)
     else this.open++
   }
 
-  #addRunning(sinceMs: number, slots: number): void {
+  #addRunning(task: Pick<Task, 'node' | 'observedAtMs'>, slots: number): void {
     const { service, policy, port } = this.#context
-    const [fromMs, awaitsPort] = [trialFromMs(service, sinceMs), port !== undefined]
+    const [fromMs, awaitsPort] = [trialFromMs(service, task.observedAtMs), port !== undefined]
     // The leader's probes end that wait.
     this.isMoving ||= awaitsPort
-    if (awaitsPort || this.waitsUntil(fromMs + settleMs(policy))) this.settling += slots
-    if (awaitsPort || this.waitsUntil(fromMs + policy.monitorMs)) this.open += slots
+    const isMonitored = awaitsPort || this.monitors(task, fromMs, policy.monitorMs)
+    if (awaitsPort || this.waitsUntil(fromMs + settleMs(policy)) || (isMonitored && policy.parallelism === undefined))
+      this.settling += slots
+    if (isMonitored) this.open += slots
     else this.done += slots
   }
 
@@ -152,7 +174,7 @@ export class Tally implements Counts {
     else if (isFailing(successor) || (isServing(successor) && this.#context.port !== undefined)) this.isMoving = true
     // A task that cannot leave its node must not hold up the tasks that can.
     if (!isStranded) this.doubled++
-    if (this.#context.freshness.isCurrent(serving.task)) this.#addRunning(serving.task.observedAtMs, 1)
+    if (this.#context.freshness.isCurrent(serving.task)) this.#addRunning(serving.task, 1)
     else this.open++
     if (this.isOverdue(successor)) this.overdue.push(successor)
     else this.replacements.push({ ...serving, successor, isUnplaced })

@@ -69,8 +69,9 @@ export function verdictOn(
     return followCanary(context, rollout, { ...step, ...(deadlineAtMs !== undefined && { deadlineAtMs }) }, tally, canary)
   const hasMoves = moves.begun.length + moves.stopped.length + moves.replaced.length > 0
   if (gate.state === 'wait' ? !gate.isStuck : (tally.isMoving && !isOnlyLooping(context, tally)) || hasMoves) {
-    const { waitingForData: task } = tally
-    const ownReason = task === undefined ? (port?.why ?? '') : `${nameOf(context, task)} ${taskText(task)}`
+    const { waitingForData: task, unresponsive } = tally
+    const unreported = unresponsive && `waits for node ${unresponsive} to report on its new tasks`
+    const ownReason = task === undefined ? (port?.why ?? unreported ?? '') : `${nameOf(context, task)} ${taskText(task)}`
     const reason = gate.state === 'wait' ? gate.reason : ownReason
     return record(context, rollout, { ...step, reason, ...(deadlineAtMs !== undefined && { deadlineAtMs }) })
   }

@@ -9,6 +9,7 @@ import type { View } from '../../../protocol/store/index.js'
 import { portWaitOf } from '../../../protocol/store/nouns/service/port-wait.js'
 import { transferHolding } from '../../../protocol/store/nouns/transfer/queries.js'
 import { isSameProgram } from '../program.js'
+import { awaitsReport, instantReports, type Reports } from '../reports.js'
 import { type Policy, policyOf } from '../rollout/policy.js'
 import { isServing, nodeIsGone } from '../task-facts.js'
 
@@ -32,11 +33,13 @@ export class Standings {
   readonly spec: ResolvedServiceSpec
   readonly policy: Policy
   readonly #nowMs: number
+  readonly #reports: Reports
   readonly #byVersion = new Map<number, number | 'new'>()
   /** When the oldest running job of each task began, by task id. */
   #jobs: ReadonlyMap<string, number> | undefined
 
-  constructor(view: View, service: Service, nowMs: number) {
+  constructor(view: View, service: Service, nowMs: number, reports = instantReports) {
+    this.#reports = reports
     this.view = view
     this.service = service
     this.spec = view.spec(service.id, service.specVersion) as ResolvedServiceSpec
@@ -51,7 +54,9 @@ export class Standings {
     const ofVersion = this.#byVersion.get(task.specVersion) ?? this.#ofVersion(task.specVersion)
     this.#byVersion.set(task.specVersion, ofVersion)
     if (ofVersion !== 'new') return ofVersion
-    if (this.#nowMs < trialFromMs(service, task.observedAtMs) + policy.monitorMs) return standing.onTrial
+    const fromMs = trialFromMs(service, task.observedAtMs)
+    if (this.#nowMs < fromMs + policy.monitorMs || awaitsReport(this.#reports, task, fromMs, policy.monitorMs))
+      return standing.onTrial
     return openCanaryOf(service) === undefined ? standing.good : standing.canary
   }
 

@@ -12,16 +12,17 @@ import {
 } from '../../../protocol/store/nouns/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { nothing, type PlanStep } from '../plan.js'
+import { instantReports, type Reports } from '../reports.js'
 import { trialOf } from './trial.js'
 
-export function* planSpares(view: View, nowMs: number): Generator<PlanStep, void> {
+export function* planSpares(view: View, nowMs: number, reports = instantReports): Generator<PlanStep, void> {
   for (const spare of [...view.spares()]) {
-    const step = planSpare(view, spare, nowMs)
+    const step = planSpare(view, spare, nowMs, reports)
     if (step !== nothing) yield step
   }
 }
 
-function planSpare(view: View, spare: Spare, nowMs: number): PlanStep {
+function planSpare(view: View, spare: Spare, nowMs: number, reports: Reports): PlanStep {
   const { id, kind, names, node, atMs, expiresAtMs, isDropped, isTried } = spare
   const only = (op: Op): PlanStep => ({ ops: [op], wakeAtMs: undefined })
   // A copy is found again by its node's name. Other data on a host that joins again is not known to be the same.
@@ -33,7 +34,7 @@ function planSpare(view: View, spare: Spare, nowMs: number): PlanStep {
   if (expiresAtMs !== undefined)
     return expiresAtMs <= nowMs ? only({ op: 'spare.drop', id, kind }) : { ops: [], wakeAtMs: expiresAtMs }
   if (kind !== 'source' || activeTransferOf(view, names)?.kind === 'restore') return nothing
-  const trial = trialOf(view, names, atMs, nowMs)
+  const trial = trialOf(view, names, atMs, nowMs, reports)
   // A service that is scaled to 0 has yet to try the data. So has one that was removed after it had failed with it.
   const isUnused = trial.state === 'idle' && !isTried && !slotsWithData(view).some((slot) => usesData(view, slot, names))
   if (trial.state === 'healthy' || isUnused) return only({ op: 'spare.release', id })

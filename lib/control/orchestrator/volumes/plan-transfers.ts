@@ -14,6 +14,7 @@ import type { Op } from '../../../protocol/store/command.js'
 import { awaitedTasks, isReleasable, leftBehindBy, tasksWithData } from '../../../protocol/store/nouns/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { PlanStep } from '../plan.js'
+import { instantReports, type Reports } from '../reports.js'
 import { isMeantToRun, isServing } from '../task-facts.js'
 import { planSpares } from './plan-spares.js'
 import { stopObstacleOf, unsuitabilityOf } from './targets.js'
@@ -25,7 +26,7 @@ export const listedMs = 86_400_000
 /** Until this long after its switch, a move waits for the deletion of its source. Its operator may want to remove that node next. */
 const deletionMs = 30_000
 
-export function* planTransfers(view: View, nowMs: number): Generator<PlanStep, void> {
+export function* planTransfers(view: View, nowMs: number, reports = instantReports): Generator<PlanStep, void> {
   // The judge of stops does not see this plan's own stops.
   let mayStop = true
   for (const { id } of [...view.transfers()]) {
@@ -33,12 +34,12 @@ export function* planTransfers(view: View, nowMs: number): Generator<PlanStep, v
     if (transfer === undefined) continue
     const step = isActive(transfer)
       ? { ops: activeOps(view, transfer, nowMs), wakeAtMs: warnedUntil(transfer, nowMs) }
-      : planAfter(view, transfer, nowMs)
+      : planAfter(view, transfer, nowMs, reports)
     const stops = step.ops.some((op) => op.op === 'transfer.step' && op.to === 'stopping')
     if (mayStop || !stops) yield step
     mayStop &&= !stops
   }
-  yield* planSpares(view, nowMs)
+  yield* planSpares(view, nowMs, reports)
   for (const { name } of [...view.volumes()].filter(({ isUnchanged }) => isUnchanged))
     if (isReleasable(view, name)) yield { ops: [{ op: 'volume.release', name }], wakeAtMs: undefined }
 }
@@ -123,14 +124,14 @@ function waits(transfer: Transfer, cause: TransferReason | undefined): readonly 
   return isKnown ? [] : [{ op: 'transfer.report', id, pass, reason }]
 }
 
-function planAfter(view: View, transfer: Transfer, nowMs: number): PlanStep {
+function planAfter(view: View, transfer: Transfer, nowMs: number, reports: Reports): PlanStep {
   const { id, pass, names, phase, phaseAtMs, scheduledAtMs } = transfer
   if (phase !== 'starting') {
     // `planCopies` forgets the scheduled copies.
     const isOver = scheduledAtMs === undefined && nowMs >= phaseAtMs + listedMs
     return { ops: isOver ? [{ op: 'transfer.forget', id }] : [], wakeAtMs: undefined }
   }
-  const trial = trialOf(view, names, phaseAtMs, nowMs)
+  const trial = trialOf(view, names, phaseAtMs, nowMs, reports)
   if (trial.state === 'open' && trial.lacksOtherData && transfer.kind === 'restore') {
     // The operator's next command brings the other data, so this command has to return.
     const note: Op = { op: 'transfer.report', id, pass: pass + 1, reason: trial.why }

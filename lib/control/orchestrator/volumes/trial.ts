@@ -10,6 +10,7 @@ import { rebuildHold } from '../../../protocol/store/nouns/cluster/rebuild.js'
 import { tasksWithData, usesData } from '../../../protocol/store/nouns/transfer/queries.js'
 import { homeOf, homesOfTask } from '../../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
+import { awaitsReport, type Reports } from '../reports.js'
 import { policyOf } from '../rollout/policy.js'
 import { endedByItself, isMeantToRun, isServing } from '../task-facts.js'
 import { followersOf } from './targets.js'
@@ -26,7 +27,7 @@ export type Trial =
     }
 
 /** @param sinceMs When the data came. */
-export function trialOf(view: View, names: readonly string[], sinceMs: number, nowMs: number): Trial {
+export function trialOf(view: View, names: readonly string[], sinceMs: number, nowMs: number, reports: Reports): Trial {
   const ran = tasksWithData(view, names).filter(({ observedAtMs }) => observedAtMs >= sinceMs)
   const wanted = followersOf(view, names).flatMap(({ service, slot }) => {
     const tasks = [...view.tasksOfSlot(service, slot)].filter((task) => task.desired !== 'remove' && usesData(view, task, names))
@@ -42,7 +43,9 @@ export function trialOf(view: View, names: readonly string[], sinceMs: number, n
   const unwell = wanted.find((task) => !isServing(task) || isFailing(task) || !ran.includes(task))
   if (unwell === undefined) {
     const wakeAtMs = Math.max(...wanted.map((task) => task.observedAtMs + watchMs(view, task)))
-    return wakeAtMs <= nowMs ? { state: 'healthy' } : { state: 'open', why: '', wakeAtMs }
+    const unreported = wanted.filter((task) => awaitsReport(reports, task, task.observedAtMs, watchMs(view, task)))
+    if (wakeAtMs > nowMs) return { state: 'open', why: '', wakeAtMs }
+    return unreported.length > 0 ? { state: 'open', why: '' } : { state: 'healthy' }
   }
   const lacking = otherDataLackedBy(view, unwell, names, node.id)
   if (lacking !== undefined) {

@@ -3,7 +3,15 @@
 import { levelOf } from '../../../../model/level.js'
 import type { Service } from '../../../../model/spec/service.js'
 import { openCanaryOf } from '../../../../model/tasks/canary.js'
-import { defaultMonitorMs, hasEnded, isProven, type KeptVersion, lastGood, trialFromMs } from '../../../../model/tasks/rollout.js'
+import {
+  defaultMonitorMs,
+  hasEnded,
+  isProven,
+  isUnderWay,
+  type KeptVersion,
+  lastGood,
+  trialFromMs,
+} from '../../../../model/tasks/rollout.js'
 import { endedByNodeDeathOrStop, wasDisplaced } from '../../../../model/tasks/task.js'
 import type { View } from '../../view.js'
 import { sharesOf } from '../task/task-counts.js'
@@ -30,7 +38,9 @@ export function verdictOnReplaced(view: View, service: Service, atMs: number): V
   const latestMs = mustLast ? atMs - (service.spec.update?.monitorMs ?? defaultMonitorMs) : Number.POSITIVE_INFINITY
   const port = portWaitOf(view, service)
   if (port !== undefined) return hasFailed || port.hasFailed ? 'failed' : 'unproven'
-  if (trialFromMs(service, latestMs) === latestMs && runsHealthy(view, id, first, latestMs)) return 'good'
+  // Only the leader knows whether a node has reported on the whole monitor period. It counts such slots as done.
+  const isUnreported = levelOf(view.cluster) >= 7 && mustLast && isUnderWay(rollout) && rollout?.done === 0
+  if (!isUnreported && trialFromMs(service, latestMs) === latestMs && runsHealthy(view, id, first, latestMs)) return 'good'
   if (hasFailed) return 'failed'
   return rollout === undefined && hasCompleted(view, id) ? 'good' : 'unproven'
 }

@@ -1,0 +1,107 @@
+/**
+ * Tracks for each node the leader time up to which its tasks' failures are in the tables. Pure: all times are parameters.
+ *
+ * A worker reports only changes, so silence proves nothing. One heartbeat proves nothing either: after a stall, the heartbeat's
+ * timer fires before the worker sees that a task has exited. But a worker sends the next heartbeat only after it has received the
+ * reply and has run for the period that the reply names. Each heartbeat therefore vouches for the time of the one before it.
+ * Workers of all releases obey that period, so the leader can place two heartbeats right after the end of a monitor period.
+ */
+
+/** A worker reports an exit within 100 ms. Each monitor period takes this much longer. */
+const quickMs = 150
+/** A worker whose heartbeat is this late was stalled or is overloaded, and gets a whole period to catch up. */
+const lateMs = 500
+/** A new leader assumes that a node had reported until this long ago. By default, a node that is silent for longer is down. */
+const inheritedMs = 60_000
+
+interface Watermark {
+  untilMs: number
+  /** Becomes `untilMs` once no earlier report can still be on its way into the tables. */
+  vouchedMs: number
+  reportsInFlight: number
+  lastReply: { readonly atMs: number; readonly periodMs: number } | undefined
+}
+
+/** Lives for one term. */
+export class ReportWatermarks {
+  readonly #nodes = new Map<string, Watermark>()
+  /** The times that planners wait for, by node. */
+  readonly #requested = new Map<string, Set<number>>()
+  readonly #initialMs: number
+  readonly #onReached: () => void
+
+  /** @param onReached Called when a node's watermark passes a requested time. */
+  constructor(nowMs: number, onReached: () => void) {
+    this.#initialMs = nowMs - inheritedMs
+    this.#onReached = onReached
+  }
+
+  untilMs(node: string): number {
+    return this.#nodes.get(node)?.untilMs ?? this.#initialMs
+  }
+
+  request(node: string, atMs: number): void {
+    if (atMs > this.untilMs(node)) this.#requested.set(node, (this.#requested.get(node) ?? new Set<number>()).add(atMs))
+  }
+
+  /** A registration vouches for nothing, because the last reply may have been lost. */
+  registered(node: string, nowMs: number, periodMs: number): void {
+    this.#of(node).lastReply = { atMs: nowMs, periodMs }
+  }
+
+  /** Records a heartbeat. Returns the period until the next one, which is at most `usualMs`. */
+  beat(node: string, nowMs: number, usualMs: number): number {
+    const mark = this.#of(node)
+    const { lastReply } = mark
+    mark.vouchedMs = lastReply?.atMs ?? mark.vouchedMs
+    if (mark.reportsInFlight === 0) this.#advance(node, mark, mark.vouchedMs)
+    const isLate = lastReply === undefined || nowMs > lastReply.atMs + lastReply.periodMs + lateMs
+    const periodMs = isLate ? usualMs : Math.min(usualMs, this.#dueInMs(node, nowMs))
+    mark.lastReply = { atMs: nowMs, periodMs }
+    return periodMs
+  }
+
+  /**
+   * Call the result when the report has been recorded or has failed. A worker sends one report at a time, so a failure may be
+   * queued behind this one. Only a report that began after a heartbeat has all that the heartbeat vouches for.
+   */
+  reporting(node: string): (outcome: 'recorded' | 'failed') => void {
+    const mark = this.#of(node)
+    const { vouchedMs } = mark
+    mark.reportsInFlight++
+    return (outcome) => {
+      mark.reportsInFlight--
+      if (outcome === 'recorded') this.#advance(node, mark, vouchedMs)
+      else Object.assign(mark, { vouchedMs: mark.untilMs, lastReply: undefined })
+    }
+  }
+
+  forget(node: string): void {
+    this.#nodes.delete(node)
+    this.#requested.delete(node)
+  }
+
+  #dueInMs(node: string, nowMs: number): number {
+    let firstMs = Number.POSITIVE_INFINITY
+    for (const atMs of this.#requested.get(node) ?? []) firstMs = Math.min(firstMs, atMs)
+    // A millisecond for each waiting node bounds the extra heartbeats at 1,000 a second. Timers may fire a millisecond early.
+    return Math.max(quickMs, this.#requested.size, Math.ceil(firstMs - nowMs) + 2)
+  }
+
+  #advance(node: string, mark: Watermark, toMs: number): void {
+    mark.untilMs = Math.max(mark.untilMs, toMs)
+    const times = this.#requested.get(node)
+    if (times === undefined) return
+    const { size } = times
+    for (const atMs of times) if (atMs <= mark.untilMs) times.delete(atMs)
+    if (times.size === 0) this.#requested.delete(node)
+    if (times.size < size) this.#onReached()
+  }
+
+  #of(node: string): Watermark {
+    const untilMs = this.#initialMs
+    const mark = this.#nodes.get(node) ?? { untilMs, vouchedMs: untilMs, reportsInFlight: 0, lastReply: undefined }
+    this.#nodes.set(node, mark)
+    return mark
+  }
+}
