@@ -8,6 +8,7 @@ import { meetsConstraints } from '../../model/spec/constraints.js'
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import { awaitedUntilMs } from '../../model/tasks/outliving.js'
 import { endedByNodeDeathOrStop, endedWithNode, isTerminal, type Task, wasDisplaced } from '../../model/tasks/task.js'
+import { holdsVolumeOrHostPort } from '../../model/tasks/update-order.js'
 import { defaultDrainMs, isReachable } from '../../model/traffic/port.js'
 import type { View } from '../../protocol/store/view.js'
 import { nodeIsLost } from '../../scheduler/index.js'
@@ -15,7 +16,8 @@ import { nextNode } from './elsewhere.js'
 import { delayAfterDeathsMs } from './node-death.js'
 import { isSameProgram } from './program.js'
 import { restartDelayMs } from './restart-delay.js'
-import { endedByItself, isOver, nodeIsGone } from './task-facts.js'
+import { policyOf } from './rollout/policy.js'
+import { endedByItself, isMeantToRun, isOver, nodeIsGone } from './task-facts.js'
 
 export type RestartDecision =
   /** The next task is not even created before `createAfterMs`. */
@@ -154,10 +156,13 @@ function isRestartOf(specVersion: number, next: Task | undefined): boolean {
 const predecessorWaitMs = 60_000
 /** Time allowed for killing a predecessor after its stop grace period. */
 const killTimeMs = 5_000
+/** A task without open connections exits within this time. Waiting for that keeps an ordinary update's extra tasks within its parallelism. */
+const promptStopMs = 1_000
 
 /**
  * The leader time at which a task may start, or -Infinity for at once. A task waits for its delay and for its predecessors to
  * stop. The wait for a predecessor ends after a minute or its stop grace period, whichever is longer, or when its node is gone.
+ * A predecessor that drains outside its slot is awaited only for `promptStopMs`.
  * @param createdAtMs When the task was created, or now for a task about to be created.
  */
 export function startsAtMs(
@@ -168,14 +173,29 @@ export function startsAtMs(
 ): number {
   let at = startAfterMs ?? Number.NEGATIVE_INFINITY
   for (const task of predecessors) {
-    if (isOver(task) || nodeIsGone(view, task)) continue
-    // An unplaced predecessor is about to be shut down and will never run.
-    if (task.node === undefined) continue
-    const template = view.spec(task.service, task.specVersion)?.task
-    // A worker of an earlier release waits for the default time, whatever the service sets.
-    const drainMs = Math.max(defaultDrainMs, view.service(task.service)?.spec.drainMs ?? 0)
-    const stopMs = (template?.stopGraceMs ?? 0) + (isReachable(template ?? {}) ? drainMs : 0)
-    at = Math.max(at, Math.max(createdAtMs, task.stopAtMs ?? 0) + Math.max(predecessorWaitMs, stopMs + killTimeMs))
+    const endMs = stoppedByMs(view, task, createdAtMs)
+    if (endMs > at) at = Math.max(at, drainsOutsideSlot(view, task) ? (task.stopAtMs ?? createdAtMs) + promptStopMs : endMs)
   }
   return at
+}
+
+/** The leader time at which a wait for this task's end, begun at `sinceMs`, times out. -Infinity if there is nothing to wait for. */
+export function stoppedByMs(view: View, task: Task, sinceMs: number): number {
+  // An unplaced predecessor is about to be shut down and will never run.
+  if (isOver(task) || nodeIsGone(view, task) || task.node === undefined) return Number.NEGATIVE_INFINITY
+  const template = view.spec(task.service, task.specVersion)?.task
+  // A worker of an earlier release waits for the default time, whatever the service sets.
+  const drainMs = Math.max(defaultDrainMs, view.service(task.service)?.spec.drainMs ?? 0)
+  const stopMs = (template?.stopGraceMs ?? 0) + (isReachable(template ?? {}) ? drainMs : 0)
+  return Math.max(sinceMs, task.stopAtMs ?? 0) + Math.max(predecessorWaitMs, stopMs + killTimeMs)
+}
+
+/** With start-first, a task that only finishes its open connections frees its slot. It keeps its reservations until it exits. */
+export function drainsOutsideSlot(view: View, task: Task): boolean {
+  if (isMeantToRun(task) || task.observed !== 'running') return false
+  const [service, own] = [view.service(task.service), view.spec(task.service, task.specVersion)?.task]
+  const spec = service && view.spec(service.id, service.specVersion)
+  if (service === undefined || spec === undefined || own === undefined || spec.mode.job !== undefined) return false
+  if (holdsVolumeOrHostPort(own) || task.specVersion <= (service.imageVolumesVersion ?? 0)) return false
+  return isReachable(own) && own.selfFenceAfterMs === undefined && policyOf(service, spec).order === 'start-first'
 }

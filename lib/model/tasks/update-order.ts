@@ -10,8 +10,11 @@ export function updateOrderOf({ update }: ServiceSpec, { task }: ResolvedService
 
 /** Two tasks of a slot may overlap only if they cannot collide. A task without `ports` may listen on a port of its own choice. */
 export function defaultOrder(task: ResolvedServiceSpec['task']): UpdateOrder {
-  const getsPorts = (task.ports ?? []).length > 0 && claimsOfTask(task).length === 0
-  return getsPorts && !hasOwnVolume(task) ? 'start-first' : 'stop-first'
+  return (task.ports ?? []).length > 0 && !holdsVolumeOrHostPort(task) ? 'start-first' : 'stop-first'
+}
+
+export function holdsVolumeOrHostPort(task: ResolvedServiceSpec['task']): boolean {
+  return claimsOfTask(task).length > 0 || hasOwnVolume(task)
 }
 
 /** True if the task can write to storage that outlives it. */

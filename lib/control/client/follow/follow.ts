@@ -124,6 +124,8 @@ class GoalTracker {
   /** When a rollout was last seen under way. The leader ends every rollout, so no limit applies until then. */
   #rollingAtMs = Number.NEGATIVE_INFINITY
   #hasSeenRollout = false
+  /** Old tasks may drain for this long after their rollout has ended. */
+  #drainMs = 0
   /** A trial that may outlast `patienceMs`, and so is added to it. */
   #proofMs: number | undefined
   /** The last reading of the service's tasks, and until when it may serve again. */
@@ -223,7 +225,10 @@ class GoalTracker {
 
   get #endMs(): number {
     if (this.#timeoutMs !== undefined) return this.#beganMs + this.#timeoutMs
-    const endMs = Math.min(Math.max(this.#beganMs, this.#rollingAtMs) + deadlineMsMax, this.#advancedMs + patienceMs)
+    const endMs = Math.min(
+      Math.max(this.#beganMs, this.#rollingAtMs) + deadlineMsMax + this.#drainMs,
+      this.#advancedMs + patienceMs,
+    )
     return endMs + (this.#proofMs ?? 0)
   }
 
@@ -247,6 +252,7 @@ class GoalTracker {
   async #readService(goal: ServiceReading['goal']): Promise<Look> {
     const service = await this.#caller.call('services.get', { ref: this.#id ?? goal.service }, this.#head())
     this.#id = service.id
+    this.#drainMs = service.spec.drainMs ?? 0
     const { items, stale, atMs, reportedUntilMs } = await this.#tasksOf(service)
     const policyMs = service.spec.update?.monitorMs
     const shortMs = (this.#timeoutMs ?? patienceMs) / 3

@@ -62,6 +62,7 @@ function isRelieved(context: RolloutContext, tally: Tally, { task, successor }: 
 function strandedTasks({ view, policy, standings }: RolloutContext, tally: Tally): readonly Task[] {
   const drainOf = ({ node = '' }: Task) => view.node(node)?.drain
   const all = tally.replacements.flatMap(({ task, isUnplaced }) => (isUnplaced && mustLeave(view, task) ? task : []))
+  if (all.length > 0 && tally.waitsUntil(tally.drainedAtMs)) return []
   const due = all.filter((task) => !drainOf(task)?.isHolding)
   const going = new Set(judgeStops(standings, due, 'replace').going.slice(0, Math.max(0, tally.serving - policy.minRunning)))
   for (const task of all) if (!going.has(task)) tally.waitsUntil(drainOf(task)?.untilMs ?? 0)
@@ -73,8 +74,10 @@ function strandedTasks({ view, policy, standings }: RolloutContext, tally: Tally
 function interruptedTasks(context: RolloutContext, tally: Tally, { isFull }: { readonly isFull: boolean }): readonly Task[] {
   const { view, service, spec, policy, freshness } = context
   const cramped = tally.replacements.filter(({ task, isUnplaced }) => isUnplaced && !mustLeave(view, task))
-  // Another replacement will free its room, so start-first can wait for that instead of interrupting a slot.
-  const canWait = policy.order === 'start-first' && tally.doubled > cramped.length
+  // Another replacement or a draining task will free its room, so start-first can wait for that instead of interrupting a slot.
+  const canWait =
+    policy.order === 'start-first' &&
+    (tally.doubled > cramped.length || (cramped.length > 0 && tally.waitsUntil(tally.drainedAtMs)))
   const needsItsRoom = ({ task, successor }: Replacement): boolean => {
     const homes = [
       ...homesOfTask(view, successor).map(({ node }) => node),

@@ -8,7 +8,7 @@ import { isTerminal, type Task } from '../../../model/tasks/task.js'
 import { transferHolding } from '../../../protocol/store/nouns/transfer/queries.js'
 import { isHomeless } from '../../../scheduler/index.js'
 import { awaitsReport } from '../reports.js'
-import { startsAtMs } from '../restart.js'
+import { drainsOutsideSlot, startsAtMs, stoppedByMs } from '../restart.js'
 import type { Slot } from '../slots.js'
 import { isMeantToRun, isServing, mustLeave } from '../task-facts.js'
 import type { Place } from '../update.js'
@@ -48,6 +48,8 @@ export class Tally implements Counts {
   isMoving = false
   wakeAtMs: number | undefined
   deadlineAtMs: number | undefined
+  /** By this time, the tasks that drain outside their slots have released the capacity that a successor could use. */
+  drainedAtMs = Number.NEGATIVE_INFINITY
   /** Running tasks without a successor, of an earlier version. */
   outdated: Serving[] = []
   /** Running tasks without a successor, which must leave their node. */
@@ -101,6 +103,7 @@ export class Tally implements Counts {
     const { slot, occupancy, successor } = place
     this.total++
     this.noteCrash(slot)
+    this.#noteDraining(slot)
     const task = occupancy.state === 'filled' ? occupancy.task : undefined
     if (occupancy.state === 'ended') this.done += occupancy.verdict.kind === 'finished' ? 1 : 0
     else if (task === undefined || !isServing(task)) this.#addDown(place, task)
@@ -129,6 +132,13 @@ export class Tally implements Counts {
     if (isUnreported && !this.waitsUntil(fromMs + periodMs + reportMs)) this.unresponsive ??= view.node(task.node ?? '')?.name
     this.isMoving ||= isUnreported
     return isUnreported
+  }
+
+  #noteDraining({ tasks }: Slot): void {
+    const { view } = this.#context
+    for (const task of tasks)
+      if (drainsOutsideSlot(view, task) && !mustLeave(view, task))
+        this.drainedAtMs = Math.max(this.drainedAtMs, stoppedByMs(view, task, task.stopAtMs ?? tasks.at(-1)?.createdAtMs ?? 0))
   }
 
   #addServing(serving: Serving): void {
@@ -190,7 +200,7 @@ export class Tally implements Counts {
     else if (task === undefined) this.isMoving = true
     else if (this.isOverdue(task)) return
     else if (isServing(task) && isUnready(task)) this.unready ??= task
-    else if (!this.isUnplaced(task) || this.#waitsForStop(place, task)) this.isMoving = true
+    else if (!this.isUnplaced(task) || this.#waitsForStop(place, task) || this.waitsUntil(this.drainedAtMs)) this.isMoving = true
     else if (transferHolding(this.#context.view, task) !== undefined) this.isMoving = true
     else if (this.#wasUnplacedAnyway(place)) return
     this.down++
@@ -217,7 +227,7 @@ export class Tally implements Counts {
     return task.node === undefined && !this.waitsUntil(task.createdAtMs + placementMs)
   }
 
-  /** True while another task of the slot has yet to end. */
+  /** True while another task of the slot has yet to end, or to free the slot. */
   #waitsForStop({ slot }: Place, task: Task): boolean {
     const { view, nowMs } = this.#context
     const others = slot.tasks.filter((other) => other !== task)
