@@ -27,7 +27,7 @@ import { planProof } from './rollout/proof.js'
 import { type Moves, nextMoves, noMoves } from './rollout/replacement.js'
 import { Tally } from './rollout/tally.js'
 import { noVerdict, type RolloutVerdict, verdictOn } from './rollout/verdict.js'
-import { gateOf } from './start-conditions.js'
+import { gateAt, gateOf } from './start-conditions.js'
 import { Standings } from './stops/standing.js'
 import { Freshness, nextReplacements } from './update.js'
 
@@ -65,9 +65,9 @@ export function* planService(
   const spec = view.spec(service.id, service.specVersion)
   if (spec === undefined) return
   if (spec.mode.job !== undefined) return yield* planJob(view, service, nowMs, silence)
-  const gate = gateOf(view, service, spec)
   const { reports = instantReports } = silence
   const standings = new Standings(view, service, nowMs, reports)
+  const gate = gateAt(gateOf(view, service, spec), service, standings.policy.progressDeadlineMs, nowMs)
   const context: RolloutContext = {
     view,
     service,
@@ -102,7 +102,12 @@ export function* planService(
       ...strandedOps(view, moves.stranded),
       ...filler.changes.ops(service.id, service.specVersion),
     ],
-    wakeAtMs: [verdict.wakeAtMs, filler.wakeAtMs, layout.undecidedUntilMs].reduce(earlier),
+    wakeAtMs: [
+      verdict.wakeAtMs,
+      filler.wakeAtMs,
+      layout.undecidedUntilMs,
+      gate.state === 'wait' ? gate.untilMs : undefined,
+    ].reduce(earlier),
   }
 }
 

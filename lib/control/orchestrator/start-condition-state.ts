@@ -9,6 +9,10 @@ export type Gate =
       readonly state: 'wait'
       readonly reason: string
       readonly isStuck?: boolean
+      /** A stack rollback waits for the rerun of a job. If that stays stuck, the gate opens at the deadline. */
+      readonly isRerun?: boolean
+      /** The wait for a running migration ends at this time. */
+      readonly untilMs?: number
       readonly ops?: readonly Op[]
       /** The name of a service whose canary an operator must promote first. */
       readonly canaryOf?: string

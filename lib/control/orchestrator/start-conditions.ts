@@ -8,13 +8,14 @@ import { isFailing, isUnready, reportedDeadlineMs } from '../../model/spec/healt
 import { type Dependency, resolveDependency } from '../../model/spec/order.js'
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import { openCanaryOf } from '../../model/tasks/canary.js'
-import { hasEnded, isProven, isUnderWay } from '../../model/tasks/rollout.js'
+import { hasEnded, isProven, isReverted, isUnderWay } from '../../model/tasks/rollout.js'
 import type { Task } from '../../model/tasks/task.js'
 import { taskText } from '../../model/tasks/task-status.js'
 import type { View } from '../../protocol/store/view.js'
 import { desiredOf, isIdle } from './global.js'
+import { runningMigrationOf } from './jobs/migration.js'
 import { preDeployGate } from './jobs/pre-deploy.js'
-import { outcomeOf, type Run, runOf } from './jobs/run.js'
+import { isSkipped, outcomeOf, type Run, runOf } from './jobs/run.js'
 import { isSameProgram } from './program.js'
 import type { Gate } from './start-condition-state.js'
 import { unreadyTasksOf } from './task-facts.js'
@@ -28,6 +29,14 @@ const goals = { service_started: 'start', service_healthy: 'be healthy', service
 const servicesAheadMax = 64
 
 export function gateOf(view: View, service: Service, spec: ResolvedServiceSpec, seen: Seen = new Map()): Gate {
+  const gate = isSkipped(service) ? open : conditionsGate(view, service, spec, seen)
+  const migration = gate.state === 'open' ? runningMigrationOf(view, service, spec) : undefined
+  return migration === undefined
+    ? gate
+    : { state: 'wait', reason: 'waits for its previous run to finish', untilMs: migration.untilMs }
+}
+
+function conditionsGate(view: View, service: Service, spec: ResolvedServiceSpec, seen: Seen): Gate {
   const { dependsOn = [], preDeploy } = service.spec
   if (dependsOn.length === 0 && preDeploy === undefined) return open
   // A rollback restores a version that has passed the gate before.
@@ -37,13 +46,24 @@ export function gateOf(view: View, service: Service, spec: ResolvedServiceSpec, 
     const gate = dependencyGate(view, service, dependency, seen)
     // An optional dependency that exists is waited for, because every new task is briefly without a node.
     const isLost = gate.state === 'failed' || view.serviceByName(dependency.service, service.namespace) === undefined
-    if (gate.state === 'open' || (isLost && !dependency.required)) return open
+    // Many migration tools fail on a database that is newer than their files. That must not keep the bad version running.
+    const isRerun =
+      isReverted(service) && spec.mode.job === undefined && dependency.condition === 'service_completed_successfully'
+    if (gate.state === 'open' || (isLost && !dependency.required) || (isRerun && gate.state === 'failed')) return open
     const nearest = (gate.state === 'wait' && gate.canaryOf) || dependency.service
-    return { ...gate, blockedBy: [nearest, ...(gate.blockedBy ?? [])] }
+    return { ...gate, ...(isRerun && { isRerun }), blockedBy: [nearest, ...(gate.blockedBy ?? [])] }
   })
   return (
     gates.find(({ state }) => state === 'failed') ?? gates.find(({ state }) => state === 'wait') ?? preDeployGate(view, service)
   )
+}
+
+/** Opens a gate whose wait has a time limit. */
+export function gateAt(gate: Gate, { rollout }: Service, progressDeadlineMs: number, nowMs: number): Gate {
+  if (gate.state !== 'wait') return gate
+  // At its deadline a stuck rollout fails, which would return a stack rollback to the version that it is meant to replace.
+  const isOverdue = nowMs >= (rollout?.stuckSinceMs ?? Number.POSITIVE_INFINITY) + progressDeadlineMs
+  return (gate.isRerun && isOverdue) || nowMs >= (gate.untilMs ?? Number.POSITIVE_INFINITY) ? open : gate
 }
 
 function hasPassed(view: View, service: Service, spec: ResolvedServiceSpec): boolean {

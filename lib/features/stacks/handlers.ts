@@ -137,16 +137,26 @@ export function releaseHandlers({ store, clock }: ControlWorld, { submit, once }
   }
 }
 
-/** To follow a write of a service. A rollback to a successful release does not run pre-deploy commands again. */
+/**
+ * To follow a write of a service. A rollback to a successful release does not run pre-deploy commands again. It does rerun jobs,
+ * unless they opt out, but their failure must not keep the services from being restored.
+ */
 export function restorationOps(view: View, namespace: string, id: string, spec: ServiceSpec): readonly Op[] {
   const stack = spec.labels?.[stackLabel]
-  if (stack === undefined || spec.preDeploy === undefined) return []
+  const concernsJobs = levelOf(view.cluster) >= 7 && (spec.mode?.job ?? spec.dependsOn) !== undefined && !spec.mode?.schedule
+  if (stack === undefined || (spec.preDeploy === undefined && !concernsJobs)) return []
   const releases = view.releasesOf({ stack, namespace })
   const { stage, rollbackTo } = releases.at(-1) ?? {}
-  const target = releases.find(({ number, outcome }) => number === rollbackTo && outcome === 'succeeded')
+  const target = releases.find(({ number }) => number === rollbackTo)
   const restored = stage === 'writing' && target ? specsOf(view, target).find(({ name }) => name === spec.name) : undefined
-  const isSame = isDeepStrictEqual([restored?.task.image, restored?.preDeploy], [spec.task.image, spec.preDeploy])
-  return isSame ? [{ op: 'release.restored', id }] : []
+  if (restored === undefined || restored.task.image !== spec.task.image) return []
+  const ops: Op[] = []
+  if (spec.preDeploy !== undefined && target?.outcome === 'succeeded' && isDeepStrictEqual(restored.preDeploy, spec.preDeploy))
+    ops.push({ op: 'release.restored', id })
+  // The release that brings the first irreversible migration may be the first to set the option.
+  const isSkipped = (view.service(id)?.spec.mode?.skipOnRollback ?? spec.mode?.skipOnRollback) === true
+  if (concernsJobs) ops.push({ op: 'service.reverted', id, isSkipped })
+  return ops
 }
 
 function specsOf(view: View, release: Release): readonly ServiceSpec[] {

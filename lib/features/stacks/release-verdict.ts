@@ -4,7 +4,7 @@ import { presentService } from '../../control/manager/api/present/present.js'
 import { clipped } from '../../model/event.js'
 import { isClaimed, type Release, type ReleasedService, type ReleaseOutcome } from '../../model/stacks/release.js'
 import { nextStep } from '../../model/stacks/release-run.js'
-import { isProven, isUnderWay } from '../../model/tasks/rollout.js'
+import { isProven, isReverted, isUnderWay } from '../../model/tasks/rollout.js'
 import { verdictOnReplaced } from '../../protocol/store/nouns/service/version-verdict.js'
 import type { View } from '../../protocol/store/view.js'
 
@@ -66,6 +66,8 @@ function stateOf(view: View, { id, specVersion }: Judged, nowMs: number, moment:
   }
   const { job, gate, rollout, desired, running } = presentService(view, service)
   if (service.spec.mode?.schedule !== undefined || job?.state === 'succeeded') return 'succeeded'
+  // Otherwise the next rollback would pass over this release, and return to the one that it has replaced.
+  if (job?.state === 'failed' && isReverted(service)) return 'succeeded'
   if (job?.state === 'failed' || gate?.state === 'failed') return 'failed'
   if (job === undefined && desired === 0) return 'succeeded'
   if (job !== undefined || isUnderWay(rollout) || service.rollout?.isPausedByRequest) return 'under-way'

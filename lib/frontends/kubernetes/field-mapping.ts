@@ -95,6 +95,8 @@ const spec: FieldMapping<Omit<ServiceSpec, 'task'>> = {
     job: { completions: true, parallel: true },
     schedule: { cron: true, timezone: true, overlap: true, suspended: true },
     deadlineMs: true,
+    // Kubernetes never runs a Job again for a rollback.
+    skipOnRollback: true,
   },
   autoscale: {
     min: (min) => min === 0 && 'an autoscaler keeps at least one pod; KEDA can scale to zero',

@@ -8,9 +8,16 @@ export type ServiceMode =
       readonly job?: never
       readonly schedule?: never
       readonly deadlineMs?: never
+      readonly skipOnRollback?: never
     }
   /** One task on every node that meets the constraints. */
-  | ('global' & { readonly replicas?: never; readonly job?: never; readonly schedule?: never; readonly deadlineMs?: never })
+  | ('global' & {
+      readonly replicas?: never
+      readonly job?: never
+      readonly schedule?: never
+      readonly deadlineMs?: never
+      readonly skipOnRollback?: never
+    })
   /** Tasks that run until they succeed: a number of them, or one on every node. */
   | {
       /** Makes the service a job, whose tasks run until they succeed. With 'global', one task runs on every node. */
@@ -19,6 +26,8 @@ export type ServiceMode =
       readonly schedule?: Schedule
       /** Milliseconds from the start of a run after which its tasks are stopped and the run fails. Default: no limit. */
       readonly deadlineMs?: number
+      /** Only for a job: a stack rollback restores its spec without running it again. Default false. */
+      readonly skipOnRollback?: boolean
       readonly replicas?: never
     }
 

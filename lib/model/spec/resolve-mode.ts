@@ -22,6 +22,13 @@ export function checkMode({ mode }: ServiceSpec): void {
   if ('deadlineMs' in mode && !('job' in mode)) {
     throw invalid('mode.deadlineMs', 'only a job has a deadline; write mode: { job: { completions: 1 }, deadlineMs }', undefined)
   }
+  if ('skipOnRollback' in mode && !('job' in mode)) {
+    throw invalid(
+      'mode.skipOnRollback',
+      'only a job can be skipped; write mode: { job: { completions: 1 }, skipOnRollback }',
+      undefined,
+    )
+  }
   const hasReplicas = Object.hasOwn(mode, 'replicas')
   if (!hasReplicas && mode.job === undefined) throw invalid('mode.replicas', 'is missing; add it, or mode.job', undefined)
   if (hasReplicas && mode.job !== undefined) {

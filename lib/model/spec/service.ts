@@ -260,6 +260,8 @@ export interface Service extends InNamespace {
   readonly scheduledAtMs?: number | undefined
   /** The last spec version whose pre-deploy task succeeded. */
   readonly preDeployedVersion?: number | undefined
+  /** The last spec version that a stack rollback wrote. `isSkipped`: this job does not run for it. Needs level 7. */
+  readonly reverted?: { readonly specVersion: number; readonly isSkipped: boolean }
   /** The log index at which one of its routes last received an ACME certificate. */
   readonly certifiedVersion?: number
   /** The latest rollout. Absent until the service is updated. */

@@ -427,6 +427,7 @@ const mode = {
     tenant: true,
     schema: wholeNumber(1, 365 * dayMs, 'milliseconds that a run may take; leave it out for no limit'),
   },
+  skipOnRollback: { level: 7, change: 'keep', tenant: true, schema: flag() },
 } as const
 
 const metric = {

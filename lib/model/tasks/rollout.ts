@@ -92,6 +92,15 @@ export function restoresGood({
   return kept.some(({ specVersion, verdict }) => specVersion === rollout?.rollback?.to && verdict === 'good')
 }
 
+/** True if a stack rollback wrote the service's current version. */
+export function isReverted(service: {
+  readonly specVersion: number
+  readonly rollout?: Rollout
+  readonly reverted?: { readonly specVersion: number }
+}): boolean {
+  return (service.reverted?.specVersion ?? 0) >= (service.rollout ?? service).specVersion
+}
+
 export const portStates = ['accepted', 'waiting', 'failed'] as const
 
 /** What the leader found when it connected to the routed ports of a version. Needs level 6. */

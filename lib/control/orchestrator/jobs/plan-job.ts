@@ -11,7 +11,8 @@ import { startsAtMs } from '../restart.js'
 import { gateOf } from '../start-conditions.js'
 import { isAway, isMeantToRun, isOver, nodeIsGone } from '../task-facts.js'
 import type { Place } from '../update.js'
-import { nextPlaces, type Run, readRun, settledRunOf } from './run.js'
+import { runningMigrationOf } from './migration.js'
+import { isSkipped, nextPlaces, type Run, readRun, settledRunOf } from './run.js'
 
 /** The last step carries all operations, as in `planService`. */
 export function* planJob(view: View, job: Service, nowMs: number, silence: Silence): Generator<PlanStep, void> {
@@ -27,8 +28,11 @@ export function* planJob(view: View, job: Service, nowMs: number, silence: Silen
   yield* inSteps([...run.succeeded, ...run.failed], (last) => closeSlot(view, last, changes))
   // Discard the plan if the job was changed or removed meanwhile. That change triggers another pass.
   if (view.service(job.id) !== job) return
-  for (const { slot } of run.waiting) for (const task of slot.tasks) if (isMeantToRun(task)) changes.shutdown(task)
-  let wakeAtMs: number | undefined
+  const migration = runningMigrationOf(view, job, run.spec)
+  const spared = migration !== undefined && nowMs < migration.untilMs ? migration : undefined
+  for (const { slot } of run.waiting)
+    for (const task of slot.tasks) if (isMeantToRun(task) && !spared?.tasks.has(task)) changes.shutdown(task)
+  let wakeAtMs = spared?.untilMs
   for (const place of run.active) stopReplaced(view, place, changes)
   for (const place of [...run.active, ...beginning(view, run)]) {
     wakeAtMs = earlier(wakeAtMs, advance(view, place, changes, nowMs, silence))
@@ -40,7 +44,7 @@ export function* planJob(view: View, job: Service, nowMs: number, silence: Silen
 function beginning(view: View, run: Run): readonly Place[] {
   const places = nextPlaces(run)
   const mayStillRun = (task: Task): boolean => task.node !== undefined && !isOver(task) && !nodeIsGone(view, task)
-  if (places.length === 0 || run.waiting.some(({ slot }) => slot.tasks.some(mayStillRun))) return []
+  if (places.length === 0 || isSkipped(run.service) || run.waiting.some(({ slot }) => slot.tasks.some(mayStillRun))) return []
   if (gateOf(view, run.service, run.spec).state !== 'open') return []
   return places.map((place) => (place.occupancy.state === 'filled' ? { ...place, occupancy: { state: 'vacant' } } : place))
 }

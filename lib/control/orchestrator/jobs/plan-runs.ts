@@ -24,7 +24,7 @@ export function* planJobRuns(view: View, instant: Instant): Generator<PlanStep, 
     const hasHistory = levelOf(view.cluster) >= 5 && (!isOneOff(job.spec) || mode?.deadlineMs !== undefined)
     const run = hasHistory || mode?.schedule !== undefined ? yield* readRun(view, job, instant.nowMs) : undefined
     if (view.service(id) !== job) continue
-    if (hasHistory) yield historyStep(job, run, instant.nowMs)
+    if (hasHistory) yield historyStep(view, job, run, instant.nowMs)
     if (mode?.schedule !== undefined) yield scheduleStep(view, job, run, instant)
     else if (parent !== undefined) yield preDeployStep(view, job, view.service(parent), instant.nowMs)
     else if (labels[oneOffLabel] !== undefined) yield expiryStep(view, job, instant.nowMs)

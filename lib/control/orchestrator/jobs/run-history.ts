@@ -2,13 +2,34 @@
 import { clipped } from '../../../model/event.js'
 import type { Service } from '../../../model/spec/service.js'
 import type { JobOp } from '../../../protocol/store/nouns/service/job-ops.js'
+import type { View } from '../../../protocol/store/view.js'
 import { nothing, type PlanStep } from '../plan.js'
-import { outcomeOf, type Run } from './run.js'
+import { runningMigrationOf } from './migration.js'
+import { isSkipped, outcomeOf, type Run } from './run.js'
 
 type Recorded = Extract<JobOp, { op: 'job.record' }>['run']
 
-export function historyStep(job: Service, run: Run | undefined, nowMs: number): PlanStep {
-  if (run === undefined) return nothing
+export function historyStep(view: View, job: Service, run: Run | undefined, nowMs: number): PlanStep {
+  // The next run, and its deadline, begin only after the migration that it waits for.
+  if (run === undefined || runningMigrationOf(view, job, run.spec) !== undefined) return nothing
+  const closed = closingOfEarlier(view, job, run)
+  const { ops, wakeAtMs } =
+    isSkipped(job) && job.runs?.at(-1)?.specVersion !== job.specVersion ? nothing : currentStep(job, run, nowMs)
+  if (closed === undefined) return { ops, wakeAtMs }
+  return { ops: [{ op: 'job.record', id: job.id, specVersion: job.specVersion, run: closed }, ...ops], wakeAtMs }
+}
+
+/** The end of an earlier version's run that was allowed to finish, or that no new run replaces. */
+function closingOfEarlier(view: View, job: Service, run: Run): Recorded | undefined {
+  const { state, specVersion = 0 } = job.runs?.at(-1) ?? {}
+  if (state !== 'running' || specVersion === run.service.specVersion) return undefined
+  const lasts = run.waiting.map(({ slot }) => slot.tasks.at(-1)).filter((task) => task?.specVersion === specVersion)
+  const wanted = Math.max(1, lasts.length, view.spec(job.id, specVersion)?.mode.replicas ?? 0)
+  if (lasts.filter((task) => task?.observed === 'complete').length === wanted) return { specVersion, state: 'succeeded' }
+  return isSkipped(job) ? { specVersion, state: 'stopped', why: 'its stack was rolled back' } : undefined
+}
+
+function currentStep(job: Service, run: Run, nowMs: number): PlanStep {
   const { specVersion } = run.service
   const record = (...runs: readonly Omit<Recorded, 'specVersion'>[]): PlanStep => ({
     ops: runs.map((each) => ({ op: 'job.record', id: job.id, specVersion: job.specVersion, run: { specVersion, ...each } })),

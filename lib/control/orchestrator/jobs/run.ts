@@ -13,7 +13,7 @@ import { globalPlaces } from '../global.js'
 import { inSteps, type PlanStep } from '../plan.js'
 import { isSameProgram } from '../program.js'
 import { occupancyOf, slotsOf } from '../slots.js'
-import { isLingering, isMeantToRun } from '../task-facts.js'
+import { isLingering, isMeantToRun, isOver, nodeIsGone } from '../task-facts.js'
 import type { Place } from '../update.js'
 
 /** The version of a service that its slots follow. */
@@ -55,6 +55,11 @@ export function runVersionOf(view: View, service: Service): RunVersion | undefin
 export function overdueOf({ runs, specVersion }: Service): RunRecord | undefined {
   const last = runs?.at(-1)
   return last?.state === 'timed-out' && last.specVersion === specVersion ? last : undefined
+}
+
+/** True if a stack rollback has restored the job's spec without a run. */
+export function isSkipped({ reverted, specVersion }: Service): boolean {
+  return reverted?.specVersion === specVersion && reverted.isSkipped
 }
 
 const settledRuns = new WeakMap<TaskCounts, { readonly job: Service; readonly revision: number; readonly run: Run }>()
@@ -107,6 +112,9 @@ function sortedRun(view: View, version: RunVersion, all: readonly Place[]): Run 
   }
   const overdue = overdueOf(version.service)
   if (overdue !== undefined) return { ...version, ...run, waiting: [...run.waiting, ...run.active], active: [], surplus, overdue }
+  // A skipped run lasts only until the tasks of the run before it have ended.
+  const isLive = (task: Task): boolean => isMeantToRun(task) || !(isOver(task) || nodeIsGone(view, task))
+  if (isSkipped(version.service)) run.waiting = run.waiting.filter(({ slot }) => slot.tasks.some(isLive))
   // A node that joins between two scheduled runs waits for the next run.
   const isClosed = spec.mode.isGlobal && spec.mode.schedule && run.active.length === 0 && run.waiting.length < places.length
   return { ...version, ...run, ...(isClosed && { waiting: [] }), surplus }

@@ -77,7 +77,7 @@ function pathInMode({ name, mode }: ServiceSpec, { flag, path }: ValueSetting): 
   if (kind === 'replicated-job') return flag === 'replicas' ? ['mode', 'job', 'completions'] : path
   if (
     (kind === 'replicated' && flag === 'replicas') ||
-    (kind === 'global-job' && (path[1] === 'schedule' || path[1] === 'deadlineMs'))
+    (kind === 'global-job' && (path[1] === 'schedule' || path[1] === 'deadlineMs' || path[1] === 'skipOnRollback'))
   )
     return path
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `--${flag} does not apply to ${name}, whose mode is ${kind}`, { option: flag })

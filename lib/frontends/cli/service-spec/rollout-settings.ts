@@ -91,6 +91,7 @@ export const jobSettings: readonly Setting[] = [
     fallback: 'skip',
   }),
   toggle('schedule-suspended', 'mode.schedule.suspended', 'start no scheduled run'),
+  toggle('job-skip-on-rollback', 'mode.skipOnRollback', 'do not run the job again in a stack rollback'),
   value('job-deadline <duration>', 'mode.deadlineMs', 'stop and fail a run of a job that takes longer', {
     ...asDuration,
     none: ['0', '0s'],

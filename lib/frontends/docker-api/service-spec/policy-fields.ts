@@ -23,7 +23,11 @@ export const mode: Lens<At<DockerSpec, 'Mode'>> = {
   },
   apply(spec, sent = {}, { warn, refuse }) {
     if (Object.keys(sent).length > 1) refuse('must specify only one service mode')
-    const timing = defined({ schedule: spec.mode?.schedule, deadlineMs: spec.mode?.deadlineMs })
+    const timing = defined({
+      schedule: spec.mode?.schedule,
+      deadlineMs: spec.mode?.deadlineMs,
+      skipOnRollback: spec.mode?.skipOnRollback,
+    })
     if (sent.Global) return { ...spec, mode: 'global' }
     if (sent.GlobalJob) return { ...spec, mode: { job: 'global', ...timing } }
     if (sent.ReplicatedJob) {

@@ -41,6 +41,7 @@ export function deployReader(driver: { readonly runsContainer: boolean }) {
       'x-skein-parallel': readCount,
       'x-skein-priority': readInteger,
       'x-skein-schedule': readSchedule,
+      'x-skein-skip-on-rollback': readFlag,
     },
     knownDeployKeys,
   )
@@ -54,7 +55,7 @@ export function modeOf(deploy: DeployValues, field: Field, findings: Findings): 
     refuse(fieldAt(field, 'replicas'), `mode ${mode} runs one task on each node; remove one of the two keys`, findings)
   if (parallel !== undefined && mode !== 'replicated-job')
     refuse(fieldAt(field, 'x-skein-parallel'), 'needs `mode: replicated-job`', findings)
-  for (const key of ['x-skein-schedule', 'x-skein-deadline'] as const)
+  for (const key of ['x-skein-schedule', 'x-skein-deadline', 'x-skein-skip-on-rollback'] as const)
     if (deploy[key] !== undefined && !mode.endsWith('-job'))
       refuse(fieldAt(field, key), 'needs `mode: replicated-job` or `mode: global-job`', findings)
   if (mode === 'global') return mode
@@ -65,7 +66,7 @@ export function modeOf(deploy: DeployValues, field: Field, findings: Findings): 
   }
   // As in Swarm, `replicas` of a job is both the number of completions and the number that run at once.
   const job = mode === 'global-job' ? 'global' : defined({ completions: replicas, parallel: parallel ?? replicas })
-  return { job, ...defined({ schedule, deadlineMs }) }
+  return { job, ...defined({ schedule, deadlineMs, skipOnRollback: deploy['x-skein-skip-on-rollback'] }) }
 }
 
 const readCondition = choiceOf('any', 'on-failure', 'none')

@@ -1,6 +1,6 @@
 /** Applies the leader's records of jobs. They leave a service's `version` alone, because the user's spec does not change. Pure. */
 
-import { integer, natural, number, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
+import { boolean, integer, natural, number, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
 import type { Service } from '../../../../model/spec/service.js'
 import { type RunRecord, runStates, runsKept } from '../../../../model/tasks/job-run.js'
 import { type OpsOf, operation } from '../../operation.js'
@@ -13,6 +13,12 @@ export const jobOps = {
   'service.preDeployed': operation({ level: 3, fields: { id: string, specVersion: natural } }, (draft, { id, specVersion }) => {
     const was = draft.tables.service(id)
     if (was !== undefined) draft.write({ kind: 'service', key: id, record: { ...was, preDeployedVersion: specVersion } })
+  }),
+  /** Follows a stack rollback's write of a job, or of a service that may wait for one. */
+  'service.reverted': operation({ level: 7, fields: { id: string, isSkipped: boolean } }, (draft, { id, isSkipped }) => {
+    const was = draft.tables.service(id)
+    if (was !== undefined)
+      draft.write({ kind: 'service', key: id, record: { ...was, reverted: { specVersion: was.specVersion, isSkipped } } })
   }),
   /** Begins a scheduled run as the next spec version. `forMs` needs level 5. */
   'job.start': operation(
