@@ -100,6 +100,8 @@ async function buildImage(calls: Calls, spec: BuildSpec, o: BuildOptions = {}): 
     await call('builds.feed', { ...build, offset, data: new Uint8Array() }, step)
     for (let from = 0; ; ) {
       const { lines, next, end } = await call('builds.read', { ...build, from }, step)
+      const dropped = next - from - lines.length
+      if (dropped > 0) o.onOutput?.(`[${dropped} lines omitted: the build printed faster than its output was read]`)
       for (const line of lines) o.onOutput?.(line)
       from = next
       if (end === undefined) continue

@@ -55,6 +55,8 @@ t.test('each step is printed once, and its output carries its number', async (t)
   const step = (name: string, cached = 0) => [1, encode([1, name], [3, name], [4, cached], [5, encode()])] as const
   t.same(trace.linesOf(encode(step('[internal] load'), step('COPY', 1), step('RUN'))), ['#1 COPY', '#1 CACHED', '#2 RUN'])
   t.same(trace.linesOf(encode(step('COPY', 1), step('RUN'), [3, encode([1, 'RUN'], [4, 'a\nb\n'])])), ['#2 a', '#2 b'])
+  const print = (text: string) => trace.linesOf(encode([3, encode([1, 'RUN'], [4, text])]))
+  t.same([print('cut in'), print(' two\nlast'), trace.flush()], [[], ['#2 cut in two'], ['#2 last']])
 })
 
 /** An engine that removes all that a plan names. Its cache begins with a record of the user's. */

@@ -9,6 +9,7 @@ import { pull } from '../images/image-pull.js'
 import { eventsOf, failureOf, inspectImage, loginsHeader } from '../images/image-requests.js'
 import { chooseBuilder, mayRetryClassic, platformArgs, platformOf } from './choose-builder.js'
 import { type ContextEntry, type ContextFile, fileEntry } from './context-file.js'
+import { LineJoiner } from './output.js'
 import { openSession } from './session.js'
 import { Trace } from './trace.js'
 
@@ -97,6 +98,7 @@ async function buildWithKit(job: BuildJob, dockerfile: string, context: readonly
   const { engine, logins, signal } = job
   const directories = new Map(Object.entries({ context, dockerfile: [fileEntry('Dockerfile', Buffer.from(dockerfile))] }))
   const session = await openSession(engine, { directories, logins }, signal)
+  const trace = new Trace()
   try {
     const query = {
       ...queryOf(job, {}),
@@ -106,10 +108,10 @@ async function buildWithKit(job: BuildJob, dockerfile: string, context: readonly
       pull: false,
       dockerfile: 'Dockerfile',
     }
-    const trace = new Trace()
     for await (const { id, aux } of eventsOf(engine, '/build', { query, signal }))
       if (id === 'moby.buildkit.trace' && typeof aux === 'string') job.print(trace.linesOf(Buffer.from(aux, 'base64')).join('\n'))
   } finally {
+    job.print(trace.flush().join('\n'))
     session.close()
   }
 }
@@ -119,14 +121,20 @@ export async function buildClassic(job: BuildJob, facts: DockerfileFacts, archiv
   const query = queryOf(job, platformArgs(facts, settings, await engine.version(signal)))
   // The engine's answer carries the failure, if the file is closed under a cancelled upload.
   const file = Readable.from(archive).on('error', () => undefined)
-  for await (const { stream, status, id, aux } of eventsOf(engine, '/build', {
-    query,
-    headers: loginsHeader(logins),
-    file,
-    signal,
-  })) {
-    job.print(stream ?? (id === undefined ? (status ?? '') : ''))
-    if (typeof aux === 'object' && aux.ID !== undefined) job.staged(aux.ID)
+  const joiner = new LineJoiner()
+  try {
+    for await (const { stream, status, id, aux } of eventsOf(engine, '/build', {
+      query,
+      headers: loginsHeader(logins),
+      file,
+      signal,
+    })) {
+      if (stream !== undefined) job.print(joiner.add(stream).join('\n'))
+      else if (id === undefined) job.print(status ?? '')
+      if (typeof aux === 'object' && aux.ID !== undefined) job.staged(aux.ID)
+    }
+  } finally {
+    job.print(joiner.flush().join('\n'))
   }
 }
 

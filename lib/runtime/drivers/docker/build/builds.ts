@@ -18,6 +18,7 @@ import { type BuildOrder, buildImage } from './builders.js'
 import type { BuildCache } from './cache.js'
 import { ContextFile } from './context-file.js'
 import { giveName, inTurnFor } from './name-turns.js'
+import { BuildLog } from './output.js'
 import { buildForTenant, type TenantWorld, underPublicName } from './tenant-build.js'
 
 export interface BuildWorld extends TenantWorld {
@@ -29,9 +30,6 @@ export interface BuildWorld extends TenantWorld {
 
 /** A built image is kept this long for the deploy that follows the build. */
 const undeployedMs = 3_600_000
-/** Beyond this many lines the oldest are dropped, even if they were not read. */
-const linesMax = 500
-const lineCharsMax = 1_000
 /** How long a reader waits for output. This is well below the deadline of its call. */
 const readWaitMs = 3_000
 
@@ -40,10 +38,9 @@ class Build {
   /** An upload that is cancelled before it is read must not crash the peer. */
   readonly #context = new PassThrough().on('error', () => undefined)
   readonly #cancelled = new AbortController()
-  readonly #lines: string[] = []
+  readonly #log = new BuildLog()
   readonly #stages: string[] = []
   #saved: SavedImage | undefined
-  #droppedLines = 0
   #receivedBytes = 0
   #changed = deferred()
   #end: BuildOutput['end']
@@ -71,13 +68,13 @@ class Build {
   }
 
   async read(from: number): Promise<BuildOutput> {
-    if (this.#end === undefined && from >= this.#droppedLines + this.#lines.length) {
+    if (this.#end === undefined && from >= this.#log.length) {
       const timer = setTimeout(() => this.#wake(), readWaitMs)
       await this.#changed.promise
       clearTimeout(timer)
     }
-    const lines = this.#lines.slice(Math.max(0, from - this.#droppedLines))
-    return { lines, next: this.#droppedLines + this.#lines.length, ...(this.#end && { end: this.#end }) }
+    const page = this.#log.page(from)
+    return { ...page, ...(this.#end && page.next >= this.#log.length && { end: this.#end }) }
   }
 
   async readBuilt({ digest, offset, length }: Omit<EngineCalls['readBuilt'][0], 'build'>): Promise<Uint8Array> {
@@ -161,7 +158,7 @@ class Build {
     const context = await ContextFile.of(addAbortSignal(signal, this.#context))
     const print = (text: string) => this.#print(text.replaceAll(tag, order.settings.image))
     const staged = (id: string) => void this.#stages.push(id)
-    const job = { ...order, engine: world.engine, context, signal, print, staged, tag, output: this.#lines }
+    const job = { ...order, engine: world.engine, context, signal, print, staged, tag, output: this.#log.lines }
     await (order.namespace === undefined ? buildImage(job) : buildForTenant(world, job)).finally(() => context.close())
   }
 
@@ -187,10 +184,8 @@ class Build {
   }
 
   #print(text: string): void {
-    const lines = text.split('\n').filter((line) => line.trim() !== '')
-    if (lines.length === 0) return
-    for (const line of lines) this.#lines.push(line.trimEnd().slice(0, lineCharsMax))
-    this.#droppedLines += this.#lines.splice(0, Math.max(0, this.#lines.length - linesMax)).length
+    if (text.trim() === '') return
+    this.#log.add(text)
     this.#wake()
   }
 
