@@ -3,6 +3,7 @@
 import type { Node } from '../../model/nodes/node.js'
 import type { Service } from '../../model/spec/service.js'
 import { known, meanLatencyOf, p95Of, type Traffic, totalOf, type UsageRow } from '../../model/tasks/usage.js'
+import { defaultNamespace } from '../../model/tenants/namespace.js'
 import type { HostUsage, LiveUsage, UsageFigures } from '../../protocol/contract/insight/usage.js'
 import type { NodeLoad } from '../../protocol/contract/nodes.js'
 import type { View } from '../../protocol/store/view.js'
@@ -39,4 +40,9 @@ export function rounded<T extends object>(figures: T): T {
   const round = (value: unknown): unknown =>
     typeof value !== 'number' ? value : Math.abs(value) >= 1_000 ? Math.round(value) : Number(value.toPrecision(4))
   return Object.fromEntries(Object.entries(figures).map(([name, value]) => [name, round(value)])) as T
+}
+
+/** Identifies a namespace in past usage. A later namespace of the same name must not see that usage. */
+export function ownerOf(view: View, namespace: string = defaultNamespace): string {
+  return namespace === defaultNamespace ? namespace : (view.namespace(namespace)?.id ?? '')
 }

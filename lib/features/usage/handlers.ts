@@ -18,7 +18,7 @@ import { readTaskUsageRows, type TaskUsageRow } from '../../protocol/contract/pe
 import { findNode, findService } from '../../protocol/store/index.js'
 import { managersOf, taskName } from '../../protocol/store/queries.js'
 import { within } from '../../protocol/store/within.js'
-import { hostFigures, isProxied, liveFigures, rounded, trafficFigures } from './figures.js'
+import { hostFigures, isProxied, liveFigures, ownerOf, rounded, trafficFigures } from './figures.js'
 import { stepMs } from './hour.js'
 import type { HourEntry, UsageWatch } from './usage-watch.js'
 
@@ -174,9 +174,11 @@ function subjectOf({ store }: World, of: { service?: string; stack?: string; nod
     const words = 'the history of a node covers all namespaces, and this key reaches only one; ask for a service or a stack'
     throw new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role: context.principal.role, verb: 'usage.history' })
   }
-  if (stack === undefined) return { services: Array.from(seen.services(), ({ id }) => id) }
+  const owner = ownerOf(store.view(), context.namespace)
+  if (stack === undefined)
+    return { services: Array.from(seen.services(), ({ id }) => id), removed: context.seesAll ? {} : { owner } }
   const services = [...store.view().servicesIn(context.namespace)].filter(({ spec }) => spec.labels?.[stackLabel] === stack)
-  if (services.length > 0) return { services: services.map(({ id }) => id) }
+  if (services.length > 0) return { services: services.map(({ id }) => id), removed: { owner, stack } }
   throw new SkeinError('ERR_SKEIN_NOT_FOUND', `stack ${JSON.stringify(stack)} has no services; list the stacks`, {
     kind: 'stack',
     ref: stack,

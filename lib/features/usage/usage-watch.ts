@@ -2,11 +2,12 @@
 import type { Clock } from '../../base/clock.js'
 import type { LastRequests } from '../../control/manager/problem-facts.js'
 import type { Node } from '../../model/nodes/node.js'
+import { stackLabel } from '../../model/stacks/stack-label.js'
 import { addKnown, addRows, addTraffic, known, noTraffic, totalOf, type UsageOf, type UsageRow } from '../../model/tasks/usage.js'
 import type { NodeLoad } from '../../protocol/contract/nodes.js'
 import type { AskUsage, MeterRow, ObservedRows, UsageRequest } from '../../protocol/contract/peers/usage-rows.js'
 import type { View } from '../../protocol/store/view.js'
-import { hostFigures, isProxied, rounded, trafficFigures } from './figures.js'
+import { hostFigures, isProxied, ownerOf, rounded, trafficFigures } from './figures.js'
 import { type Figures, Series, SeriesTable, stepMs, stepsKept, sumFigures } from './hour.js'
 import { withTraffic } from './last-requests.js'
 import { type FreshRow, type Integral, UsageTable } from './usage-table.js'
@@ -30,6 +31,13 @@ export interface UsageWatchWorld {
 /** The figures of a step that this manager has seen, with the step's number. */
 export type HourEntry = readonly [step: number, figures: Figures]
 
+/** What the hour needs of a service after its removal. */
+interface Measured {
+  readonly owner: string
+  readonly stack: string | undefined
+  readonly lastStep: number
+}
+
 /** A series takes 3 to 13 KB, so the hour takes at most 76 MB. */
 const seriesMax = { services: 5_000, nodes: 2_000 }
 const lookMs = 2_000
@@ -44,6 +52,8 @@ export class UsageWatch {
     this.#last.set(service, withTraffic(this.#last.get(service), traffic, heldMs / 1_000, this.#world.clock.wallMs())),
   )
   readonly #services = new SeriesTable(seriesMax.services)
+  /** Has the services of `#services`. */
+  readonly #measured = new Map<string, Measured>()
   readonly #nodes = new SeriesTable(seriesMax.nodes)
   /** Has every step that this manager has seen. The step is `quiet` if all nodes reported, so that no row means no requests. */
   readonly #seen = new Series()
@@ -140,7 +150,7 @@ export class UsageWatch {
     return Array.from({ length: stepsKept }, (_, index) => end - stepsKept + index)
   }
 
-  hour({ services, node }: Extract<UsageRequest, { type: 'hour' }>): readonly HourEntry[] {
+  hour({ services, node, removed }: Extract<UsageRequest, { type: 'hour' }>): readonly HourEntry[] {
     const view = this.#world.view()
     const parts = services
       .flatMap((id) => view.service(id) ?? [])
@@ -148,6 +158,9 @@ export class UsageWatch {
         series: this.#services.get(service.id),
         quietFromMs: isProxied(view, service) && this.#services.takes(service.id) ? service.createdAtMs : undefined,
       }))
+    for (const [id, { owner, stack }] of removed === undefined ? [] : this.#measured)
+      if (view.service(id) === undefined && owner === (removed?.owner ?? owner) && stack === (removed?.stack ?? stack))
+        parts.push({ series: this.#services.get(id), quietFromMs: undefined })
     return this.steps().flatMap((step): HourEntry[] => {
       const seen = this.#seen.get(step)
       if (seen === undefined) return []
@@ -175,6 +188,15 @@ export class UsageWatch {
     else this.#table.takeIntegrals(nowMs)
   }
 
+  /** A removed service keeps its series for an hour, unless one of `newCount` new services needs its place. */
+  #forgetRemoved(view: View, step: number, newCount: number): void {
+    for (const [id, { lastStep }] of this.#measured) {
+      const isDue = lastStep <= step - stepsKept || this.#measured.size + newCount > seriesMax.services
+      if (isDue && view.service(id) === undefined) this.#measured.delete(id)
+    }
+    this.#services.keepOnly((id) => this.#measured.has(id))
+  }
+
   /** Processor use and requests are means over the step. Memory is the value at its end. */
   #record(step: number, spanMs: number, nowMs: number): void {
     const [view, { services, nodes }] = [this.#world.view(), this.#table.takeIntegrals(nowMs)]
@@ -188,11 +210,18 @@ export class UsageWatch {
       ...trafficFigures(traffic && addTraffic(noTraffic, traffic, 1 / spanMs)),
     })
     this.#seen.set(step, this.unreported().length === 0 ? quiet : {})
-    this.#services.keepOnly((id) => view.service(id) !== undefined)
+    this.#forgetRemoved(view, step, [...services.keys()].filter((id) => view.service(id) && !this.#measured.has(id)).length)
     for (const id of this.#last.keys()) if (view.service(id) === undefined) this.#last.delete(id)
     this.#nodes.keepOnly((id) => view.node(id) !== undefined)
-    for (const [id, integral] of services)
-      if (view.service(id) !== undefined) this.#services.set(id, step, figuresOf(integral, memory.services.get(id)))
+    for (const [id, integral] of services) {
+      const service = view.service(id)
+      const facts = service
+        ? { owner: ownerOf(view, service.namespace), stack: service.spec.labels?.[stackLabel] }
+        : this.#measured.get(id)
+      if (facts === undefined || !this.#services.takes(id)) continue
+      this.#measured.set(id, { ...facts, lastStep: step })
+      this.#services.set(id, step, figuresOf(integral, memory.services.get(id)))
+    }
     for (const node of view.nodes()) {
       if (node.state === 'down' && !nodes.has(node.id)) continue
       this.#nodes.set(node.id, step, {

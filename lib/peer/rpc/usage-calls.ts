@@ -11,7 +11,12 @@ export interface OwnUsage {
 }
 
 const id = v.pipe(v.string(), v.maxLength(64))
-const requestSchema = v.object({ type: v.picklist(['tasks', 'hour']), services: v.array(id), node: v.optional(id) })
+const requestSchema = v.object({
+  type: v.picklist(['tasks', 'hour']),
+  services: v.array(id),
+  node: v.optional(id),
+  removed: v.optional(v.object({ owner: v.optional(id), stack: v.optional(v.string()) })),
+})
 
 export function answerUsage(own: OwnUsage, value: unknown): unknown {
   const request: UsageRequest = read(requestSchema, value)
@@ -20,5 +25,12 @@ export function answerUsage(own: OwnUsage, value: unknown): unknown {
 
 export function usageAsker(self: string, own: OwnUsage, pool: Pick<LinkPool, 'call'>): AskUsage {
   return async (node, request, deadlineMs) =>
-    node === self ? answerUsage(own, request) : await pool.call(node, 'agent.usage', request, { deadlineMs })
+    node === self ? answerUsage(own, request) : await pool.call(node, 'agent.usage', forAnyRelease(request), { deadlineMs })
+}
+
+/** The mark lets a manager before release 0.7.0 ignore the field. */
+function forAnyRelease(request: UsageRequest): object {
+  if (request.type !== 'hour') return request
+  const { removed, ...older } = request
+  return { ...older, ...(removed && { 'removed?': removed }) }
 }

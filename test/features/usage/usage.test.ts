@@ -81,7 +81,7 @@ function town() {
     })
     return load
   }
-  return { clock, nodes, startManager, a: startNode('a'), b: startNode('b') }
+  return { clock, nodes, services, startManager, a: startNode('a'), b: startNode('b') }
 }
 
 t.test('a load that triples is whole in the sums after two reports', async (t) => {
@@ -199,4 +199,21 @@ t.test("a duty's failures count until it has worked", async (t) => {
     ['singleton', 'running failed failed', 60_000, 0],
   ] as const)
     t.equal(failedRuns({ kind, runs: runsOf(words) }, wallMs), expected, `${kind}: ${words}`)
+})
+
+t.test('a removed service stays in the past of its own namespace, also for a manager that starts later', async (t) => {
+  const { clock, services, startManager, a } = town()
+  const first = startManager('a')
+  a.web = 10
+  clock.advance(40_000)
+  const used = async ({ history }: typeof first) => (await history({})).filter(({ memoryBytes }) => memoryBytes).slice(0, 3)
+  const before = await used(first)
+  t.equal(before.length, 3)
+  services.shift()
+  const second = startManager('b')
+  clock.advance(20_000)
+  t.strictSame([await used(first), await used(second)], [before, before])
+  t.notOk(
+    first.usage.hour({ type: 'hour', services: [], removed: { owner: 'other' } }).some(([, { memoryBytes }]) => memoryBytes),
+  )
 })

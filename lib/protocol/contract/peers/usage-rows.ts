@@ -40,7 +40,13 @@ export type UsageRequest =
   /** To any node. */
   | { readonly type: 'tasks'; readonly services: readonly string[] }
   /** To a manager: its hour of a node, or else of the sum of the services. */
-  | { readonly type: 'hour'; readonly services: readonly string[]; readonly node?: string | undefined }
+  | {
+      readonly type: 'hour'
+      readonly services: readonly string[]
+      readonly node?: string | undefined
+      /** Adds the removed services that match. `owner` is a namespace's id, or `default`. Managers before 0.7.0 ignore it. */
+      readonly removed?: { readonly owner?: string | undefined; readonly stack?: string | undefined } | undefined
+    }
 
 export type AskUsage = (node: string, request: UsageRequest, deadlineMs: number) => Promise<unknown>
 
