@@ -107,13 +107,17 @@ function containerTask(service: FileService & Relations, { stack, networks }: Fi
     image: given.image ?? name.toLowerCase(),
     command: unlessEmpty(given.command),
     networks: unlessEmpty(Object.keys(aliases)),
-    mounts: unlessEmpty(lastPerTarget([...(given.volumes ?? []), ...(given.tmpfs ?? [])])),
+    mounts: mountsOf(given),
     container: {
       ...containerSettings(given),
       ...defined({ entrypoint: given.entrypoint, networkMode, aliases: unlessEmpty(aliases) }),
       labels: { ...given.label_file, ...given.labels, [namespaceLabel]: stack },
     },
   })
+}
+
+function mountsOf({ volumes = [], tmpfs = [] }: FileService['given']): TaskTemplate['mounts'] {
+  return unlessEmpty(lastPerTarget([...volumes, ...tmpfs]))
 }
 
 /** The task of a driver that runs no image. */
@@ -123,7 +127,11 @@ function commandTask(service: FileService, { stack, networks }: FileContext, fin
   if (command === undefined && !driver.images) refuseWithoutCommand(service, findings)
   const named = given.networks?.map(({ name }) => name)
   const usual = defaultNetworkOf(networks, stack, driver)
-  return defined({ command, networks: usual === defaultNetwork.name ? named : (unlessEmpty(named) ?? [usual]) })
+  return defined({
+    command,
+    mounts: mountsOf(given),
+    networks: usual === defaultNetwork.name ? named : (unlessEmpty(named) ?? [usual]),
+  })
 }
 
 function refuseWithoutCommand({ field, driver }: FileService, findings: Findings): void {

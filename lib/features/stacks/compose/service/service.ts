@@ -102,7 +102,10 @@ export function readService(
   const reasons = Object.fromEntries(
     Object.keys(forContainers).map((name) => [name, `the ${driver.name} driver runs \`command\` without it`]),
   )
-  const given = mapOf(common, { ...knownServiceKeys, ...reasons, ...processRemedies })(field, findings)
+  // A driver that declares nothing gets mounts only together with an image.
+  const { volumes, tmpfs, 'x-skein-send': send } = forContainers
+  const keys = driver.mounts && !driver.isAssumed ? { ...common, volumes, tmpfs, 'x-skein-send': send } : common
+  const given = mapOf(keys, { ...knownServiceKeys, ...reasons, ...processRemedies })(field, findings)
   return { key, name: `${context.stack}_${key}`, field, driver, given }
 }
 
