@@ -6,6 +6,7 @@ import { addressesOf } from '../../../control/client/waiting/addresses.js'
 import { warnOfImageVolumes } from '../../../control/client/waiting/image-volumes.js'
 import { warnOfKeptFiles } from '../../../control/client/waiting/kept-files.js'
 import { noteUnreachableNames } from '../../../control/client/waiting/unreachable-names.js'
+import { warnOfZeroReplicas } from '../../../control/client/waiting/zero-replicas.js'
 import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
@@ -217,6 +218,7 @@ async function carryOut(
   const conflict = hasChanges && o.wait ? await release.conflict() : undefined
   if (conflict !== undefined) throw conflict
   const { services } = record.outcomes
+  warnOfZeroReplicas(flow, prepared.stack.services, services)
   for (const kind of kinds)
     for (const name of await removeOutdated(flow, kind, prepared.stack.name, prepared[`${kind}s`], services, release.aside))
       record.add(kind, 'remove', name)
