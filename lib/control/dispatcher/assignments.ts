@@ -5,6 +5,7 @@
 
 import { assert } from '../../base/assert.js'
 import type { PayloadKind } from '../../model/data/payload.js'
+import { levelOf } from '../../model/level.js'
 import { isContainer } from '../../model/nodes/driver-abilities.js'
 import type { ResolvedServiceSpec } from '../../model/spec/service.js'
 import { type DesiredState, isTerminal, type Task, taskId } from '../../model/tasks/task.js'
@@ -43,6 +44,8 @@ export class AssignmentFeed {
   #budgetsSent: readonly ServiceBudget[] = []
   #managersSent = ''
   #sequence = 0
+  /** The ids of removed namespaces, for the next message. */
+  readonly removedNamespaces: string[] = []
 
   constructor(
     node: string,
@@ -67,7 +70,8 @@ export class AssignmentFeed {
     const specs: Specs = new Map()
     const set = Array.from(view.tasksOfNode(this.#node), (task) => this.#tell(view, task, specs))
     const updates = { ...this.#payloadUpdates(view), ...this.#catalogUpdate(), ...this.#budgetUpdate() }
-    return { type: 'complete', appliesTo: 0, resultsIn: this.#sequence, set, remove: [], ...updates, managers }
+    const namespaces = levelOf(view.cluster) >= 7 && { namespaces: Array.from(view.namespaces(), ({ id }) => id) }
+    return { type: 'complete', appliesTo: 0, resultsIn: this.#sequence, set, remove: [], ...updates, ...namespaces, managers }
   }
 
   /**
@@ -86,7 +90,12 @@ export class AssignmentFeed {
     }
     for (const id of remove) this.#sent.delete(id)
     const newManagers = this.#newManagers(managers)
-    const updates = { ...this.#payloadUpdates(view), ...this.#catalogUpdate(), ...this.#budgetUpdate() }
+    const updates = {
+      ...this.#payloadUpdates(view),
+      ...this.#catalogUpdate(),
+      ...this.#budgetUpdate(),
+      ...(this.removedNamespaces.length > 0 && { dropNamespaces: this.removedNamespaces.splice(0) }),
+    }
     const isQuiet = set.length === 0 && remove.length === 0 && Object.keys(updates).length === 0
     if (isQuiet && newManagers === undefined) return undefined
     const appliesTo = this.#sequence++

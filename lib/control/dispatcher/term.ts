@@ -43,7 +43,7 @@ import { Sessions } from './sessions.js'
 import { StatusBatch } from './status-batch.js'
 
 export interface DispatcherWorld {
-  readonly store: Pick<Store, 'view' | 'onChange' | 'submit'>
+  readonly store: Pick<Store, 'view' | 'onChange' | 'submit'> & Partial<Pick<Store, 'onWrite'>>
   readonly clock: Clock
   readonly random: Random
   /** The cluster's present settings. */
@@ -74,6 +74,7 @@ type NodeStatus = Extract<Op, { op: 'node.status' }>
 
 interface Stream {
   readonly session: string
+  readonly feed: AssignmentFeed
   woken: Deferred<void>
   /** Ids of the node's tasks that changed since the last message. */
   readonly changed: Set<string>
@@ -168,6 +169,7 @@ export class Term {
     for (const { id, spec } of store.view().services()) this.#budgets.set(id, spec)
     void this.#followPorts()
     this.#cleanups.push(store.onChange((changes) => this.#changed(changes)))
+    this.#followNamespaces()
     this.#watch.begin()
     this.#confirmation?.begin(this.#world.settings().heartbeatMs)
     this.#following = this.#followRows()
@@ -276,7 +278,7 @@ export class Term {
   async *assignments(node: string, session: string, signal: AbortSignal): AsyncGenerator<Assignments, void, void> {
     this.#refuseWithoutSession(node, session)
     const feed = new AssignmentFeed(node, this.#world.openSecret, this.#catalog.reader(), () => this.#budgets.all)
-    const stream: Stream = { session, woken: deferred(), changed: new Set() }
+    const stream: Stream = { session, feed, woken: deferred(), changed: new Set() }
     this.#wake(node)
     this.#streams.set(node, stream)
     const onAbort = (): void => stream.woken.resolve()
@@ -384,6 +386,22 @@ export class Term {
     const record = (updates: readonly TaskObservation[]): Promise<void> =>
       this.#tasks.add(updates.map((update) => [update.task, update] as const))
     await followRows({ rows, clock, view: () => store.view(), record }, this.#ending.signal)
+  }
+
+  /** Workers delete the logs of a removed namespace. */
+  #followNamespaces(): void {
+    const { store } = this.#world
+    if (store.onWrite === undefined) return
+    let known = [...store.view().namespaces()]
+    const compare = (): void => {
+      const removed = known.filter(({ id, name }) => store.view().namespace(name)?.id !== id).map(({ id }) => id)
+      known = [...store.view().namespaces()]
+      for (const { feed, woken } of removed.length > 0 ? this.#streams.values() : []) {
+        feed.removedNamespaces.push(...removed)
+        woken.resolve()
+      }
+    }
+    this.#cleanups.push(store.onWrite(['namespace'], compare))
   }
 
   #changed(changes: readonly Change[]): void {

@@ -2,6 +2,7 @@
 
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
 import type { Writer } from '../../control/manager/api/writer.js'
+import { engineDriverOf } from '../../model/nodes/driver-status.js'
 import type { NamespaceContent } from '../../protocol/contract/namespaces.js'
 import { contentsOf, findNamespace } from '../../protocol/store/nouns/namespace/queries.js'
 import type { Store } from '../../protocol/store/store.js'
@@ -22,9 +23,17 @@ export function purgeHandlers(
     // Only the engines know the volumes of global services.
     const { items } = await volumes['volumes.list']({}, { ...context, namespace: name, isClusterWide: false })
     const isDown = (node = ''): boolean => view().node(node)?.state === 'down'
+    // Only a driver with a store can delete data.
+    const left = items.filter(({ node = '' }) => {
+      const record = view().node(node)
+      return record !== undefined && engineDriverOf(record) === undefined
+    })
     const all = {
       ...contentsOf(view(), name),
-      volumes: items.map((each) => (isDown(each.node) ? `${each.name} on ${each.nodeName} which is down` : each.name)),
+      volumes: items
+        .filter((each) => !left.includes(each))
+        .map((each) => (isDown(each.node) ? `${each.name} on ${each.nodeName} which is down` : each.name)),
+      'volumes whose data stays, because their driver cannot delete it': left.map((each) => `${each.name} on ${each.nodeName}`),
       'data on nodes that are away': volumeHolders(view(), name, store.time.now()).flatMap((node) =>
         node.state === 'ready' ? [] : node.name,
       ),

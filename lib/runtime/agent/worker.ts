@@ -163,6 +163,7 @@ export class Worker {
     if (this.#closing) return
     this.#applyPayloads(assignments)
     this.#applyBudgets(assignments)
+    this.#purgeLogs(assignments)
     const { type, set, remove, routes: catalog = type === 'complete' ? emptyCatalog : undefined } = assignments
     if (catalog !== undefined) this.#options.traffic?.updateCatalog(catalog)
     await inTurns(set, (some) => this.#assign(some))
@@ -309,6 +310,12 @@ export class Worker {
     if (budgets === undefined) return
     for (const each of this.#options.drivers.all())
       each.setBudgets?.(new Map(budgets.filter(({ driver }) => driver === each.name).map((own) => [own.service, own.minRunning])))
+  }
+
+  #purgeLogs({ namespaces, dropNamespaces }: Assignments): void {
+    const [archive, present] = [this.#options.logs?.archive, namespaces && new Set(namespaces)]
+    if (present !== undefined) void archive?.purge((id) => !present.has(id))
+    if (dropNamespaces !== undefined) void archive?.purge((id) => dropNamespaces.includes(id) || undefined)
   }
 
   #applyPayloads({ type, set, secrets = [], dropSecrets = [], configs = [], dropConfigs = [] }: Assignments): void {

@@ -122,6 +122,10 @@ export interface Assignments {
   readonly routes?: CatalogUpdate
   /** All budgets, when one has changed. A `complete` message without it means that there are none. */
   readonly budgets?: readonly ServiceBudget[]
+  /** In a `complete` message from level 7 on: the ids of all namespaces. The worker deletes the logs of any other. */
+  readonly namespaces?: readonly string[]
+  /** Ids of namespaces that were removed since the last message. */
+  readonly dropNamespaces?: readonly string[]
   readonly managers?: readonly ManagerAddress[]
 }
 

@@ -25,6 +25,9 @@ export interface ArchiveOptions extends LogRetention {
 
 /** What the archive has of one service. */
 interface Share {
+  namespaceId?: string | undefined
+  /** Its namespace is gone. A task that is still stopping may write more lines, which are not kept. */
+  isPurged?: boolean
   /** By task, oldest first. */
   readonly segments: Map<string, Segment[]>
   usedBytes: number
@@ -85,9 +88,11 @@ export class LogArchive {
   }
 
   /** Adds whole records. Await a returned promise before adding more. Never rejects. */
-  add(service: string, task: string, records: Uint8Array): Promise<void> | undefined {
+  add(service: string, task: string, records: Uint8Array, namespaceId?: string): Promise<void> | undefined {
     if (this.#isClosed) return undefined
     const share = this.#shareOf(service)
+    share.namespaceId ??= namespaceId
+    if (share.isPurged) return undefined
     if (share.waitingBytes > waitingBytes.drop) return void this.#lose(service, task, 'they come faster than they can be stored')
     const waiting = share.waiting.get(task) ?? []
     share.waiting.set(task, waiting)
@@ -118,6 +123,22 @@ export class LogArchive {
       }
     })
     return this.#nextFlush
+  }
+
+  /** Deletes the lines of removed namespaces. Never rejects. @param isGone Takes a namespace's id. Undefined: no news of it. */
+  purge(isGone: (namespaceId: string) => boolean | undefined): Promise<void> {
+    // `isGone` knows nothing of a namespace that is created while this call waits for its turn.
+    const known = new Set(this.#shares.values())
+    return this.#inTurn(async () => {
+      for (const share of this.#shares.values()) {
+        if (share.namespaceId === undefined || (!known.has(share) && share.segments.size === 0)) continue
+        share.isPurged = isGone(share.namespaceId) ?? share.isPurged ?? false
+        if (!share.isPurged) continue
+        share.waiting = new Map()
+        share.waitingBytes = 0
+        for (const segment of [...share.segments.values()].flat()) await this.#drop(segment)
+      }
+    })
   }
 
   /** A service's segments by task, oldest first. They change while lines are written. */
@@ -181,7 +202,15 @@ export class LogArchive {
     }
     if (last?.sizeBytes === 0) await this.#drop(last) // its first write failed
     if (!(await this.#makeRoom(fullBytes))) throw new Error('the disk is nearly full')
-    const segment = { service, task, number: share.lastNumber + 1, firstMs, lastMs: firstMs, sizeBytes: 0 }
+    const segment = {
+      service,
+      task,
+      namespaceId: share.namespaceId,
+      number: share.lastNumber + 1,
+      firstMs,
+      lastMs: firstMs,
+      sizeBytes: 0,
+    }
     this.#enter(segment)
     return segment
   }
@@ -230,6 +259,7 @@ export class LogArchive {
     const segments = share.segments.get(segment.task) ?? []
     share.segments.set(segment.task, segments)
     segments.push(segment)
+    share.namespaceId ??= segment.namespaceId
     share.lastNumber = Math.max(share.lastNumber, segment.number)
     this.#count(segment, 1)
   }

@@ -70,7 +70,7 @@ export class LogCollector {
     if (entry === undefined || unit.copyOutput === undefined) return
     entry.isHandedOver = true
     entry.unit = unit
-    unit.copyOutput((records) => this.archive.add(entry.task.service, id, records))
+    unit.copyOutput((records) => this.archive.add(entry.task.service, id, records, entry.task.spec.namespaceId))
   }
 
   reached(id: string, state: TaskState): void {
@@ -170,7 +170,7 @@ export class LogCollector {
       for await (const line of linesAfter(archive, extents, entry.source, { follow: extent === 'follow', signal }, onGap)) {
         if (signal.aborted) break
         watch?.saw(line)
-        await archive.add(service, id, recordsOf(line))
+        await archive.add(service, id, recordsOf(line), entry.task.spec.namespaceId)
         if (++count % linesPerTurn === 0) await setImmediate()
       }
       return count

@@ -1,5 +1,5 @@
 /** Where kept lines lie: in files, or in memory. A segment holds records of one task, in the format of `TaskLog`. */
-import { appendFile, mkdir, readdir, readFile, rm, rmdir, stat, statfs } from 'node:fs/promises'
+import { appendFile, mkdir, readdir, readFile, rm, rmdir, stat, statfs, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { parseTaskId } from '../../../model/tasks/task.js'
 import { MemorySegment } from '../../drivers/log-segment.js'
@@ -7,6 +7,8 @@ import { MemorySegment } from '../../drivers/log-segment.js'
 export interface Segment {
   readonly service: string
   readonly task: string
+  /** Absent in `default`, and for a service that has written nothing here since release 0.7.0. */
+  readonly namespaceId?: string | undefined
   /** Counts up within the service. */
   readonly number: number
   /** The time of the first record. */
@@ -49,9 +51,13 @@ export function segmentsInMemory(): SegmentStore {
   }
 }
 
-/** The files are `SERVICE/TASK_NUMBER_FIRSTMS.log`. No file stays open, because thousands of tasks may write now and then. */
+/**
+ * The files are `SERVICE/TASK_NUMBER_FIRSTMS.log`. No file stays open, because thousands of tasks may write now and then.
+ * An empty file `SERVICE.NAMESPACEID` names the owner. Earlier releases ignore it.
+ */
 export function segmentsOnDisk(dir: string): SegmentStore {
   const fileOf = ({ service, task, number, firstMs }: Segment): string => join(dir, service, `${task}_${number}_${firstMs}.log`)
+  const ownerFileOf = ({ service, namespaceId }: Segment): string => join(dir, `${service}.${namespaceId}`)
   const namesIn = (path: string): Promise<string[]> => readdir(path).catch(() => [])
   const found = async (service: string, name: string): Promise<Segment[]> => {
     const [, task = '', number, firstMs] = /^(.+)_(\d{1,12})_(-?\d{1,16})\.log$/.exec(name) ?? []
@@ -64,22 +70,31 @@ export function segmentsOnDisk(dir: string): SegmentStore {
   return {
     async list() {
       const segments: Segment[] = []
-      for (const service of await namesIn(dir)) {
+      const owners = new Map<string, string>()
+      for (const entry of await namesIn(dir)) {
+        const [service = '', owner] = entry.split('.')
+        if (owner !== undefined) {
+          owners.set(service, owner)
+          continue
+        }
         const names = await namesIn(join(dir, service))
         for (let from = 0; from < names.length; from += 100)
           segments.push(...(await Promise.all(names.slice(from, from + 100).map((name) => found(service, name)))).flat())
       }
-      return segments
+      return segments.map((segment) => ({ ...segment, namespaceId: owners.get(segment.service) }))
     },
     async append(segment, records) {
       // Other users must not read task output.
       if (segment.sizeBytes === 0) await mkdir(join(dir, segment.service), { recursive: true, mode: 0o700 })
+      if (segment.sizeBytes === 0 && segment.namespaceId !== undefined) await writeFile(ownerFileOf(segment), '')
       await appendFile(fileOf(segment), records, { mode: 0o600 })
     },
     read: (segment) => readFile(fileOf(segment)).catch(() => new Uint8Array(0)),
     async remove(segment) {
       await rm(fileOf(segment), { force: true }).catch(() => {}) // the next start finds the file again
-      await rmdir(join(dir, segment.service)).catch(() => {}) // not empty
+      await rmdir(join(dir, segment.service))
+        .then(() => rm(ownerFileOf(segment), { force: true }))
+        .catch(() => {}) // not empty
     },
     async roomBytes() {
       const disk = await statfs(dir)
