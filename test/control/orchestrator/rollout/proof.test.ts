@@ -101,3 +101,49 @@ t.test('a plain rollback skips an abandoned version, unless no version was ever 
   t.match(back(new World({ replicas: 2 }, { level }).deploy('v2').run(1_000).deploy('v3').run()), { rollback: { to: 1 } })
   t.match(back(new World({ replicas: 0 }, { level }).deploy('v2').deploy('v3')), { rollback: { to: 2 } })
 })
+
+/** From now on, the leader has no newer report of these nodes. */
+function stall(world: World, nodes = world.nodeIds): World {
+  const { nowMs } = world
+  const reportedUntilMs = (node: string) => (nodes.includes(node) ? nowMs : Number.POSITIVE_INFINITY)
+  world.silence = Object.assign(() => 0, { reports: { reportedUntilMs, requestReport() {} } })
+  return world
+}
+
+t.test('a monitor period without a report completes no slot, stops no old task and promotes no canary', async (t) => {
+  for (const [shape, serving] of [
+    [{ replicas: 1 }, ['v2']],
+    [{ replicas: 2 }, ['v2', 'v1']],
+    [{ replicas: 1, ...served }, ['v1', 'v2']],
+    [{ replicas: 2, ...served, update: { canary: { promote: 1_000 } } }, ['v1', 'v2', 'v1']],
+  ] as const) {
+    const world = stall(new World(shape, { level: 7 }).deploy('v2').run(1_000)).run(20_000)
+    t.strictSame([world.rollout.phase, world.rollout.done, world.serving], ['updating', 0, serving])
+    t.match(world.rollout.reason, /waits for node n\d to report|starts 1 canary/)
+    world.silence = () => 0
+    t.equal(world.run().rollout.phase, 'completed')
+  }
+})
+
+t.test('without a report, a first version is not proven, and a replaced version is not good', async (t) => {
+  t.equal(
+    stall(new World({ replicas: 0 }, { level: 7 }))
+      .deploy('v1', { replicas: 1 })
+      .run().web.provenVersion,
+    undefined,
+  )
+  t.strictSame(
+    verdicts(
+      stall(new World({}, { level: 7 }))
+        .deploy('v2')
+        .run(20_000)
+        .deploy('v3'),
+    ),
+    ['good', 'unproven'],
+  )
+})
+
+t.test('a stalled node whose task has passed its monitor period holds up no other slot', async (t) => {
+  const world = new World({ replicas: 2 }, { level: 7 }).deploy('v2').run(7_000)
+  t.equal(stall(world, [world.running(world.id)[0]?.node ?? '']).run().rollout.phase, 'completed')
+})

@@ -30,7 +30,7 @@ export interface Report {
 /**
  * The next report of a task. `hangs` never gets healthy, `crashes` fails after 3 s, `exits` completes after 1 s, `missing` is
  * rejected, and `pulls` prepares for 5 minutes. `unready` never gets ready, and `wavers` is ready for 1 s only. `deaf` never
- * listens, and `late` does after 30 s. Further words limit that to the named nodes or slots.
+ * listens, and `late` does after 30 s. `streams` drains for 10 minutes. Further words limit that to the named nodes or slots.
  */
 export function nextReport(view: View, task: Task): Report | undefined {
   const node = view.node(task.node ?? '')
@@ -38,7 +38,7 @@ export function nextReport(view: View, task: Task): Report | undefined {
   const [word, ...only] = view.spec(task.service, task.specVersion)?.task.command ?? []
   const kind = only.length === 0 || only.includes(node.name) || only.includes(String(task.slot)) ? word : 'good'
   const after = (ms: number, state: TaskState): Report => ({ state, atMs: task.observedAtMs + ms })
-  if (!isMeantToRun(task)) return { state: 'shutdown', atMs: (task.stopAtMs ?? 0) + 100 }
+  if (!isMeantToRun(task)) return { state: 'shutdown', atMs: (task.stopAtMs ?? 0) + (kind === 'streams' ? 600_000 : 100) }
   if (task.observed === 'assigned') return after(kind === 'pulls' ? 300_000 : 100, kind === 'missing' ? 'rejected' : 'ready')
   if (task.observed === 'ready') return task.desired === 'running' ? after(0, 'starting') : undefined
   const unready = (ms: number): Report | undefined =>

@@ -1,0 +1,36 @@
+import t from 'tap'
+import { ReportWatermarks } from '../../../lib/control/dispatcher/report-watermarks.js'
+
+function registered() {
+  const reached: number[] = []
+  const marks: ReportWatermarks = new ReportWatermarks(0, () => reached.push(marks.untilMs('n')))
+  marks.registered('n', 0, 900)
+  return { marks, reached, beat: (atMs: number) => marks.beat('n', atMs, 900) }
+}
+
+t.test('a requested time is confirmed by two heartbeats right after it', async (t) => {
+  const { marks, reached, beat } = registered()
+  marks.request('n', 2_000)
+  t.strictSame([900, 1_800, 2_002, 2_152].map(beat), [900, 202, 150, 900])
+  t.strictSame(reached, [2_002])
+})
+
+t.test('the first heartbeat after a stall confirms nothing of it, and the worker gets a whole period', async (t) => {
+  const { marks, reached, beat } = registered()
+  marks.request('n', 5_000)
+  t.strictSame([beat(900), beat(7_000), marks.untilMs('n'), reached], [900, 900, 900, []])
+})
+
+t.test('a heartbeat does not overtake a report, or the report that is queued behind it', async (t) => {
+  const { marks, beat } = registered()
+  beat(900)
+  const settle = marks.reporting('n')
+  beat(1_800)
+  settle('recorded')
+  t.equal(marks.untilMs('n'), 0)
+  marks.reporting('n')('recorded')
+  t.equal(marks.untilMs('n'), 900)
+  marks.reporting('n')('failed')
+  beat(2_700)
+  t.equal(marks.untilMs('n'), 900, 'a rejected report has yet to be sent again')
+})
