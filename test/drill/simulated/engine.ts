@@ -33,6 +33,8 @@ export interface Container {
   isUnready?: boolean
   /** The container serves, but its engine starts no command in it. */
   isUnreached?: boolean
+  /** Resolves when a visitor's open stream closes. The container drains until then. */
+  stream?: Promise<void>
   endedWithEngine: boolean
   readonly exit: Deferred<number>
 }
@@ -100,6 +102,10 @@ export class Engine {
     const code = container.state === 'healthy' ? 0 : 143
     this.#enter(container, 'stopping', undefined)
     this.#world.time.clock.after(this.#world.takesMs(20, 800), () => this.#exit(container, code))
+  }
+
+  crash(container: Container): void {
+    this.#exit(container, 1)
   }
 
   /** Returns false if a container holds the volume. */

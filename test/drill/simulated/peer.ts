@@ -17,6 +17,7 @@ import type { Host } from './host.js'
 import { PretendedMembership } from './membership.js'
 import { PeerLinks } from './peer-links.js'
 import type { Site, SiteProxy } from './site.js'
+import { type StallingClock, stallingClock } from './stalling-clock.js'
 import type { ProcessClock } from './time.js'
 
 const previousSoftware = { version: '0.4.0', level: 4 }
@@ -27,6 +28,8 @@ export class Peer {
   readonly proxy: SiteProxy
   /** Resolves with the error if the peer cannot go on. */
   readonly failed = deferred<unknown>()
+  /** The clock of the agent and its driver. */
+  readonly workerClock: StallingClock
   readonly #world: Site
   readonly #host: Host
   readonly #directory: Directory
@@ -50,6 +53,7 @@ export class Peer {
     this.#host = host
     this.#directory = directory
     this.#clock = clock
+    this.workerClock = stallingClock(clock)
     this.links = new PeerLinks(world.network, { host: host.name, node, clock, owner: this })
     this.#membership = new PretendedMembership(world.time, world.network, this.links)
     const relay = callerOver(this.links, world.time.random, stopping)
@@ -58,7 +62,7 @@ export class Peer {
     this.#driver = new PretendedDriver(
       world,
       host,
-      clock,
+      this.workerClock,
       engineStoreHost(caller, cluster, node, () => host.name),
       dataHost(caller, node, undefined as never).confirm,
     )
@@ -154,6 +158,7 @@ export class Peer {
     const software = host.release === 'previous' ? previousSoftware : ownSoftware
     this.#agent = new Agent({
       ...common,
+      clock: this.workerClock,
       node: this.node,
       description: async () => ({ ...this.#description(), software }),
       address: () => host.address,

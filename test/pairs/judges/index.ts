@@ -5,6 +5,7 @@ import type { Witness } from '../../drill/simulated/site.js'
 import { exceptions, type Rule } from '../exceptions.js'
 import type { Answer } from '../world/proxy.js'
 import { names } from '../world/shapes.js'
+import { followStalls } from '../world/stalls.js'
 import type { World } from '../world/world.js'
 import { CandourJudge } from './candour.js'
 import { DataJudge } from './data.js'
@@ -65,6 +66,7 @@ export class Judges implements Witness {
 
   look(): void {
     this.#world.workers.follow()
+    followStalls(this.#world)
   }
 
   answered(answer: Answer): void {

@@ -3,6 +3,7 @@ import { apps } from './apps.js'
 import { backups } from './backups.js'
 import { counts } from './counts.js'
 import { faults } from './faults.js'
+import { migrations } from './migrations.js'
 import type { Operation } from './operation.js'
 import { places } from './places.js'
 import { releases } from './releases.js'
@@ -11,6 +12,7 @@ import { rollouts } from './rollouts.js'
 import { routes } from './routes.js'
 import { settings } from './settings.js'
 import { stacks } from './stacks.js'
+import { streams } from './streams.js'
 import { surroundings } from './surroundings.js'
 
 const operations = {
@@ -18,6 +20,8 @@ const operations = {
   ...stacks,
   ...releases,
   ...counts,
+  ...migrations,
+  ...streams,
   ...settings,
   ...routes,
   ...places,

@@ -17,6 +17,7 @@ export const rollouts = {
   deploy: deployOf('good'),
   'deploy-crashing': deployOf('crashing'),
   'deploy-never-healthy': deployOf('never-healthy'),
+  'deploy-stalling': deployOf('stalling'),
   'deploy-deaf': deployOf('deaf'),
   'deploy-faulty': {
     verbs: ['services.replace'],
@@ -98,7 +99,11 @@ async function deploy(world: World, version: string, canary?: CanaryPolicy): Pro
 }
 
 /** Gives a command that begins or continues a rollout. */
-function roll({ operator, cluster, judge }: World, words: string, write: (before: Service) => Promise<Service>): Promise<Given> {
+export function roll(
+  { operator, cluster, judge }: World,
+  words: string,
+  write: (before: Service) => Promise<Service>,
+): Promise<Given> {
   return operator.give({
     words,
     write,

@@ -42,7 +42,8 @@ export class VisitedProxy implements SiteProxy {
     reserve: async ({ spec }) => (spec.ports ?? []).map(({ target = 0 }) => target),
     open: ({ id }) => void this.#local.set(id, 'healthy'),
     setHealth: (task, health) => void (this.#local.has(task) && this.#local.set(task, health)),
-    drain: (task) => void this.#local.delete(task),
+    drain: (task) =>
+      this.#local.delete(task) ? [...this.#host.engine.containers].find((each) => each.task === task)?.stream : undefined,
     close: (task) => void this.#local.delete(task),
   }
 

@@ -15,8 +15,8 @@ export interface Setting {
   readonly needs: ReadonlySet<Need>
 }
 
-/** `deaf` never listens, and has no checks. `faulty` passes its checks, and answers 500. */
-export type Quality = 'good' | 'crashing' | 'never-healthy' | 'deaf' | 'faulty'
+/** `deaf` never listens, and has no checks. `faulty` passes its checks, and answers 500. For `stalling`, see `stalls`. */
+export type Quality = 'good' | 'crashing' | 'never-healthy' | 'deaf' | 'faulty' | 'stalling'
 
 export const names = { stack: 'shop', service: 'shop_web', dependency: 'api', queue: 'mail', volume: 'data-1' } as const
 export const route = { host: 'shop.test', port: 80 }

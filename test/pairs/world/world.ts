@@ -12,6 +12,7 @@ import { Figures } from './figures.js'
 import { Ledger } from './ledger.js'
 import { Operator } from './operator.js'
 import { VisitedProxy } from './proxy.js'
+import { Schemas } from './schemas.js'
 import { isGood, names, type Setting } from './shapes.js'
 import { Visitors } from './visitors.js'
 import { Workers } from './workers.js'
@@ -23,6 +24,7 @@ export class World extends Site {
   readonly terminal: Terminal = new Terminal(this)
   readonly cluster = this.terminal.cluster
   override readonly figures = new Figures()
+  readonly schemas = new Schemas()
   readonly ledger = new Ledger()
   readonly judge: Judges = new Judges(this)
   readonly operator: Operator = new Operator(this)
@@ -47,7 +49,7 @@ export class World extends Site {
 
   behaviourOf(program: Program): Behaviour {
     const { afterMs, outcome } = behaviourOf(program, this.time)
-    return { afterMs: afterMs * this.pace.engines, outcome }
+    return this.schemas.behaviourOf(program) ?? { afterMs: afterMs * this.pace.engines, outcome }
   }
 
   proxyOf(peer: Peer, host: Host): VisitedProxy {
