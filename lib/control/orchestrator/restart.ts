@@ -8,16 +8,15 @@ import { meetsConstraints } from '../../model/spec/constraints.js'
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import { awaitedUntilMs } from '../../model/tasks/outliving.js'
 import { endedByNodeDeathOrStop, endedWithNode, isTerminal, type Task, wasDisplaced } from '../../model/tasks/task.js'
-import { holdsVolumeOrHostPort } from '../../model/tasks/update-order.js'
 import { defaultDrainMs, isReachable } from '../../model/traffic/port.js'
 import type { View } from '../../protocol/store/view.js'
 import { nodeIsLost } from '../../scheduler/index.js'
+import { drainsOutsideSlot } from './draining.js'
 import { nextNode } from './elsewhere.js'
 import { delayAfterDeathsMs } from './node-death.js'
 import { isSameProgram } from './program.js'
 import { restartDelayMs } from './restart-delay.js'
-import { policyOf } from './rollout/policy.js'
-import { endedByItself, isMeantToRun, isOver, nodeIsGone } from './task-facts.js'
+import { endedByItself, isOver, nodeIsGone } from './task-facts.js'
 
 export type RestartDecision =
   /** The next task is not even created before `createAfterMs`. */
@@ -188,14 +187,4 @@ export function stoppedByMs(view: View, task: Task, sinceMs: number): number {
   const drainMs = Math.max(defaultDrainMs, view.service(task.service)?.spec.drainMs ?? 0)
   const stopMs = (template?.stopGraceMs ?? 0) + (isReachable(template ?? {}) ? drainMs : 0)
   return Math.max(sinceMs, task.stopAtMs ?? 0) + Math.max(predecessorWaitMs, stopMs + killTimeMs)
-}
-
-/** With start-first, a task that only finishes its open connections frees its slot. It keeps its reservations until it exits. */
-export function drainsOutsideSlot(view: View, task: Task): boolean {
-  if (isMeantToRun(task) || task.observed !== 'running') return false
-  const [service, own] = [view.service(task.service), view.spec(task.service, task.specVersion)?.task]
-  const spec = service && view.spec(service.id, service.specVersion)
-  if (service === undefined || spec === undefined || own === undefined || spec.mode.job !== undefined) return false
-  if (holdsVolumeOrHostPort(own) || task.specVersion <= (service.imageVolumesVersion ?? 0)) return false
-  return isReachable(own) && own.selfFenceAfterMs === undefined && policyOf(service, spec).order === 'start-first'
 }

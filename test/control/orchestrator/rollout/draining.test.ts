@@ -1,6 +1,8 @@
 import t from 'tap'
 import type { Task } from '../../../../lib/model/tasks/task.js'
-import { served, World } from './world.js'
+import { decide } from '../../../../lib/protocol/store/nouns/service/decide.js'
+import { specOf } from '../bench-cluster.js'
+import { running, served, World } from './world.js'
 
 const shape = { ...served, replicas: 3, drainMs: 600_000 }
 const options = { level: 7, first: 'streams' }
@@ -26,4 +28,26 @@ t.test('a rollout waits for the capacity of a draining task, and stops no servin
   const task = { resources: { reserve: { cpus: 1 } } }
   const world = new World({ ...shape, task }, { ...options, nodes: 4, cpus: 1 }).deploy('v2').run(2_000_000)
   t.strictSame([world.rollout.phase, world.leastServing, world.mostStarted], ['completed', 3, 4])
+})
+
+t.test("a tenant's draining tasks keep their slots beyond twice its quota", async (t) => {
+  const world = new World({ replicas: 0 }, options)
+  const id = 'app000000000'
+  const specAt = (version: number) => specOf('app', running('streams', { ...shape, task: { env: { VERSION: String(version) } } }))
+  world.apply({
+    op: 'namespace.create',
+    id: 'shop00000000',
+    name: 'shop',
+    labels: {},
+    settings: { allow: ['process'], ports: ['1-65535'], quota: { tasks: 3 } },
+  })
+  world.apply(...decide(world.tables, [{ op: 'service.create', id, namespace: 'shop', spec: specAt(1) }]))
+  const counts = [2, 3, 4, 5].map((version) => {
+    world.run(10_000).apply(...decide(world.tables, [{ op: 'service.update', id, spec: specAt(version) }]))
+    return world
+      .run(30_000)
+      .tasks(id)
+      .filter(({ observed }) => observed === 'running').length
+  })
+  t.strictSame(counts, [6, 7, 7, 7])
 })

@@ -1,0 +1,48 @@
+/** Decides whether a stopping task still occupies its slot. Pure. */
+
+import type { Task } from '../../model/tasks/task.js'
+import { holdsVolumeOrHostPort } from '../../model/tasks/update-order.js'
+import { isReachable } from '../../model/traffic/port.js'
+import { demandIn, demandOf } from '../../protocol/store/nouns/namespace/demand.js'
+import { inUnit, quotaOf, surgeFactor } from '../../protocol/store/nouns/namespace/quotas.js'
+import { sharesOf } from '../../protocol/store/nouns/task/task-counts.js'
+import type { View } from '../../protocol/store/view.js'
+import { policyOf } from './rollout/policy.js'
+import { isMeantToRun } from './task-facts.js'
+import { ViewCache } from './view-cache.js'
+
+const taskQuotas = ['tasks', 'cpus', 'memoryBytes', 'limitCpus', 'limitMemoryBytes'] as const
+const fits = new ViewCache<boolean>()
+
+/** With start-first, a task that only finishes its open connections frees its slot. It keeps its reservations until it exits. */
+export function drainsOutsideSlot(view: View, task: Task): boolean {
+  if (isMeantToRun(task) || task.observed !== 'running') return false
+  const [service, own] = [view.service(task.service), view.spec(task.service, task.specVersion)?.task]
+  const spec = service && view.spec(service.id, service.specVersion)
+  if (service === undefined || spec === undefined || own === undefined || spec.mode.job !== undefined) return false
+  if (holdsVolumeOrHostPort(own) || task.specVersion <= (service.imageVolumesVersion ?? 0)) return false
+  if (!isReachable(own) || own.selfFenceAfterMs !== undefined || policyOf(service, spec).order !== 'start-first') return false
+  const { namespace } = service
+  return namespace === undefined || fits.get(view, namespace, () => isWithinSurge(view, namespace))
+}
+
+/** Without this bound, a tenant could pile up any number of draining tasks by deploying again and again. */
+function isWithinSurge(view: View, namespace: string): boolean {
+  const [settings, used] = [view.namespace(namespace) ?? {}, { ...demandIn(view, namespace) }]
+  for (const { id, spec } of view.servicesIn(namespace)) {
+    for (const { specVersion, holding, meantToRun } of sharesOf(view.taskCounts(id))) {
+      const own = holding > meantToRun ? view.spec(id, specVersion) : undefined
+      if (own === undefined) continue
+      const stopping = demandOf(
+        view,
+        settings,
+        { name: spec.name, task: spec.task },
+        { ...own, mode: { replicas: holding - meantToRun } },
+      )
+      for (const name of taskQuotas) used[name] += stopping[name]
+    }
+  }
+  return taskQuotas.every(
+    (name) => inUnit(name, used[name]) <= surgeFactor * (quotaOf(view, namespace, name) ?? Number.POSITIVE_INFINITY),
+  )
+}
