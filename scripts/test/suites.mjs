@@ -43,6 +43,7 @@ const named = {
     'system/rebuild/faults',
     'system/rebuild/servers',
     'system/engine/off-site',
+    'system/traffic/vite-shop',
     'cluster/upgrade',
     'cluster/traffic/old-proxy',
     'cluster/thread/chaos-all',
