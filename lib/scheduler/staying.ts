@@ -39,6 +39,12 @@ export function awaitsNode(view: View, task: Task, id: string): boolean {
   return node.state !== 'ready' || (!fitsThere(spec) && fitsThere({ ...spec, task: { ...spec.task, reserve: noResources } }))
 }
 
+/** Such a node takes no task now, but soon responds or is marked down. A short stall must not separate a slot from its data. */
+export function isUnresponsive(view: View, id: string): boolean {
+  const node = view.node(id)
+  return node?.availability === 'active' && node.state !== 'ready' && node.state !== 'down'
+}
+
 export function placeStaying(table: NodeTable, group: Group, view: View, nowMs: number): Staying {
   const service = view.service(group.service)
   if (group.homes !== undefined) return { tasks: [], nodes: [], others: group.tasks }
@@ -62,7 +68,10 @@ export function placeStaying(table: NodeTable, group: Group, view: View, nowMs: 
       table.give(row, group.spec, 1)
       tasks.push(handle)
       nodes.push(node)
-    } else if (giver === undefined ? !awaitsNode(view, task as Task, node) : !freesRoom(giver, row)) others.push(handle)
+    } else if (
+      giver === undefined ? !awaitsNode(view, task as Task, node) : !(freesRoom(giver, row) || isUnresponsive(view, node))
+    )
+      others.push(handle)
   }
   const rest = placeBesideFollowers(table, { ...group, tasks: others }, view, nowMs)
   return { tasks: [...tasks, ...rest.tasks], nodes: [...nodes, ...rest.nodes], others: rest.others }

@@ -6,7 +6,7 @@ import { rebuildHold } from '../../protocol/store/nouns/cluster/rebuild.js'
 import { transferHolding } from '../../protocol/store/nouns/transfer/queries.js'
 import { homesOfTask } from '../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../protocol/store/view.js'
-import { awaitsNode } from '../../scheduler/index.js'
+import { awaitsNode, isUnresponsive, volumeGiverOf } from '../../scheduler/index.js'
 import { fencedInMs, type Silence } from './fencing.js'
 import { deathsText, isQuarantined } from './node-death.js'
 import { startsAtMs } from './restart.js'
@@ -47,8 +47,11 @@ export function waitsFor(view: View, task: Task, silence: Silence, nowMs: number
     : `waits for the one before it to stop, ${inTime} at most`
 }
 
-/** Why the pending task of a parked slot gets no node. The scheduler has no report on it. */
+/** Why a pending task that waits for its image's VOLUME gets no node. The scheduler has no report on it. */
 export function parkedText(view: View, task: Task): string | undefined {
+  const last = volumeGiverOf(view, task)?.node ?? ''
+  if (isUnresponsive(view, last) && homesOfTask(view, task).length === 0)
+    return `waits for ${view.node(last)?.name} to respond, which has the data of its image's VOLUME; pause that node to start elsewhere without the data`
   const home = view.nodeByName(view.service(task.service)?.parked?.find(({ slot }) => slot === task.slot)?.nodeName ?? '')
   if (home === undefined || homesOfTask(view, task).length > 0 || !awaitsNode(view, task, home.id)) return undefined
   return `waits for room on ${home.name}, which has the data of its image's VOLUME; make room there, or pause that node to start elsewhere without the data`
