@@ -51,6 +51,9 @@ export interface ManagerPartWorld {
   learn(news: TrustUpdate): void
   /** Receives the cluster's level, at startup and on changes, so that older releases refuse the directory. */
   levelIs(level: number): void
+  /** Called when the tables list another node. */
+  hasCompany(): void
+  readonly duplicates: NonNullable<ManagerOptions['duplicates']>
   leaderChanged(leader: string | undefined, term: number): void
   /** Called if the leader knows this node although this manager sees no leader. */
   unheard(): void
@@ -118,6 +121,7 @@ export class ManagerPart {
       endpoints: (service) => gossip.endpoints.listAmong({ service, seesAll: true }),
       watchEndpoints: (filter) => gossip.endpoints.watchAmong({ seesAll: true, withPorts: true }, filter?.signal),
       localLogs,
+      duplicates: world.duplicates,
       askDial: world.askDial,
       askTask: world.askTask,
       ...managerCalls(pool, clock),
@@ -151,6 +155,13 @@ export class ManagerPart {
       levelIs(levelOf(manager.store.view().cluster))
     })
     levelIs(levelOf(manager.store.view().cluster))
+    if (this.#world.self().standalone === true) {
+      const look = (): void => {
+        if (manager.store.view().nodeCount() > 1) this.#world.hasCompany()
+      }
+      manager.store.onChange(look)
+      look()
+    }
     manager.start()
     this.#usable = this.#begin()
     this.#usable.catch(() => undefined) // `StartupWatch` reports the same error to the peer

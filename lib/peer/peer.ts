@@ -45,7 +45,7 @@ import { Undraining } from './stopping/undo-drain.js'
 import { hangMsOf } from './thread-options.js'
 import type { Metrics, Peer, PeerEvents, PeerNetwork } from './types.js'
 import { WebServers } from './web-servers.js'
-import { enterCluster, loadIdentity, startKeyWork, startSeedKeeper, verifyCluster } from './wiring/identity.js'
+import { enterCluster, loadIdentity, startJoinWatch, startKeyWork, startSeedKeeper, verifyCluster } from './wiring/identity.js'
 import {
   chooseAddress,
   startBlobs,
@@ -57,7 +57,7 @@ import {
   watchAddress,
 } from './wiring/network.js'
 import { PeerState, started } from './wiring/peer-state.js'
-import { settleRole, startAgent, startControlFileEarly, startRoles } from './wiring/roles.js'
+import { awaitVote, settleRole, startAgent, startControlFileEarly, startRoles } from './wiring/roles.js'
 
 /**
  * Starts a peer: it restarts from `dir`, joins through `join`, or founds a cluster. Resolves when the peer is usable: a leader is
@@ -175,6 +175,8 @@ class RunningPeer extends ClusterMembers implements Peer {
       manager: () => this.#state.manager,
       ingress: () => this.#state.ingress,
       isStopping,
+      isInContact: () => this.#isInContact(),
+      duplicates: this.#state.duplicates,
       whyHung: () => remote?.whyHung(),
     })
     this.#parts = new Parts(this.#listParts(), options.logger)
@@ -234,6 +236,8 @@ class RunningPeer extends ClusterMembers implements Peer {
       { name: 'app events', start: () => this.#startEventSources(), stop: () => state.eventSources?.stop() },
       { name: 'undo drain', start: () => this.#undrain() }, // `#stop` ends it, before a new drain
       { name: 'restart options', start: () => this.#applyRestartOptions() },
+      { name: 'join watch', start: () => startJoinWatch(state) },
+      { name: 'vote', start: () => awaitVote(state) },
     ]
   }
 
@@ -272,6 +276,10 @@ class RunningPeer extends ClusterMembers implements Peer {
   }
 
   ready(): boolean {
+    return this.#isInContact() && !this.#state.duplicates.failsReadiness
+  }
+
+  #isInContact(): boolean {
     return (
       this.#stopped === undefined &&
       this.#state.agent?.session !== undefined &&
@@ -453,6 +461,8 @@ class RunningPeer extends ClusterMembers implements Peer {
 
   async #stop(drain: boolean, timeoutMs: number, failure: unknown): Promise<void> {
     const untilMs = this.#state.clock.now() + timeoutMs
+    // The platform may kill this process before its jobs finish, so the vote goes first.
+    const resigned = failure === undefined && this.#state.manager?.resign() ? this.#state.agent?.session : undefined
     this.#holders.finishJobs(timeoutMs)
     await this.#undraining?.stop()
     const { signal: deserted } = this.#deserted
@@ -476,8 +486,8 @@ class RunningPeer extends ClusterMembers implements Peer {
     await this.#holders.stop(deserted)
     if (failure === undefined) await this.#state.usableManager?.offers.machineHub.close(deserted)
     this.#state.agent?.announceStop()
-    if (failure === undefined && this.#holders.hasLeaderWork)
-      await handOverEarly(this.#state.manager, this.#state.agent, this.#state.clock, deserted)
+    if (failure === undefined && (this.#holders.hasLeaderWork || resigned !== undefined))
+      await handOverEarly(this.#state.manager, this.#state.agent, this.#state.clock, deserted, resigned)
     this.#state.stopping.abort()
     if (this.#onAbort !== undefined) this.#state.options.signal?.removeEventListener('abort', this.#onAbort)
     await this.#parts.stop()

@@ -84,7 +84,10 @@ export interface Peer extends Cluster, Replication, AsyncDisposable {
   leave(o?: LeaveOptions): Promise<void>
   /** This peer's local view of the cluster. Makes no network call. */
   status(): Status
-  /** For a readiness route: true while this peer is in contact with a leader and is not stopping. Makes no network call. */
+  /**
+   * For a readiness route: true while this peer is in contact with a leader and is not stopping. Also false while a manager
+   * detects a clone of itself, or its new cluster detects a second one. Makes no network call.
+   */
   ready(): boolean
   /** For a liveness route: true until the peer has stopped or failed. A lost quorum leaves it true, as a restart would not help. */
   live(): boolean

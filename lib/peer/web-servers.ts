@@ -5,6 +5,7 @@ import type { FullManager } from '../features/manager-list.js'
 import type { DashboardServer } from '../features/web/dashboard/server.js'
 import type { HttpServer } from '../features/web/http-server.js'
 import type { MetricValues } from '../features/web/monitoring/prometheus.js'
+import { type Duplicates, describeDuplicates } from '../model/nodes/duplicates.js'
 import { allNamespaces } from '../model/tenants/namespace.js'
 import type { Ingress } from '../runtime/ingress/index.js'
 import { connect } from './client/connect.js'
@@ -20,6 +21,8 @@ interface WebWorld {
   manager(): FullManager | undefined
   ingress(): Ingress | undefined
   isStopping(): boolean
+  isInContact(): boolean
+  readonly duplicates: Duplicates
   whyHung(): string | undefined
 }
 
@@ -72,7 +75,7 @@ export class WebServers {
   }
 
   async #serveMonitoring(): Promise<void> {
-    const { options, peer, manager, isStopping } = this.#world
+    const { options, peer, manager, isStopping, isInContact, duplicates } = this.#world
     if (options.monitoring === undefined) return
     const { serveMonitoring } = await import('../features/web/monitoring/server.js')
     const hang = (): string[] => [this.#world.whyHung() ?? []].flat()
@@ -83,9 +86,9 @@ export class WebServers {
       whyNotReady: () =>
         whyNotReady({
           phase: isStopping() ? 'stopping' : this.#hasStarted ? 'running' : 'starting',
-          isInContact: peer.ready(),
+          isInContact: isInContact(),
           status: this.#hasStarted ? peer.status() : manager()?.status(),
-        }).concat(hang()),
+        }).concat(hang(), duplicates.failsReadiness ? describeDuplicates(duplicates.found).title : []),
     })
   }
 
@@ -94,7 +97,7 @@ export class WebServers {
     const ingress = this.#world.ingress()
     if (this.#world.isStopping()) return ['the peer is stopping']
     if (ingress === undefined) return ['the peer is starting']
-    if (ingress.catalog.services().length > 0 || (this.#hasStarted && this.#world.peer.ready()))
+    if (ingress.catalog.services().length > 0 || (this.#hasStarted && this.#world.isInContact()))
       return await ingress.whyNotServing()
     return [this.#hasStarted ? 'the node has no routes, and no session with a leader' : 'the peer is starting']
   }

@@ -7,6 +7,7 @@ import { below, seededRandom } from '../../lib/base/random.js'
 import { systemClock } from '../../lib/base/system.js'
 import { Seeds } from '../../lib/control/client/connection/seeds.js'
 import { connect, createPeer, makeFoundingToken, type Peer, type PeerOptions } from '../../lib/index.js'
+import { tcpTriage } from '../../lib/overlay/swim/index.js'
 import { type FoundingToken, Meeting } from '../../lib/peer/founding/meeting.js'
 import { makeKeyPair, parseJoinString } from '../../lib/protocol/security/index.js'
 import { freePorts } from '../support/ports.js'
@@ -139,6 +140,7 @@ t.test(
       labels: {},
     } as const
     const greeter = new Meeting({
+      triage: tcpTriage(systemClock),
       token: parsed.token as FoundingToken,
       expect: 3,
       self: { ...self, publicKey: (await makeKeyPair()).publicKey },

@@ -12,7 +12,7 @@ import type { ManagerOptions } from './options.js'
 /** What every feature gets of its manager. */
 export interface FeatureWorld
   extends ControlWorld,
-    Pick<ManagerOptions, 'cluster' | 'dial' | 'membership' | 'pool' | 'random' | 'storage'> {
+    Pick<ManagerOptions, 'cluster' | 'dial' | 'duplicates' | 'membership' | 'pool' | 'random' | 'storage'> {
   readonly raft: RaftRunner
   readonly writer: Writer
   readonly electionMs: number

@@ -26,6 +26,7 @@ export interface TermWorld extends FeatureWorld, Pick<Term, 'confirm'> {
   knownManagers(): readonly ManagerAddress[]
   /** See `voterFloor`. */
   floor(): number | undefined
+  isStopping(): boolean
   /** Stops the peer with the error, so that another manager takes over. */
   fail(error: unknown): void
 }

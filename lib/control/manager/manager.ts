@@ -25,9 +25,11 @@ import { JoinServer } from './joining/join-server.js'
 import { KeyLinks } from './joining/key-links.js'
 import { type Keeper, Leadership } from './keepers/leadership.js'
 import { LeaderTerm } from './leader-term.js'
-import { type DepartureWorld, giveUpVote, handOver, leaveForGood } from './members/departure.js'
+import { type DepartureWorld, giveUpVote, handOver, leaveForGood, mayLoseVote } from './members/departure.js'
 import { knownManagers } from './members/known-managers.js'
+import { OwnVote } from './members/own-vote.js'
 import { checkDemotable, checkRemovable, type QuorumView } from './members/quorum-guard.js'
+import { describeQuorumLoss, reportLossEveryMs } from './members/quorum-loss.js'
 import { replaceLost } from './members/replace-lost.js'
 import { voterFloor } from './members/votes.js'
 import type { Founding, ManagerOptions } from './options.js'
@@ -57,6 +59,7 @@ export class Manager<Offers extends Hooks = Hooks> {
   readonly links: RaftLinks
   readonly keyLinks: KeyLinks
   readonly survey: Survey
+  readonly vote: OwnVote
   /** What the features offer to the peer. */
   readonly offers: Offers
   readonly #o: ManagerOptions
@@ -73,6 +76,7 @@ export class Manager<Offers extends Hooks = Hooks> {
   #term = new AbortController()
   #changed: Deferred<void> = deferred()
   #leaderlessSinceMs: number | undefined
+  #cancelLossReports: (() => void) | undefined
   readonly #leaderListeners: ((leader: string | undefined, term: number) => void)[] = []
   #isStopped = false
   #hasFailed = false
@@ -106,6 +110,7 @@ export class Manager<Offers extends Hooks = Hooks> {
       answering: () => this.voters([...this.#reachable()]),
     })
     this.#world = this.#newWorld()
+    this.vote = new OwnVote({ ...this.#world, floor: () => this.#floor(), hasSpares: options.votersWanted !== undefined })
     this.#features = featuresOf(this.#world)
     this.offers = this.#features.offers
     this.control = new ControlServer(this.#world, this.#features.handlers)
@@ -137,6 +142,7 @@ export class Manager<Offers extends Hooks = Hooks> {
       if (changes.length === 0 || changes.some(({ kind }) => kind === 'node')) this.#mesh.learn()
     })
     this.#undo.push(
+      this.vote.start(),
       this.store.onChange((changes) => {
         for (const change of changes) if (change.kind === 'node' && change.type === 'removed') this.#dead.delete(change.was.id)
       }),
@@ -172,6 +178,7 @@ export class Manager<Offers extends Hooks = Hooks> {
     for (const feature of this.#features.all) feature.start?.()
     this.survey.start()
     this.raft.start()
+    this.#scheduleLossReports()
     this.#firstElection.look()
   }
 
@@ -197,12 +204,20 @@ export class Manager<Offers extends Hooks = Hooks> {
     this.keyLinks.stop()
     this.#mesh.stop()
     this.#isStopped = true
+    this.#scheduleLossReports()
     await this.raft.stop()
     await this.store.close()
   }
 
   #floor(): number | undefined {
     return voterFloor(this.#o.expect ?? this.store.view().cluster?.expect, this.#o.votersWanted)
+  }
+
+  /** See `OwnVote.resign`. Returns true if this manager leads, and is about to transfer leadership as a result. */
+  resign(): boolean {
+    this.vote.resign()
+    const floor = this.#o.raftDir === undefined ? 0 : this.#floor()
+    return this.leading && this.vote.isStopping && floor !== undefined && mayLoseVote(this.#world, floor)
   }
 
   /** Transfers leadership if possible, and continues as a follower. Never rejects. */
@@ -438,6 +453,7 @@ export class Manager<Offers extends Hooks = Hooks> {
         dead: this.#dead,
         knownManagers: () => this.managers(),
         floor: () => this.#floor(),
+        isStopping: () => this.vote.isStopping,
         confirm: () => this.#confirm(term),
         fail: this.#failed.resolve,
       },
@@ -460,8 +476,28 @@ export class Manager<Offers extends Hooks = Hooks> {
   #notifyChange(): void {
     this.#leaderlessSinceMs = this.leaderNode() === undefined ? (this.#leaderlessSinceMs ?? this.#o.clock.now()) : undefined
     this.#firstElection.look()
+    this.#scheduleLossReports()
     this.#changed.resolve()
     this.#changed = deferred()
+  }
+
+  #scheduleLossReports(): void {
+    if (this.#isStopped || this.leaderNode() !== undefined) {
+      this.#cancelLossReports?.()
+      this.#cancelLossReports = undefined
+    } else this.#cancelLossReports ??= this.#o.clock.every(reportLossEveryMs, () => this.#reportLoss())
+  }
+
+  #reportLoss(): void {
+    if (this.leaderNode() !== undefined) return
+    const [{ node, membership, raftDir, logger }, linked] = [this.#o, this.voters([...this.#reachable()])]
+    const voters = this.voters().map((id) => ({
+      ...(this.store.view().node(id) ?? { name: id || 'unknown' }),
+      // A link outlives a frozen peer for a while.
+      isReachable: id === node || (linked.includes(id) && (membership?.member(id)?.state ?? 'alive') === 'alive'),
+    }))
+    const { message, ...fields } = describeQuorumLoss(voters, raftDir !== undefined)
+    logger.error(fields, message)
   }
 
   #newWorld(): FeatureWorld & DepartureWorld {

@@ -3,6 +3,7 @@ import type { Logger } from '../../base/logger.js'
 import type { Random } from '../../base/random.js'
 import type { Storage } from '../../base/storage/index.js'
 import type { Access } from '../../model/nodes/access.js'
+import type { Duplicate } from '../../model/nodes/duplicates.js'
 import type { Availability } from '../../model/nodes/node.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import type { Params } from '../../protocol/contract/control.js'
@@ -77,6 +78,8 @@ export interface ManagerOptions extends Pick<ControlWorld, 'endpoints' | 'forwar
   readonly sendToEngine: SendToEngine
   /** Reads the logs of a task on another node. */
   readonly remoteLogs: ControlWorld['agentLogs']
+  /** What the peer's latest probes of its join addresses found. */
+  readonly duplicates?: () => readonly Duplicate[]
   readonly askDial: AskDial
   readonly askProxy: AskProxy
   readonly askTask?: ControlWorld['askTask']

@@ -1,6 +1,7 @@
 /** What the finders of problems read, and what they return. */
 
 import type { Dial } from '../../model/nodes/dials.js'
+import type { Duplicate } from '../../model/nodes/duplicates.js'
 import type { Node } from '../../model/nodes/node.js'
 import { isTerminal, type Task, taskId } from '../../model/tasks/task.js'
 import type { Problem } from '../../protocol/contract/insight/problems.js'
@@ -37,6 +38,8 @@ export interface Facts {
   readonly certificates: readonly (RouteCertificate & { readonly pem?: string | undefined })[]
   /** Undefined unless this manager leads. */
   readonly keepers: readonly Pick<KeeperHealth, 'name' | 'isWell' | 'lastingError'>[] | undefined
+  /** The second clusters and clones that this manager detects. */
+  readonly duplicates?: readonly Duplicate[] | undefined
   /** Why the last delivery to the webhook failed. */
   readonly webhookFailure: string | undefined
 }
@@ -66,6 +69,7 @@ export type Finder = (facts: Facts) => Iterable<Found>
 export type Topic =
   | Exclude<Problem['kind'], 'unreachable'>
   | 'dial'
+  | 'duplicate'
   | 'ports'
   | 'reach'
   | 'switch'

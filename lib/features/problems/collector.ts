@@ -142,6 +142,7 @@ export class ProblemCollector {
       lastRequestsOf: (service) => usage.lastRequests(service),
       listeningOf: (service) => this.listeners.of(service),
       workersOf: this.#world.workersOf,
+      duplicates: this.#world.duplicates?.(),
       keepers: this.#world.keepers(),
       dialOf: (node) => this.#world.survey.book.dialOf(node),
       certificates: this.#certificates(),

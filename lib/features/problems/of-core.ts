@@ -2,6 +2,7 @@
 
 import { type Answer, askNode, closed, recovered, unknown } from '../../control/manager/problem-answer.js'
 import type { Facts, Found } from '../../control/manager/problem-facts.js'
+import { describeDuplicates } from '../../model/nodes/duplicates.js'
 import { endOfDial, findDials } from './of-dials.js'
 import { endOfHost, endOfReleases, findHosts, findNodes, findQuorum, findReleases } from './of-nodes.js'
 import { endOfListener, endOfPorts, endOfReach, findPorts } from './of-ports.js'
@@ -10,12 +11,13 @@ import { endOfTasks } from './of-tasks.js'
 import { endOfErrors } from './of-traffic.js'
 
 export const coreProblems = {
-  finders: [findQuorum, findByNodes, findPorts, findDials, findReleases, findKeepers, findWebhook],
+  finders: [findQuorum, findDuplicates, findByNodes, findPorts, findDials, findReleases, findKeepers, findWebhook],
   endings: {
     // These two finders read the very state that they report: a leader, and the last delivery.
     quorum: () => recovered,
     webhook: () => recovered,
     node: (facts: Facts, id: string) => askNode(facts, id, () => recovered),
+    duplicate: () => closed('the other side no longer responds at the join addresses'),
     host: endOfHost,
     dial: endOfDial,
     ports: endOfPorts,
@@ -28,6 +30,12 @@ export const coreProblems = {
     job: endOfJob,
     keeper: endOfKeeper,
   },
+}
+
+/** The kind is `host`, which clients of earlier releases know. */
+function findDuplicates({ duplicates = [], self }: Facts): readonly Found[] {
+  if (duplicates.length === 0) return []
+  return [{ id: 'duplicate', kind: 'host', severity: 'critical', ...describeDuplicates(duplicates), node: self, isLive: true }]
 }
 
 function findByNodes(facts: Facts): readonly Found[] {

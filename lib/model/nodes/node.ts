@@ -97,6 +97,8 @@ export interface Node {
   readonly isEphemeral?: boolean | undefined
   /** The node paused or drained itself while it was active. Only in that case may a worker reactivate itself. */
   readonly isOwnAvailability?: boolean | undefined
+  /** The manager has begun to stop, and gets no vote until it restarts. Recorded from level 7 on. */
+  readonly isStopping?: true
   /** Present only while `availability` is 'drain'. */
   readonly drain?: Drain
 }

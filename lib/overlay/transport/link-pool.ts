@@ -73,7 +73,7 @@ export class LinkPool implements AsyncDisposable {
   readonly #host: LinkHost
   readonly #options: ResolvedLinkOptions
   readonly #rounds: Rounds
-  readonly #instance = randomBytes(12).toString('hex')
+  readonly instance = randomBytes(12).toString('hex')
   readonly #links = new Map<string, Link>()
   /** Every link that has not ended yet, in whatever state. */
   readonly #open = new Set<Link>()
@@ -451,7 +451,7 @@ export class LinkPool implements AsyncDisposable {
       host: this.#host,
       options: this.#options,
       rounds: this.#rounds,
-      instance: this.#instance,
+      instance: this.instance,
       purpose,
       events,
     })

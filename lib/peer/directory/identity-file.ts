@@ -60,6 +60,12 @@ export class OwnIdentity {
     if (this.now.format < level) this.#keepSoon({ ...this.now, format: level })
   }
 
+  /** Records that the cluster has had a second node. */
+  hasCompany(): void {
+    const { standalone, ...rest } = this.now
+    if (standalone === true) this.#keepSoon(rest)
+  }
+
   #keepSoon(identity: StoredIdentity): void {
     this.keep(identity).catch((error: unknown) =>
       this.#logger.warn({ error: messageOf(error) }, 'the identity could not be saved'),

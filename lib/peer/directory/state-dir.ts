@@ -54,6 +54,8 @@ const identitySchema = v.object({
   hasLog: v.optional(v.boolean()),
   /** True until a manager has admitted this node. After a crash the node retries under the same id. */
   joining: v.optional(v.boolean()),
+  /** True if the directory was created without `join`, until another node joins. Such a directory often comes from a laptop. */
+  standalone: v.optional(v.boolean()),
   address: v.string(),
   /** True if the node drained itself in order to stop. The next start undoes that, unless an operator also drained it. */
   draining: v.optional(v.boolean()),

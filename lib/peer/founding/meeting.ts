@@ -6,10 +6,12 @@ import { backoffMs } from '../../base/backoff.js'
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
+import { settlesWithin } from '../../base/pause.js'
 import { below, type Random } from '../../base/random.js'
 import { clientPool } from '../../control/client/connection/client-pool.js'
 import type { Seeds } from '../../control/client/connection/seeds.js'
-import type { LinkPool, Transport } from '../../overlay/transport/index.js'
+import type { Triage } from '../../overlay/swim/index.js'
+import { evidenceOf, type LinkPool, type Transport } from '../../overlay/transport/index.js'
 import {
   Credentials,
   type CredentialsState,
@@ -38,7 +40,8 @@ import {
   readMemory,
 } from './founding-messages.js'
 import { FoundingObstacles, otherNumberWords } from './obstacles.js'
-import { type Answer, type Attendee, type Decision, type Effects, FoundingCore, type Question } from './paxos.js'
+import { type Attendee, type Decision, type Effects, FoundingCore, type Question } from './paxos.js'
+import { type ProbeResult, Probes, unreachableMs } from './probes.js'
 
 /** A join token that includes the seed of the founding root. */
 export type FoundingToken = JoinToken & { readonly seed: Uint8Array }
@@ -55,6 +58,7 @@ export interface MeetingWorld {
   save(memory: Uint8Array): Promise<void>
   /** Default: WebSocket. */
   readonly transport?: Transport | undefined
+  readonly triage: Triage
   readonly clock: Clock
   /** Must not be guessable. */
   readonly random: Random
@@ -68,7 +72,8 @@ export type MeetingEnd =
   /** The cluster exists. Its members may be at these addresses or at those in the join string. */
   | { readonly type: 'founded'; readonly addresses: readonly string[] }
 
-const callMs = 3_000
+/** After this time without a response, a plain TCP connection tells an unreachable address from an unresponsive process. */
+const promptMs = 500
 const [roundMinMs, roundMaxMs] = [200, 1_000]
 const meetingCertificateMs = 365 * 86_400_000
 /** `detail.what` of the error sent to a peer with a different `expect`. */
@@ -83,6 +88,10 @@ export class Meeting {
   /** Current and past addresses of participants. */
   readonly #addresses = new Set<string>()
   readonly #asking = new Set<string>()
+  readonly #probes = new Probes()
+  /** The probes in progress, by address. */
+  readonly #probing = new Map<string, Promise<void>>()
+  #isOver = false
   readonly #obstacles: FoundingObstacles
   readonly #end: Deferred<Decision<Uint8Array>> = deferred<Decision<Uint8Array>>()
   #saving: Promise<void> = Promise.resolve()
@@ -103,7 +112,18 @@ export class Meeting {
   /** A log line that lists present and missing participants, with reasons. */
   get progress(): string {
     const present = this.#core.present(this.#world.clock.now())
-    return this.#obstacles.describe(present)
+    const awaited = present.length < this.#world.expect ? [] : this.#probes.awaited(this.#world.clock.now())
+    const probing = awaited.length === 0 ? '' : `; waiting up to 60 s for a cluster that may exist at ${awaited.join(', ')}`
+    return this.#obstacles.describe(present) + probing
+  }
+
+  /** See `Probes.skipped`. */
+  get skipped(): readonly string[] {
+    return this.#probes.skipped
+  }
+
+  get #mayBootstrap(): boolean {
+    return !this.#isOver && this.#probes.mayBootstrap(this.#world.clock.now())
   }
 
   /**
@@ -116,19 +136,23 @@ export class Meeting {
     const onAbort = (): void => this.#end.reject(new SkeinError('ERR_SKEIN_ABORTED', 'founding: aborted', { what: 'founding' }))
     signal.addEventListener('abort', onAbort, { once: true })
     if (signal.aborted) onAbort()
-    let over = false
     const end = this.#end.promise.finally(() => {
-      over = true
+      this.#isOver = true
       this.#nextRound.resolve()
     })
     const rounds = async (): Promise<void> => {
-      for (let round = 0; !over; round++) {
-        for (const address of await this.#everybody()) void this.#ask(address, { type: 'hello' })
-        this.#carryOut(this.#core.tick(clock.now()))
+      for (let round = 0; !this.#isOver; round++) {
+        for (const address of await this.#everybody())
+          if (!this.#probing.has(address))
+            this.#probing.set(
+              address,
+              this.#probe(address).finally(() => this.#probing.delete(address)),
+            )
+        this.#carryOut(this.#core.tick(clock.now(), this.#mayBootstrap))
         this.#endIfHopeless()
         this.#nextRound = deferred()
         const cancel = clock.after(backoffMs(round, { firstMs: roundMinMs, maxMs: roundMaxMs }, random), this.#nextRound.resolve)
-        if (!over) await this.#nextRound.promise
+        if (!this.#isOver) await this.#nextRound.promise
         cancel()
       }
     }
@@ -154,8 +178,12 @@ export class Meeting {
     this.#refuseOtherNumber(request)
     this.#refuseSameName(request.from)
     this.#meet(request.from, request.known)
-    const { answer, memory } = this.#core.asked(request.question)
-    if (memory !== undefined) await this.#save(memory)
+    this.#saw(request.from.address, 'founder')
+    const isBallot = request.question.type !== 'hello'
+    // The probes of a process that has just started are about to finish. Declining now would cost the proposer a round.
+    if (isBallot && !this.#mayBootstrap) await settlesWithin(Promise.all(this.#probing.values()), this.#world.clock, promptMs)
+    const { answer, memory } = this.#core.asked(request.question, this.#mayBootstrap)
+    if (isBallot) await this.#save(memory)
     return { from: this.#world.self, known: this.#known(), answer }
   }
 
@@ -187,7 +215,29 @@ export class Meeting {
     const found = await this.#world.seeds.list()
     this.#obstacles.named(found, this.#world.self.address)
     this.#obstacles.unresolved(this.#world.seeds.unknown)
-    return [...new Set([...found, ...this.#addresses])].filter((address) => address !== this.#world.self.address)
+    const { seeds, self, clock } = this.#world
+    const names = [...seeds.pending, ...seeds.unknown.map(({ said }) => said)]
+    this.#probes.list(
+      [...found, ...this.#addresses, ...names].filter((address) => address !== self.address),
+      clock.now(),
+    )
+    for (const { said } of seeds.unknown) this.#probes.saw(said, 'unreachable', clock.now())
+    return this.#probes.addresses.filter((address) => !names.includes(address))
+  }
+
+  async #probe(address: string): Promise<void> {
+    const { clock, triage } = this.#world
+    const hello = this.#ask(address, { type: 'hello' })
+    if ((await settlesWithin(hello, clock, promptMs)) || this.#isOver) return
+    const seen = await triage(address, unreachableMs - promptMs)
+    this.#saw(address, seen === 'accepting' ? 'unresponsive' : seen === 'refused' ? 'closed' : 'unreachable')
+    await hello
+  }
+
+  #saw(address: string, result: ProbeResult): void {
+    const [couldBootstrap, nowMs] = [this.#mayBootstrap, this.#world.clock.now()]
+    this.#probes.saw(address, result, nowMs)
+    if (!couldBootstrap && this.#mayBootstrap) this.#carryOut(this.#core.tick(nowMs))
   }
 
   #known(): readonly string[] {
@@ -206,6 +256,7 @@ export class Meeting {
   /** Keeps at most one request of each type in flight to an address. The core retries. */
   async #ask(address: string, question: Question<Uint8Array>): Promise<void> {
     const { token, expect, self, signal, clock } = this.#world
+    const { callMs } = this.#core
     const asking = `${question.type} ${address}`
     if (this.#asking.has(asking)) return
     this.#asking.add(asking)
@@ -216,6 +267,7 @@ export class Meeting {
         if (role !== 'manager') {
           // A worker proves that the cluster exists. Do not send it the token's secret, which is for managers only.
           this.#obstacles.answered(address)
+          this.#saw(address, 'member')
           this.#carryOut(this.#core.heard({ id: node, name: '', address }, { type: 'founded' }, clock.now()))
           return
         }
@@ -224,8 +276,9 @@ export class Meeting {
         this.#obstacles.answered(address)
         if (from !== undefined) this.#meet(from, known)
         const { id, name } = from ?? { id: '', name: '' }
-        if (id === self.id) return // it was our own address
-        this.#carryOut(this.#core.heard({ id, name, address: from?.address ?? address }, answer, clock.now()))
+        // The address may be an alias of our own.
+        if (id !== self.id) this.#carryOut(this.#core.heard({ id, name, address: from?.address ?? address }, answer, clock.now()))
+        this.#saw(address, answer.type === 'founded' || answer.type === 'decided' ? 'member' : 'founder')
       } finally {
         link.close('answered')
       }
@@ -243,6 +296,8 @@ export class Meeting {
       this.#obstacles.otherNumber(address, undefined, clock.now())
     // Retrying cannot resolve a name conflict.
     if (isSkeinError(error, 'ERR_SKEIN_ALREADY_EXISTS') && error.detail.name === self.name) this.#end.reject(error)
+    const result = probeResultOf(error)
+    if (result !== undefined) this.#saw(address, result)
   }
 
   #carryOut(effects: Effects<Uint8Array>): void {
@@ -250,10 +305,10 @@ export class Meeting {
   }
 
   async #act({ memory, ask, make, outcome }: Effects<Uint8Array>): Promise<void> {
-    if (memory !== undefined) await this.#save(memory)
+    await this.#save(memory)
     for (const who of ask?.to ?? []) {
       if (ask === undefined) break
-      if (who.id === this.#world.self.id) await this.#askSelf(who, ask.question)
+      if (who.id === this.#world.self.id) this.#askSelf(who, ask.question).catch(this.#end.reject)
       else void this.#ask(who.address, ask.question)
     }
     if (make !== undefined) {
@@ -264,9 +319,8 @@ export class Meeting {
   }
 
   async #askSelf(self: Attendee, question: Question<Uint8Array>): Promise<void> {
-    const { answer, memory }: { readonly answer: Answer<Uint8Array>; readonly memory?: Parameters<typeof packMemory>[1] } =
-      this.#core.asked(question)
-    if (memory !== undefined) await this.#save(memory)
+    const { answer, memory } = this.#core.asked(question, this.#mayBootstrap)
+    await this.#save(memory)
     this.#carryOut(this.#core.heard(self, answer, this.#world.clock.now()))
   }
 
@@ -279,11 +333,21 @@ export class Meeting {
     return packBeginning(await makeBeginning(token, people, clock.wallMs(), random))
   }
 
-  async #save(memory: Parameters<typeof packMemory>[1]): Promise<void> {
-    const packed = packMemory(this.#world.token.root, memory)
-    this.#saving = this.#saving.then(() => this.#world.save(packed))
+  /** Resolves when `memory` and all earlier states are durable. */
+  async #save(memory: Parameters<typeof packMemory>[1] | undefined): Promise<void> {
+    const packed = memory && packMemory(this.#world.token.root, memory)
+    if (packed !== undefined) this.#saving = this.#saving.then(() => this.#world.save(packed))
     await this.#saving
   }
+}
+
+/** Undefined after a timeout, which does not show whether the connection was accepted. */
+function probeResultOf(error: unknown): ProbeResult | undefined {
+  if (isSkeinError(error, 'ERR_SKEIN_OTHER_CLUSTER')) return 'foreign'
+  if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === otherNumber) return 'founder'
+  const evidence = evidenceOf(error)
+  if (evidence === 'silent') return undefined
+  return evidence === 'refused' ? 'closed' : evidence === 'local' ? 'unreachable' : 'unresponsive'
 }
 
 /** Temporary credentials for accepting links during the founding, issued by the token's root. */

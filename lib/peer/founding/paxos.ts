@@ -49,7 +49,7 @@ export type Answer<V> =
 export type Decision<V> = { readonly type: 'decided'; readonly value: V } | { readonly type: 'founded' }
 
 export interface Effects<V> {
-  /** Must be durable before the other effects are carried out. */
+  /** This and every earlier state must be durable before the other effects are carried out. */
   readonly memory?: FoundingMemory<V>
   readonly ask?: { readonly to: readonly Attendee[]; readonly question: Question<V> }
   /** No acceptor in the quorum has a value. The runner builds one and calls `made`. */
@@ -105,9 +105,18 @@ export class FoundingCore<V> {
     return [this.self, ...seen].sort((a, b) => (a.id < b.id ? -1 : 1))
   }
 
-  /** Call periodically. The runner sends the `hello` messages itself. */
-  tick(nowMs: number): Effects<V> {
+  /** The deadline of a call. It grows with the ballot's timeout, so that a response from a slow disk arrives in the end. */
+  get callMs(): number {
+    return 0.75 * this.#timeoutMs
+  }
+
+  /**
+   * Call periodically. The runner sends the `hello` messages itself.
+   * @param mayBootstrap See `Probes`. While it is false, this process neither proposes nor promises.
+   */
+  tick(nowMs: number, mayBootstrap = true): Effects<V> {
     if (this.outcome !== undefined) return { outcome: this.outcome }
+    if (!mayBootstrap) return {}
     const campaign = this.#campaign
     if (campaign !== undefined) {
       if (nowMs < campaign.untilMs) return this.#askAgain(campaign)
@@ -134,18 +143,19 @@ export class FoundingCore<V> {
     return { memory: this.#remember({ ...this.#memory, promised: begun.ballot }), ...this.#askAgain(begun) }
   }
 
-  /** Handles a request. The answer may be sent only after `memory` is durable. */
-  asked(question: Question<V>): { readonly answer: Answer<V>; readonly memory?: FoundingMemory<V> } {
+  /** Handles a request. The answer may be sent only after `memory`, and every earlier one, is durable. */
+  asked(question: Question<V>, mayBootstrap = true): { readonly answer: Answer<V>; readonly memory?: FoundingMemory<V> } {
     const outcome = this.outcome
     if (outcome !== undefined) return { answer: outcome }
-    if (question.type === 'hello') return { answer: { type: 'present' } }
+    if (question.type === 'hello' || !mayBootstrap) return { answer: { type: 'present' } }
     const { ballot } = question
     const { promised, accepted } = this.#memory
     if (isBelow(ballot, promised)) return { answer: { type: 'refused', promised } }
     if (question.type === 'prepare') {
       const answer = { type: 'promised', ballot, accepted } as const
-      return { answer, memory: this.#remember({ ...this.#memory, promised: ballot }) }
+      return isSaved(ballot, promised) ? { answer } : { answer, memory: this.#remember({ ...this.#memory, promised: ballot }) }
     }
+    if (isSaved(ballot, accepted?.ballot)) return { answer: { type: 'accepted', ballot } }
     const memory = this.#remember({ promised: ballot, accepted: { ballot, value: question.value }, decided: false })
     return { answer: { type: 'accepted', ballot }, memory }
   }
@@ -229,6 +239,11 @@ export class FoundingCore<V> {
     this.#memory = memory
     return memory
   }
+}
+
+/** A repeated request is not saved again. On a slow disk, the writes would queue up faster than they finish. */
+function isSaved(ballot: Ballot, saved: Ballot | undefined): boolean {
+  return saved !== undefined && isSame(ballot, saved)
 }
 
 function isBelow(a: Ballot, b: Ballot): boolean {

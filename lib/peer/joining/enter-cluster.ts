@@ -1,11 +1,13 @@
 /** Brings a new node into its cluster: the node founds the cluster with others, or a manager admits it. */
 import type { Clock } from '../../base/clock.js'
+import { isSkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import type { Random } from '../../base/random.js'
 import { joinCluster } from '../../control/client/connection/join-requests.js'
 import { type Lookup, Seeds } from '../../control/client/connection/seeds.js'
 import type { Founding } from '../../control/manager/index.js'
 import type { Availability } from '../../model/nodes/node.js'
+import type { Triage } from '../../overlay/swim/index.js'
 import type { LinkPool, Transport } from '../../overlay/transport/index.js'
 import { type Invitation, trustOf, trustOfToken } from '../../protocol/security/index.js'
 import type { StoredIdentity } from '../directory/state-dir.js'
@@ -27,6 +29,7 @@ export interface ComingInWorld {
   readonly pool: LinkPool
   readonly transport: Transport | undefined
   readonly lookup: Lookup
+  readonly triage: Triage
   readonly startupWatch: StartupWatch
   readonly clock: Clock
   readonly random: Random
@@ -80,6 +83,7 @@ export class ComingIn {
       memory: own.meeting,
       save: (memory) => own.keepMeeting(memory),
       transport: world.transport,
+      triage: world.triage,
       clock,
       random,
       logger,
@@ -94,13 +98,27 @@ export class ComingIn {
         ended.then(() => undefined),
         () => meeting.progress,
       )
-      return await ended
+      const end = await ended
+      if (end.type === 'decided' && end.beginning.members.some((each) => each.id === id)) warnOfBootstrap(logger, meeting.skipped)
+      return end
     } finally {
       this.#meeting = undefined
       own.credentials.replace(before)
     }
   }
 }
+
+/** Empty instances cannot tell a first deploy from a cluster that is unreachable or gone, so the operator has to. */
+function warnOfBootstrap(logger: Logger, skipped: readonly string[]): void {
+  const where = skipped.length === 0 ? '' : ` (skipped: ${skipped.join(', ')})`
+  logger.warn(
+    { skipped },
+    `bootstrapping a new, empty cluster because none was found${where}; in production, remove expect after the first deploy`,
+  )
+}
+
+const noClusterAdvice =
+  'found no cluster to join. If it still runs, check the network and the join addresses. If this is the first deploy, or all managers and their directories are gone, bootstrap with expect or restore a backup'
 
 /** The records that the first leader writes. Every founder can compute them. */
 export function foundingOf(
@@ -138,6 +156,9 @@ async function join(
     keys: own.keys,
     root,
     request: { id, role, secret, name, address, availability, labels, ...(isEphemeral && { isEphemeral }) },
+  }).catch((error: unknown) => {
+    if (token.seed !== undefined && isSkeinError(error, 'ERR_SKEIN_UNREACHABLE')) logger.error({ addresses }, noClusterAdvice)
+    throw error
   })
   await own.certified(own.keys, answer)
   const { joining: _, raftId: __, ...rest } = identity

@@ -123,7 +123,7 @@ async function found(
   const certificate = issueFrom(access, authority, subject, keys.publicKey, lifetimes.nodeMs)
   const raftId = 1 + Math.floor(random() * (2 ** 48 - 1))
   return {
-    identity: { ...fresh, cluster, role: 'manager', raftId, founding: true },
+    identity: { ...fresh, cluster, role: 'manager', raftId, founding: true, standalone: true },
     keys: { keys, certificate, trust: trustOf(cluster, access), dataKey, founding: access },
     invitation: undefined,
     doubtful: undefined,
@@ -135,7 +135,7 @@ function newcomer(keys: StoredKeys['keys'], token: JoinToken, meeting: StoredKey
 }
 
 /** Whether the token pins one of the roots this directory knows. */
-function isOf({ trust }: StoredKeys, { root }: JoinToken): boolean {
+export function isOf({ trust }: Pick<StoredKeys, 'trust'>, { root }: JoinToken): boolean {
   if (trust.type === 'pin') return trust.digest === root
   return [...trust.roots, ...trust.retired].some((each) => digestOf(each) === root)
 }

@@ -4,7 +4,8 @@ import type { Random } from '../../base/random.js'
 import { clientPool } from '../../control/client/connection/client-pool.js'
 import type { Seeds } from '../../control/client/connection/seeds.js'
 import type { Transport } from '../../overlay/transport/index.js'
-import { Credentials, type JoinToken, trustOfToken } from '../../protocol/security/index.js'
+import { Credentials, foundingRoot, type JoinToken, trustOfToken } from '../../protocol/security/index.js'
+import type { StoredIdentity } from '../directory/state-dir.js'
 
 export interface Doubt {
   /** Used in error messages. */
@@ -48,4 +49,24 @@ export async function checkSameCluster({ dir, cluster, token, seeds, transport, 
   if (theirs === undefined) return
   const words = `dir ${dir} belongs to cluster ${cluster}, the join string to another one; give this peer another directory`
   throw new SkeinError('ERR_SKEIN_OTHER_CLUSTER', words, { ours: cluster, theirs, reason: 'directory' })
+}
+
+interface Restart extends Pick<Doubt, 'dir' | 'token'> {
+  readonly stored: Pick<StoredIdentity, 'cluster' | 'standalone'>
+  readonly expect: number | undefined
+}
+
+/**
+ * Refuses a directory that has only run alone, if the options ask for a different cluster of several instances. Each instance
+ * with a copy of it would lead alone. The cluster id alone cannot decide this, because a restore changes it.
+ * @throws {SkeinError} ERR_SKEIN_OTHER_CLUSTER
+ */
+export function refuseStandalone({ dir, stored, token, expect = 1 }: Restart): void {
+  if (stored.standalone !== true || token.seed === undefined || expect <= 1) return
+  const words = `dir ${dir} holds a cluster that was started without join, but join and expect describe another one; empty the directory (if it was copied into an image, add it to .dockerignore), or remove those options to keep its data`
+  throw new SkeinError('ERR_SKEIN_OTHER_CLUSTER', words, {
+    ours: stored.cluster,
+    theirs: foundingRoot(token.seed).cluster,
+    reason: 'directory',
+  })
 }

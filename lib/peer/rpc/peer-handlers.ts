@@ -89,6 +89,11 @@ export function installHandlers(handlers: Map<string, RpcHandler>, world: Handle
   })
   handlers.set('ingress.ticket', async (value, { identity }) => world.ingress().issueTicket(identity.node, value))
   handlers.set('machine.call', (value, { signal }) => manager().offers.machineHub.answer(value, signal))
+  handlers.set('vote.acknowledged', async (value) => manager().vote.acknowledged(read(v.number(), value)))
+  handlers.set(
+    'vote.stopping',
+    async (value, { identity }) => await manager().vote.record(identity.node, read(v.boolean(), value)),
+  )
   handlers.set('raft.snapshot', async (value) => {
     const { from, piece } = read(snapshotSchema, value)
     return await manager().raft.receiveSnapshotPiece(from, piece)

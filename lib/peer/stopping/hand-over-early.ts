@@ -11,15 +11,20 @@ const sessionWithinMs = 1_000
 const farewellWithinMs = 200
 const lookEveryMs = 10
 
-/** Never rejects. @param deserted Aborts when too few managers remain to answer. */
+/**
+ * Never rejects.
+ * @param deserted Aborts when too few managers remain to answer.
+ * @param resigned The agent's session when this leader resigned. Leadership may have moved since.
+ */
 export async function handOverEarly(
   manager: Pick<Manager, 'leading' | 'handOver'> | undefined,
   agent: Pick<Agent, 'session' | 'reserved'> | undefined,
   clock: Clock,
   deserted: AbortSignal,
+  resigned?: Agent['session'],
 ): Promise<void> {
-  if (!manager?.leading || agent === undefined) return
-  const { session: old } = agent
+  if (manager === undefined || agent === undefined || (!manager.leading && resigned === undefined)) return
+  const old = manager.leading ? agent.session : resigned
   await manager.handOver()
   // The agent needs a session with the new leader to report the end of its tasks.
   const hasSession = (): boolean => manager.leading || (agent.session !== undefined && agent.session !== old)

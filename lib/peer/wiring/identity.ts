@@ -8,10 +8,11 @@ import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 import { KeyStore, parseJoinString } from '../../protocol/security/index.js'
 import { removeOpenControlFile } from '../directory/control-file-location.js'
 import { nextEpoch, readIdentity } from '../directory/state-dir.js'
+import { type JoinWatchWorld, warnOfIgnoredJoin, watchForDuplicates } from '../joining/join-watch.js'
 import { SeedKeeper } from '../joining/rediscover-managers.js'
 import { planPeer } from '../joining/startup-plan.js'
 import type { StartupWatch } from '../joining/startup-watch.js'
-import { checkSameCluster } from '../joining/verify-cluster.js'
+import { checkSameCluster, refuseStandalone } from '../joining/verify-cluster.js'
 import { KeyWork } from '../keys/key-maintenance.js'
 import { OwnKeys } from '../keys/own-keys.js'
 import { askedJoin, askedPassphrase } from '../options.js'
@@ -31,9 +32,13 @@ export async function loadIdentity(peer: PeerState): Promise<void> {
   if (words !== undefined && store?.seals === false) await store.setPassphrase(words)
   if (words !== undefined && dir !== undefined) await removeOpenControlFile({ path: dir })
   const joinString = await askedJoin(join, stored !== undefined, signal)
-  if (joinString !== undefined) peer.seeds = new Seeds(parseJoinString(joinString).addresses, systemLookup, peer.clock)
+  const given = joinString === undefined ? undefined : parseJoinString(joinString)
+  peer.token = given?.token
+  peer.seeds = given && new Seeds(given.addresses, systemLookup, peer.clock)
   const [nowMs, random] = [peer.clock.wallMs(), systemRandom]
   const plan = await planPeer({ dir, name, isNamed, joinString, stored, keys, nowMs, random })
+  if (plan.doubtful !== undefined)
+    refuseStandalone({ dir, stored: plan.identity, token: plan.doubtful, expect: peer.options.expect })
   peer.identity.now = { ...plan.identity, epoch: nextEpoch(stored?.epoch, peer.clock.wallMs()) }
   peer.keys = new OwnKeys(plan.keys, store, peer.clock)
   throwIfStopping(peer.stopping.signal)
@@ -65,12 +70,35 @@ export async function enterCluster(peer: PeerState): Promise<void> {
     pool: peer.thePool(),
     transport: peer.network.transport,
     lookup: systemLookup,
+    triage: peer.triage,
     startupWatch: peer.startupWatch as StartupWatch,
     clock: peer.clock,
     random: systemRandom,
     logger,
     signal: peer.stopping.signal,
   })
+}
+
+export function startJoinWatch(peer: PeerState): void {
+  const { token, seeds, duplicates, clock, options } = peer
+  if (token === undefined || seeds === undefined) return
+  const world: JoinWatchWorld = {
+    dir: options.dir,
+    token,
+    seeds,
+    credentials: peer.ownKeys().credentials,
+    pool: peer.thePool(),
+    duplicates,
+    transport: peer.network.transport,
+    clock,
+    random: systemRandom,
+    logger: options.logger,
+    signal: peer.stopping.signal,
+    self: () => peer.known(),
+    manager: () => peer.usableManager,
+  }
+  if (peer.plan?.doubtful !== undefined) void warnOfIgnoredJoin(world)
+  void watchForDuplicates(world)
 }
 
 export function startSeedKeeper(peer: PeerState): void {

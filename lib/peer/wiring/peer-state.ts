@@ -5,10 +5,12 @@ import type { Seeds } from '../../control/client/connection/seeds.js'
 import type { BlobStore } from '../../features/blobs/index.js'
 import { OwnMachines } from '../../features/machines/index.js'
 import type { FullManager } from '../../features/manager-list.js'
+import { Duplicates } from '../../model/nodes/duplicates.js'
 import type { DatagramLane } from '../../overlay/datagram/index.js'
 import { type Triage, tcpTriage } from '../../overlay/swim/index.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
+import type { JoinToken } from '../../protocol/security/index.js'
 import type { Agent } from '../../runtime/agent/index.js'
 import type { NodeMeter } from '../../runtime/agent/usage/node-meter.js'
 import type { Ingress } from '../../runtime/ingress/index.js'
@@ -47,10 +49,12 @@ export class PeerState {
   readonly handlers = new Map<string, RpcHandler>()
   readonly bulk: PeerBulk
   readonly comingIn = new ComingIn()
+  readonly duplicates = new Duplicates()
   startupWatch: StartupWatch | undefined
   /** The identity found in the directory; undefined at the first start. */
   stored: StoredIdentity | undefined
   plan: Pick<Plan, 'invitation' | 'doubtful'> | undefined
+  token: JoinToken | undefined
   seeds: Seeds | undefined
   seedKeeper: SeedKeeper | undefined
   directory: OwnDirectory | undefined

@@ -58,6 +58,8 @@ export async function startRoles(peer: PeerState, holders: Holders, events: AppE
         tookPart: () => tookPart(peer),
         learn: (news) => peer.keyWork?.learn(news),
         levelIs: (level) => peer.identity.levelIs(level),
+        hasCompany: () => peer.identity.hasCompany(),
+        duplicates: () => peer.duplicates.found,
         leaderChanged: (leader, term) => {
           holders.leadsIn(leader === peer.id ? term : undefined)
           events.leaderChanged(leader, term)
@@ -84,6 +86,11 @@ async function tookPart(peer: PeerState): Promise<void> {
   const { founding: _, ...rest } = peer.known()
   await peer.identity.keep({ ...rest, hasLog: true })
   await peer.ownKeys().founded()
+}
+
+/** A deploy stops the next old instance as soon as this one is ready. */
+export async function awaitVote({ manager, plan, stopping }: PeerState): Promise<void> {
+  await manager?.vote.settled(plan?.invitation !== undefined, stopping.signal)
 }
 
 /** Adapts gossip and the control file to the current role. */

@@ -83,14 +83,14 @@ export function simulateFounding(o: SimOptions): SimResult {
   /** Acts once the state is durable, unless the process dies first. */
   const durably = (process: Process, memory: FoundingMemory<Value> | undefined, act: () => void): void => {
     const { start } = process
-    if (memory === undefined) {
+    if (memory === undefined && process.writtenMs < nowMs) {
       act()
       return
     }
-    process.writtenMs = Math.max(process.writtenMs, nowMs) + 1 + below(random, 30)
+    process.writtenMs = Math.max(process.writtenMs, nowMs) + (memory === undefined ? 0 : 1 + below(random, 30))
     after(process.writtenMs - nowMs, () => {
       if (process.start !== start || !process.up) return
-      process.memory = memory
+      process.memory = memory ?? process.memory
       act()
     })
   }

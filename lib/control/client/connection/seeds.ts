@@ -60,6 +60,11 @@ export class Seeds {
     return this.#entries.flatMap(({ said, found, why }) => (found.length === 0 && why !== undefined ? [{ said, why }] : []))
   }
 
+  /** The names whose first lookup is still in progress. */
+  get pending(): readonly string[] {
+    return this.#entries.flatMap(({ said, atMs, lookup }) => (lookup !== undefined && !Number.isFinite(atMs) ? [said] : []))
+  }
+
   async #refresh(entry: Entry): Promise<void> {
     // Empty results are not cached. The caller already waits between attempts.
     if (entry.found.length > 0 && this.#clock.now() - entry.atMs < lookupMs) return

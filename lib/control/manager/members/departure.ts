@@ -13,8 +13,9 @@ import type { RaftRunner } from '../../../raft/runner/index.js'
 import type { Membership } from '../../dispatcher/index.js'
 import type { FeatureWorld } from '../feature-list.js'
 import type { RaftLinks } from '../replica/raft-links.js'
-import { isCaughtUp, type WantedMember } from './roles.js'
-import { planSuccession, type SuccessionView, successorOf } from './succession.js'
+import { resignLevel } from './own-vote.js'
+import { isCaughtUp } from './roles.js'
+import { awaitsDemotion, planSuccession, type SuccessionView, successorOf } from './succession.js'
 
 export interface DepartureWorld extends Pick<FeatureWorld, 'clock' | 'logger' | 'node' | 'random'> {
   readonly raft: Pick<RaftRunner, 'status' | 'transferLeadership' | 'changeConf'>
@@ -81,19 +82,15 @@ async function promoteSpare(world: DepartureWorld, endMs: number): Promise<void>
 /** Leaders of earlier releases take no votes. */
 const votesLevel = 5
 
-function mayLoseVote(world: DepartureWorld, floor: number): boolean {
+export function mayLoseVote(world: DepartureWorld, floor: number): boolean {
   const { raft, links, pool, store } = world
   const { id: self, conf } = raft.status()
-  const staying = stayingManagers(world).map(({ raftId }) => raftId)
+  const staying = stayingManagers(world)
   const linked = conf.voters.filter((id) => id === self || pool.link(links.nodeOf(id) ?? '') !== undefined)
   const leader = store.view().node(world.leaderNode() ?? '')
-  return (
-    conf.voters.includes(self) &&
-    new Set([...conf.voters, ...staying]).size > floor &&
-    staying.length > 0 &&
-    linked.length * 2 > conf.voters.length &&
-    ((leader && softwareOf(leader)?.level) ?? votesLevel) >= votesLevel
-  )
+  const level = (leader && softwareOf(leader)?.level) ?? resignLevel
+  const isSingle = level >= resignLevel && store.view().cluster?.expect === 1
+  return level >= votesLevel && awaitsDemotion({ self, conf, staying, linked: linked.length, floor, isSingle })
 }
 
 /** Removes this manager from Raft and from the cluster's records. Does nothing on the last manager. Never rejects. */
@@ -163,14 +160,14 @@ function viewOf(world: DepartureWorld): SuccessionView | undefined {
 }
 
 /**
- * The other managers that are not stopping. A stopping peer is normally recorded as `down`. If the leader stops too, only the
+ * The other managers that still run. A peer that is about to exit is normally recorded as `down`. If the leader stops too, only the
  * membership protocol shows that the peer left.
  */
-function stayingManagers({ node, store, pool, membership }: DepartureWorld): readonly WantedMember[] {
-  return [...store.view().nodes()].flatMap(({ id, role, state, raftId }) => {
+function stayingManagers({ node, store, pool, membership }: DepartureWorld): SuccessionView['staying'] {
+  return [...store.view().nodes()].flatMap(({ id, role, state, raftId, isStopping }) => {
     const isHere = state !== 'down' && pool.link(id) !== undefined && membership?.member(id)?.state !== 'left'
     const stays = role === 'manager' && id !== node && isHere
-    return stays && raftId !== undefined ? [{ node: id, raftId }] : []
+    return stays && raftId !== undefined ? [{ node: id, raftId, isStopping }] : []
   })
 }
 

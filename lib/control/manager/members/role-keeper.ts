@@ -28,17 +28,18 @@ export function roleKeeper(world: RoleKeeperWorld): Keeper {
     retryMs: 500,
     async round({ view, signal }) {
       records ??= [...view.nodes()].filter((node): node is ManagerRecord => node.role === 'manager' && node.raftId !== undefined)
-      return { againMs: await takeStep(world, records, signal) }
+      const { step, againMs } = planMembers(world, records)
+      if (step !== undefined) await carryOut(world, step, signal)
+      return { againMs }
     },
   })
 }
 
-/** Returns the delay until the next step, or undefined if only a change of the records calls for one. */
-async function takeStep(
-  world: RoleKeeperWorld,
+/** The leader's next step, and the delay until it plans again. Without a delay, only a change of the records calls for that. */
+export function planMembers(
+  world: Pick<RoleKeeperWorld, 'votes' | 'voters'> & { readonly raft: Pick<RaftRunner, 'status'> },
   records: readonly ManagerRecord[],
-  signal: AbortSignal,
-): Promise<number | undefined> {
+): { readonly step?: VotesStep; readonly againMs: number | undefined } {
   const { raft, votes, voters } = world
   const { id: self, conf, commitIndex, progress, quorum } = raft.status()
   const managers = records.map(({ id, raftId, becoming }) => ({ node: id, raftId, becoming }))
@@ -48,9 +49,8 @@ async function takeStep(
   const finding = voters?.look(records)
   const absent = finding?.absent
   const step = planRoles({ self, conf, commitIndex, wanted, leaving, votes, absent, progress, answering }) ?? finding?.step
-  if (step === undefined) return leaving.length === 0 && equal(wanted, conf, votes, absent) ? finding?.againMs : lookAgainMs
-  await carryOut(world, step, signal)
-  return 0
+  if (step !== undefined) return { step, againMs: 0 }
+  return { againMs: leaving.length === 0 && equal(wanted, conf, votes, absent) ? finding?.againMs : lookAgainMs }
 }
 
 async function carryOut({ raft, store }: RoleKeeperWorld, step: VotesStep, signal: AbortSignal): Promise<unknown> {

@@ -1,6 +1,7 @@
 /** Chooses the successor of a leader that is stopping. Pure. */
 import type { ConfChangeSingle, ConfState } from '../../../raft/core/state.js'
 import { type MemberProgress, planRoles, type WantedMember } from './roles.js'
+import { isSingleHandOver } from './votes.js'
 
 export interface SuccessionView {
   readonly self: number
@@ -9,8 +10,8 @@ export interface SuccessionView {
   readonly progress: ReadonlyMap<number, MemberProgress>
   /** Voters that answer now, the leader among them. */
   readonly answering: ReadonlySet<number>
-  /** The other managers that are not stopping. */
-  readonly staying: readonly WantedMember[]
+  /** The other managers that still run. Those with `isStopping` are finishing their jobs. */
+  readonly staying: readonly (WantedMember & { readonly isStopping?: true | undefined })[]
 }
 
 export type SuccessionStep =
@@ -18,12 +19,13 @@ export type SuccessionStep =
   /** A step towards another voter. Without a successor, the cluster's state would be lost with this manager. */
   | { readonly type: 'change'; readonly change: ConfChangeSingle }
 
-/** The reachable voter with the longest log, among those that are not stopping. */
+/** The reachable voter with the longest log, among those that still run. One that is finishing its jobs comes last. */
 export function successorOf({ self, conf, progress, answering, staying }: SuccessionView): number | undefined {
   const matchOf = (id: number): number => progress.get(id)?.match ?? 0
   const stays = new Set(staying.map(({ raftId }) => raftId))
   const heirs = conf.voters.filter((id) => id !== self && stays.has(id) && answering.has(id))
-  return heirs.sort((a, b) => matchOf(b) - matchOf(a))[0]
+  const rankOf = (id: number): number => Number(staying.some(({ raftId, isStopping }) => raftId === id && isStopping))
+  return heirs.sort((a, b) => rankOf(a) - rankOf(b) || matchOf(b) - matchOf(a))[0]
 }
 
 /**
@@ -36,4 +38,19 @@ export function planSuccession(view: SuccessionView): SuccessionStep | undefined
   const own: WantedMember = { raftId: view.self, node: '' }
   const step = planRoles({ ...view, wanted: [own, ...view.staying], leaving: [], votes: 'all' })
   return step?.type === 'change' ? step : undefined
+}
+
+interface Departure extends Pick<SuccessionView, 'self' | 'conf' | 'staying'> {
+  /** The number of voters that this manager reaches, including itself. */
+  readonly linked: number
+  readonly floor: number
+  readonly isSingle: boolean
+}
+
+/** Whether a manager that is about to exit can expect the leader to take its vote. */
+export function awaitsDemotion({ self, conf, staying, linked, floor, isSingle }: Departure): boolean {
+  const { size } = new Set([...conf.voters, ...staying.map(({ raftId }) => raftId)])
+  const isSpare =
+    size > floor || (isSingleHandOver(isSingle, conf.voters.length) && staying.some(({ isStopping }) => !isStopping))
+  return conf.voters.includes(self) && isSpare && staying.length > 0 && linked * 2 > conf.voters.length
 }

@@ -23,6 +23,8 @@ export interface VoterKeeperWorld {
   readonly electionMs: number
   /** See `voterFloor`. */
   floor(): number | undefined
+  /** Whether this leader is stopping. Just after a restart, its record still describes the previous process. */
+  isStopping(): boolean
 }
 
 export interface VoterFinding {
@@ -48,6 +50,9 @@ export class VoterKeeper {
   readonly #knownSinceMs = new Map<number, number>()
   /** By Raft id of a new manager: the manager that it replaced. */
   readonly #replaced = new Map<number, number>()
+  #voters: readonly number[] | undefined
+  /** An index at or after the latest promotion, and when this leader noticed it. */
+  #promotion: { readonly index: number; readonly atMs: number } | undefined
 
   constructor(world: VoterKeeperWorld) {
     this.#world = world
@@ -59,18 +64,30 @@ export class VoterKeeper {
 
   /** Undefined if votes do not depend on presence, so that an idle leader needs no timer. */
   look(records: readonly ManagerRecord[]): VoterFinding | undefined {
-    const { clock, raft, votersWanted, electionMs } = this.#world
+    const { clock, raft, store, votersWanted, electionMs } = this.#world
     const floor = this.#world.floor()
     const isFixed = floor === undefined && votersWanted === undefined && !records.some(({ isEphemeral }) => isEphemeral)
     if (isFixed || records.length < 2) return undefined
     const status = raft.status()
     const health = this.#health.look({ ...status, self: status.id, heardAtMs: (id) => raft.heardAtMs(id) }, clock.now())
+    this.#notePromotion(records, status)
+    const isSingle = store.view().cluster?.expect === 1
     const managers = this.#attendees(records, health, status)
     const absent = new Set(managers.filter((each) => each.isStopping || !each.isAnswering).map(({ raftId }) => raftId))
     const step =
-      planVotes({ conf: status.conf, managers, floor, hasSpares: votersWanted !== undefined }) ?? this.#planSpares(health, absent)
+      planVotes({ self: status.id, isSingle, conf: status.conf, managers, floor, hasSpares: votersWanted !== undefined }) ??
+      this.#planSpares(health, absent)
     if (step?.type === 'remove' && step.successor !== undefined) this.#replaced.set(step.successor, step.member.raftId)
     return { step, absent, againMs: Math.max(1, Math.floor(electionMs / 4)) }
+  }
+
+  #notePromotion(records: readonly ManagerRecord[], { conf, commitIndex }: ReturnType<RaftRunner['status']>): void {
+    const { clock, store } = this.#world
+    // The previous leader may have promoted a recent manager without finishing the demotions.
+    const isOld = ({ createdAtMs }: ManagerRecord): boolean => store.time.now() - createdAtMs > this.#options.deadMs
+    const known = this.#voters ?? records.filter(isOld).map(({ raftId }) => raftId)
+    if (conf.voters.some((id) => !known.includes(id))) this.#promotion = { index: commitIndex, atMs: clock.now() }
+    this.#voters = conf.voters
   }
 
   /** Keeps the number of voters that `managers` asks for. A lost voter becomes a spare. */
@@ -88,6 +105,7 @@ export class VoterKeeper {
   ): readonly Attendee[] {
     const { clock, store, raft, electionMs } = this.#world
     const [nowMs, storeMs] = [clock.now(), store.time.now()]
+    const dueIndex = this.#promotion !== undefined && nowMs - this.#promotion.atMs > electionMs ? this.#promotion.index : 0
     const seen = records.map((record) => {
       const { id: node, raftId, state, createdAtMs } = record
       if (!this.#knownSinceMs.has(raftId)) this.#knownSinceMs.set(raftId, nowMs)
@@ -105,7 +123,9 @@ export class VoterKeeper {
         isEphemeral: record.isEphemeral === true,
         isAnswering: isSelf || nowMs - heardMs <= electionMs || status.quorum.answering.includes(raftId),
         isCaughtUp: isSelf || isCaughtUp(status, raftId),
-        isStopping: !isSelf && hasStopped,
+        isStopping: isSelf ? this.#world.isStopping() : hasStopped || record.isStopping === true,
+        // A voter with a slow disk still responds. Demoting it would only lead to its next promotion.
+        missedPromotion: silentMs > electionMs && (status.progress.get(raftId)?.match ?? 0) < dueIndex,
         hasDied,
         // A manager that this leader has not had time to hear is not gone, whatever its record says.
         isOverdue: silentMs > electionMs,

@@ -13,6 +13,8 @@ export interface Attendee extends WantedMember {
   readonly isCaughtUp: boolean
   /** It announced an orderly stop, and has not started again. */
   readonly isStopping: boolean
+  /** It has been unresponsive for an election timeout, and has not acknowledged the latest promotion of another manager. */
+  readonly missedPromotion: boolean
   /** Its host refuses connections to its port. */
   readonly hasDied: boolean
   /** `long`: for the time after which a voter counts as lost. `day`: for so long that an ephemeral node is forgotten. */
@@ -22,6 +24,10 @@ export interface Attendee extends WantedMember {
 }
 
 export interface VotesView {
+  /** The leader's Raft id. */
+  readonly self: number
+  /** The cluster was bootstrapped with `expect: 1`. */
+  readonly isSingle: boolean
   readonly conf: ConfState
   /** Includes the leader. */
   readonly managers: readonly Attendee[]
@@ -41,6 +47,20 @@ export function voterFloor(expect: number | undefined, managers: number | undefi
   return expect === undefined ? undefined : (managers ?? Math.max(expect, votersMin))
 }
 
+/** Whether a single instance and its replacement are the only voters. The one that stays could do nothing with one vote of two. */
+export function isSingleHandOver(isSingle: boolean, voters: number): boolean {
+  return isSingle && voters === 2
+}
+
+/**
+ * Whether a new manager may report ready, after which a deploy stops the next instance. It must vote, and any voters that it
+ * replaces must have lost their votes.
+ * @param dependable The voters that have acknowledged its promotion and are not stopping.
+ */
+export function isVoteSettled(self: number, voters: readonly number[], floor: number, dependable: readonly number[]): boolean {
+  return voters.includes(self) && (voters.length <= floor || voters.every((id) => dependable.includes(id)))
+}
+
 /**
  * Plans one step. Every change adds or removes a single voter (thesis §4.1), and leaves a majority that answers.
  * A manager is removed only after it has lost its vote, because a demotion can be undone and a removal cannot.
@@ -51,8 +71,12 @@ export function planVotes(view: VotesView): VotesStep | undefined {
   const voters = managers.filter(({ raftId }) => conf.voters.includes(raftId))
   const answering = new Set(voters.filter(({ isAnswering }) => isAnswering).map(({ raftId }) => raftId))
   const mayGo = ({ raftId }: Attendee): boolean => mayRemoveVoter(conf, answering, raftId)
-  const demoted = dispensable(view, voters, mayGo).find(mayGo)
+  const heir = voters.find((each) => each.isAnswering && each.isCaughtUp && !each.isStopping)
+  const going = [...dispensable(view, voters, mayGo), ...(heir === undefined ? [] : resigning(view, voters))].filter(mayGo)
+  const demoted = going.find(({ raftId }) => raftId !== view.self)
   if (demoted !== undefined) return { type: 'change', change: { type: 'l', nodeId: demoted.raftId } }
+  // Only the leader is left to demote, which is its successor's job.
+  if (going.length > 0 && heir !== undefined) return { type: 'hand-over', to: heir.raftId }
   const spare = standIn(view, voters)
   if (spare !== undefined) return { type: 'change', change: { type: 'v', nodeId: spare.raftId } }
   const isFull = answering.size >= (view.floor ?? conf.voters.length)
@@ -70,13 +94,23 @@ function dispensable(
   if (floor !== undefined && conf.voters.length > floor) {
     // If the quorum needs a voter that is about to stop, a silent voter goes first, however short its silence.
     const silent = stuck.length > 0 ? voters.filter(({ isAnswering }) => !isAnswering) : []
-    return [...voters.filter(isGone), ...voters.filter(({ isStopping }) => isStopping), ...silent]
+    return [
+      ...voters.filter((each) => isGone(each) || each.missedPromotion),
+      ...voters.filter(({ isStopping }) => isStopping),
+      ...silent,
+    ]
   }
   const lost = voters.filter((each) => each.isEphemeral && isGone(each))
   // Two voters that can never return would end a cluster of three. Here the floor protects nothing.
   if (stuck.some(({ isEphemeral }) => isEphemeral)) return lost
   if (floor !== undefined || hasSpares) return []
   return lost.filter(({ successors }) => successors.some((id) => conf.voters.includes(id)))
+}
+
+/** The stopping voters that give up their vote even below the floor. */
+function resigning({ conf, isSingle }: VotesView, voters: readonly Attendee[]): readonly Attendee[] {
+  const isHandOver = isSingleHandOver(isSingle, conf.voters.length)
+  return voters.filter(({ isStopping, isAnswering, isEphemeral }) => isStopping && isAnswering && (isEphemeral || isHandOver))
 }
 
 /** A spare that takes the vote of an absent voter, which can then be demoted. */

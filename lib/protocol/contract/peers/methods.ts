@@ -61,4 +61,6 @@ export const peerMethods: Readonly<Record<string, Method>> = {
   'agent.usage': agent,
   'machine.call': { scopes: managers },
   'raft.snapshot': { scopes: managers },
+  'vote.acknowledged': { scopes: managers, lane: 'upkeep' },
+  'vote.stopping': { scopes: managers, lane: 'upkeep' },
 }

@@ -18,7 +18,14 @@ const traits = {
 /** Each manager is a list of traits joined by `+`. Raft ids count from 1, voters first. */
 function viewOf(voters: string, learners: string, floor: number | undefined, hasSpares = false): VotesView {
   const [v, l] = [voters.split(' '), learners === '' ? [] : learners.split(' ')]
-  const healthy = { isEphemeral: false, isAnswering: true, isCaughtUp: true, isStopping: false, hasDied: false }
+  const healthy = {
+    isEphemeral: false,
+    isAnswering: true,
+    isCaughtUp: true,
+    isStopping: false,
+    hasDied: false,
+    missedPromotion: false,
+  }
   const managers = [...v, ...l].map((words, at): Attendee => {
     const own = words.split('+').map((word) => traits[word as keyof typeof traits])
     return Object.assign({ node: `n${at + 1}`, raftId: at + 1, ...healthy, silence: 'short', successors: [] }, ...own)
@@ -31,7 +38,7 @@ function viewOf(voters: string, learners: string, floor: number | undefined, has
     learnersNext: [],
     autoLeave: false,
   }
-  return { conf, managers, floor, hasSpares }
+  return { self: 0, isSingle: false, conf, managers, floor, hasSpares }
 }
 
 function planned(view: VotesView): string {

@@ -1,7 +1,7 @@
 /** Applies role changes. Each change also updates the cluster record, which members watch, so they learn of it at once. Pure. */
 
 import { SkeinError } from '../../../../base/errors.js'
-import { natural, oneOf, string } from '../../../../base/wire/decode.js'
+import { boolean, natural, oneOf, string } from '../../../../base/wire/decode.js'
 import type { Cluster } from '../../../../model/cluster.js'
 import type { Node } from '../../../../model/nodes/node.js'
 import type { Draft } from '../../draft.js'
@@ -47,6 +47,13 @@ export const roleOps = {
       }
     },
   ),
+  /** Sets or clears `Node.isStopping`. Skips a node that was removed meanwhile. */
+  'node.stopping': operation({ level: 7, fields: { id: string, isStopping: boolean } }, (draft, { id, isStopping }) => {
+    const was = draft.tables.node(id)
+    if (was === undefined || (was.isStopping === true) === isStopping) return
+    const { isStopping: _, ...rest } = was
+    draft.write({ kind: 'node', key: id, record: isStopping ? { ...rest, isStopping } : rest })
+  }),
 }
 
 function staysManager({ role, becoming }: Node): boolean {

@@ -1,0 +1,130 @@
+/** A manager's own vote during a deploy: it waits for the vote when it starts, and offers it back as soon as it begins to stop. */
+
+import { messageOf } from '../../../base/errors.js'
+import { pause } from '../../../base/pause.js'
+import { array, natural } from '../../../base/wire/decode.js'
+import { levelOf } from '../../../model/level.js'
+import type { Node } from '../../../model/nodes/node.js'
+import type { FeatureWorld } from '../feature-list.js'
+import { isVoteSettled } from './votes.js'
+
+interface OwnVoteWorld extends Pick<FeatureWorld, 'clock' | 'logger' | 'node' | 'pool' | 'raft' | 'store' | 'leaderNode'> {
+  /** See `voterFloor`. */
+  floor(): number | undefined
+  readonly hasSpares: boolean
+}
+
+/** The first level with `Node.isStopping` and the `vote.` methods. */
+export const resignLevel = 7
+/** The longest time that a start waits for its vote. */
+export const settleWithinMs = 10_000
+const callMs = 1_000
+const lookAgainMs = 25
+
+/** Whether a stopping manager sets `Node.isStopping`. Without `expect`, a manager with a directory always keeps its vote. */
+export function announcesStop(own: Pick<Node, 'isEphemeral'>, floor: number | undefined, level: number): boolean {
+  return level >= resignLevel && (floor !== undefined || own.isEphemeral === true)
+}
+
+export class OwnVote {
+  readonly #world: OwnVoteWorld
+  readonly #closed = new AbortController()
+  #hasResigned = false
+  #isPublishing = false
+
+  constructor(world: OwnVoteWorld) {
+    this.#world = world
+  }
+
+  /** What `Node.isStopping` should be for this manager. */
+  get isStopping(): boolean {
+    const { store, node, floor } = this.#world
+    const own = this.#hasResigned ? store.view().node(node) : undefined
+    return own !== undefined && announcesStop(own, floor(), levelOf(store.view().cluster))
+  }
+
+  /** Keeps the record's flag current, which also clears that of the previous process. Returns a function that stops this. */
+  start(): () => void {
+    const unsubscribe = this.#world.store.onChange(() => this.#publishIfStale())
+    this.#publishIfStale()
+    return () => {
+      unsubscribe()
+      this.#closed.abort()
+    }
+  }
+
+  /** Tells the leader that this manager is stopping, and retries in the background. The leader decides about the vote. */
+  resign(): void {
+    this.#hasResigned = true
+    this.#publishIfStale()
+  }
+
+  /** Resolves once `isVoteSettled` holds, or after `settleWithinMs`. Never rejects. @param isNew False after a restart. */
+  async settled(isNew: boolean, signal: AbortSignal): Promise<void> {
+    const { clock, raft, logger, hasSpares } = this.#world
+    const [floor, { id, conf }] = [this.#world.floor(), raft.status()]
+    if (floor === undefined || hasSpares || (!isNew && conf.voters.includes(id))) return
+    const endMs = clock.now() + settleWithinMs
+    const isSettled = (dependable: readonly number[]): boolean => isVoteSettled(id, raft.status().conf.voters, floor, dependable)
+    let index: number | undefined
+    while (!signal.aborted && !this.#closed.signal.aborted && !isSettled([])) {
+      if (clock.now() >= endMs)
+        return logger.warn({}, 'this manager started before the voters were updated; check skein node ls before you stop another')
+      if (raft.status().conf.voters.includes(id)) index ??= raft.status().appliedIndex
+      if (index !== undefined && isSettled(await this.#askAcknowledged(index).catch(() => []))) return
+      await pause(clock, lookAgainMs, signal)
+    }
+  }
+
+  /** Handles `vote.stopping`. @throws {SkeinError} as `Store.submit` */
+  async record(id: string, isStopping: boolean): Promise<void> {
+    const { store } = this.#world
+    if (levelOf(store.view().cluster) < resignLevel) return
+    await store.submit([{ op: 'node.stopping', id, isStopping }], { by: 'leader', deadlineMs: callMs })
+  }
+
+  /** Handles `vote.acknowledged`: the members that have this entry and are not stopping. Empty unless this manager leads. */
+  acknowledged(index: number): readonly number[] {
+    const { raft, store } = this.#world
+    const { progress } = raft.status()
+    return [...store.view().nodes()].flatMap(({ raftId = 0, isStopping }) =>
+      !isStopping && (progress.get(raftId)?.match ?? -1) >= index ? [raftId] : [],
+    )
+  }
+
+  async #askAcknowledged(index: number): Promise<readonly number[]> {
+    const { store, raft, pool, node, leaderNode } = this.#world
+    // An older leader cannot be asked, so a live link has to do.
+    if (levelOf(store.view().cluster) < resignLevel)
+      return [raft.status().id, ...pool.links.flatMap(({ identity }) => store.view().node(identity.node)?.raftId ?? [])]
+    const leader = leaderNode()
+    if (leader === undefined || leader === node) return this.acknowledged(index)
+    return array(natural)(await pool.call(leader, 'vote.acknowledged', index, { deadlineMs: callMs }), 'vote.acknowledged')
+  }
+
+  get #isStale(): boolean {
+    const own = this.#world.store.view().node(this.#world.node)
+    return !this.#closed.signal.aborted && own !== undefined && (own.isStopping === true) !== this.isStopping
+  }
+
+  #publishIfStale(): void {
+    if (!this.#isPublishing && this.#isStale) void this.#publish()
+  }
+
+  async #publish(): Promise<void> {
+    const [{ clock, logger, node, pool, leaderNode }, { signal }] = [this.#world, this.#closed]
+    this.#isPublishing = true
+    await Promise.resolve() // a listener of the store must not submit
+    while (this.#isStale) {
+      const leader = leaderNode()
+      try {
+        if (leader === node) await this.record(node, this.isStopping)
+        else if (leader !== undefined) await pool.call(leader, 'vote.stopping', this.isStopping, { deadlineMs: callMs, signal })
+      } catch (error) {
+        logger.debug({ error: messageOf(error) }, 'the leader has not recorded whether this manager is stopping')
+      }
+      await pause(clock, 4 * lookAgainMs, signal)
+    }
+    this.#isPublishing = false
+  }
+}

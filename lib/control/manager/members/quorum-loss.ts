@@ -1,0 +1,38 @@
+/** What a manager without a leader logs. Pure. */
+import type { Node } from '../../../model/nodes/node.js'
+
+export const reportLossEveryMs = 30_000
+
+type Voter = Pick<Node, 'name' | 'isEphemeral'> & { readonly isReachable: boolean }
+
+export interface QuorumLoss {
+  /** The names of the unreachable voters. */
+  readonly missing: readonly string[]
+  /** The recovery steps, the least harmful first. Each applies only if the one before it is impossible. */
+  readonly steps: readonly (keyof typeof advice)[]
+  readonly message: string
+}
+
+const advice = {
+  check: "Check the managers' network, disks and CPU load.",
+  restart: 'Restart the missing managers on their directories; nothing is lost.',
+  recover:
+    'If they are gone for good, stop all managers, run skein raft recover DIR on one, and join the others with empty directories; recent writes may be lost.',
+  reset: 'If they are gone for good, stop all instances, then restore a backup or bootstrap an empty cluster with expect.',
+}
+
+/** @param hasDirectory Whether the reporting manager has a directory. */
+export function describeQuorumLoss(voters: readonly Voter[], hasDirectory: boolean): QuorumLoss {
+  const missing = voters.flatMap(({ name, isReachable }) => (isReachable ? [] : [name])).sort()
+  const isMajority = (some: readonly Voter[]): boolean => some.length * 2 > voters.length
+  const reachable = voters.filter(({ isReachable }) => isReachable)
+  const steps: (keyof typeof advice)[] = ['check']
+  // A new manager knows no voters until it has received the log.
+  if (missing.length > 0 && !isMajority(reachable)) {
+    if (isMajority(voters.filter((each) => each.isReachable || !each.isEphemeral))) steps.push('restart')
+    steps.push(hasDirectory || reachable.some((each) => !each.isEphemeral) ? 'recover' : 'reset')
+  }
+  const names = missing.length === 0 ? '' : ` (missing: ${missing.join(', ')})`
+  const state = `this manager has no leader, and reaches ${reachable.length} of ${voters.length} voters${names}; writes need a quorum.`
+  return { missing, steps, message: [state, ...steps.map((step) => advice[step])].join(' ') }
+}

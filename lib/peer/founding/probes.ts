@@ -1,0 +1,62 @@
+/** Decides when no address of the join string can still turn out to be an existing cluster. Pure: time is a parameter. */
+
+/** By the result of a probe, how long the address delays a bootstrap. */
+const patienceMs = {
+  /** Another process that waits to bootstrap. */
+  founder: 0,
+  closed: 0,
+  /** A peer that does not know the join token. */
+  foreign: 0,
+  unreachable: 3_000,
+  /** It accepts connections, as a member with a blocked event loop does. */
+  unresponsive: 60_000,
+  untried: 60_000,
+  member: Number.POSITIVE_INFINITY,
+}
+
+export const unreachableMs = patienceMs.unreachable
+export type ProbeResult = keyof typeof patienceMs
+
+export class Probes {
+  #addresses: Map<string, { readonly result: ProbeResult; readonly sinceMs: number }> | undefined
+
+  /** Sets the addresses to probe. One that has left DNS still counts if it accepted a connection. */
+  list(addresses: readonly string[], nowMs: number): void {
+    const known = this.#addresses
+    const kept = [...(known ?? [])].filter(([, { result }]) => result === 'unresponsive' || result === 'member')
+    this.#addresses = new Map(kept)
+    for (const each of addresses) this.#addresses.set(each, known?.get(each) ?? { result: 'untried', sinceMs: nowMs })
+  }
+
+  get addresses(): readonly string[] {
+    return [...(this.#addresses?.keys() ?? [])]
+  }
+
+  saw(address: string, result: ProbeResult, nowMs: number): void {
+    const was = this.#addresses?.get(address)
+    if (was === undefined || was.result === 'member') return
+    // Paxos deals with a slow founder. A blocked member looks unreachable once its listen backlog is full.
+    if (was.result === 'founder' && (result === 'unresponsive' || result === 'unreachable')) return
+    if (was.result === 'unresponsive' && result === 'unreachable') return
+    const isNew = result === 'unresponsive' && was.result !== 'unresponsive' && was.result !== 'untried'
+    this.#addresses?.set(address, { result, sinceMs: isNew ? nowMs : was.sinceMs })
+  }
+
+  /** The addresses that still delay a bootstrap. */
+  awaited(nowMs: number): readonly string[] {
+    return [...(this.#addresses ?? [])].flatMap(([address, { result, sinceMs }]) =>
+      nowMs - sinceMs < patienceMs[result] ? [address] : [],
+    )
+  }
+
+  mayBootstrap(nowMs: number): boolean {
+    return this.#addresses !== undefined && this.awaited(nowMs).length === 0
+  }
+
+  /** The addresses that gave no usable response, each with the reason. */
+  get skipped(): readonly string[] {
+    return [...(this.#addresses ?? [])].flatMap(([address, { result }]) =>
+      result === 'founder' || result === 'member' ? [] : [`${address} (${result})`],
+    )
+  }
+}

@@ -1,0 +1,98 @@
+/** Keeps comparing a running peer with its join string, because a start cannot see a cluster that is unreachable just then. */
+
+import type { Clock } from '../../base/clock.js'
+import { isSkeinError } from '../../base/errors.js'
+import type { Logger } from '../../base/logger.js'
+import { pause } from '../../base/pause.js'
+import type { Random } from '../../base/random.js'
+import { clientPool } from '../../control/client/connection/client-pool.js'
+import type { Seeds } from '../../control/client/connection/seeds.js'
+import type { Manager } from '../../control/manager/index.js'
+import { type Duplicate, type Duplicates, describeDuplicates, probeEveryMs } from '../../model/nodes/duplicates.js'
+import type { Link, LinkPool, Transport } from '../../overlay/transport/index.js'
+import { Credentials, type CredentialsState, foundingRoot, type JoinToken, trustOfToken } from '../../protocol/security/index.js'
+import type { StoredIdentity } from '../directory/state-dir.js'
+import { unreachableMs } from '../founding/probes.js'
+import { isOf } from './startup-plan.js'
+
+export interface JoinWatchWorld {
+  readonly dir: string | undefined
+  readonly token: JoinToken
+  readonly seeds: Seeds
+  readonly credentials: Credentials
+  readonly pool: LinkPool
+  readonly duplicates: Duplicates
+  readonly transport: Transport | undefined
+  readonly clock: Clock
+  readonly random: Random
+  readonly logger: Logger
+  readonly signal: AbortSignal
+  self(): StoredIdentity
+  /** Undefined on a worker. */
+  manager(): Pick<Manager, 'store'> | undefined
+}
+
+const warnEveryMs = 300_000
+
+/** Warns for as long as the directory's cluster does not know the join token. Never rejects. */
+export async function warnOfIgnoredJoin({ dir, token, credentials, clock, logger, signal, self }: JoinWatchWorld): Promise<void> {
+  const { cluster, standalone } = self()
+  if (token.seed !== undefined && foundingRoot(token.seed).cluster === cluster) return
+  // The token may come from a root rotation that this peer is about to learn of.
+  if (token.seed === undefined && standalone !== true) await pause(clock, probeEveryMs, signal)
+  while (!signal.aborted && !isOf(credentials.state, token)) {
+    const words = `join is ignored: dir ${dir} belongs to cluster ${cluster}, which does not know this join string. To join the other cluster, stop this peer and empty the directory. To keep this cluster, remove join or replace it with the output of skein invite`
+    logger.warn({ dir, cluster, code: 'ERR_SKEIN_OTHER_CLUSTER' }, words)
+    await pause(clock, warnEveryMs, signal)
+  }
+}
+
+/** While this peer is a manager, probes the join addresses for a second cluster or a clone. Never rejects. */
+export async function watchForDuplicates(world: JoinWatchWorld): Promise<void> {
+  const { duplicates, clock, logger, signal, manager } = world
+  while (!signal.aborted) {
+    const store = manager()?.store
+    const addresses = store === undefined ? [] : await strangers(world, store)
+    const found = (await Promise.all(addresses.map((address) => probe(world, address)))).flatMap((each) => each ?? [])
+    if (signal.aborted) return
+    duplicates.update(found, (store?.time.peek() ?? 0) - (store?.view().cluster?.createdAtMs ?? 0))
+    if (found.length > 0) logger.error({ duplicates: found }, Object.values(describeDuplicates(found)).join('; '))
+    await pause(clock, probeEveryMs, signal)
+  }
+}
+
+/** Only a live link proves that an address is a member's. A stranger may have taken the address of a stopped node. */
+async function strangers({ seeds, pool, self }: JoinWatchWorld, store: Manager['store']): Promise<readonly string[]> {
+  const members = new Set([self().address, ...pool.links.map(({ identity }) => store.view().node(identity.node)?.address)])
+  return (await seeds.list()).filter((address) => !members.has(address))
+}
+
+/** A second cluster is certified by the token's root, but not by ours. Clusters from one token have the same id. */
+async function probe(world: JoinWatchWorld, address: string): Promise<Duplicate | undefined> {
+  const { node, cluster } = world.self()
+  try {
+    const { identity, instance } = await identify(world, address, world.credentials.state.trust)
+    const isClone = identity.node === node && identity.role === 'manager' && instance !== world.pool.instance
+    return isClone ? { address, kind: 'clone' } : undefined
+  } catch (error) {
+    const hasOtherRoot = isSkeinError(error, 'ERR_SKEIN_BAD_CERTIFICATE') && error.detail.reason === 'unknown-root'
+    if (!hasOtherRoot && !isSkeinError(error, 'ERR_SKEIN_OTHER_CLUSTER')) return undefined
+    const other = await identify(world, address, trustOfToken(world.token)).catch(() => undefined)
+    return other !== undefined && (hasOtherRoot || other.identity.cluster !== cluster) ? { address, kind: 'cluster' } : undefined
+  }
+}
+
+/** Dials without a certificate and sends no secret, so that the other side's links and records stay untouched. */
+async function identify(
+  { clock, random, transport, signal }: JoinWatchWorld,
+  address: string,
+  trust: CredentialsState['trust'],
+): Promise<Pick<Link, 'identity' | 'instance'>> {
+  const pool = clientPool(new Credentials({ own: undefined, trust }, () => clock.wallMs()), { clock, random, transport })
+  try {
+    const { identity, instance } = await pool.dial(address, { deadlineMs: unreachableMs, purpose: 'bulk', signal })
+    return { identity, instance }
+  } finally {
+    await pool.stop()
+  }
+}
