@@ -46,7 +46,11 @@ t.test('a stopping leader notifies its app before another leader is elected', as
   await eventually('both vote', async () => first.status().quorum.voters === 2)
   await first.stop()
   await eventually('the second leads', async () => second.leading)
-  t.strictSame(seen, ['first: nobody, false', 'second leads'])
+  // It resigns while it still runs, so it may also hear of its successor.
+  t.strictSame(
+    seen.filter((line) => line !== `first: ${second.id}, false`),
+    ['first: nobody, false', 'second leads'],
+  )
 })
 
 t.test(

@@ -235,6 +235,7 @@ export class Meeting {
   }
 
   #saw(address: string, result: ProbeResult): void {
+    if (this.#isOver) return // the end aborts the probes in progress
     const [couldBootstrap, nowMs] = [this.#mayBootstrap, this.#world.clock.now()]
     this.#probes.saw(address, result, nowMs)
     if (!couldBootstrap && this.#mayBootstrap) this.#carryOut(this.#core.tick(nowMs))

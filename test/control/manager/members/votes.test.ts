@@ -10,6 +10,7 @@ const traits = {
   died: { isAnswering: false, hasDied: true },
   long: { isAnswering: false, silence: 'long' },
   day: { isAnswering: false, silence: 'day' },
+  missed: { isAnswering: false, missedPromotion: true },
   behind: { isCaughtUp: false },
   memory: { isEphemeral: true },
   replaced: { successors: [2] },
@@ -83,6 +84,11 @@ t.test('who loses a vote, and who is removed', async (t) => {
     ['remove 4', 'up up up', 'day+memory', 3],
     ['nothing', 'up up up', 'long+memory', 3],
     ['nothing', 'up up up', 'died+day+replaced', 3],
+    ['demote 4', 'up up up missed', '', 3],
+    ['nothing', 'up up missed', '', 3],
+    ['demote 3', 'up up stopping+memory', '', 3],
+    ['nothing', 'up quiet stopping+memory', '', 3],
+    ['nothing', 'stopping+memory stopping+memory', '', 3],
     ['promote 6', 'up up stopping', 'stopping behind up', 3, true],
     ['nothing', 'up up up', 'up up', 3, true],
     ['nothing', 'up up stopping', 'up', undefined, true],
@@ -90,9 +96,18 @@ t.test('who loses a vote, and who is removed', async (t) => {
   for (const [step, ...facts] of table) t.equal(planned(viewOf(...facts)), step, facts.join(' | '))
 })
 
+t.test('a stopping leader hands over only if it can then lose its vote', async (t) => {
+  const plan = (voters: string, isSingle: boolean) => planVotes({ ...viewOf(voters, '', 3), self: 1, isSingle })
+  t.strictSame(plan('stopping behind up up', false), { type: 'hand-over', to: 3 })
+  t.strictSame(plan('stopping up', true), { type: 'hand-over', to: 2 })
+  t.equal(plan('stopping up', false), undefined)
+  t.equal(plan('stopping up up', true), undefined)
+  t.equal(plan('stopping stopping', true), undefined)
+})
+
 t.test('no step costs the majority, removes a node that can return, or undercuts the floor for one', async (t) => {
   const random = seededRandom(5)
-  const states = ['up', 'up', 'up', 'stopping', 'stopped', 'quiet', 'died', 'long', 'day', 'behind']
+  const states = ['up', 'up', 'up', 'stopping', 'stopped', 'quiet', 'died', 'long', 'day', 'behind', 'missed']
   const some = (count: number): string[] =>
     Array.from(
       { length: count },
@@ -112,7 +127,7 @@ t.test('no step costs the majority, removes a node that can return, or undercuts
       demote:
         after.filter(({ isAnswering }) => isAnswering).length * 2 > after.length &&
         (target.isStopping || !target.isAnswering) &&
-        (after.length >= (view.floor ?? Number.POSITIVE_INFINITY) || (target.isEphemeral && !target.isAnswering)),
+        (after.length >= (view.floor ?? Number.POSITIVE_INFINITY) || target.isEphemeral),
     }[act as string]
     if (isRight !== true) wrong.push(`${facts.join(' | ')}: ${act} ${id}`)
   }

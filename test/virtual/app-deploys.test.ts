@@ -1,0 +1,135 @@
+/** Real peers go through the deploy rules whose decisions test/app-deploys simulates. */
+import { once } from 'node:events'
+import { cpSync } from 'node:fs'
+import t from 'tap'
+import { silentLogger } from '../../lib/base/logger.js'
+import { createQueue } from '../../lib/features/queues/index.js'
+import { makeFoundingToken, type Peer, type PeerOptions } from '../../lib/index.js'
+import { clock, eventually, freePorts, freshDir, pass, startPeer, type Teardown } from './support.js'
+
+async function fleet(t: Teardown, count: number) {
+  const [token, at] = [makeFoundingToken(), (await freePorts(count)).map((port) => `127.0.0.1:${port}`)]
+  const lines: string[] = []
+  const note = (_: object, line: string): void => void lines.push(line)
+  const common = { join: `skein://${token}@${at.join()}`, logger: { ...silentLogger, warn: note, error: note } }
+  const start = (index: number, options: PeerOptions = {}): Promise<Peer> =>
+    startPeer(t, { ...common, name: `m${index}`, listen: at[index], ...options })
+  return { token, at, start, logged: (pattern: RegExp) => lines.filter((line) => pattern.test(line)) }
+}
+
+async function votersOf(peer: Peer): Promise<string[]> {
+  return (await peer.nodes.list()).items.flatMap(({ name, raft }) => (raft === 'leader' || raft === 'voter' ? [name] : []))
+}
+
+for (const [count, hasDisks] of [
+  [3, true],
+  [3, false],
+  [1, true],
+] as const)
+  t.test(`${count} old instances ${hasDisks ? 'with' : 'without'} disks give up their votes while their jobs run`, async (t) => {
+    const { start, logged } = await fleet(t, 2 * count)
+    const generation = (from: number, expect?: number): Promise<Peer[]> =>
+      Promise.all(Array.from({ length: count }, (_, at) => start(from + at, { expect, dir: hasDisks ? freshDir(t) : undefined })))
+    const old = await generation(0, count)
+    t.equal(logged(/bootstrapping.*\(closed\)/).length, count)
+    let running = 0
+    for (const peer of old) {
+      const queue = createQueue(peer, 'exports')
+      queue.work(async ({ signal }) => {
+        running++
+        await once(signal, 'abort')
+        running--
+      })
+      await queue.add(1)
+    }
+    await eventually('the jobs run', async () => running === count)
+    const fresh = await generation(count)
+    const first = fresh[0] as Peer
+    t.equal((await votersOf(first)).length, 2 * count, 'a new manager votes when its start resolves')
+    const stopped = Promise.all(old.map((peer) => peer.stop({ timeoutMs: 8_000 })))
+    await pass(1_000)
+    t.strictSame(
+      await votersOf(first),
+      fresh.map(({ name }) => name),
+    )
+    await pass(6_000)
+    t.equal(running, count)
+    const beforeMs = clock.now()
+    await stopped
+    t.ok(clock.now() - beforeMs < 4_000, 'they exit soon after their jobs')
+    await first.kv.put('order', 'paid')
+    t.equal((await first.nodes.list()).items.length, hasDisks ? 2 * count : count)
+    t.strictSame(logged(/could not leave|is running at|voters were updated/), [])
+  })
+
+t.test('a manager that resigned votes again after a restart', async (t) => {
+  const [{ start }, dir] = [await fleet(t, 2), freshDir(t)]
+  const old = await start(0, { dir, expect: 1 })
+  const fresh = await start(1, { dir: freshDir(t) })
+  await old.stop()
+  t.strictSame(await votersOf(fresh), ['m1'])
+  await start(0, { dir })
+  t.strictSame(await votersOf(fresh), ['m0', 'm1'])
+})
+
+t.test('fixed managers keep their votes, and the last one logs how to regain the quorum', async (t) => {
+  const [{ start, logged }, dirs] = [await fleet(t, 3), [freshDir(t), freshDir(t), freshDir(t)]]
+  const [last, ...others] = (await Promise.all(dirs.map((dir, at) => start(at, { dir, expect: 3 })))) as [Peer, ...Peer[]]
+  await last.kv.increment('orders')
+  for (const peer of others) await peer.stop()
+  await pass(65_000)
+  t.equal(logged(/1 of 3 voters \(missing: m1, m2\).*Restart.*skein raft recover/).length, 2)
+  t.strictSame([last.ready(), last.live()], [false, true])
+  await start(1, { dir: dirs[1] })
+  t.equal(await last.kv.increment('orders'), 2)
+})
+
+t.test('a development directory is refused or warned of, and keeps its data', async (t) => {
+  const [{ start, logged }, dir] = [await fleet(t, 1), freshDir(t)]
+  const laptop = await start(0, { dir, join: undefined })
+  await laptop.kv.put('order', 'paid')
+  await laptop.stop()
+  await t.rejects(start(0, { dir, expect: 3 }), {
+    code: 'ERR_SKEIN_OTHER_CLUSTER',
+    detail: { reason: 'directory' },
+    message: /empty the directory/,
+  })
+  const alone = await start(0, { dir })
+  await pass(301_000)
+  t.equal(logged(/join is ignored/).length, 2)
+  await (await startPeer(t, { join: await alone.invite('worker') })).stop()
+  await alone.stop()
+  const grown = await start(0, { dir, expect: 3 })
+  t.equal(await grown.kv.getText('order'), 'paid')
+  t.equal(logged(/join is ignored/).length, 3, 'once another node has joined, there is only the warning')
+})
+
+t.test('a second cluster from the same token is reported for as long as it runs', async (t) => {
+  const { start, logged, token, at } = await fleet(t, 2)
+  const [old, dir] = [await start(0, { expect: 1 }), freshDir(t)]
+  await pass(301_000)
+  await (await start(1, { dir, expect: 1, join: `skein://${token}@${at[1]}` })).stop()
+  const young = await start(1, { dir })
+  await pass(16_000)
+  t.strictSame([old.ready(), young.ready(), young.live()], [true, false, true])
+  t.match((await old.problems()).items, [
+    { id: 'duplicate', severity: 'critical', title: `A second cluster is running at ${at[1]}` },
+  ])
+  t.ok(logged(/second cluster.*empty their directories/).length >= 2)
+  await young.stop()
+  await pass(16_000)
+  t.strictSame((await old.problems()).items, [])
+})
+
+t.test('clones fail readiness until one of them stops', async (t) => {
+  const [{ start, logged }, dir, copy] = [await fleet(t, 2), freshDir(t), freshDir(t)]
+  await (await start(0, { dir, expect: 1 })).stop()
+  cpSync(dir, copy, { recursive: true })
+  const [original, clone] = [await start(0, { dir }), await start(1, { dir: copy })]
+  await pass(16_000)
+  t.strictSame([original.ready(), clone.ready()], [false, false])
+  t.ok(logged(/A clone of this manager/).length >= 2)
+  await clone.stop()
+  await pass(16_000)
+  t.ok(original.ready())
+})
