@@ -6,7 +6,7 @@ export const tiers = ['main', 'process', 'system']
 /** The later nine tenths of the two longest simulations' seeds. */
 export const moreSeeds = ['lab/sim/raft-more-seeds', ...[2, 3, 4, 5].map((part) => `drill/simulated/seeds-${part}`)]
 
-const mutants = ['raft/mutants', 'lab/sim/mutants', 'lab/grader/mutants', 'pairs/mutants/']
+const mutants = ['raft/mutants', 'lab/sim/mutants', 'lab/grader/mutants', 'pairs/mutants/', 'app-deploys/mutants/']
 
 const restoreKills = ['source', 'target', 'leader'].map((victim) => `system/restore-kills/all-${victim}`)
 
@@ -35,6 +35,7 @@ const named = {
     ...moreSeeds,
     ...mutants,
     ...coveredInCi,
+    'app-deploys/more-seeds',
     'pairs/all/',
     'deploys/more-seeds',
     'system/dashboard-many-logs',
@@ -97,6 +98,7 @@ const impure = [
 
 /** Seeded simulations, properties and fuzzing that take several seconds a file. */
 const simulations = [
+  'app-deploys/',
   'features/stacks/compose/source/budget',
   'features/coordination/chaos',
   'deploys/',

@@ -3,17 +3,16 @@ import { once } from 'node:events'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
+import { mutantArguments } from '../../support/mutant.js'
 import { mutants } from './table.js'
 
 const main = fileURLToPath(new URL('../main.js', import.meta.url))
 t.setTimeout(890_000)
 
-for (const [name, { pair, promise }] of Object.entries(mutants))
+for (const [name, { pair, promise, ...mutation }] of Object.entries(mutants))
   t.test(`the pairs fail if ${name}`, { timeout: 300_000 }, async (t) => {
-    const hooks = new URL(`hooks.js?name=${name}`, import.meta.url)
-    const register = `data:text/javascript,${encodeURIComponent(`(await import('node:module')).register(${JSON.stringify(hooks)})`)}`
     const env = { ...process.env, TMPDIR: t.testdir() }
-    const pairs = spawn(process.execPath, ['--import', register, main, '--case', pair], { env })
+    const pairs = spawn(process.execPath, [...mutantArguments(mutation), main, '--case', pair], { env })
     const [output, errors] = await Promise.all([text(pairs.stdout), text(pairs.stderr), once(pairs, 'close')])
     t.match(output.slice(-2_000) + errors, new RegExp(`^FAILED .* # (${promise}):`, 'm'))
   })

@@ -1,10 +1,7 @@
 /** Each mutant takes one cure out of the built code, and names a pair that must then break this promise. */
+import type { Mutation } from '../../support/mutant.js'
 
-export interface Mutant {
-  /** Below `lib/`, without the extension. */
-  readonly file: string
-  /** The function that returns at once, and the expression that it returns. */
-  readonly returns: readonly [name: string, expression: string]
+export interface Mutant extends Mutation {
   readonly pair: string
   readonly promise: string
 }

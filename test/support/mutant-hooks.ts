@@ -1,9 +1,9 @@
-/** Module hooks that apply the mutant named in this module's query. */
+/** Module hooks that apply the mutation in this module's query. */
 import assert from 'node:assert/strict'
 import type { LoadHook } from 'node:module'
-import { type Mutant, mutants } from './table.js'
+import type { Mutation } from './mutant.js'
 
-const { file, returns } = mutants[new URL(import.meta.url).searchParams.get('name') ?? ''] as Mutant
+const { file, returns } = JSON.parse(new URL(import.meta.url).searchParams.get('mutation') ?? '') as Mutation
 
 export const load: LoadHook = async (url, context, next) => {
   const loaded = await next(url, context)

@@ -1,0 +1,97 @@
+/** Drives the real Paxos core and probes of one instance, as `Meeting` does. */
+import { type Answer, type Effects, FoundingCore, type FoundingMemory, type Question } from '../../lib/peer/founding/paxos.js'
+import { Probes, unreachableMs } from '../../lib/peer/founding/probes.js'
+import type { Instance } from './instance.js'
+import { Cluster } from './replica.js'
+
+export class Founder {
+  readonly #host: Instance
+  readonly #expect: number
+  readonly #core: FoundingCore<Cluster>
+  readonly #probes = new Probes()
+  /** The deadlines of the calls in flight. */
+  readonly #calls = new Map<string, number>()
+  #savedAtMs = 0
+
+  constructor(host: Instance, expect: number) {
+    this.#host = host
+    this.#expect = expect
+    this.#core = new FoundingCore(attendeeOf(host), expect, host.world.random, host.disk.memory)
+  }
+
+  tick(): void {
+    const { world, id } = this.#host
+    this.#probes.list(
+      world
+        .lookup()
+        .filter((each) => each !== id)
+        .map(String),
+      world.now,
+    )
+    for (const address of this.#probes.addresses) this.#ask(address, { type: 'hello' })
+    this.#carryOut(this.#core.tick(world.now, this.#probes.mayBootstrap(world.now)))
+  }
+
+  asked(question: Question<Cluster>, reply: (answer: Answer<Cluster>) => void): void {
+    const { answer, memory } = this.#core.asked(question, this.#probes.mayBootstrap(this.#host.world.now))
+    if (question.type === 'hello') reply(answer)
+    else this.#save(memory, () => reply(answer))
+  }
+
+  #ask(address: string, question: Question<Cluster>): void {
+    const [host, { world }, id, call] = [this.#host, this.#host, Number(address), `${question.type} ${address}`]
+    if (id === host.id) {
+      this.asked(question, (answer) => this.#heard(host, answer))
+      return
+    }
+    if (world.now < (this.#calls.get(call) ?? 0)) return
+    if (world.isRefused(host, id)) {
+      this.#probes.saw(address, 'closed', world.now)
+      return
+    }
+    const deadlineMs = world.now + this.#core.callMs
+    this.#calls.set(call, deadlineMs)
+    if (world.reach(host, id) !== undefined) this.#probes.saw(address, 'unresponsive', world.now)
+    else host.after(unreachableMs, () => this.#probes.saw(address, 'unreachable', world.now))
+    world.send(host, id, (to) => {
+      const reply = (answer: Answer<Cluster>): void =>
+        world.send(to, host.id, () => {
+          if (world.now > deadlineMs) return
+          this.#calls.delete(call)
+          this.#heard(to, answer)
+        })
+      if (to.replica === undefined) to.founder?.asked(question, reply)
+      else reply({ type: 'decided', value: to.replica.cluster })
+    })
+  }
+
+  #heard(from: Instance, answer: Answer<Cluster>): void {
+    this.#probes.saw(`${from.id}`, answer.type === 'decided' ? 'member' : 'founder', from.world.now)
+    this.#carryOut(this.#core.heard(attendeeOf(from), answer, from.world.now))
+  }
+
+  #carryOut({ memory, ask, make, outcome }: Effects<Cluster>): void {
+    const { world } = this.#host
+    this.#save(memory, () => {
+      if (this.#host.founder !== this) return
+      if (ask !== undefined) for (const { address } of ask.to) this.#ask(address, ask.question)
+      if (outcome?.type === 'decided') this.#host.decided(outcome.value)
+      if (make === undefined) return
+      const disks = make.members.flatMap(({ id }) => world.hosts.get(Number(id))?.disk ?? [])
+      this.#carryOut(this.#core.made(make.ballot, new Cluster(disks, this.#expect, world.now)))
+    })
+  }
+
+  #save(memory: FoundingMemory<Cluster> | undefined, then: () => void): void {
+    const { world, disk } = this.#host
+    this.#savedAtMs = Math.max(this.#savedAtMs, world.now) + (memory === undefined ? 0 : world.saveMs)
+    this.#host.after(this.#savedAtMs - world.now, () => {
+      if (memory !== undefined) disk.memory = memory
+      then()
+    })
+  }
+}
+
+function attendeeOf({ id }: Instance) {
+  return { id: `${id}`, name: `${id}`, address: `${id}` }
+}

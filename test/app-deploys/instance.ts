@@ -1,0 +1,225 @@
+/** One process of the app. It stands in for the runners, and leaves their decisions to the code that they call. */
+import { releaseLevel } from '../../lib/base/version.js'
+import { announcesStop, settleWithinMs } from '../../lib/control/manager/members/own-vote.js'
+import { describeQuorumLoss, type QuorumLoss, reportLossEveryMs } from '../../lib/control/manager/members/quorum-loss.js'
+import { awaitsDemotion, planSuccession, successorOf } from '../../lib/control/manager/members/succession.js'
+import { isVoteSettled } from '../../lib/control/manager/members/votes.js'
+import { Duplicates, probeEveryMs } from '../../lib/model/nodes/duplicates.js'
+import { Founder } from './founder.js'
+import { type Cluster, Replica, recordOf } from './replica.js'
+import { type Disk, tickMs, type World } from './world.js'
+
+export interface Options {
+  readonly expect?: number | undefined
+  readonly isClient?: boolean
+  /** The feature level of its release. */
+  readonly level?: number
+  /** A bit for each network that it is attached to. */
+  readonly network?: number
+}
+
+const [joinWithinMs, leaveWithinMs] = [30_000, 6_000]
+
+export class Instance {
+  readonly world: World
+  readonly disk: Disk
+  readonly id: number
+  readonly level: number
+  readonly duplicates = new Duplicates()
+  network: number
+  phase: 'joining' | 'settling' | 'running' | 'draining' | 'departing' = 'joining'
+  exitedAtMs = Number.POSITIVE_INFINITY
+  pausedUntilMs = 0
+  failure: 'locked' | 'not admitted' | undefined
+  /** What it last logged about a lost quorum. */
+  loss: QuorumLoss | undefined
+  /** When its latest acknowledged write began. */
+  wroteAtMs = -1
+  founder: Founder | undefined
+  replica: Replica | undefined
+  readonly #isClient: boolean
+  #phaseAtMs: number
+  #ledAtMs: number
+  #probeAtMs = 0
+  #writeAtMs = 0
+  #promotedAt: number | undefined
+
+  constructor(world: World, disk: Disk, { expect, isClient = false, level = releaseLevel, network = 1 }: Options) {
+    this.world = world
+    this.disk = disk
+    this.id = disk.id
+    this.level = level
+    this.network = network
+    this.#isClient = isClient
+    this.#phaseAtMs = this.#ledAtMs = world.now
+    world.instances.push(this)
+    if (world.hosts.get(disk.id)?.isUp) this.#fail('locked')
+    else if (!isClient) world.hosts.set(disk.id, this)
+    if (!this.isUp) return
+    if (disk.log !== undefined) this.#enter(disk.log.cluster)
+    else if (expect !== undefined && !isClient) this.founder = new Founder(this, expect)
+    this.after(Math.floor(world.random() * tickMs), this.#tick)
+  }
+
+  get isUp(): boolean {
+    return this.exitedAtMs === Number.POSITIVE_INFINITY
+  }
+
+  get isPaused(): boolean {
+    return this.world.now < this.pausedUntilMs
+  }
+
+  get isReady(): boolean {
+    return this.isUp && this.phase === 'running' && this.leader !== undefined && !this.duplicates.failsReadiness
+  }
+
+  get isStopping(): boolean {
+    if (this.replica === undefined || (this.phase !== 'draining' && this.phase !== 'departing')) return false
+    const levels = [...this.replica.records.keys()].map((id) => this.world.hosts.get(id)?.level ?? releaseLevel)
+    return announcesStop(this.disk, this.replica.floor, Math.min(...levels))
+  }
+
+  get leader(): Replica | undefined {
+    return this.replica === undefined
+      ? this.#responders().find(({ replica }) => replica?.isLeading)?.replica
+      : this.replica.leader
+  }
+
+  /** A timer of this process. It is late if the process is paused, and never fires after it has exited. */
+  after(delayMs: number, act: () => void): void {
+    this.world.after(delayMs, () => {
+      if (this.isPaused) this.after(this.pausedUntilMs - this.world.now, act)
+      else if (this.isUp) act()
+    })
+  }
+
+  kill(): void {
+    if (this.isUp) this.exitedAtMs = this.world.now
+  }
+
+  /** SIGTERM now, and SIGKILL after the grace period. */
+  stop(jobMs: number, graceMs: number): void {
+    if (this.replica === undefined) {
+      this.kill()
+      return
+    }
+    this.#begin('draining')
+    this.after(jobMs, () => this.#begin('departing'))
+    this.world.after(graceMs, () => this.kill())
+  }
+
+  decided(cluster: Cluster): void {
+    this.founder = undefined
+    if (cluster.founders.includes(this.disk)) this.#enter(cluster)
+    else this.#begin('joining')
+  }
+
+  #begin(phase: Instance['phase']): void {
+    this.phase = phase
+    this.#phaseAtMs = this.world.now
+  }
+
+  #fail(failure: Instance['failure']): void {
+    this.failure = failure
+    this.kill()
+  }
+
+  #enter(cluster: Cluster): void {
+    if (this.replica !== undefined) return
+    this.disk.log ??= cluster.newLog()
+    this.replica = new Replica(this, this.disk.log)
+    this.#begin('settling')
+  }
+
+  #responders(): readonly Instance[] {
+    return [...this.world.hosts.values()].filter(({ id, isPaused }) => !isPaused && this.world.reach(this, id) !== undefined)
+  }
+
+  readonly #tick = (): void => {
+    const { now } = this.world
+    this.after(tickMs, this.#tick)
+    if (this.founder !== undefined) this.founder.tick()
+    else if (this.replica !== undefined) this.#manage(this.replica)
+    else if (this.phase === 'joining') this.#join()
+    if (this.phase !== 'running' || now < this.#writeAtMs) return
+    this.#writeAtMs = now + 3_000
+    this.leader?.serve(() => (this.wroteAtMs = now))
+  }
+
+  #join(): void {
+    const { leader, world } = this
+    if (world.now - this.#phaseAtMs > joinWithinMs) {
+      this.#fail('not admitted')
+      return
+    }
+    if (leader === undefined) return
+    if (this.#isClient) {
+      this.#begin('running')
+      return
+    }
+    const record = recordOf(this.disk, world.now)
+    leader.submit((replica) => {
+      if (!replica.records.has(this.id)) replica.records.set(this.id, record)
+      if (replica === leader) this.after(1, () => this.#enter(leader.cluster))
+    })
+  }
+
+  #manage(replica: Replica): void {
+    replica.tick()
+    const [{ leader }, { now }, { isStopping }] = [replica, this.world, this]
+    if (leader !== undefined) this.#ledAtMs = now
+    if (now - this.#ledAtMs >= reportLossEveryMs) this.#reportLoss(replica)
+    if ((replica.records.get(this.id)?.isStopping === true) !== isStopping)
+      leader?.edit(this.id, ({ isStopping: _, ...was }) => (isStopping ? { ...was, isStopping } : was))
+    leader?.mark(this.id, this.phase === 'departing' ? 'stopped' : 'ready')
+    if (this.phase === 'settling') this.#settle(replica)
+    if (this.phase === 'departing') this.#depart(replica)
+    if (this.phase !== 'running' || now < this.#probeAtMs) return
+    this.#probeAtMs = now + probeEveryMs
+    const others = this.#responders().filter((each) => each.replica !== undefined && each.replica.cluster !== replica.cluster)
+    this.duplicates.update(
+      others.map(({ id }) => ({ address: `${id}`, kind: 'cluster' })),
+      now - replica.cluster.createdAtMs,
+    )
+  }
+
+  #reportLoss({ conf, records }: Replica): void {
+    const voters = conf.voters.map((id) => ({
+      name: `${id}`,
+      ...records.get(id),
+      isReachable: this.world.reach(this, id) !== undefined,
+    }))
+    this.loss = describeQuorumLoss(voters, !this.disk.isEphemeral)
+    this.#ledAtMs = this.world.now
+  }
+
+  #settle({ leader, conf, floor, applied, records }: Replica): void {
+    if (leader === undefined || !records.has(this.id)) {
+      this.#begin('settling')
+      return
+    }
+    if (conf.voters.includes(this.id)) this.#promotedAt ??= applied
+    const dependable = [...leader.status().progress].flatMap(([id, { match }]) =>
+      match >= (this.#promotedAt ?? 0) && !leader.records.get(id)?.isStopping ? [id] : [],
+    )
+    if (isVoteSettled(this.id, conf.voters, floor, dependable) || this.world.now - this.#phaseAtMs >= settleWithinMs)
+      this.#begin('running')
+  }
+
+  /** As `giveUpVote` and `leaveForGood`. */
+  #depart(replica: Replica): void {
+    const [{ world, id: self }, { conf, floor, records, isLeading, leader }, status] = [this, replica, replica.status()]
+    const staying = [...records.values()]
+      .filter(({ raftId }) => (world.reach(this, raftId)?.phase ?? 'departing') !== 'departing')
+      .map((record) => ({ ...record, node: record.id }))
+    const view = { ...status, self, staying, answering: new Set(status.quorum.answering) }
+    const linked = conf.voters.filter((id) => world.reach(this, id) !== undefined).length
+    const waits = this.disk.isEphemeral
+      ? staying.length > 0 && (leader ?? replica).records.has(self)
+      : awaitsDemotion({ ...view, linked, floor, isSingle: replica.cluster.expect === 1 }) ||
+        (isLeading && successorOf(view) !== undefined)
+    if (!waits || world.now - this.#phaseAtMs >= leaveWithinMs) this.kill()
+    else if (isLeading) replica.carryOut(planSuccession(view))
+    else if (this.disk.isEphemeral) leader?.edit(self, (was) => ({ ...was, becoming: 'worker' }))
+  }
+}

@@ -1,0 +1,6 @@
+import t from 'tap'
+import { failures } from './matrix.js'
+
+t.test('every deploy pattern has its expected outcome, with 20 more seeds', { timeout: 300_000 }, async (t) => {
+  t.strictSame([...failures(20, 5)], [])
+})

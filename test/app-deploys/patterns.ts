@@ -1,0 +1,85 @@
+/** The ways in which platforms replace an app's instances, and the outcome that each must have. */
+import type { Deploy } from './deploy.js'
+
+export const setups = ['Kept disks', 'Empty disks', 'No disks', 'Clients'] as const
+export type Setup = (typeof setups)[number]
+/** `empty` means that a new cluster was bootstrapped. The guide explains the others. */
+export type Outcome = 'ok' | 'wait' | 'refused' | 'recover' | 'reset' | 'empty'
+
+export interface Pattern {
+  readonly name: string
+  readonly count: 1 | 3
+  /** With kept, empty and no disks: after a clean stop / after a kill. `*` means `empty` if `expect` is still set. */
+  readonly outcomes: readonly [string, string, string]
+  run(deploy: Deploy): void
+}
+
+function rolling(deploy: Deploy): void {
+  const startsFirst = deploy.setup !== 'Kept disks' && deploy.world.oneOf(true, false)
+  for (const old of deploy.wanted) {
+    if (!startsFirst) deploy.stop([old])
+    if (!deploy.isReady(deploy.replace([old]))) return
+    // Kubernetes continues while the old instance is still terminating.
+    if (startsFirst) deploy.signal([old])
+  }
+}
+
+function startFirst(deploy: Deploy, options?: Parameters<Deploy['replace']>[1]): void {
+  const old = deploy.wanted
+  // The old instances' event loops may be blocked just when the new ones look for them.
+  const busyMs = deploy.world.oneOf(0, 0, 8_000)
+  for (const each of old) each.pausedUntilMs = deploy.world.now + busyMs
+  if (deploy.isReady(deploy.replace(old, options)) && options?.network === undefined) deploy.stop(old)
+}
+
+function stopFirst(deploy: Deploy): void {
+  const old = deploy.wanted
+  deploy.stop(old)
+  deploy.isReady(deploy.replace(old))
+}
+
+function scale(deploy: Deploy): void {
+  const surplus = deploy.wanted.slice(1)
+  deploy.stop(surplus)
+  if (deploy.writes()) deploy.isReady(deploy.replace(surplus))
+}
+
+export const patterns: readonly Pattern[] = [
+  { name: 'Rolling: one at a time, awaiting readiness', count: 3, outcomes: ['ok', 'ok', 'ok'], run: rolling },
+  {
+    name: 'Full surge: start all, then stop the old',
+    count: 3,
+    outcomes: ['refused', 'ok/recover', 'ok/reset'],
+    run: startFirst,
+  },
+  {
+    name: 'Blue/green, connected',
+    count: 3,
+    outcomes: ['ok/wait', 'ok/recover', 'ok/reset'],
+    run: (deploy) => startFirst(deploy, { hasOwnDisks: true }),
+  },
+  {
+    name: 'Blue/green, isolated',
+    count: 3,
+    outcomes: ['refused*', 'refused*', 'refused*'],
+    run: (deploy) => startFirst(deploy, { hasOwnDisks: true, network: 2 }),
+  },
+  { name: 'Stop all, then start', count: 3, outcomes: ['ok', 'reset*', 'reset*'], run: stopFirst },
+  { name: 'Scale from 3 to 1 and back', count: 3, outcomes: ['wait', 'recover', 'ok/reset'], run: scale },
+  { name: 'Single instance, start first', count: 1, outcomes: ['refused', 'ok/recover', 'ok/reset'], run: startFirst },
+  { name: 'Single instance, stop first', count: 1, outcomes: ['ok', 'reset*', 'reset*'], run: stopFirst },
+]
+
+/** Any 20 consecutive seeds cover every combination. */
+export function variantOf(seed: number) {
+  return { isKill: seed % 2 === 1, keepsExpect: seed % 4 >= 2, hasFaults: seed % 5 === 4 }
+}
+
+export function expectedOutcome({ outcomes }: Pattern, setup: Setup, seed: number): Outcome {
+  const [cell, { isKill, keepsExpect }] = [outcomes[setups.indexOf(setup)] ?? 'ok', variantOf(seed)]
+  if (cell.endsWith('*') && keepsExpect) return 'empty'
+  return cell
+    .replace('*', '')
+    .split('/')
+    .at(isKill ? -1 : 0) as Outcome
+}

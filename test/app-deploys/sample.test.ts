@@ -1,0 +1,13 @@
+import { readFileSync } from 'node:fs'
+import t from 'tap'
+import { failures, guide, withTable } from './matrix.js'
+
+t.test('every deploy pattern has its expected outcome', async (t) => {
+  t.strictSame([...failures(5)], [])
+})
+
+t.test('the table in the guide is current', async (t) => {
+  const text = readFileSync(guide, 'utf8')
+  t.match(text, /^\| Pattern /m)
+  t.equal(text, withTable(text), 'npm run app-deploys -- --write regenerates it')
+})
