@@ -11,3 +11,7 @@ t.test('the table in the guide is current', async (t) => {
   t.match(text, /^\| Pattern /m)
   t.equal(text, withTable(text), 'npm run app-deploys -- --write regenerates it')
 })
+
+t.test('managers that stop together on slow disks do not pass leadership back and forth', async (t) => {
+  t.strictSame([...failures(1, 38)], [])
+})

@@ -123,7 +123,8 @@ export class VoterKeeper {
         isEphemeral: record.isEphemeral === true,
         isAnswering: isSelf || nowMs - heardMs <= electionMs || status.quorum.answering.includes(raftId),
         isCaughtUp: isSelf || isCaughtUp(status, raftId),
-        isStopping: isSelf ? this.#world.isStopping() : hasStopped || record.isStopping === true,
+        // A leader hands over only once its own flag is committed. Otherwise stopping managers would keep electing each other.
+        isStopping: isSelf ? record.isStopping === true && this.#world.isStopping() : hasStopped || record.isStopping === true,
         // A voter with a slow disk still responds. Demoting it would only lead to its next promotion.
         missedPromotion: silentMs > electionMs && (status.progress.get(raftId)?.match ?? 0) < dueIndex,
         hasDied,
