@@ -47,6 +47,8 @@ const named = {
     'system/traffic/vite-shop',
     'cluster/upgrade',
     'cluster/traffic/old-proxy',
+    'cluster/app-deploys/',
+    'system/kubernetes-rollout',
     'cluster/thread/chaos-all',
     ...restoreKills,
   ],

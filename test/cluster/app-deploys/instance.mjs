@@ -1,0 +1,57 @@
+// One instance of an app that writes keys, runs long jobs and competes for a lock. It has the settings of examples/kubernetes.
+// All instances append what the cluster has acknowledged to one journal, whose lines are therefore in real-time order.
+import { randomUUID } from 'node:crypto'
+import { appendFileSync, existsSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { createPeer } from 'skein'
+import { createQueue } from 'skein/queue'
+
+const { SKEIN_TOKEN, SKEIN_PEERS, SKEIN_DIR, LISTEN, JOURNAL, THREAD } = process.env
+const peer = await createPeer({
+  join: `skein://${SKEIN_TOKEN}@${SKEIN_PEERS}`,
+  expect: 3,
+  dir: SKEIN_DIR,
+  listen: LISTEN ?? '0.0.0.0:7470',
+  monitoring: LISTEN === undefined ? { listen: '0.0.0.0:9323' } : undefined,
+  thread: THREAD === 'true',
+})
+const note = (kind, value) => appendFileSync(JOURNAL, `${kind} ${value} ${peer.id}\n`)
+const isOver = () => existsSync(`${JOURNAL}.over`)
+
+let isStopping = false
+process.once('SIGTERM', () => {
+  isStopping = true
+  void peer.stop().then(() => process.exit(0))
+})
+
+// A job's first attempt outlasts every grace period.
+const jobs = createQueue(peer, 'exports')
+jobs.work(async ({ id, attempt, signal }) => {
+  if (attempt === 1) note('busy', id)
+  while (attempt === 1 && !isOver()) await sleep(200, undefined, { signal })
+  note('done', id)
+})
+
+async function write() {
+  const key = randomUUID()
+  await peer.kv.put(key, '')
+  note('key', key)
+}
+
+async function holdLock() {
+  const lock = await peer.locks.acquire('ledger', { waitMs: 10_000 })
+  for (let turn = 0; turn < 20 && !lock.signal.aborted; turn++) {
+    note('lock', lock.fence)
+    await sleep(50)
+  }
+  await lock.release()
+}
+
+async function repeat(act) {
+  for (; !isStopping && !isOver(); await sleep(300)) await act().catch((error) => isStopping || note('error', error.code))
+}
+
+process.send?.(peer.id)
+void repeat(write)
+void repeat(holdLock)
+note('job', (await jobs.add(null, { deadlineMs: 60_000 })).id)
