@@ -4,6 +4,7 @@ import { signalOf } from '../../protocol/contract/call-options.js'
 import type { DrainCall, Node, Nodes } from '../../protocol/contract/nodes.js'
 import type { Calls } from './calls.js'
 import { requestDrain } from './drain.js'
+import { completeNode } from './with-reasons.js'
 
 /** Moves all bound data off a node, and waits for that. */
 export type Evacuate = (calls: Calls, node: string, o: Pick<DrainCall, 'signal' | 'onProgress'>) => Promise<void>
@@ -20,16 +21,17 @@ export function nodesOver(calls: Calls, evacuate: Evacuate): Nodes {
       checkWait('nodes.drain', o)
       if (o?.moveVolumes === true)
         await evacuate(calls, ref, { ...signalOf(o), ...(o.onProgress && { onProgress: o.onProgress }) })
-      const drain = (): Promise<Node> => requestDrain(caller, ref, o)
+      const drain = (): Promise<Node> => requestDrain(caller, ref, o).then(completeNode)
       const node = await done(o, drain, ({ id }) => ({ type: 'drained', node: id }))
       return o?.wait === true ? await call('nodes.get', { ref: node.id }, signalOf(o)) : node
     },
     planDrain: async (ref, o) => (await call('nodes.planDrain', { ref }, o)).items,
-    pause: (ref, o) => call('nodes.availability', { ref, availability: 'pause' }, o, { name: 'nodes.pause' }),
-    activate: (ref, o) => call('nodes.availability', { ref, availability: 'active' }, o, { name: 'nodes.activate' }),
-    label: (ref, labels, o) => call('nodes.label', { ref, labels }, o),
-    promote: (ref, o) => call('nodes.role', { ref, role: 'manager' }, o, { name: 'nodes.promote' }),
-    demote: (ref, o) => call('nodes.role', { ref, role: 'worker' }, o, { name: 'nodes.demote' }),
+    pause: (ref, o) => call('nodes.availability', { ref, availability: 'pause' }, o, { name: 'nodes.pause' }).then(completeNode),
+    activate: (ref, o) =>
+      call('nodes.availability', { ref, availability: 'active' }, o, { name: 'nodes.activate' }).then(completeNode),
+    label: (ref, labels, o) => call('nodes.label', { ref, labels }, o).then(completeNode),
+    promote: (ref, o) => call('nodes.role', { ref, role: 'manager' }, o, { name: 'nodes.promote' }).then(completeNode),
+    demote: (ref, o) => call('nodes.role', { ref, role: 'worker' }, o, { name: 'nodes.demote' }).then(completeNode),
     remove: async (ref, o) => void (await call('nodes.remove', { ref, force: o?.force ?? false }, o, { own: ['force'] })),
   }
 }

@@ -15,9 +15,6 @@ const completions: { readonly [V in Verb | StreamVerb]?: (result: Result<V>) => 
   'tasks.why': (why) => ({ ...why, task: completeTask(why.task), history: why.history.map(completeTask) }),
   'nodes.get': completeNode,
   'nodes.list': (list) => ({ ...list, items: list.items.map(completeNode) }),
-  'nodes.availability': completeNode,
-  'nodes.label': completeNode,
-  'nodes.role': completeNode,
   watch: completeChange,
 }
 
@@ -41,7 +38,8 @@ function completeTask(task: Task): Task {
   return Object.assign({}, task, { why: describeTaskReason(reason), reason })
 }
 
-function completeNode(node: Node): Node {
+/** For the writes that return a node. */
+export function completeNode(node: Node): Node {
   const reason = nodeReason(node)
   return { ...node, why: describeNodeReason(reason), reason }
 }
