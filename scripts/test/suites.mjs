@@ -178,7 +178,12 @@ const onEachEngine = [
 export const onEachNode = ['cluster/traffic/http2', 'cluster/traffic/kept-proxy']
 
 /** These files judge times on a whole cluster, or need both processors, so nothing runs beside them. They run last. */
-export const solitary = ['drill/drill', 'system/one-kubernetes', 'system/server-upgrade/power-cut']
+export const solitary = [
+  'cluster/app-deploys/processes',
+  'drill/drill',
+  'system/one-kubernetes',
+  'system/server-upgrade/power-cut',
+]
 
 /** The files that run on the second engine. A whole tier repeats only those of images and builds, and `release` runs all. */
 export function onSecondEngine({ names, whole }) {

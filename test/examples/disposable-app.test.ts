@@ -33,9 +33,7 @@ async function run(t: Teardown, args: readonly string[], env: NodeJS.ProcessEnv)
 t.test('an order survives the loss of every instance', { timeout: 120_000 }, async (t) => {
   const listens = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
   const join = `skein://${makeFoundingToken()}@${listens.join()}`
-  const managers = await Promise.all(
-    listens.map(async (listen) => createPeer({ join, listen, dir: await freshDir(t), expect: 3 })),
-  )
+  const managers = await Promise.all(listens.map((listen) => createPeer({ join, listen, dir: freshDir(t), expect: 3 })))
   t.teardown(() => Promise.all(managers.map((peer) => peer.stop())))
   const { key } = await managers[0]!.access.create({ name: 'shop', role: 'coordinator', namespace: 'default' })
 

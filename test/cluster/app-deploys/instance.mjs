@@ -26,11 +26,19 @@ process.once('SIGTERM', () => {
 
 // A job's first attempt outlasts every grace period.
 const jobs = createQueue(peer, 'exports')
+let hasLongJob = false
 jobs.work(async ({ id, attempt, signal }) => {
-  if (attempt === 1) note('busy', id)
+  hasLongJob = attempt === 1
+  if (hasLongJob) note('busy', id)
   while (attempt === 1 && !isOver()) await sleep(200, undefined, { signal })
   note('done', id)
 })
+
+async function keepBusy() {
+  if (hasLongJob) return
+  note('job', (await jobs.add(null)).id)
+  await sleep(2000)
+}
 
 async function write() {
   const key = randomUUID()
@@ -52,6 +60,4 @@ async function repeat(act) {
 }
 
 process.send?.(peer.id)
-void repeat(write)
-void repeat(holdLock)
-note('job', (await jobs.add(null, { deadlineMs: 60_000 })).id)
+await Promise.all([keepBusy, write, holdLock].map(repeat))

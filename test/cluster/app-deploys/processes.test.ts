@@ -11,8 +11,7 @@ import { deploys, instanceFile, Journal } from './journal.js'
 
 const graceMs = 10_000
 const timeout = (deploys + 1) * 120_000
-t.setTimeout(timeout)
-t.jobs = 4
+t.setTimeout(4 * timeout)
 
 /** Resolves when the instance is ready, with a function that stops it as a platform does. */
 async function startInstance(t: Teardown, env: NodeJS.ProcessEnv): Promise<() => Promise<void>> {
@@ -34,7 +33,7 @@ async function startInstance(t: Teardown, env: NodeJS.ProcessEnv): Promise<() =>
 for (const pattern of ['rolling', 'surge'])
   for (const thread of [false, true])
     t.test(`${deploys} ${pattern} deploys lose nothing, with thread: ${thread}`, { timeout }, async (t) => {
-      const dir = await freshDir(t)
+      const dir = freshDir(t)
       const journal = new Journal(dir)
       const addresses = (await freePorts(6)).map((port) => `127.0.0.1:${port}`)
       const env = {
