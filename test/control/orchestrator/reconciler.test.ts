@@ -126,7 +126,7 @@ t.test('an idle reconciler plans once a minute', async (t) => {
     return bench.cluster.tables
   }
   await bench.clock.advance(10 * 60_000)
-  t.equal(planners, 10 * 8, 'eight planners each time')
+  t.equal(planners, 10 * 9, 'nine planners each time')
   await bench.reconciler.stop()
 })
 
@@ -140,7 +140,7 @@ t.test('a burst of changes wakes the reconciler once', async (t) => {
   }
   for (let n = 0; n < 100; n++) bench.changed()
   await bench.clock.advance(10)
-  t.equal(passes, 8, 'eight planners, one pass')
+  t.equal(passes, 9, 'nine planners, one pass')
   await bench.reconciler.stop()
 })
 
