@@ -133,3 +133,15 @@ t.test('clones fail readiness until one of them stops', async (t) => {
   await pass(16_000)
   t.ok(original.ready())
 })
+
+t.test('a replaced manager is left out of join strings, and can still return', async (t) => {
+  const [{ start, at }, dir] = [await fleet(t, 2), freshDir(t)]
+  const old = await start(0, { dir, expect: 1 })
+  const fresh = await start(1, { dir: freshDir(t) })
+  await old.stop()
+  await pass(5_000)
+  t.equal((await fresh.invite('worker')).split('@')[1], at[1])
+  await start(0, { dir })
+  await eventually('it is advertised again', async () => (await fresh.invite('worker')).endsWith(`${at[1]},${at[0]}`))
+  t.strictSame(await votersOf(fresh), ['m0', 'm1'])
+})

@@ -26,7 +26,7 @@ import { KeyLinks } from './joining/key-links.js'
 import { type Keeper, Leadership } from './keepers/leadership.js'
 import { LeaderTerm } from './leader-term.js'
 import { type DepartureWorld, giveUpVote, handOver, leaveForGood, mayLoseVote } from './members/departure.js'
-import { knownManagers } from './members/known-managers.js'
+import { isRetired, knownManagers } from './members/known-managers.js'
 import { OwnVote } from './members/own-vote.js'
 import { checkDemotable, checkRemovable, type QuorumView } from './members/quorum-guard.js'
 import { describeQuorumLoss, reportLossEveryMs } from './members/quorum-loss.js'
@@ -99,7 +99,7 @@ export class Manager<Offers extends Hooks = Hooks> {
       (term) => this.#notifyLeader(options.node, term),
     )
     const { node, clock, pool, managers: known } = options
-    this.#mesh = new Mesh({ node, clock, pool, links, view: () => store.view(), known })
+    this.#mesh = new Mesh({ node, clock, pool, links, view: () => store.view(), known, managers: () => this.#activeManagers() })
     const { tickMs } = options
     this.#firstElection = new FirstElection({ clock, tickMs, raft, reachable: () => this.#reachable() })
     this.survey = new Survey({
@@ -270,10 +270,17 @@ export class Manager<Offers extends Hooks = Hooks> {
     const view = this.store.view()
     // Cached per version of the tables. Every worker registration needs this list, and building it scans all nodes.
     if (this.#managersKnown?.version !== view.version) {
-      const known = knownManagers(this.#o.node, [...view.nodes()], this.#o.managers)
+      const known = knownManagers(this.#o.node, this.#activeManagers(), this.#o.managers)
       this.#managersKnown = { version: view.version, known }
     }
     return this.#managersKnown.known
+  }
+
+  /** The records of this node and of the managers that are not retired. */
+  #activeManagers() {
+    const [floor, learners] = [this.#floor(), this.raft.status().conf.learners]
+    const nodes = [...this.store.view().nodes()]
+    return nodes.filter((each) => each.id === this.#o.node || (each.role === 'manager' && !isRetired(each, floor, learners)))
   }
 
   /** The node ids of the voters, with '' for a voter whose node is not known here. */

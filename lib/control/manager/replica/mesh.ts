@@ -12,6 +12,8 @@ export interface MeshWorld {
   readonly pool: Pick<LinkPool, 'keep' | 'release' | 'forget'>
   readonly links: Pick<RaftLinks, 'learn'>
   view(): View
+  /** The recorded managers that are worth dialling. */
+  managers(): readonly { readonly id: string; readonly address: string }[]
   /** The managers learned when joining. Used until the tables list any. */
   readonly known: readonly ManagerAddress[]
 }
@@ -36,7 +38,7 @@ export class Mesh {
     const { node, pool, links, view, known } = this.#world
     const managers = [...view().nodes()].filter(({ role }) => role === 'manager')
     for (const { id, raftId } of managers) if (raftId !== undefined) links.learn(raftId, id)
-    const wanted = managers.length > 0 ? managers.map(({ id, address }) => ({ node: id, address })) : known
+    const wanted = managers.length > 0 ? this.#world.managers().map(({ id, address }) => ({ node: id, address })) : known
     for (const { node: id, address } of wanted) if (id !== node) this.#keep(id, address)
     for (const id of this.#kept) if (!wanted.some((each) => each.node === id)) this.#takeLeave(id)
     for (const gone of this.#refusals.since(view().cluster)) {
