@@ -42,3 +42,40 @@ t.test('a rename keeps the autoscaled count', (t) =>
     t.equal((await services.get('shop_site')).running, 3)
   }),
 )
+
+t.test('a tenant at its route and port quotas renames a service, also after a failed attempt', (t) =>
+  onSite(1, async (site) => {
+    const quota = { services: 1, routes: 1, ports: 1 }
+    await site.admin.namespaces.create({ name: 'shop', hosts: ['shop.test'], ports: ['8000'], quota })
+    const { stacks } = site.admin.namespace('shop')
+    const published = (tag: string) => routed({ image: `registry.test/web:${tag}`, ports: ['8000:80'] })
+    await stacks.deploy(stackOf({ web: published('v1') }))
+    await t.rejects(stacks.deploy(stackOf({ site: published('bad') }), prune), { code: 'ERR_SKEIN_TASKS_EXHAUSTED' })
+    t.match(await stacks.deploy(stackOf({ site: published('v2') }), prune), { removed: ['shop_web'] })
+    t.match(await stacks.deploy(stackOf({ front: published('v3') }), prune), { removed: ['shop_site'] })
+  }),
+)
+
+t.test('a repeated split keeps the version that serves the path until the new service works', (t) =>
+  onSite(1, async (site) => {
+    const { stacks } = site.admin
+    const split = (tag: string, attempt: number) =>
+      stackOf({
+        web: routed({ image: 'registry.test/web:v2' }),
+        api: routed({
+          image: `registry.test/api:${tag}`,
+          environment: { attempt },
+          healthcheck: { test: ['CMD', 'true'] },
+          'x-skein-routes': [{ host: 'shop.test', path: '/api', port: 80 }],
+        }),
+      })
+    await stacks.deploy(stackOf({ web: routed() }))
+    for (const attempt of [1, 1, 2]) {
+      await t.rejects(stacks.deploy(split('bad', attempt)))
+      await site.sleep(10_000)
+      t.strictSame(site.running(), ['shop_web:v1'])
+    }
+    await stacks.deploy(split('v2', 3))
+    t.strictSame(site.running(), ['shop_api:v2', 'shop_web:v2'])
+  }),
+)

@@ -243,20 +243,19 @@ export class ReleasePlanner {
     return { type: 'prove', old, except: isRollback && sharesAddresses ? this.#takers.filter(isJob) : [] }
   }
 
-  /** True if the taker adds a path that a wider route of the owner has served so far. */
+  /** True if the taker adds, or still waits for, a path that a wider route of the owner has served so far. */
   #splits(owner: string, taker: string): boolean {
     const routes = this.found.get(owner)?.spec.routes
     if (routes === undefined || owner === taker) return false
-    const isNew = (key: string): boolean => ![...this.found.keys()].some((name) => this.held(name).routes.includes(key))
+    const isNew = (key: string): boolean =>
+      ![...this.found].some(([name, { pendingPaths }]) => this.held(name).routes.includes(key) && !pendingPaths?.includes(key))
     return this.wanted(taker).routes.some((key) => finderOf(routes)(key) !== undefined && isNew(key))
   }
 
   #roles(): Roles {
     // The next version may lack the path that is split off. But the new service may need that version's pre-deploy command.
     const isSplit = (name: string): boolean =>
-      this.intent.sharesAddresses &&
-      !this.specs.get(name)?.preDeploy &&
-      [...this.specs.keys()].some((taker) => this.#splits(name, taker))
+      this.intent.sharesAddresses && !this.specs.get(name)?.preDeploy && this.#takers.some((taker) => this.#splits(name, taker))
     const givers = [...this.specs.keys()].filter((name) => this.#isInTheWay(name) || isSplit(name))
     const guarding = givers.filter((name) => {
       const [found, spec] = [this.found.get(name), this.specs.get(name)]

@@ -17,6 +17,8 @@ export interface FoundService<Spec = ServiceSpec> {
   readonly isRolling: boolean
   /** The addresses that it declares while another service serves them. Only the leader knows them. */
   readonly standby?: readonly string[]
+  /** The paths that it declares while another service's wider route serves them. Only the leader knows them. */
+  readonly pendingPaths?: readonly string[]
 }
 
 /** `retry` writes an unchanged spec again, which restarts a failed service. `leave` is neither in the files nor pruned. */

@@ -43,5 +43,7 @@ export function foundIn(view: View, name: string, namespace: string | undefined)
   const { id, version, specVersion, spec, rollout, served: { waiting = [], yielded = [] } = {} } = service
   const { ports = [], mode } = view.spec(id, specVersion) ?? {}
   const standby = [...waiting.flatMap(({ address, from }) => (address === from ? address : [])), ...yielded]
-  return { id, version, specVersion, spec, ports, replicas: mode?.replicas ?? 0, isRolling: isUnderWay(rollout), standby }
+  const pendingPaths = waiting.flatMap(({ address, from }) => (address === from ? [] : address))
+  const replicas = mode?.replicas ?? 0
+  return { id, version, specVersion, spec, ports, replicas, isRolling: isUnderWay(rollout), standby, pendingPaths }
 }
