@@ -79,3 +79,20 @@ t.test('a repeated split keeps the version that serves the path until the new se
     t.strictSame(site.running(), ['shop_api:v2', 'shop_web:v2'])
   }),
 )
+
+t.test('a rename replaces an unfinished successor whose health check uses the port of its route', (t) =>
+  onSite(1, async (site) => {
+    await site.admin.namespaces.create({ name: 'shop', hosts: ['shop.test'], allow: ['process'] })
+    const { stacks } = site.admin.namespace('shop')
+    await stacks.deploy(stackOf({ web: routed() }))
+    const kinds = { container: {}, process: { image: undefined, command: 'web', 'x-skein-routes': [{ host: 'shop.test' }] } }
+    for (const [kind, more] of Object.entries(kinds)) {
+      const stuck = routed(
+        { ...more, healthcheck: { 'x-skein-http': { path: '/up' } } },
+        { placement: { constraints: ['node.name == none'] } },
+      )
+      await t.rejects(stacks.deploy(stackOf({ stuck }), { ...prune, deadlineMs: 5_000 }), { code: 'ERR_SKEIN_NOT_CONVERGED' })
+      t.match(await stacks.deploy(stackOf({ [kind]: routed() }), prune), { converged: true, removed: { length: 2 } }, kind)
+    }
+  }),
+)

@@ -1,9 +1,12 @@
 /** Translates the steps of a release into specs. An address that two services may not declare at once needs interim specs. Pure. */
 
+import type { HealthCheck } from '../spec/health.js'
+import { resolveServiceSpec } from '../spec/resolve-service.js'
 import type { ServiceSpec } from '../spec/service.js'
 import { awaiting, claimsOf, contest, lending, setAside, withOnlyRoutes, yielding } from '../traffic/handover.js'
 import { routeKey } from '../traffic/http-route.js'
 import { formatClaim } from '../traffic/port.js'
+import { resolvePorts } from '../traffic/resolve-ports.js'
 import type { ReleasePlanner } from './release-planner.js'
 import type { FoundService, ServiceAction } from './release-run.js'
 
@@ -53,5 +56,24 @@ export function specOfStep(
 function withdrawing({ spec, ports }: Pick<FoundService, 'spec' | 'ports'>, addresses: readonly string[]): ServiceSpec {
   const published = claimsOf(spec, ports).published.filter((claim) => addresses.includes(formatClaim(claim)))
   if (published.length > 0) return yielding(spec, [{ routes: addresses, published, bound: [], volumes: [] }])
-  return withOnlyRoutes(spec, spec.routes?.filter((route) => !addresses.includes(routeKey(route))) ?? [])
+  const kept = spec.routes?.filter((route) => !addresses.includes(routeKey(route))) ?? []
+  const next = withOnlyRoutes(spec, kept)
+  const first = ports.find(({ protocol }) => protocol === 'tcp')
+  const isDeclared = resolvePorts({ ...resolveServiceSpec(spec).resolved, ports: [] }, spec.ports).ports?.some(
+    ({ protocol }) => protocol === 'tcp',
+  )
+  if (first === undefined || isDeclared || kept.length > 0) return next
+  // Only the routes implied the port that the probes use. A declared port with a target would be published.
+  if (first.target === undefined) return { ...next, ports: [...(spec.ports ?? []), first] }
+  const { health, ready } = spec.task
+  const probes = {
+    ...(health && { health: probing(health, first.target) }),
+    ...(ready && { ready: probing(ready, first.target) }),
+  }
+  return { ...next, task: { ...spec.task, ...probes } }
+}
+
+function probing<Check extends Pick<HealthCheck, 'http' | 'tcp'>>(check: Check, port: number): Check {
+  const { http, tcp } = check
+  return { ...check, ...(http && { http: { port, ...http } }), ...(tcp && { tcp: { port, ...tcp } }) }
 }
