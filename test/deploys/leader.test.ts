@@ -131,3 +131,21 @@ t.test('a client finishes its own release when the feature level rises meanwhile
     'previous',
   ),
 )
+
+t.test('a client that dies before its submission leaves a takeover to the running release', (t) =>
+  onSite(5, async (site) => {
+    const { stacks, secrets } = site.client()
+    await stacks.deploy(fileOf({ db: 'v0' }))
+    const crashing = fileOf({ db1: 'bad' }, { restart_policy: { max_attempts: 2, delay: '3s' } })
+    const first = stacks.deploy(crashing, prune).catch(() => undefined)
+    await site.until(async () => (await stacks.get('app')).services.length === 2)
+    const file = fileOf({ db1: 'v1' })
+    const text = JSON.stringify({ ...JSON.parse(file.text), secrets: { key: { content: 'x' } } })
+    void site.client((verb) => verb === 'releases.submit' && forever).stacks.deploy({ ...file, text }, prune)
+    await site.until(async () => (await secrets.list()).items.length === 1)
+    t.notOk(site.running().includes('app_db:v0'))
+    await first
+    await site.until(() => site.running().join() === 'app_db:v0')
+    t.match(await stacks.deploy({ ...file, text }, prune), { removed: ['app_db'], converged: true })
+  }),
+)

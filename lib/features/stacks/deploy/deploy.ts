@@ -233,17 +233,24 @@ async function writeDefinitions(
   release: OpenRelease,
 ): Promise<void> {
   const { cluster } = flow
+  // An overtaken release cannot restart a service that it has stopped. Only the submission inherits that duty, so nothing
+  // before it may overtake: this client could die, or its submission could be rejected.
+  const overtakesLater = prepared.hasStoppedService && (await leaderRunsReleases(flow))
+  const claim = async (): Promise<Call> => {
+    const call = await release.claim()
+    return overtakesLater ? release.aside : call
+  }
   for (const network of prepared.networks) {
-    await cluster.networks.create(network, await release.claim())
+    await cluster.networks.create(network, await claim())
     record.add('network', 'create', network.name)
   }
   for (const kind of kinds) {
     for (const payload of prepared[`${kind}s`].create) {
-      await cluster[`${kind}s`].create(payload, await release.claim())
+      await cluster[`${kind}s`].create(payload, await claim())
       record.add(kind, 'create', payload.name)
     }
     for (const { current, labels } of prepared[`${kind}s`].relabel) {
-      await cluster[`${kind}s`].update(current.id, { labels }, await release.claim())
+      await cluster[`${kind}s`].update(current.id, { labels }, await claim())
       record.add(kind, 'update', current.name)
     }
   }

@@ -10,7 +10,9 @@ import { levelOfSpec, newestFieldOf } from '../../../model/spec/spec-level.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { refuseTakenAddresses, sharedVolumeWarnings } from '../../../model/stacks/release-conflicts.js'
 import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
+import { stackLabel } from '../../../model/stacks/stack-label.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
+import { isSetAside } from '../../../model/traffic/handover.js'
 import type { Route } from '../../../model/traffic/http-route.js'
 import { isGuarded } from '../../../model/traffic/route-options.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
@@ -43,6 +45,8 @@ export interface PreparedDeploy {
   readonly namespace: string | undefined
   /** Warnings about volumes that another stack defines too. */
   readonly sharedVolumes: readonly string[]
+  /** An earlier release has stopped a service for its successor. */
+  readonly hasStoppedService: boolean
 }
 
 export interface PrepareOptions {
@@ -84,7 +88,8 @@ export async function prepareDeploy(flow: Workflow, given: Stack, o: PrepareOpti
   if (namespace !== undefined || !stale) await admitDeploy(flow, namespace, { stack, services, networks, secrets, configs })
   if (!stale) refuseTakenAddresses(new ReleasePlanner(intentOf(stack.services, services, o)), stack.name, current)
   const sharedVolumes = sharedVolumeWarnings(stack.name, stack.services, current)
-  return { stack, services, networks, secrets, configs, files, since, namespace, sharedVolumes }
+  const hasStoppedService = current.some(({ spec }) => spec.labels?.[stackLabel] === stack.name && isSetAside(spec))
+  return { stack, services, networks, secrets, configs, files, since, namespace, sharedVolumes, hasStoppedService }
 }
 
 function refuseImpossible({ taken: [taken], create, update }: DeployPlan<Service>): void {
