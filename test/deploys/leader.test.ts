@@ -3,6 +3,7 @@ import t from 'tap'
 import { nextStep } from '../../lib/model/stacks/release-run.js'
 import type { StackEvent } from '../../lib/protocol/contract/stacks.js'
 import { clusterUnrest } from '../drill/simulated/judge-rest.js'
+import { fakeWorld, run as runCli } from '../frontends/cli/fake-world.js'
 import { type DeploySite, fileOf, forever, onSite } from './site.js'
 
 const prune = { prune: true }
@@ -147,5 +148,22 @@ t.test('a client that dies before its submission leaves a takeover to the runnin
     await first
     await site.until(() => site.running().join() === 'app_db:v0')
     t.match(await stacks.deploy({ ...file, text }, prune), { removed: ['app_db'], converged: true })
+  }),
+)
+
+t.test('skein stack follow reports a release whose client has died, and exits with its outcome', (t) =>
+  onSite(6, async (site) => {
+    const follow = async (words: string) => {
+      const connect = async () => Object.assign(site.client(), { [Symbol.asyncDispose]: async () => undefined })
+      const world = fakeWorld({ clock: site.time.clock, connect })
+      return { code: await runCli(world, `stack follow ${words}`), text: world.out() + world.err() }
+    }
+    await submit(site, { db: 'v0' })
+    t.match(await follow('app'), { code: 0, text: /app_db created/ })
+    await submit(site, { db1: 'bad' })
+    t.match(await follow('app'), { code: 4, text: /app_db starts again/ })
+    t.match(await follow('app'), { code: 4, text: /following release 2 of app, which has already finished/ })
+    t.match(await follow('app --release 1'), { code: 0 })
+    t.match(await follow('app --release 9'), { code: 1, text: /has no release 9/ })
   }),
 )

@@ -31,6 +31,12 @@ export async function followRelease(
   { wait }: { readonly wait: boolean },
 ): Promise<DeployResult> {
   const first = await releasesOver(flow.calls).read({ stack, ...(release !== undefined && { release }) }, flow.call)
+  // A deploy that was killed during its build has left no release, so the newest may not be the one that the caller expects.
+  if (release === undefined)
+    flow.note(
+      'rollout',
+      `following release ${first.number} of ${stack}${first.outcome === 'under-way' ? '' : ', which has already finished'}`,
+    )
   const record = new DeployRecord(
     flow,
     { name: stack, notHonoured: [], warnings: [] },
