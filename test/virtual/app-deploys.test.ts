@@ -5,6 +5,8 @@ import t from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { createQueue } from '../../lib/features/queues/index.js'
 import { makeFoundingToken, type Peer, type PeerOptions } from '../../lib/index.js'
+import { Place, split } from '../cluster/places.js'
+import { network } from './network.js'
 import { clock, eventually, freePorts, freshDir, pass, startPeer, type Teardown } from './support.js'
 
 async function fleet(t: Teardown, count: number) {
@@ -61,6 +63,35 @@ for (const [count, hasDisks] of [
     t.equal((await first.nodes.list()).items.length, hasDisks ? 2 * count : count)
     t.strictSame(logged(/could not leave|is running at|voters were updated/), [])
   })
+
+t.test('a stopping instance without a disk keeps its job through a pause while its replacement joins', async (t) => {
+  const { token, at } = await fleet(t, 4)
+  const options = { join: `skein://${token}@${at.join()}`, dir: undefined, expect: 3, logger: silentLogger }
+  const places = at.map((listen, index) => new Place(`m${index}`, '', { network, options: { ...options, listen } }))
+  t.teardown(() => Promise.all(places.map((place) => place.stop())))
+  const [fresh, old, ...others] = places as [Place, Place, Place, Place]
+  await Promise.all([old, ...others].map((place) => place.start()))
+  const queue = createQueue(old.peer, 'exports')
+  let job: AbortSignal | undefined
+  queue.work(async ({ signal }) => {
+    job = signal
+    await pass(15_000)
+  })
+  await queue.add(1)
+  await eventually('the job runs', async () => job !== undefined)
+  const stopped = old.stop()
+  await pass(1_000)
+  const heal = split([old], others)
+  await pass(500)
+  await fresh.start({ join: `skein://${token}@${others[0].peer.address}` })
+  await pass(2_000)
+  heal()
+  await pass(9_000)
+  t.equal(job?.reason, undefined, 'the job is not aborted')
+  t.equal((await fresh.peer.nodes.list()).items.length, 4)
+  await stopped
+  t.equal((await fresh.peer.nodes.list()).items.length, 3)
+})
 
 t.test('a manager that resigned votes again after a restart', async (t) => {
   const [{ start }, dir] = [await fleet(t, 2), freshDir(t)]

@@ -127,6 +127,7 @@ export class VoterKeeper {
         isStopping: isSelf ? record.isStopping === true && this.#world.isStopping() : hasStopped || record.isStopping === true,
         // A voter with a slow disk still responds. Demoting it would only lead to its next promotion.
         missedPromotion: silentMs > electionMs && (status.progress.get(raftId)?.match ?? 0) < dueIndex,
+        hasStopped,
         hasDied,
         // A manager that this leader has not had time to hear is not gone, whatever its record says.
         isOverdue: silentMs > electionMs,

@@ -13,6 +13,8 @@ export interface Attendee extends WantedMember {
   readonly isCaughtUp: boolean
   /** It announced an orderly stop, and has not started again. */
   readonly isStopping: boolean
+  /** It has also finished its jobs, and announced its exit. */
+  readonly hasStopped: boolean
   /** It has been unresponsive for an election timeout, and has not acknowledged the latest promotion of another manager. */
   readonly missedPromotion: boolean
   /** Its host refuses connections to its port. */
@@ -126,7 +128,8 @@ function isGone({ isAnswering, isStopping, isEphemeral, hasDied, silence }: Atte
 
 /** A silent manager that nobody replaced may only be paused or cut off, so it can still return. */
 function isForgotten(manager: Attendee, isFull: boolean): boolean {
-  const { isEphemeral, successors, hasDied, isStopping, silence } = manager
-  if (!isEphemeral || !isGone(manager)) return false
+  const { isEphemeral, successors, hasDied, hasStopped, isStopping, silence } = manager
+  // A stopping manager may only be busy with its last jobs, which a removal would abort.
+  if (!isEphemeral || !isGone({ ...manager, isStopping: hasStopped })) return false
   return successors.length > 0 || silence === 'day' || (isFull && silence === 'long' && (hasDied || isStopping))
 }

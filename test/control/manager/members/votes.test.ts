@@ -5,7 +5,7 @@ import { type Attendee, planVotes, type VotesView, voterFloor } from '../../../.
 const traits = {
   up: {},
   stopping: { isStopping: true },
-  stopped: { isStopping: true, isAnswering: false },
+  stopped: { isStopping: true, hasStopped: true, isAnswering: false },
   quiet: { isAnswering: false },
   died: { isAnswering: false, hasDied: true },
   long: { isAnswering: false, silence: 'long' },
@@ -24,6 +24,7 @@ function viewOf(voters: string, learners: string, floor: number | undefined, has
     isAnswering: true,
     isCaughtUp: true,
     isStopping: false,
+    hasStopped: false,
     hasDied: false,
     missedPromotion: false,
   }
@@ -62,6 +63,9 @@ t.test('the floor is expect or three, unless managers is set', async (t) => {
 t.test('who loses a vote, and who is removed', async (t) => {
   const table: readonly (readonly [string, ...Parameters<typeof viewOf>])[] = [
     ['demote 5', 'up up up up stopping', '', 3],
+    ['nothing', 'up up up', 'stopping+quiet+memory+replaced', 3],
+    ['remove 4', 'up up up', 'stopping+died+memory+replaced', 3],
+    ['remove 4', 'up up up', 'stopping+long+memory', 3],
     ['demote 3', 'up up stopping stopping stopping', '', 3],
     ['nothing', 'up up stopping', 'stopped stopped', 3],
     ['nothing', 'up up up up stopping', '', 5],
