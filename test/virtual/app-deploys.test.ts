@@ -176,3 +176,11 @@ t.test('a replaced manager is left out of join strings, and can still return', a
   await eventually('it is advertised again', async () => (await fresh.invite('worker')).endsWith(`${at[1]},${at[0]}`))
   t.strictSame(await votersOf(fresh), ['m0', 'm1'])
 })
+
+t.test('a copied development directory never reports ready beside its clone', async (t) => {
+  const [{ start }, dir, copy] = [await fleet(t, 2), freshDir(t), freshDir(t)]
+  await (await start(0, { dir, join: undefined })).stop()
+  cpSync(dir, copy, { recursive: true })
+  t.ok((await start(0, { dir })).ready())
+  t.notOk((await start(1, { dir: copy })).ready())
+})

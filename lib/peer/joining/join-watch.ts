@@ -47,8 +47,11 @@ export async function warnOfIgnoredJoin({ dir, token, credentials, clock, logger
   }
 }
 
-/** While this peer is a manager, probes the join addresses for a second cluster or a clone. Never rejects. */
-export async function watchForDuplicates(world: JoinWatchWorld): Promise<void> {
+/**
+ * While this peer is a manager, probes the join addresses for a second cluster or a clone. Never rejects.
+ * @param onProbed Called after each round of probes.
+ */
+export async function watchForDuplicates(world: JoinWatchWorld, onProbed: () => void): Promise<void> {
   const { duplicates, clock, logger, signal, manager } = world
   while (!signal.aborted) {
     const store = manager()?.store
@@ -57,6 +60,7 @@ export async function watchForDuplicates(world: JoinWatchWorld): Promise<void> {
     if (signal.aborted) return
     duplicates.update(found, (store?.time.peek() ?? 0) - (store?.view().cluster?.createdAtMs ?? 0))
     if (found.length > 0) logger.error({ duplicates: found }, Object.values(describeDuplicates(found)).join('; '))
+    onProbed()
     await pause(clock, probeEveryMs, signal)
   }
 }

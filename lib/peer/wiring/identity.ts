@@ -79,7 +79,7 @@ export async function enterCluster(peer: PeerState): Promise<void> {
   })
 }
 
-export function startJoinWatch(peer: PeerState): void {
+export async function startJoinWatch(peer: PeerState): Promise<void> {
   const { token, seeds, duplicates, clock, options } = peer
   if (token === undefined || seeds === undefined) return
   const world: JoinWatchWorld = {
@@ -98,7 +98,9 @@ export function startJoinWatch(peer: PeerState): void {
     manager: () => peer.usableManager,
   }
   if (peer.plan?.doubtful !== undefined) void warnOfIgnoredJoin(world)
-  void watchForDuplicates(world)
+  const probed = new Promise<void>((resolve) => void watchForDuplicates(world, resolve).then(resolve))
+  // This directory was probably copied into an image. One passed readiness check would let the deploy continue.
+  if (peer.plan?.doubtful !== undefined && peer.known().standalone === true) await probed
 }
 
 export function startSeedKeeper(peer: PeerState): void {
