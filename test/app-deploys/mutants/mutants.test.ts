@@ -8,10 +8,11 @@ import { type Mutation, mutantArguments } from '../../support/mutant.js'
 
 const simulation = [fileURLToPath(new URL('../main.js', import.meta.url)), '--bail']
 const peers = [fileURLToPath(new URL('../../virtual/app-deploys.test.js', import.meta.url))]
+const paxos = [fileURLToPath(new URL('../../peer/founding/paxos.test.js', import.meta.url))]
 const members = 'control/manager/members'
 
-/** `test` names a test of real peers. Without it, the simulation must fail. */
-const mutants: Record<string, Mutation & { readonly fails: RegExp; readonly test?: string }> = {
+/** `test` selects a test in `program`. Without them, the simulation must fail. */
+const mutants: Record<string, Mutation & { readonly fails: RegExp; readonly program?: string[]; readonly test?: string }> = {
   'a manager keeps its vote while jobs drain': {
     file: `${members}/own-vote`,
     returns: ['announcesStop', 'false'],
@@ -40,11 +41,14 @@ const mutants: Record<string, Mutation & { readonly fails: RegExp; readonly test
   'repeated ballot steps are saved again': {
     file: 'peer/founding/paxos',
     returns: ['isSaved', 'false'],
-    fails: /bootstrap stalled/,
+    program: paxos,
+    test: 'repeated ballot step',
+    fails: /not ok.*is not saved again/,
   },
   'a development directory is accepted': {
     file: 'peer/joining/verify-cluster',
     returns: ['refuseStandalone', 'undefined'],
+    program: peers,
     test: 'development directory',
     fails: /not ok.*development directory/,
   },
@@ -57,10 +61,10 @@ const mutants: Record<string, Mutation & { readonly fails: RegExp; readonly test
 }
 
 t.setTimeout(890_000)
-for (const [name, { fails, test, ...mutation }] of Object.entries(mutants))
+for (const [name, { fails, program = simulation, test, ...mutation }] of Object.entries(mutants))
   t.test(`a test fails if ${name}`, { timeout: 300_000 }, async (t) => {
     const env = { PATH: process.env.PATH, TMPDIR: t.testdir(), TAP_TIMEOUT: '300', TAP_GREP: `/${test}/` }
-    const run = spawn(process.execPath, [...mutantArguments(mutation), ...(test === undefined ? simulation : peers)], { env })
+    const run = spawn(process.execPath, [...mutantArguments(mutation), ...program], { env })
     const [output, errors] = await Promise.all([text(run.stdout), text(run.stderr), once(run, 'close')])
     t.match(output + errors, fails)
   })

@@ -83,3 +83,14 @@ t.test('founders whose answers are slower than a first ballot still found a clus
   }
   t.same(proposer.outcome, { type: 'decided', value: 'cluster' })
 })
+
+t.test('a repeated ballot step gets the same response, and is saved only once', async (t) => {
+  const core = new FoundingCore<string>({ id: 'a', name: 'a', address: 'a:1' }, 3, seededRandom(1), undefined)
+  for (const round of [1, 2])
+    for (const type of ['prepare', 'accept'] as const) {
+      const question = { type, ballot: { round, id: 'b' }, value: 'cluster' }
+      const { answer, memory } = core.asked(question)
+      t.strictSame(memory?.promised, question.ballot, `${type} ${round} is saved`)
+      t.strictSame(core.asked(question), { answer }, `${type} ${round} is not saved again`)
+    }
+})
