@@ -56,7 +56,7 @@ async function holdLock() {
 }
 
 async function repeat(act) {
-  for (; !isStopping && !isOver(); await sleep(300)) await act().catch((error) => isStopping || note('error', error.code))
+  for (; !isStopping && !isOver(); await sleep(1000)) await act().catch((error) => isStopping || note('error', error.code))
 }
 
 process.send?.(peer.id)
