@@ -134,6 +134,7 @@ skein service rollback web
 skein service rm web
 skein stack deploy --compose-file compose.yaml shop
 skein stack history shop
+skein stack follow shop --release 12
 skein stack rollback shop --to 3
 skein stack config --compose-file compose.yaml
 skein stack plan shop --exit-code
