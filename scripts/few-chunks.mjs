@@ -18,6 +18,8 @@ const deciding = [
   'lib/runtime/drivers/kubernetes/index.ts',
   'lib/raft/index.ts',
   'lib/raft/core/index.ts',
+  'lib/lab/sim/index.ts',
+  'lib/frontends/adapters/socket-io/index.ts',
 ]
 /** Programs export nothing, so they are bundled as they are. */
 const programs = [
