@@ -96,3 +96,44 @@ t.test('a rename replaces an unfinished successor whose health check uses the po
     }
   }),
 )
+
+t.test('a service that crashes soon after its start never gets the path of an unchanged service', (t) =>
+  onSite(1, async (site) => {
+    const { stacks } = site.admin
+    const routes = [{ host: 'shop.test', path: '/api', port: 80 }]
+    const split = (tag: string) =>
+      stackOf({ web: routed(), api: routed({ image: `registry.test/api:${tag}`, 'x-skein-routes': routes }) })
+    const isPending = () => site.leader?.peer?.manager.store.view().serviceByName('shop_api')?.served?.waiting !== undefined
+    await stacks.deploy(stackOf({ web: routed() }))
+    await t.rejects(stacks.deploy(split('bad')))
+    await site.sleep(10_000)
+    t.ok(isPending())
+    await stacks.deploy(split('v1'))
+    t.notOk(isPending(), 'the path has moved when the deploy ends')
+  }),
+)
+
+t.test('a service stops before the service that it now depends on gets its volume', (t) =>
+  onSite(1, async (site) => {
+    const { stacks } = site.admin
+    const volumes = ['data:/data']
+    const fileOf = (services: object) => ({ name: 'shop', text: JSON.stringify({ services, volumes: { data: {} } }) })
+    const split = (tag: string) =>
+      fileOf({
+        web: routed({ image: 'registry.test/web:v2', depends_on: ['db'] }),
+        db: routed({ image: `registry.test/db:${tag}`, volumes, 'x-skein-routes': undefined }),
+      })
+    const seen = new Set<string>()
+    site.judge.look = () => void seen.add(site.running().join())
+    await stacks.deploy(fileOf({ web: routed({ volumes }) }))
+    await t.rejects(stacks.deploy(split('bad')))
+    await site.until(() => site.running().join() === 'shop_web:v1')
+    await stacks.deploy(split('v1'))
+    t.strictSame(site.running(), ['shop_db:v1', 'shop_web:v2'])
+    t.ok(seen.has('shop_db:v1'))
+    t.strictSame(
+      [...seen].filter((running) => /db.*web:v1/.test(running)),
+      [],
+    )
+  }),
+)

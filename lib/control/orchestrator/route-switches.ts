@@ -2,10 +2,12 @@
 import { isFailing } from '../../model/spec/health.js'
 import type { Service } from '../../model/spec/service.js'
 import { haveSameProgram } from '../../model/spec/spec-change.js'
+import { stackLabel } from '../../model/stacks/stack-label.js'
 import { openCanaryOf } from '../../model/tasks/canary.js'
 import { isProven } from '../../model/tasks/rollout.js'
+import { inNamespace } from '../../model/tenants/namespace.js'
 import { portWaitOf } from '../../protocol/store/nouns/service/port-wait.js'
-import { pendingSwitches } from '../../protocol/store/nouns/service/served-addresses.js'
+import { type PendingSwitch, pendingSwitches } from '../../protocol/store/nouns/service/served-addresses.js'
 import type { View } from '../../protocol/store/view.js'
 import type { PlanStep } from './plan.js'
 
@@ -13,14 +15,22 @@ export function* planRouteSwitches(view: View): Generator<PlanStep, void> {
   for (const { id } of [...view.services()].filter(({ served }) => served?.waiting !== undefined)) {
     const service = view.service(id)
     if (service === undefined || !isReadyToServe(view, service)) continue
-    // The owner cannot take back an address that it no longer declares, so the successor must be past its automatic rollback.
-    const isDue = (address: string): boolean =>
-      isProven(service) || !service.served?.waiting?.some((each) => each.address === address && each.from === address)
-    const addresses = pendingSwitches(view, service).flatMap(({ address, isContested }) =>
-      isContested || !isDue(address) ? [] : address,
-    )
+    const addresses = pendingSwitches(view, service)
+      .filter((pending) => !pending.isContested && (isProven(service) || !needsProof(view, service, pending)))
+      .map(({ address }) => address)
     if (addresses.length > 0) yield { ops: [{ op: 'routes.switch', id, addresses }], wakeAtMs: undefined }
   }
+}
+
+/** True if the successor must pass its monitor period before it gets the address. */
+function needsProof(view: View, service: Service, { address, owner }: PendingSwitch): boolean {
+  // The owner cannot take back an address that it no longer declares.
+  if (service.served?.waiting?.some((each) => each.address === address && each.from === address)) return true
+  // Only a release waits for a split path. Any other caller expects the path to have moved once the tasks are ready.
+  const stack = service.spec.labels?.[stackLabel]
+  if (stack === undefined || owner.namespace !== service.namespace) return false
+  const { run } = view.releasesOf({ stack, ...inNamespace(service.namespace) }).findLast((each) => each.run) ?? {}
+  return [service, owner].every(({ spec }) => run?.intent.services.some(({ name }) => name === spec.name))
 }
 
 /** A healthy task accepts connections, and no task of an earlier version, which does not know the route, gets requests. */

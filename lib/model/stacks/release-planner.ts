@@ -33,6 +33,8 @@ interface Roles {
   readonly lenders: readonly string[]
   /** Pruned. */
   readonly blockers: readonly string[]
+  /** Their wider routes serve a path that the deploy waits to give to another service. */
+  readonly split: readonly string[]
   readonly movesGuard: boolean
 }
 
@@ -53,6 +55,10 @@ export class ReleasePlanner {
   readonly pruned: readonly string[]
   /** The services that may wait for an address. An unchanged service does so after an unfinished release. */
   readonly #takers: readonly string[]
+  /** The changed services that hold an address which another service wants. */
+  readonly #givers: readonly string[]
+  /** The pruned services that do. */
+  readonly #blockers: readonly string[]
   readonly #claims = new Map<object, Claims>()
 
   constructor(intent: ReleaseIntent) {
@@ -65,6 +71,11 @@ export class ReleasePlanner {
     this.#takers = intent.services.flatMap(({ name, action }) =>
       action === 'write' || (intent.sharesAddresses && (action === 'keep' || action === 'retry')) ? name : [],
     )
+    // The next version may lack the path that is split off. But the new service may need that version's pre-deploy command.
+    this.#givers = [...this.specs].flatMap(([name, { preDeploy }]) =>
+      this.#isInTheWay(name) || (this.#isSplit(name) && !preDeploy) ? name : [],
+    )
+    this.#blockers = this.pruned.filter((name) => this.#isInTheWay(name))
     this.takeovers = intent.services.flatMap((service) => this.#takeoverOf(service) ?? [])
   }
 
@@ -87,17 +98,17 @@ export class ReleasePlanner {
   steps(): readonly Step[] {
     const { isDetached, sharesAddresses } = this.intent
     const roles = this.#roles()
-    const { early, late, lenders, blockers, movesGuard } = roles
-    const vacating = this.#vacateVolumes([...early, ...late, ...lenders, ...blockers])
+    const { late, lenders, blockers, split, movesGuard } = roles
+    const vacating = this.#vacateVolumes()
     const writes = this.intent.services.flatMap(({ name, action }): readonly Action[] => {
       if (action === 'retry') return [{ type: 'retry', name }]
       const isDue = action === 'write' && !late.includes(name) && !vacating.some((each) => 'name' in each && each.name === name)
-      return isDue ? this.#write(name) : []
+      return isDue ? [...this.#awaitDependencies(name), ...this.#write(name)] : []
     })
     const { applying, switching, removed } = sharesAddresses
       ? this.#withServedAddresses(roles, writes)
       : this.#withInterimSpecs(roles, writes)
-    const old = [...new Set([...this.pruned, ...late, ...lenders, ...this.takeovers.map(({ name }) => name)])]
+    const old = [...new Set([...this.pruned, ...late, ...lenders, ...split, ...this.takeovers.map(({ name }) => name)])]
     const pruning = this.#remove([...new Set([...blockers, ...this.pruned])].filter((name) => !removed.includes(name)))
     const provesAgain = pruning.length > 0 && switching.some(({ type }) => type === 'write')
     return [
@@ -168,13 +179,13 @@ export class ReleasePlanner {
    * The store keeps each address with its owner until a `serve` step. A lender goes on declaring its protected route, because the
    * route would otherwise move as soon as its successor works, even if the release then fails.
    */
-  #withServedAddresses({ late, lenders, blockers }: Roles, writes: readonly Action[]): Handover {
+  #withServedAddresses({ early, late, lenders, blockers, split }: Roles, writes: readonly Action[]): Handover {
     const serve = (name: string, owners: readonly string[]): readonly Action[] =>
       owners.some((owner) => owner !== name && (contest(this.held(owner), this.wanted(name)) || this.#splits(owner, name)))
         ? [{ type: 'serve', name }]
         : []
-    const stopped = blockers.filter((name) => this.#isStopped(name))
-    const running = [...late, ...lenders, ...blockers.filter((name) => !stopped.includes(name))]
+    const stopped = [...blockers, ...early].filter((name) => this.#isStopped(name))
+    const running = [...late, ...lenders, ...blockers, ...split].filter((name) => !stopped.includes(name))
     // A stopped owner serves nobody, so its successor need not prove itself first.
     const serveEarly = (name: string) => (serve(name, running).length > 0 ? [] : serve(name, stopped))
     return {
@@ -253,10 +264,7 @@ export class ReleasePlanner {
   }
 
   #roles(): Roles {
-    // The next version may lack the path that is split off. But the new service may need that version's pre-deploy command.
-    const isSplit = (name: string): boolean =>
-      this.intent.sharesAddresses && !this.specs.get(name)?.preDeploy && this.#takers.some((taker) => this.#splits(name, taker))
-    const givers = [...this.specs.keys()].filter((name) => this.#isInTheWay(name) || isSplit(name))
+    const givers = this.#givers
     const guarding = givers.filter((name) => {
       const [found, spec] = [this.found.get(name), this.specs.get(name)]
       return found && spec && givesGuard(found.spec, spec, this.wantedBesides(name))
@@ -265,16 +273,21 @@ export class ReleasePlanner {
     const needed = new Set(
       this.intent.services.flatMap(({ action, found, spec = found?.spec }) => (action === 'prune' ? [] : dependenciesOf(spec))),
     )
-    const late = waits ? givers.filter((name) => !needed.has(name)) : []
+    const late = waits ? givers.filter((name) => !needed.has(name) && !this.#isStopped(name)) : []
     const lenders = guarding.filter((name) => !late.includes(name))
     const early = givers.filter((name) => !late.includes(name) && !lenders.includes(name))
     return {
       early,
       late,
       lenders,
-      blockers: this.pruned.filter((name) => this.#isInTheWay(name)),
+      blockers: this.#blockers,
+      split: waits ? [...this.found.keys()].filter((name) => this.#isSplit(name)) : [],
       movesGuard: guarding.length > 0,
     }
+  }
+
+  #isSplit(name: string): boolean {
+    return this.intent.sharesAddresses && this.#takers.some((taker) => this.#splits(name, taker))
   }
 
   #isInTheWay(name: string): boolean {
@@ -291,7 +304,12 @@ export class ReleasePlanner {
     return this.#isStopped(name) && this.found.get(name)?.spec.mode === 'global'
   }
 
-  #takeoverOf({ name, action, found }: IntendedService): Takeover | undefined {
+  #takeoverOf({ name, action, spec, found }: IntendedService): Takeover | undefined {
+    if (spec && found) {
+      const { successors, isEntangled } = this.#volumeMoveOf(spec)
+      const mustStop = isEntangled && this.intent.sharesAddresses && stopsForUpdates(found) && !spec.preDeploy
+      return mustStop ? { name, successors, untried: [], undo: found.spec } : undefined
+    }
     const inherited = this.intent.inherited.find((each) => each.name === name)
     if (found === undefined || (action !== 'prune' && inherited === undefined)) return undefined
     const successors = [...new Set([...(inherited?.successors ?? []), ...this.#successorsOf(name, this.held(name))])]
@@ -321,20 +339,33 @@ export class ReleasePlanner {
     return inPhase('stopping', actions, name)
   }
 
-  /** A service that stays, and passes a volume to another service, is updated first. That is impossible if it needs other changes. */
-  #vacateVolumes(givers: readonly string[]): readonly Action[] {
+  /** The volumes that a changed service passes on. It is entangled if its update needs other changes, and so cannot go first. */
+  #volumeMoveOf(spec: ServiceSpec) {
+    const [{ name }, held, wanted] = [spec, this.held(spec.name), this.wanted(spec.name)]
+    const volumes = held.volumes.filter((volume) => !wanted.volumes.includes(volume))
+    const successors = volumes.length === 0 ? [] : this.#successorsOf(name, { ...noClaims, volumes })
+    const needsOthers = (): boolean =>
+      dependenciesOf(spec).some((each) => this.specs.has(each)) ||
+      wanted.volumes.some((volume) => !held.volumes.includes(volume)) ||
+      [...this.#givers, ...this.#blockers].some((giver) => giver === name || contest(this.held(giver), wanted))
+    return { volumes, successors, isEntangled: successors.length > 0 && needsOthers() }
+  }
+
+  /** A service that stays, and passes a volume to another service, is updated first. */
+  #vacateVolumes(): readonly Action[] {
     return [...this.specs].flatMap(([name, spec]): readonly Action[] => {
-      const volumes = this.held(name).volumes.filter((volume) => !this.wanted(name).volumes.includes(volume))
-      const successors = volumes.length === 0 ? [] : this.#successorsOf(name, { ...noClaims, volumes })
-      if (successors.length === 0) return []
-      const isEntangled =
-        dependenciesOf(spec).some((each) => this.specs.has(each)) ||
-        this.wanted(name).volumes.some((volume) => !this.held(name).volumes.includes(volume)) ||
-        givers.some((giver) => giver === name || contest(this.held(giver), this.wanted(name)))
+      const { volumes, successors, isEntangled } = this.#volumeMoveOf(spec)
+      if (successors.length === 0 || this.#isStopped(name)) return []
       if (!isEntangled) return [...this.#write(name), { type: 'wait', until: 'converged', names: [name] }]
       const text = `${successors.join(', ')} may start while ${name} still writes to ${volumes.join(', ')}; to avoid that, remove the mount in a deploy of its own`
       return [{ type: 'warning', about: 'volume', text }]
     })
+  }
+
+  /** While an update waits for dependencies, empty slots get the old version. That would mount the volume again. */
+  #awaitDependencies(name: string): readonly Action[] {
+    const names = this.#isStopped(name) ? dependenciesOf(this.specs.get(name)).filter((each) => this.specs.has(each)) : []
+    return names.length === 0 ? [] : [{ type: 'wait', until: 'converged', names }]
   }
 
   #write(name: string): readonly Action[] {
@@ -372,9 +403,10 @@ export class ReleasePlanner {
         .slice(0, at + 1)
         .filter((step) => step.type === 'write')
         .find((step) => step.name === each)
+    const staysStopped = (why: string) => noteIf(!written.has(name), `${name} stays stopped, because ${why}`)
     const verdictOn = (each: string) => verdicts.find((verdict) => verdict.name === each)
     if (successors.some((each) => verdictOn(each) && !verdictOn(each)?.error && !writeOf(each)?.awaits))
-      return [note(`${name} stays stopped, because ${successors.join(', ')} has taken its place`)]
+      return staysStopped(`${successors.join(', ')} has taken its place`)
     // Two writers would corrupt a volume, and only a rollback takes it from a service that has existed before.
     const holder = successors
       .filter((each) => this.found.has(each) && !untried.includes(each))
@@ -384,9 +416,7 @@ export class ReleasePlanner {
           (written.has(each) && verdictOn(each)?.error?.code !== 'ERR_SKEIN_ROLLED_BACK'),
       )
     if (holder !== undefined)
-      return [
-        note(`${name} stays stopped, because ${holder} still has its port or its volume; to go back, deploy the earlier files`),
-      ]
+      return staysStopped(`${holder} still has its port or its volume; to go back, deploy the earlier files`)
     // The failed write counts too, because it may succeed after its deadline.
     const created = successors.filter((each) => untried.includes(each) || (!this.found.has(each) && writeOf(each)))
     return [
@@ -414,6 +444,11 @@ export function removalWaves<Each extends { readonly spec: ServiceSpec }>(
     left = left.filter((service) => !wave.includes(service))
   }
   return waves
+}
+
+/** Other services already run several writers at once, and stopping them would cause downtime that their updates avoid. */
+function stopsForUpdates({ spec: { mode, update }, replicas }: FoundService): boolean {
+  return mode !== 'global' && replicas <= 1 && update?.order !== 'start-first' && update?.canary === undefined
 }
 
 function addressesIn({ routes, published }: Claims): readonly string[] {
