@@ -72,4 +72,6 @@ async function rename(world: World, disturbance: Disturbance, meanwhile: Meanwhi
   // A fault may delay the submission or the disturbance, but must not leave half a stack.
   const isRight = hadFault ? isRenamed || isKept : isSubmitted && (isStopped ? isKept : isRenamed)
   if (!isRight) world.judge.finds({ promise: 'settling', text: `a rename is ${await outcome()}, and leaves ${left}` })
+  // The list of problems names the pending switch until the tenant deploys again.
+  if (!isRenamed) await operator.insist(() => stacks.deploy(filesOf(team, 2), { prune: true }))
 }
