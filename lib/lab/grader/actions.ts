@@ -26,6 +26,8 @@ export interface Message {
   readonly isAccepting: boolean
   /** The caller's callback, and the life that it belongs to. */
   readonly caller: { readonly life: object; readonly onReply: (reply: unknown) => void } | undefined
+  /** The grader has built it from two requests. Its reply is lost, because the leader would take it for the original's. */
+  readonly isShortened?: true
   deliveries: number
 }
 
@@ -33,17 +35,19 @@ export interface Message {
 export type CrashPoint = 'call' | 'reply' | 'store' | 'apply'
 
 /** Each server has a clock of its own. Raft's safety must not depend on how the clocks relate. */
-export type Step = (
-  | { readonly kind: 'deliver'; readonly message: MessageName }
-  /** `wake` runs the server's clock until it sends a request. `wait` only moves the clock to `atMs`. */
-  | { readonly kind: 'wake' | 'wait' | 'submit' | 'snapshot' | 'restart'; readonly server: number }
-) & {
-  /** The server's clock runs to this time first. */
-  readonly atMs?: number
-  readonly crash?: CrashPoint
-  /** If the step has no effect, a replay can leave it out, because the `atMs` of a later step runs the same timers. */
-  readonly isSkippable?: boolean
-}
+export type Step =
+  /** With `entriesOf`, the request carries the entries of that earlier request. */
+  (
+    | { readonly kind: 'deliver'; readonly message: MessageName; readonly entriesOf?: MessageName }
+    /** `wake` runs the server's clock until it sends a request. `wait` only moves the clock to `atMs`. */
+    | { readonly kind: 'wake' | 'wait' | 'submit' | 'snapshot' | 'restart'; readonly server: number }
+  ) & {
+    /** The server's clock runs to this time first. */
+    readonly atMs?: number
+    readonly crash?: CrashPoint
+    /** If the step has no effect, a replay can leave it out, because the `atMs` of a later step runs the same timers. */
+    readonly isSkippable?: boolean
+  }
 
 /** Tests of liveness. Each is carried out as many steps. */
 export type Trial =

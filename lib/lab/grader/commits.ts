@@ -1,7 +1,7 @@
 import type { Findings } from './findings.js'
 import type { Judge } from './judge.js'
 import type { Leadership } from './leaders.js'
-import { commandOf, numberOf, type Rpc, snapshotOf } from './rpc.js'
+import { commandOf, isFromLeader, numberOf, type Rpc, snapshotOf } from './rpc.js'
 import { show } from './show.js'
 
 /** The servers' state machines. Judges what they are given, and what leaders declare committed. */
@@ -16,6 +16,8 @@ export class Commits {
   readonly #leastCommitted = new Map<number, number>()
   /** For each server and snapshot, the request that has brought it, if only deposed leaders have. */
   readonly #staleOffers = new Map<`${number} ${number}`, Rpc | undefined>()
+  /** The requests that each server has received and not refused. */
+  readonly #taken = new Map<number, Set<Rpc>>()
 
   constructor(judge: Judge, findings: Findings) {
     this.#judge = judge
@@ -33,12 +35,17 @@ export class Commits {
 
   /** A request arrives at a server whose term is at least `term`. */
   arrived(id: number, rpc: Rpc, term: number): void {
+    if (isFromLeader(rpc)) this.#taken.set(id, (this.#taken.get(id) ?? new Set<Rpc>()).add(rpc))
     const least = this.#leastCommitted.get(id) ?? 0
     // Step 5 of appendEntries, taken by its letter, lowers commitIndex to the end of a short request. A snapshot may do the same.
     if (rpc.leaderCommit > least || rpc.kind === 'installSnapshot') this.#leastCommitted.set(id, Math.min(least, rpc.lastIndex))
     if (rpc.kind !== 'installSnapshot') return
     if (rpc.term >= term) this.mayRestore(id, rpc.index)
     else if (!this.#staleOffers.has(`${id} ${rpc.index}`)) this.#staleOffers.set(`${id} ${rpc.index}`, rpc)
+  }
+
+  refused(id: number, rpc: Rpc): void {
+    this.#taken.get(id)?.delete(rpc)
   }
 
   mayRestore(id: number, index: number): void {
@@ -51,7 +58,7 @@ export class Commits {
     const mayBeCapped = leaderCommit >= lastIndex || leaderCommit <= (this.#judge.leaders.of(term)?.acknowledged.get(to) ?? 0)
     if (leaderCommit < least && !mayBeCapped && term === this.#judge.of(id).leaderTerm) {
       const words = `S${id} sends the leaderCommit ${leaderCommit}, although it has applied index ${least}`
-      this.#findings.brokeRule('commit-index', `${words}. Take leaderCommit only if it is above commitIndex`)
+      this.#findings.brokeRule('commit-index', words, 'Take leaderCommit only if it is above commitIndex')
     }
     this.#declared(id, term, leaderCommit)
   }
@@ -72,18 +79,18 @@ export class Commits {
     const { leaderTerm, restarts } = this.#judge.of(id)
     const last = this.lastApplied(id)
     const number = numberOf(command)
-    const fail = (words: string): never =>
-      this.#findings.end('state-machine-safety', `S${id} applies ${show(command)} at index ${index}, ${words}`)
+    const fail = (words: string, advice?: string): never =>
+      this.#findings.end('state-machine-safety', `S${id} applies ${show(command)} at index ${index}, ${words}`, advice)
     if (index <= last) fail(last === 0 ? 'but the first index is 1' : `but its state machine is already at index ${last}`)
     this.#declared(id, leaderTerm, index)
     for (let skipped = last + 1; skipped < index; skipped++) {
-      const advice = restarts > 0 && last === 0 ? '. A restart empties the state machine' : ''
-      if (leaders.commandAt(leaderTerm, skipped)) fail(`but has not applied index ${skipped}${advice}`)
+      const advice = restarts > 0 && last === 0 ? 'A restart empties the state machine' : undefined
+      if (leaders.commandAt(leaderTerm, skipped)) fail(`but has not applied index ${skipped}`, advice)
     }
     const first = this.#applied.get(index) ?? { number, by: id }
-    if (first.number !== number) fail(`where S${first.by} has applied ${nameOf(first.number)}`)
+    if (first.number !== number) fail(`where S${first.by} has applied ${nameOf(first.number)}`, this.#unverified(id, index))
     const sent = leaders.commandAt(leaderTerm, index) ?? number
-    if (sent !== number) fail(`where the log of the leader has ${nameOf(sent)}`)
+    if (sent !== number) fail(`where the log of the leader has ${nameOf(sent)}`, this.#unverified(id, index))
     this.#applied.set(index, first)
     this.#lastApplied.set(id, index)
     if (leaders.of(leaderTerm)?.id !== id) this.#leastCommitted.set(id, index)
@@ -102,9 +109,17 @@ export class Commits {
     const stale = this.#staleOffers.get(`${id} ${index}`)
     if (stale !== undefined) {
       const words = `S${id} installs the snapshot of a leader of term ${stale.term}, although it has been in a later term`
-      this.#findings.brokeRule('current-term', `${words}. Reply at once if the term is older than currentTerm`)
+      this.#findings.brokeRule('current-term', words, 'Reply at once if the term is older than currentTerm')
     }
     this.#lastApplied.set(id, index)
+  }
+
+  /** The advice for a follower that has applied `index` because of leaderCommit, although no request has reached that far. */
+  #unverified(id: number, index: number): string | undefined {
+    const requests = [...(this.#taken.get(id) ?? [])].filter(({ term }) => term === this.#judge.of(id).leaderTerm)
+    const verified = Math.max(...requests.map(({ lastIndex }) => lastIndex))
+    if (index <= verified || !requests.some(({ leaderCommit }) => leaderCommit >= index)) return undefined
+    return `Its leader's requests have verified its log only up to index ${verified}. Commit no further than prevLogIndex + entries.length of a request that you accept`
   }
 
   #checkRule(id: number, own: Leadership | undefined, index: number): void {
@@ -112,7 +127,9 @@ export class Commits {
     // The server may have learned of the commit under an earlier leader, and show it only now.
     if (!judge.leaders.all().some((leadership) => this.#mayCommit(leadership, index))) {
       const words = own === undefined ? `S${id} applies index ${index}, which no leader has committed` : this.#explain(own, index)
-      this.#findings.brokeRule('commit-rule', words)
+      const stale = own !== undefined && holders(own, index) < judge.majority ? own.staleReply : undefined
+      const advice = `It has received a reply to a request of term ${stale?.term}. Ignore replies to requests of earlier terms`
+      this.#findings.brokeRule('commit-rule', words, stale !== undefined && stale.lastIndex >= index ? advice : undefined)
       return
     }
     judge.committed = index
@@ -129,7 +146,7 @@ export class Commits {
   }
 
   #explain(leadership: Leadership, index: number): string {
-    const { id, term, acknowledged, staleReplyTerm } = leadership
+    const { id, term, acknowledged } = leadership
     const { leaders, majority, conducts } = this.#judge
     const commits = `S${id} commits index ${index} in term ${term}`
     const count = holders(leadership, index)
@@ -140,11 +157,7 @@ export class Commits {
     const others = conducts
       .filter((other) => other.id !== id)
       .map((other) => `S${other.id} ${acknowledged.get(other.id) ? `up to index ${acknowledged.get(other.id)}` : 'nothing'}`)
-    const advice =
-      staleReplyTerm === undefined
-        ? 'Take matchIndex from the request that the reply answers: prevLogIndex + entries.length'
-        : `It has received a reply to a request of term ${staleReplyTerm}. Ignore replies to requests of earlier terms`
-    return `${commits} without a majority. Acknowledged in this term: ${others.join(', ')}. ${advice}`
+    return `${commits} without a majority. Acknowledged in this term: ${others.join(', ')}`
   }
 }
 

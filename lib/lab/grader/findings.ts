@@ -11,18 +11,27 @@ export class Findings {
   mistake: Finding | undefined
   ending: Finding | undefined
   readonly #endsAtMistake: boolean
+  readonly #knownCause: string | undefined
 
-  constructor(endsAt: 'mistake' | 'damage') {
+  /** @param knownCause Replaces all advice, which is only inferred from messages. */
+  constructor(endsAt: 'mistake' | 'damage', knownCause?: string) {
     this.#endsAtMistake = endsAt === 'mistake'
+    this.#knownCause = knownCause
   }
 
-  brokeRule(property: Property, message: string): void {
-    if (this.#endsAtMistake) this.end(property, message)
-    this.mistake ??= { property, message }
+  /** @param advice Give it only if the run points at one cause. Advice for another mistake is worse than none. */
+  brokeRule(property: Property, words: string, advice?: string): void {
+    if (this.#endsAtMistake) this.end(property, words, advice)
+    this.mistake ??= { property, message: this.#advised(words, advice) }
   }
 
-  end(property: Property, message: string): never {
-    this.ending ??= { property, message }
+  end(property: Property, words: string, advice?: string): never {
+    // After a broken rule, the damage needs no cause of its own.
+    this.ending ??= { property, message: this.mistake === undefined ? this.#advised(words, advice) : words }
     throw runEnded
+  }
+
+  #advised(words: string, advice: string | undefined): string {
+    return [words, this.#knownCause ?? advice].filter(Boolean).join('. ')
   }
 }

@@ -1,3 +1,4 @@
+import { Ballots } from './ballots.js'
 import type { Findings } from './findings.js'
 import { Leaders, type Leadership, showTip, type Tip } from './leaders.js'
 import { commandOf, type Entry, type Fields, isFromLeader, numberOf, type Rpc } from './rpc.js'
@@ -16,6 +17,7 @@ export interface Conduct {
   /** Its last candidacy and its last leadership since its start; 0 for none. */
   candidateTerm: number
   ledTerm: number
+  ballots: Ballots
   /** The term of the latest leader whose requests it has received or sent. */
   leaderTerm: number
   /** It must hold the log of that leader up to this index. */
@@ -38,7 +40,8 @@ const trailingEntriesMax = 20
 const lossAdvice = {
   append: 'Delete entries only where they conflict with new ones: a request may be late, or a copy',
   snapshot: 'Ignore a snapshot that the server already covers, and keep the entries that follow a snapshot',
-  restart: 'It has restarted since. Store the log before you reply or commit, and load it at the start',
+  restart:
+    'It has restarted since. Store the log before you reply or commit, keep it in every later store, and load it at the start',
 } as const
 
 /** Judges votes, terms and logs by the requests and replies alone. `Commits` judges what is committed and applied. */
@@ -63,6 +66,7 @@ export class Judge {
       candidacies: new Map(),
       candidateTerm: 0,
       ledTerm: 0,
+      ballots: new Ballots(0),
       leaderTerm: 0,
       promisedIndex: 0,
       since: 'append',
@@ -114,7 +118,7 @@ export class Judge {
     const server = this.of(id)
     if (term < arrival.term) {
       const words = `S${id} replies to ${rpc.kind} with term ${term}, although it has been in term ${arrival.term}`
-      this.#findings.brokeRule('current-term', `${words}. ${termAdvice(server)}`)
+      this.#findings.brokeRule('current-term', words, termAdvice(server))
     }
     server.term = Math.max(server.term, term)
     if (term !== rpc.term) return
@@ -124,7 +128,7 @@ export class Judge {
     // Once the term has a leader, the voter's log may have grown. A server that has just started may wait for a leader (§6).
     if (rpc.kind === 'requestVote' && vote?.candidate === from && vote.restarts === server.restarts && server.leaderTerm < term) {
       const words = `S${id} refuses S${from} in term ${term}, after it has voted for S${from}`
-      this.#findings.brokeRule('repeated-vote', `${words}. The first reply can be lost, so accept a votedFor that is candidateId`)
+      this.#findings.brokeRule('repeated-vote', words, 'The first reply can be lost, so accept a votedFor that is candidateId')
     }
   }
 
@@ -132,7 +136,7 @@ export class Judge {
     const server = this.of(id)
     if (rpc.term < arrival.term) {
       const words = `S${id} accepts ${rpc.kind} of term ${rpc.term}, although it has been in term ${arrival.term}`
-      this.#findings.brokeRule('current-term', `${words}. ${termAdvice(server)}`)
+      this.#findings.brokeRule('current-term', words, termAdvice(server))
     }
     server.term = Math.max(server.term, rpc.term)
     server.promisedTerm = Math.max(server.promisedTerm, rpc.term)
@@ -168,15 +172,16 @@ export class Judge {
       this.#findings.end('log-matching', `${words}, but no earlier leader has created such an entry. The first index is 1`)
     }
     server.candidateTerm = term
+    server.ballots = new Ballots(term)
     server.candidacies.set(term, tip)
   }
 
   #checkTermKept(server: Conduct, { term }: Rpc): void {
     const { id } = server
     if (term <= server.promisedTerm) {
-      const advice = server.restarts > 0 ? 'It has restarted: store currentTerm, and load it' : 'Increment currentTerm first'
+      const advice = server.restarts > 0 ? termAdvice(server) : 'Increment currentTerm first'
       const words = `S${id} starts an election for term ${term}, although it has been in term ${server.promisedTerm}`
-      this.#findings.brokeRule('current-term', `${words}. ${advice}`)
+      this.#findings.brokeRule('current-term', words, advice)
     }
   }
 
@@ -186,7 +191,11 @@ export class Judge {
     const promised = this.#promisedTip(server)
     if (index < promised.index || this.leaders.termAt(logTerm, promised.index) !== promised.term) {
       const words = `S${id} has vouched for a log that ${showTip(promised)}, but its requestVote says that its log ${showTip(tip)}`
-      this.#findings.brokeRule('acknowledged-entries', `${words}. ${lossAdvice[server.since]}`)
+      this.#findings.brokeRule(
+        'acknowledged-entries',
+        words,
+        index < promised.index || server.since === 'restart' ? logAdvice(server, lossAdvice.append) : undefined,
+      )
     }
   }
 
@@ -195,7 +204,7 @@ export class Judge {
     // A follower may refuse a request that begins among committed entries.
     if (index === 0 || index !== promised.index || index < this.committed) return
     const words = `S${id} has vouched for a log that ${showTip(promised)}, but refuses appendEntries that begins there`
-    this.#findings.brokeRule('acknowledged-entries', `${words}. ${lossAdvice.restart}`)
+    this.#findings.brokeRule('acknowledged-entries', words, lossAdvice.restart)
   }
 
   #votes(server: Conduct, candidate: number, { term, index, logTerm }: Rpc, own: Tip): void {
@@ -204,10 +213,10 @@ export class Judge {
     if (earlier !== undefined && earlier.candidate !== candidate) {
       const advice =
         earlier.restarts < server.restarts
-          ? 'It has restarted in between. Store votedFor before you reply or lead, and load it at the start'
-          : 'Clear votedFor only when the term rises'
+          ? 'It has restarted in between. Store votedFor before you reply or lead, keep it in every later store, and load it at the start'
+          : undefined
       const words = `S${server.id} votes for S${candidate} in term ${term}, after it has voted for S${earlier.candidate}`
-      this.#findings.brokeRule('one-vote', `${words}. ${advice}`)
+      this.#findings.brokeRule('one-vote', words, advice)
     }
     server.votes.set(term, { candidate, restarts: server.restarts })
     // A repeated vote promises nothing new, although the voter's log may have grown since.
@@ -215,8 +224,8 @@ export class Judge {
     if (logTerm > own.term || (logTerm === own.term && index >= own.index)) return
     const theirs = showTip({ index, term: logTerm })
     const words = `S${server.id} votes for S${candidate}, whose log ${theirs}, although it has vouched for a log that ${showTip(own)}`
-    const advice = server.since === 'append' ? 'Compare the last terms first, and then the lengths' : lossAdvice[server.since]
-    this.#findings.brokeRule('election-restriction', `${words}. ${advice}`)
+    const advice = logAdvice(server, 'Compare the last terms first, and then the lengths')
+    this.#findings.brokeRule('election-restriction', words, advice)
   }
 
   #leads(server: Conduct, term: number): void {
@@ -225,10 +234,7 @@ export class Judge {
     const voters = this.conducts.filter(({ votes }) => votes.get(term)?.candidate === id).map((voter) => `S${voter.id}`)
     if (voters.length < this.majority) {
       const words = `S${id} acts as the leader of term ${term} with the votes of ${voters.join(' and ') || 'no server'} only`
-      this.#findings.brokeRule(
-        'majority-vote',
-        `${words}. Ignore replies to requests of earlier terms, and count each voter once`,
-      )
+      this.#findings.brokeRule('majority-vote', words, server.ballots.advice(term, this.majority, server.ledTerm > 0))
     }
     const rival = this.leaders.of(term)
     if (rival !== undefined) this.#findings.end('election-safety', `S${rival.id} and S${id} both lead term ${term}`)
@@ -280,7 +286,7 @@ export class Judge {
     }
     if (entries.length > 0 && index < compacted - trailingEntriesMax) {
       const words = `S${id} sends the entry at index ${index + 1}, although it has a snapshot through index ${compacted}`
-      this.#findings.end('compaction', `${words}. Discard the entries that a snapshot covers, and send installSnapshot instead`)
+      this.#findings.end('compaction', words, 'Discard the entries that a snapshot covers, and send installSnapshot instead')
     }
   }
 
@@ -289,7 +295,14 @@ export class Judge {
   }
 }
 
+/** @param otherwise Fits unless a restart or a snapshot may be the cause. */
+function logAdvice({ since, compacted }: Conduct, otherwise: string): string | undefined {
+  if (since !== 'append') return lossAdvice[since]
+  return compacted === 0 ? otherwise : undefined
+}
+
 function termAdvice({ restarts }: Conduct): string {
-  const advice = 'Refuse an older term, and reply with currentTerm'
-  return restarts > 0 ? `${advice}. It has restarted: store currentTerm before you reply` : advice
+  return restarts > 0
+    ? 'It has restarted. Store currentTerm before you reply, keep it in every later store, and load it at the start'
+    : 'Refuse an older term, and reply with currentTerm'
 }

@@ -1,3 +1,5 @@
+import type { Rpc } from './rpc.js'
+
 /** The position of a log's last entry. */
 export interface Tip {
   readonly index: number
@@ -15,8 +17,8 @@ export interface Leadership {
   readonly commands: Map<number, number>
   /** The highest index that the leader has treated as committed. */
   committed: number
-  /** The term of an older request whose acknowledgement has reached this leader. */
-  staleReplyTerm?: number
+  /** A request of an earlier term whose acknowledgement has reached this leader. */
+  staleReply?: Rpc
 }
 
 /**

@@ -3,12 +3,14 @@ import type { Findings } from './findings.js'
 import { isFromLeader, type Rpc } from './rpc.js'
 import type { Activity } from './subject.js'
 
-/** How a lone server of the student's Raft behaves. */
+/** How the student's Raft behaves. */
 export interface Habits {
   /** About its longest election timeout. Every bound on simulated time is a multiple of it. */
   readonly timeoutMs: number
   /** The method of its pre-vote, if an election begins with one. */
   readonly preVoteMethod?: string
+  /** Its leader lowers leaderCommit to what a follower may commit, so its followers may rely on that. */
+  readonly capsLeaderCommit?: boolean
 }
 
 /** A message that a server has received, and the time on that server's clock. */
@@ -46,6 +48,8 @@ export class Reactions {
   #requestSeenMs = Number.NEGATIVE_INFINITY
   #candidateTerm = 0
   #votedTerm = 0
+  /** It has campaigned in its leader's term and refuses that leader, so the timer may not be the cause. */
+  #refusesWinner = false
   /** Its last request to each peer, if it has received nothing since. */
   readonly #awaited = new Map<number, { readonly rpc: Rpc; readonly atMs: number }>()
 
@@ -96,7 +100,7 @@ export class Reactions {
       const due = isAccepting && rpc.term > (newest?.term ?? 0) ? receipt : newest
       if (due !== undefined && term < due.term) {
         const words = `S${this.#id} replies to ${rpc.kind} with term ${term}, although it has received ${describe(due)}`
-        this.#findings.brokeRule('current-term', `${words}. ${followAdvice}. Reply with currentTerm`)
+        this.#findings.brokeRule('current-term', words, `${followAdvice}. Reply with currentTerm`)
       }
       if (term === rpc.term) this.#repliedInTerm(receipt, isAccepting)
     }
@@ -115,6 +119,7 @@ export class Reactions {
 
   #repliedInTerm(receipt: Receipt, isAccepting: boolean): void {
     this.#mustTake(receipt)
+    this.#refusesWinner = !isAccepting && receipt.term === this.#candidateTerm
     if (isFromLeader(receipt.message.rpc)) this.#reset = receipt
     // A repeated vote need not reset the timer again.
     else if (isAccepting && receipt.term > this.#votedTerm && receipt.message.deliveries === 1) {
@@ -133,7 +138,7 @@ export class Reactions {
     const newest = this.#newest
     if (newest === undefined || this.#clock.nowMs - newest.atMs <= graceMs) return
     const words = `S${this.#id} ${deed}, although it has received ${describe(newest)}`
-    this.#findings.brokeRule('current-term', `${words}. ${followAdvice}`)
+    this.#findings.brokeRule('current-term', words, followAdvice)
   }
 
   #checkTimer(rpc: Rpc): void {
@@ -146,7 +151,7 @@ export class Reactions {
     const words = `S${this.#id} starts an election ${elapsedMs} ms after ${event} S${message.from}`
     const advice =
       'Reset the election timer when you grant a vote, and at every request of the current leader, even one that you refuse'
-    this.#findings.brokeRule('timer-reset', `${words}. ${advice}`)
+    this.#findings.brokeRule('timer-reset', words, this.#refusesWinner ? undefined : advice)
   }
 }
 

@@ -1,5 +1,7 @@
 /** Reads the paper's fields from a student's requests. Other fields, and other methods, are carried but not judged. */
+
 import { show } from './show.js'
+import { similarField } from './spelling.js'
 
 export interface Entry {
   readonly term: number
@@ -50,7 +52,10 @@ export function readRequest(
   if (!isKnown || args.preVote === true || args.done === false) return { rpc: other, entries: [] }
   const whole = (name: string): number => {
     const value = args[name]
-    return isIndex(value) ? value : refuse(`sends ${method} with ${name}: ${show(value)}. Expected a whole number from 0`)
+    if (isIndex(value)) return value
+    const misspelt = similarField(args, name)
+    if (misspelt !== undefined) refuse(`sends ${method} without ${name}. Check the spelling of ${misspelt}`)
+    return refuse(`sends ${method} with ${name}: ${show(value)}. Expected a whole number from 0`)
   }
   const term = whole('term')
   if (depth === 'terms') {

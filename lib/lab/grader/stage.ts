@@ -18,6 +18,8 @@ const searchSeeds = 50
 /** Bounds in `World.cost`, of which a second holds roughly 200,000. */
 const searchCostMax = 100_000
 const shrinkCostMax = 300_000
+/** More entries than a common batch holds. */
+const longBacklog = 300
 const storyStepsMax = 60
 const traceStepsMax = 6_000
 const damages: readonly Property[] = ['election-safety', 'log-matching', 'leader-completeness', 'state-machine-safety']
@@ -34,10 +36,18 @@ interface Run {
  */
 export function runStage(subject: Subject, request: StageRequest, onFailure?: (result: StageResult) => void): StageResult {
   const { stage, seeds, isTraced } = request
-  const habits = measureHabits(subject, seeds.from)
-  const play = (seed: number, story?: Story): Run => playSeed(subject, stage, seed, habits, story)
+  let habits = measureHabits(subject, seeds.from)
+  const play = (seed: number, story?: Story): Run => {
+    const run = playSeed(subject, stage, seed, habits, story)
+    if (habits.capsLeaderCommit !== undefined || clarity(run) === 0 || !run.world.steps.some((step) => 'entriesOf' in step))
+      return run
+    // This takes as long as many seeds, so it waits until a verdict depends on it.
+    habits = { ...habits, capsLeaderCommit: capsLeaderCommit(run.world.options) }
+    return play(seed, story)
+  }
   const story = new Story('whole')
-  if (isTraced) play(seeds.from, story)
+  // The first run settles the habits, so that the second is told only once.
+  if (isTraced) for (const each of [undefined, story]) play(seeds.from, each)
   const trace = isTraced ? { trace: shortened(story.steps, traceStepsMax) } : {}
   const end = seeds.from + seeds.count
   let messages = 0
@@ -81,6 +91,24 @@ function measureHabits(subject: Subject, seed: number): Habits {
   })
   const preVote = world.messages.every(({ rpc }) => rpc.kind === 'other') ? world.messages.at(-1) : undefined
   return { timeoutMs: Math.max(150, longestMs), ...(preVote && { preVoteMethod: preVote.method }) }
+}
+
+/** Whether a leader tells a follower that is far behind less than it has committed. */
+function capsLeaderCommit(options: WorldOptions): boolean {
+  const world = new World({ ...options, size: 3 })
+  const d = new Director(world, chanceFor(0, 0), 0)
+  let isCapped = false
+  untilEnded(world, () => {
+    d.install(1)
+    d.submit(1, longBacklog)
+    d.replicate(1, [2])
+    d.announceCommit(1, [2])
+    d.loseAll()
+    const [from, committed] = [world.messages.length, world.commits.lastApplied(1)]
+    for (let beat = 0; beat < 3; beat++) d.heartbeat(1, [3])
+    isCapped = world.messages.slice(from).some(({ rpc }) => rpc.kind === 'appendEntries' && rpc.leaderCommit < committed)
+  })
+  return isCapped
 }
 
 function playSeed(subject: Subject, stage: Stage, seed: number, habits: Habits, story: Story | undefined): Run {
@@ -156,7 +184,9 @@ function explain(stage: Stage, { world, scenario, actions }: Run): StageResult {
     () => cost < shrinkCostMax,
   )
   const story = new Story('short')
-  const told = replay(schedule, { story })
+  const misspellings = new Set<string>()
+  replay(schedule, { onMisspelling: (advice) => misspellings.add(advice) })
+  const told = replay(schedule, { story, knownCause: [...misspellings][0] })
   const unrepeatable =
     'This run cannot be replayed. Does the file keep state outside the object, or use its own source of chance?'
   const failure = {

@@ -60,13 +60,13 @@ export class Story {
     this.#command = command
   }
 
-  delivery({ from, method, json, name, replyTo, deliveries }: Message): void {
+  delivery({ from, method, json, name, replyTo, deliveries, isShortened }: Message): void {
     const sentIn = this.#stepOf.get((replyTo?.name ?? name).action)
     const fields = show(JSON.parse(json))
     const again = deliveries > 0 ? 'a copy of ' : ''
     const origin = sentIn === undefined || (replyTo === undefined && sentIn === this.#count) ? '' : ` of step ${sentIn}`
     const what = replyTo === undefined ? `${clip(method, 40)}${origin}` : `reply to the ${clip(method, 40)}${origin}`
-    this.#event = `receives ${again}S${from}'s ${what} ${fields}`
+    this.#event = `receives ${again}S${from}'s ${what}${isShortened ? ', changed to cover an earlier part of its log:' : ''} ${fields}`
   }
 
   effect(text: string): void {

@@ -43,7 +43,11 @@ function settle(world: World, ids: readonly number[], take: (step: Step) => bool
   if (obstacle === undefined) return
   for (const id of ids)
     if (world.story !== undefined && world.stateOf(id) !== '') world.story.remark(`S${id}: ${world.stateOf(id)}`)
-  world.findings.end('liveness', obstacle)
+  world.findings.end(
+    'liveness',
+    obstacle,
+    calm.isInLockstep ? 'All servers time out at once. Draw each timeout at random' : undefined,
+  )
 }
 
 /** A healthy network, and a client that gives each new leader a command. */
@@ -60,7 +64,8 @@ class Calm {
   #posted: number
   #leader: Leadership | undefined
   #leaders = 0
-  #hasCandidate = false
+  /** When each server first asked for votes. */
+  readonly #campaignedMs = new Map<number, number>()
   #ledSinceMs = 0
   #submittedMs = 0
   /** The index of the new command that all servers must apply. */
@@ -98,12 +103,17 @@ class Calm {
     return `after ${Math.round(deadlineMs / 1_000)} s of simulated time, ${this.#obstacle()}`
   }
 
+  get isInLockstep(): boolean {
+    return this.#leaders === 0 && this.#campaignedMs.size === this.#ids.length && new Set(this.#campaignedMs.values()).size === 1
+  }
+
   #step(id: number, step: Step): void {
     const { messages } = this.#world
     this.#take({ ...step, atMs: (this.#startMs.get(id) as number) + this.#queue.now })
     for (; this.#posted < messages.length; this.#posted++) {
       const message = messages[this.#posted] as Message
-      this.#hasCandidate ||= message.rpc.kind === 'requestVote'
+      if (message.rpc.kind === 'requestVote' && message.replyTo === undefined && !this.#campaignedMs.has(id))
+        this.#campaignedMs.set(id, this.#queue.now)
       if (!this.#startMs.has(message.to)) continue
       if (message.replyTo !== undefined || this.#count(message, 1) <= pathCapacity) this.#queue.after(latencyMs, message)
       else this.#count(message, -1)
@@ -157,11 +167,9 @@ class Calm {
 
   #obstacle(): string {
     const leader = this.#leader
-    if (this.#leaders > 5)
-      return `there have been ${this.#leaders} leaders. Do heartbeats go out in time, and reset the election timer?`
-    if (leader === undefined && !this.#hasCandidate) return 'there is no leader, and no server has sent requestVote'
-    if (leader === undefined)
-      return 'no candidate has won and sent appendEntries. Are votes granted and counted, and timeouts random?'
+    if (this.#leaders > 5) return `there have been ${this.#leaders} leaders`
+    if (leader === undefined && this.#campaignedMs.size === 0) return 'there is no leader, and no server has sent requestVote'
+    if (leader === undefined) return 'no candidate has won and sent appendEntries'
     const lagging = this.#lagging().map((id) => `S${id}`)
     const leads = `S${leader.id} leads term ${leader.term}`
     if (this.#world.options.depth === 'terms') return `${leads}, but has no reply in that term from ${lagging.join(', ')}`
@@ -189,7 +197,9 @@ function pester(world: World, name: MessageName, take: (step: Step) => boolean):
   const what = replyTo === undefined ? `${rpc.kind} that it refuses` : 'refusal'
   const words = `S${to} receives the same ${what} every ${gapMs} ms, and starts no election in ${pesterTimeouts * timeoutMs} ms`
   const advice = 'Reset the election timer only for the current leader, for a vote that you grant, and for your own election'
-  world.findings.end('election-timeout', `${words}. ${advice}`)
+  // A candidate may simply never campaign again.
+  const { candidateTerm, term } = world.judge.of(to)
+  world.findings.end('election-timeout', words, candidateTerm === term ? undefined : advice)
 }
 
 function disturb(world: World, name: MessageName, take: (step: Step) => boolean): void {
@@ -212,5 +222,5 @@ function disturb(world: World, name: MessageName, take: (step: Step) => boolean)
   take({ kind: 'wait', server: id, atMs: world.life(id).nowMs + world.options.timeoutMs })
   if (world.messages.slice(first).some(({ rpc, replyTo }) => isFromLeader(rpc) && replyTo === undefined)) return
   const words = `S${id} leads term ${term}, and stops its heartbeats after a message of term ${message.term}`
-  world.findings.end('liveness', `${words}. Step down only for a newer term`)
+  world.findings.end('liveness', words, 'Step down only for a newer term')
 }

@@ -8,7 +8,9 @@ import { Life } from './life.js'
 import { limits } from './limits.js'
 import { type Habits, Reactions } from './reactions.js'
 import { commandOf, isAccepting, isFields, isIndex, readRequest, snapshotOf } from './rpc.js'
+import { withEntriesOf } from './short-requests.js'
 import { clip, show, showError, showState } from './show.js'
+import { watchSpelling } from './spelling.js'
 import type { Story } from './story.js'
 import { type Activity, activityOf, type Subject } from './subject.js'
 
@@ -22,6 +24,8 @@ export interface WorldOptions extends Habits {
   /** Whether the story tells what is stored. */
   readonly hasCrashes: boolean
   readonly story?: Story
+  readonly onMisspelling?: (advice: string) => void
+  readonly knownCause?: string | undefined
 }
 
 const wakeTimeoutsMax = 4
@@ -58,7 +62,7 @@ export class World {
   constructor(options: WorldOptions) {
     this.options = options
     this.ids = Array.from({ length: options.size }, (_, at) => at + 1)
-    this.findings = new Findings(options.endsAt)
+    this.findings = new Findings(options.endsAt, options.knownCause)
     this.judge = new Judge(options.size, options.depth, this.findings)
     this.commits = new Commits(this.judge, this.findings)
     this.story = options.story
@@ -101,9 +105,16 @@ export class World {
   #isPossible(step: Step): boolean {
     if (step.kind === 'snapshot') return this.commits.lastApplied(step.server) > this.judge.of(step.server).compacted
     if (step.kind !== 'deliver') return true
-    const message = this.find(step.message)
+    const message = this.#messageOf(step)
     // The callback of a request does not survive a crash.
     return message !== undefined && (message.replyTo === undefined || message.replyTo.caller?.life === this.life(message.to))
+  }
+
+  #messageOf({ message, entriesOf }: Extract<Step, { kind: 'deliver' }>): Message | undefined {
+    const request = this.find(message)
+    if (entriesOf === undefined) return request
+    const earlier = this.options.capsLeaderCommit ? undefined : this.find(entriesOf)
+    return request && earlier && withEntriesOf(request, earlier, this.judge.leaders)
   }
 
   #told(action: number, id: number, run: () => void): void {
@@ -118,7 +129,7 @@ export class World {
   }
 
   #carryOut(id: number, step: Step): void {
-    if (step.kind === 'deliver') this.#deliver(this.find(step.message) as Message)
+    if (step.kind === 'deliver') this.#deliver(this.#messageOf(step) as Message)
     else if (step.kind === 'wake') {
       const before = this.#requests
       this.story?.event(this.judge.leaderAmong([id]) === undefined ? 'times out' : 'runs its timer')
@@ -151,12 +162,14 @@ export class World {
     message.deliveries++
     this.cost += message.json.length / lengthPerCall
     const fields: unknown = JSON.parse(message.json)
+    if (this.options.onMisspelling && isFields(fields)) watchSpelling(fields, this.options.onMisspelling)
     const reactions = this.#reactions.get(to) as Reactions
     if (replyTo !== undefined) {
       reactions.receivedReply(message)
+      if (rpc.kind === 'requestVote') this.judge.of(to).ballots.received(message)
       const leadership = this.judge.leaders.of(this.judge.of(to).ledTerm)
       if (leadership !== undefined && message.isAccepting && rpc.kind !== 'requestVote' && rpc.term < leadership.term)
-        leadership.staleReplyTerm = rpc.term
+        leadership.staleReply = rpc
       this.#call(to, 'the callback for a reply', () => replyTo.caller?.onReply(fields))
       return
     }
@@ -172,10 +185,12 @@ export class World {
       const accepts = isAccepting(rpc, results)
       const term = rpc.kind === 'other' ? 0 : (results.term as number)
       this.story?.effect(`replies ${show(results)}`)
-      this.#post(to, from, results, { method, rpc, term, replyTo: message, isAccepting: accepts, caller: undefined })
+      if (!message.isShortened)
+        this.#post(to, from, results, { method, rpc, term, replyTo: message, isAccepting: accepts, caller: undefined })
       if (rpc.kind === 'other') return
       if (accepts) this.judge.accepted(to, from, rpc, arrival, results)
       else this.judge.refused(to, from, rpc, arrival, term)
+      if (!accepts) this.commits.refused(to, rpc)
       judgeReply(term, accepts)
     })
     const returned = this.#callMethod(to, method, fields, reply)

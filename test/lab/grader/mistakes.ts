@@ -35,6 +35,30 @@ const followsWithout = (place: string, method: string): Edit => [
 ]
 const thenStores = (call: string, fields: string): Edit => [call, `${call}; this.host.store({ ...this.host.load(), ${fields} })`]
 
+const toTheEnd = 'Math.min(leaderCommit, this.lastLogIndex())'
+const unverified = (...edits: Edit[]): Mistake => mistake('replication', 'state-machine-safety', ...edits)
+
+/** A follower commits entries that no request of its leader has verified. The leader is correct. */
+export const unverifiedCommits: Readonly<Record<string, Mistake>> = {
+  'committing up to the end of the log': unverified([learned, toTheEnd]),
+  'committing up to the end at a heartbeat': unverified([learned, `entries.length ? ${learned} : ${toTheEnd}`]),
+  'committing up to the end after entries': unverified([learned, `entries.length ? ${toTheEnd} : ${learned}`]),
+  'committing up to the end from a timer': unverified([
+    `this.commit(${learned})`,
+    `setTimeout(() => this.commit(${toTheEnd}), 50)`,
+  ]),
+  'committing one entry too many': unverified([learned, `Math.min(${toTheEnd}, prevLogIndex + entries.length + 1)`]),
+  'committing up to leaderCommit': unverified([learned, 'leaderCommit']),
+  'committing entries that have yet to arrive': unverified(
+    [learned, 'leaderCommit'],
+    ['lastApplied < this.commitIndex', 'lastApplied < Math.min(this.commitIndex, this.lastLogIndex())'],
+  ),
+  'committing before the entries are appended': unverified(
+    beforeAppending(`this.commit(Math.min(${learned}, this.lastLogIndex()))\n`),
+  ),
+  'committing at a refused request': unverified(['if (!matches)', `if (!matches) this.commit(${toTheEnd})\nif (!matches)`]),
+}
+
 export const mistakes: Readonly<Record<string, Mistake>> = {
   'a timer reset by any message': mistake('election', 'election-timeout', resetIn('observeTerm(term)')),
   'a timer reset by a refused vote': mistake('election', 'election-timeout', resetIn('requestVote(args, reply)')),
@@ -57,6 +81,17 @@ export const mistakes: Readonly<Record<string, Mistake>> = {
   ),
   'believing a stale vote': mistake('election', 'majority-vote', [' || this.currentTerm !== args.term', '']),
   'counting a vote twice': mistake('election', 'majority-vote', ['votes.add(peer)', 'votes.add(votes.size + 10)']),
+  'a majority of the peers alone': mistake('election', 'majority-vote', [
+    'count > (this.host.peers.length + 1) / 2',
+    'count >= this.host.peers.length / 2',
+  ]),
+  'a heartbeat timer that is never cleared': mistake(
+    'election',
+    'majority-vote',
+    atStartOf('becomeLeader()', 'this.isBeating = true'),
+    ["if (this.role === 'leader') for", 'if (this.isBeating) for'],
+  ),
+  'a misspelt field in a reply': mistake('election', 'liveness', ['results.voteGranted', 'results.voteGarnted']),
   'timeouts that are not random': mistake('election', 'liveness', ['Math.random()', '0']),
   'a vote for an old term': mistake('election', 'one-vote', ['args.term === this.currentTerm && ', '']),
   'a vote that is not repeated': mistake('election', 'repeated-vote', [' || this.votedFor === args.candidateId', '']),
@@ -112,6 +147,13 @@ export const mistakes: Readonly<Record<string, Mistake>> = {
   'no heartbeats while idle': mistake('election', 'liveness', ['setInterval(() => this.replicate()', 'setInterval(() => {}']),
 
   'no up-to-date check': mistake('replication', 'election-restriction', [upToDate, 'true']),
+  'a misspelt field that is sent': mistake(
+    'replication',
+    'interface',
+    ['lastLogTerm: this', 'lastLogterm: this'],
+    [upToDate, upToDate.replaceAll('LogTerm', 'Logterm')],
+  ),
+  'a misspelt field that is read': mistake('replication', 'liveness', ['args.lastLogTerm >', 'args.lastLogterm >']),
   'the check by length alone': mistake('replication', 'election-restriction', [upToDate, 'args.lastLogIndex >= lastIndex']),
   'the check by term alone': mistake('replication', 'election-restriction', [upToDate, 'args.lastLogTerm >= lastTerm']),
   'the check by term or length': mistake('replication', 'election-restriction', ['args.lastLogTerm === lastTerm && ', '']),
@@ -169,12 +211,7 @@ export const mistakes: Readonly<Record<string, Mistake>> = {
     'entry.term) continue',
     'entry.term) { this.log.push(entry); continue }',
   ]),
-  'committing up to the end of the log': mistake(
-    'replication',
-    'state-machine-safety',
-    [learned, 'Math.min(leaderCommit, this.lastLogIndex())'],
-    ['this.nextIndex[peer] === prevLogIndex + 1 && prevLogIndex > 0', 'this.nextIndex[peer] > 1'],
-  ),
+  ...unverifiedCommits,
   'committing whatever arrives': mistake('replication', 'commit-rule', [learned, 'prevLogIndex + entries.length']),
   'a commitIndex that falls': mistake('replication', 'commit-index', ['Math.max(this.commitIndex, index)', 'index']),
   'applying only the last committed entry': mistake('replication', 'state-machine-safety', [

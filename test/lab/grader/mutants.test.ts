@@ -11,8 +11,6 @@ const hidden: readonly (readonly [style: RegExp, mistake: RegExp])[] = [
   [/no-op/, /own vote that is not stored|vote cleared by a leader/],
   // A follower never has more than one entry that the leader does not know of.
   [/one entry/, /discards the entries after it|installed without the log|begin before the snapshot/],
-  // Every request reaches the end of the leader's log.
-  [/whole logs|batches of 100/, /committing up to the end/],
 ]
 
 t.test('correct Rafts of every style pass all seeds', async (t) => {

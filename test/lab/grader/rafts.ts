@@ -81,8 +81,32 @@ const loyal: readonly Edit[] = [
 ]
 const hostWith = (call: string): Edit => ['this.host = host', `this.host = { ...host, call: ${call} }`]
 
+const trusting: Edit = ['Math.min(leaderCommit, prevLogIndex + entries.length)', 'leaderCommit']
+const cappedAt = (index: string): Edit => ['leaderCommit: this.commitIndex', `leaderCommit: Math.min(this.commitIndex, ${index})`]
+
+/** Other safe ways to commit only verified entries. */
+export const safeCommits = {
+  'a follower that trusts a leaderCommit up to matchIndex': edited(plain, trusting, cappedAt('this.matchIndex[peer]')),
+  'a follower that trusts a leaderCommit within the batch': edited(
+    plain,
+    batchOf(100),
+    trusting,
+    cappedAt('prevLogIndex + entries.length'),
+  ),
+  'the end of a request in a field of its own': edited(
+    plain,
+    [trusting[0], 'Math.min(leaderCommit, args.end)'],
+    ['leaderCommit: this', 'end: prevLogIndex + entries.length, leaderCommit: this'],
+  ),
+  "committing up to a last entry of the leader's term": edited(plain, [
+    trusting[0],
+    `this.termAt(this.lastLogIndex()) === args.term ? Math.min(leaderCommit, this.lastLogIndex()) : ${trusting[0]}`,
+  ]),
+}
+
 /** Liberties that the paper or the thesis allows, or that no server can tell from the network's faults. */
 export const liberties = {
+  ...safeCommits,
   'stale replies dropped unread': edited(plain, ...dropsStaleReplies),
   'loyalty to a living leader': edited(plain, ...loyal),
   'a pre-vote, loyalty and a no-op': edited(preVoting, ...loyal, withNoOp),

@@ -5,8 +5,9 @@ import { scenarioOf } from '../../../lib/lab/grader/scenarios/by-seed.js'
 import { shrinkSchedule } from '../../../lib/lab/grader/shrink.js'
 import { starter } from '../../../lib/lab/grader/starter.js'
 import { page } from '../../documents.js'
-import { mistakes } from './mistakes.js'
-import { type Edit, edited, gradeHere, liberties, plain, preVoting, styles, ticking } from './rafts.js'
+import { adviceFor, adviceIn } from './advice.js'
+import { mistakes, unverifiedCommits } from './mistakes.js'
+import { type Edit, edited, gradeHere, liberties, plain, preVoting, safeCommits, styles, ticking } from './rafts.js'
 
 t.setTimeout(180_000)
 
@@ -18,13 +19,28 @@ t.test('correct Rafts of every style pass', async (t) => {
     }
 })
 
-t.test('each mistake fails its stage, with a short story that points at the rule', async (t) => {
+t.test('each mistake fails its stage, with a short story that points at the rule, and no advice for another', async (t) => {
   for (const [name, { stage, rule, edits }] of Object.entries(mistakes)) {
     const { failure } = await gradeHere(edited(plain, ...edits), stage)
     t.equal((failure?.mistake ?? failure)?.property, rule, name)
+    t.match(adviceIn((failure?.mistake ?? failure)?.message), adviceFor(name), `${name}: the advice fits`)
     t.ok(failure !== null && failure.story.length > 0 && failure.story.length <= 40, `${name}: the story is short`)
     t.equal(failure?.story.filter((step) => step.mistake !== undefined).length, failure?.mistake === null ? 0 : 1)
   }
+})
+
+t.test('no style of leader hides a follower that commits unverified entries, and safe followers pass', async (t) => {
+  const seeds = Array.from({ length: 60 }, (_, at) => at + 1).filter((seed) =>
+    /learns of commits/.test(scenarioOf('replication', seed).scenario.name),
+  )
+  const passes = async (source: string): Promise<boolean> => {
+    for (const seed of seeds) if (!(await gradeHere(source, 'replication', 1, seed)).passed) return false
+    return true
+  }
+  for (const [style, source] of Object.entries({ ...styles, preVoting }))
+    t.notOk(await passes(edited(source, ...unverifiedCommits['committing up to the end of the log']!.edits)), style)
+  t.notOk(await passes(edited(ticking, ['args.leaderCommit, matchIndex', 'args.leaderCommit, this.last'])), 'ticking')
+  for (const [style, source] of Object.entries(safeCommits)) t.ok(await passes(source), style)
 })
 
 t.test('one seed replays the same story, with what the code has printed', async (t) => {

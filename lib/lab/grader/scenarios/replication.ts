@@ -116,11 +116,20 @@ export const replicationScenarios: readonly Scenario[] = [
       const { a, b, voters } = d.cast
       d.install(a)
       d.commit(a, d.allBut(a), d.some(0, 2))
+      d.wake(a)
+      const sent = addressedTo(d.world.messages, [b]).filter(({ rpc, replyTo }) => rpc.kind === 'appendEntries' && !replyTo)
+      // A follower may treat a heartbeat and a request with entries differently.
+      const earlier = sent.findLast(({ rpc }) => (d.round % 3 === 1 ? rpc.lastIndex > rpc.index : rpc.lastIndex === rpc.index))
       d.submit(a, d.some(2, 8))
       d.elect(b, voters)
       d.commit(b, voters, d.some(2, 8))
       d.loseAll()
-      d.heartbeat(b, [a])
+      const request = addressedTo(d.wake(b), [a]).at(-1)
+      if (request !== undefined && earlier !== undefined && d.round % 3 < 2) {
+        d.act({ kind: 'deliver', message: request.name, entriesOf: earlier.name })
+        d.wait(a, Math.ceil(d.world.options.timeoutMs / 2)) // it may apply entries from a timer
+      }
+      d.flow(b, [a], { only: ({ from }) => from === b })
     },
   },
   {
