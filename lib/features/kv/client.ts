@@ -1,5 +1,6 @@
 /** The public `kv` object. */
 
+import { types } from 'node:util'
 import * as v from 'valibot'
 import { assert } from '../../base/assert.js'
 import { toBytes } from '../../base/bytes.js'
@@ -8,7 +9,7 @@ import { SkeinError } from '../../base/errors.js'
 import { type Logger, silentLogger } from '../../base/logger.js'
 import { settlesWithin } from '../../base/pause.js'
 import type { ClientWorld } from '../../control/client/calls.js'
-import { transactionBytesMax, transactionItemsMax } from '../../model/apps/kv.js'
+import { transactionBytesMax, transactionItemsMax, wholeMs } from '../../model/apps/kv.js'
 import type { OptionWarnings } from '../../model/option-warnings.js'
 import type { KeyCheck, KeyLifetime, KeyWrite, KV } from '../../protocol/contract/apps/kv.js'
 import { ttlSchema, ttlWords } from '../../protocol/contract/apps/kv.js'
@@ -72,7 +73,7 @@ export function kvOver(
     const { ifVersion, ttlMs, ephemeral = false } = o ?? {}
     const params = readParams('kv.put', { key, value: ownBytes(value), ...conditionOf(o) }, name)
     if (ttlMs === undefined && ephemeral === false) return await caller.call('kv.put', params, head)
-    checkPutWithLifetime(name, params, ttlMs, ephemeral)
+    checkPutWithLifetime(name, params, wholeMs(ttlMs), ephemeral)
     const write = { key, value: params.value, ephemeral, ...(ttlMs !== undefined && { ttlMs }) }
     return await transact(ifVersion === undefined ? [] : [{ key, version: ifVersion }], [write], head)
   }
@@ -95,7 +96,7 @@ export function kvOver(
       const head = headOf('kv.touch', o, ['ttlMs'])
       if (o?.ttlMs === undefined)
         throw invalidOption('ttlMs', 'kv.touch: expected a lifetime, as in { ttlMs: 60_000 }', undefined)
-      return await call('kv.touch', { key, ttlMs: o.ttlMs }, head)
+      return await call('kv.touch', { key, ttlMs: wholeMs(o.ttlMs) }, head)
     },
     async delete(key, o, ...extra) {
       warnings.bareNumber('kv.delete', o, 'ifVersion', extra)
@@ -118,7 +119,7 @@ export function kvOver(
       warnings.bareNumber('kv.increment', o, 'ttlMs')
       return await call(
         'kv.increment',
-        { key, by, ...(o?.ttlMs !== undefined && { ttlMs: o.ttlMs }) },
+        { key, by, ...(o?.ttlMs !== undefined && { ttlMs: wholeMs(o.ttlMs) }) },
         headOf('kv.increment', o, ['ttlMs']),
       )
     },
@@ -183,7 +184,7 @@ function writeOf(write: KeyWrite, at: number): WireWrite {
     throw invalidOption(path, `kv.transaction: ${path}: expected { key, value } or { key, delete: true }`, undefined)
   if (typeof ephemeral !== 'boolean')
     throw invalidOption('ephemeral', `kv.transaction: ${path}.ephemeral: expected true or false`, ephemeral)
-  return { key, value: ownBytes(value), ...(ttlMs !== undefined && { ttlMs }) }
+  return { key, value: ownBytes(value), ...(ttlMs !== undefined && { ttlMs: wholeMs(ttlMs) }) }
 }
 
 function isEphemeral(write: KeyWrite): boolean {
@@ -196,5 +197,5 @@ function conditionOf<T>(o: { readonly ifVersion?: T | undefined } | undefined): 
 
 /** A call may be encoded late, or again for a retry, and the app may have reused its buffer by then. */
 function ownBytes(value: Uint8Array | string): Uint8Array {
-  return value instanceof Uint8Array ? Buffer.from(value) : toBytes(value)
+  return types.isUint8Array(value) ? Buffer.from(value) : toBytes(value)
 }

@@ -3,7 +3,7 @@
 import { AsyncResource } from 'node:async_hooks'
 import type { Clock } from '../../base/clock.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
-import { packData, unpackData } from '../../base/wire/job-data.js'
+import { packData, unpackData } from '../../base/wire/app-data.js'
 import { commitBytesMax, resultBytesMax } from '../../model/apps/queue.js'
 import type { Revocation, TakenJob } from '../../protocol/contract/apps/queues.js'
 import type { Params } from '../../protocol/contract/control.js'
@@ -223,7 +223,7 @@ export class Attempt {
     const ending: Ending = this.#keys === undefined ? { outcome: 'completed' } : { outcome: 'completed', keys: this.#keys }
     if (value === undefined) return ending
     const result = packData(value, 'result', resultBytesMax)
-    if (result instanceof Uint8Array) return { ...ending, result }
+    if (!('words' in result)) return { ...ending, result }
     const error = errorText(result.words)
     this.#world.warn('completed', this.taken[0], `completed without its ${error}`)
     return { ...ending, error }

@@ -1,6 +1,6 @@
 /** The public `queues` object. */
 
-import { unpackData } from '../../base/wire/job-data.js'
+import { unpackData } from '../../base/wire/app-data.js'
 import type { Calls } from '../../control/client/calls.js'
 import { settingNames } from '../../model/apps/queue.js'
 import type { QueueStatus, Queues } from '../../protocol/contract/apps/queues.js'

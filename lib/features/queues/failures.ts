@@ -1,7 +1,7 @@
 /** Tells the log and `onFailed` of a worker's failed attempts, after the cluster has heard of them. */
 import { isError, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
-import { unpackData } from '../../base/wire/job-data.js'
+import { unpackData } from '../../base/wire/app-data.js'
 import { isFailure } from '../../model/apps/queue.js'
 import type { HolderWorld } from '../coordination/world.js'
 import type { Attempt, AttemptWorld, Ending } from './attempt.js'

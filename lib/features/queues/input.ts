@@ -1,9 +1,11 @@
 /** Validates what an app passes to a queue. Every error starts with a label, such as `queue mail: add`. Pure. */
+import { types } from 'node:util'
 import * as v from 'valibot'
 import { toBytes } from '../../base/bytes.js'
 import { SkeinError } from '../../base/errors.js'
-import { packData } from '../../base/wire/job-data.js'
+import { packData } from '../../base/wire/app-data.js'
 import { leadingMarkWords, losesLeadingMark } from '../../base/wire/leading-mark.js'
+import { wholeMs } from '../../model/apps/kv.js'
 import { dataBytesMax, isInRange, isName, type NewJob, nameWords, type ranges, rangeWords } from '../../model/apps/queue.js'
 import { keyChangesSchema } from '../../protocol/contract/apps/queues.js'
 import { invalidOption, refuseUnknown } from '../../protocol/contract/call-options.js'
@@ -18,8 +20,9 @@ export const jobOptions = ['id', 'replace', 'delayMs', 'group', ...defaultOption
 
 export function numberOf(label: string, option: keyof typeof ranges, value: unknown, byDefault: number): number {
   if (value === undefined) return byDefault
-  // A time is often computed, as with a random share.
-  const whole = typeof value === 'number' && value > 0 && option.endsWith('Ms') ? Math.ceil(value) : value
+  // `dueAt - Date.now()` is negative for a job that is overdue.
+  if (option === 'delayMs' && typeof value === 'number' && value < 0) return 0
+  const whole = option.endsWith('Ms') ? wholeMs(value) : value
   if (isInRange(option, whole)) return whole
   throw unexpected(label, option, rangeWords(option), value)
 }
@@ -56,7 +59,7 @@ export function isReplacing(label: string, { id, replace = false }: JobOptions):
 
 function dataOf(label: string, data: unknown): Uint8Array {
   const packed = packData(data, 'data', dataBytesMax)
-  if (packed instanceof Uint8Array) return packed
+  if (!('words' in packed)) return packed
   if (packed.sizeBytes === undefined) throw invalidOption('data', `${label}: ${packed.words}`, undefined)
   const words = `${label}: ${packed.words}; store it elsewhere, and give the job its name`
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'data', size: packed.sizeBytes, limit: dataBytesMax })
@@ -78,9 +81,9 @@ export function keyChangesOf(label: string, { checks = [], writes = [] }: JobKey
 
 function writeOf(label: string, write: JobWrite, at: number): unknown {
   refuseUnknown(`${label}: writes.${at}`, write, ['key', 'value', 'increment', 'delete', 'ttlMs'])
-  const { delete: isDelete, ...rest }: { delete?: unknown; value?: unknown; increment?: unknown } = { ...write }
+  const { delete: isDelete, ...rest }: { delete?: unknown; value?: unknown; increment?: unknown; ttlMs?: unknown } = { ...write }
   if (Number(isDelete === true) + Number(rest.value !== undefined) + Number(rest.increment !== undefined) === 1)
-    return withOwnBytes(rest)
+    return withOwnBytes({ ...rest, ...(rest.ttlMs !== undefined && { ttlMs: wholeMs(rest.ttlMs) }) })
   const words = `${label}: writes.${at}: expected { key, value }, { key, increment } or { key, delete: true }`
   throw invalidOption(`writes.${at}`, words, undefined)
 }
@@ -89,7 +92,7 @@ function writeOf(label: string, write: JobWrite, at: number): unknown {
 function withOwnBytes(item: object): unknown {
   const { value }: { value?: unknown } = { ...item }
   if (typeof value === 'string') return { ...item, value: toBytes(value) }
-  return value instanceof Uint8Array ? { ...item, value: Buffer.from(value) } : item
+  return types.isUint8Array(value) ? { ...item, value: Buffer.from(value) } : item
 }
 
 /** What a part adds to a request. Each job, check and write is one item. */

@@ -2,7 +2,7 @@
 
 import { whenAborted } from '../../base/async/abort.js'
 import { SkeinError } from '../../base/errors.js'
-import { unpackData } from '../../base/wire/job-data.js'
+import { unpackData } from '../../base/wire/app-data.js'
 import { awaitedIdsMax, type JobEnding } from '../../protocol/contract/apps/queues.js'
 import { follow } from '../coordination/follow.js'
 import type { Holder } from '../coordination/holder.js'

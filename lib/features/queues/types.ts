@@ -41,7 +41,7 @@ export interface JobOptions extends JobDefaults {
   readonly id?: string | undefined
   /** This job takes the place of the job with its `id`, in any state. A running handler is aborted, and ends first. */
   readonly replace?: boolean | undefined
-  /** The job starts no earlier than this many milliseconds from now. At most a year. */
+  /** The job starts no earlier than this many milliseconds from now. At most a year. A negative delay means now. */
   readonly delayMs?: number | undefined
   /** The jobs of one group run one at a time, in the order in which they were added. */
   readonly group?: string | undefined

@@ -17,3 +17,8 @@ export interface KeyValue extends InNamespace {
   /** The key is deleted when this lease ends. */
   readonly lease?: string
 }
+
+/** Rounds up a duration, which is often computed, as with jitter. Anything else is left for validation to reject. */
+export function wholeMs<Value>(value: Value): Value | number {
+  return typeof value === 'number' && value > 0 ? Math.ceil(value) : value
+}

@@ -76,7 +76,7 @@ t.test('a truthy wait that is not true causes a warning in every call that can w
 t.test('an error names the public call and its own option, not the verb that carries it', async (t) => {
   const { kv, services, sent } = open()
   const refusal = (call: string, option: string) => ({ code, message: new RegExp(`^${call}: ${option}: `), detail: { option } })
-  for (const ttlMs of [0, -1, 1.5, '5', null, Number.POSITIVE_INFINITY])
+  for (const ttlMs of [0, -1, -0.5, '5', null, Number.POSITIVE_INFINITY])
     await t.rejects(kv.put('k', 'v', { ttlMs: ttlMs as number }), refusal('kv.put', 'ttlMs'))
   await t.rejects(kv.put('k', 'v', { ephemeral: 'yes' as never }), refusal('kv.put', 'ephemeral'))
   await t.rejects(kv.put('k', 'v', { ttlMs: 1, ifVersion: -1 }), refusal('kv.put', 'ifVersion'))

@@ -1,6 +1,6 @@
 import t from 'tap'
+import { packData, unpackData } from '../../../lib/base/wire/app-data.js'
 import { decode, encode } from '../../../lib/base/wire/codec.js'
-import { packData, unpackData } from '../../../lib/base/wire/job-data.js'
 import { labelOf } from '../../../lib/features/coordination/duty-options.js'
 import { keyChangesOf, nameOf } from '../../../lib/features/queues/input.js'
 import { readParams } from '../../../lib/protocol/contract/read-params.js'

@@ -2,7 +2,7 @@
 import { deepStrictEqual, ok } from 'node:assert'
 import fc from 'fast-check'
 import t from 'tap'
-import { packData, unpackData } from '../../../lib/base/wire/job-data.js'
+import { packData, unpackData } from '../../../lib/base/wire/app-data.js'
 import { keptRows } from '../../../lib/features/backup/kept-rows.js'
 import { jobStates, jobsBytesMax, jobsMax, type NewJob } from '../../../lib/model/apps/queue.js'
 import { OrderedList } from '../../../lib/protocol/store/collections/ordered-list.js'

@@ -220,16 +220,12 @@ t.test('bad input is refused by name, and nothing is sent', async (t) => {
   const cases: readonly (readonly [() => unknown, RegExp, string?])[] = [
     [() => queue.add({ a: [() => 1] }), /add: data\.a\[0\]: expected plain data.*a function/],
     [() => queue.add({ n: 1n }), /data\.n: .*a bigint/],
-    [() => queue.add([undefined]), /data\[0\]: .*undefined/],
-    [() => queue.add(new (class Mail {})()), /an instance of Mail/],
+    [() => queue.add([new Map()]), /data\[0\]: .*an instance of Map/],
     [() => queue.add(JSON.parse('{"__proto__":1}')), /the key "__proto__"/],
-    [() => queue.add('😀'.slice(1)), /whole characters/],
     [() => queue.add(circle), /circular/],
     [() => queue.add('é'.repeat(600_000)), /data: 1200005 bytes, at most 1048576/, 'TOO_LARGE'],
     [() => queue.add(new Array(2e6).fill(0)), /data: at least/, 'TOO_LARGE'],
-    ...[-1, Number.NaN, 4e10, '5', null].map(
-      (delayMs) => [() => queue.add(1, { delayMs } as never), /delayMs: expected/] as const,
-    ),
+    ...[Number.NaN, 4e10, '5', null].map((delayMs) => [() => queue.add(1, { delayMs } as never), /delayMs: expected/] as const),
     [() => queue.add(1, { delay: 5 } as never), /did you mean delayMs/],
     [() => queue.add(1, { id: '' }), /add: id: expected text/],
     [() => queue.add(1, { group: 'a\0b' }), /add: group: expected text/],

@@ -1,7 +1,9 @@
 /** Runs a real queue worker in each healthy container of the service. A job lasts until the case releases it. */
+import { isDeepStrictEqual } from 'node:util'
 import { Coordinator } from '../../../lib/features/coordination/index.js'
 import { createQueue } from '../../../lib/features/queues/index.js'
 import type { Container } from '../../drill/simulated/engine.js'
+import { receivedValues, sentValues } from '../../support/app-values.js'
 import { names } from './shapes.js'
 import type { World } from './world.js'
 
@@ -34,14 +36,15 @@ export class Workers {
 
   async add(jobs: readonly string[]): Promise<void> {
     for (const job of jobs) this.held.add(job)
-    await this.#connect({}).queue.addMany(jobs.map((id) => ({ id, data: id, attemptsMax: 10 })))
+    await this.#connect({}).queue.addMany(jobs.map((id) => ({ id, data: sentValues, delayMs: -1, attemptsMax: 10 })))
     for (const job of jobs) this.owed.add(job)
   }
 
   #start(container: Container): void {
     const world = this.#world
     const { app, queue } = this.#connect({ task: container.task })
-    const worker = queue.work(async ({ id: job, signal }) => {
+    const worker = queue.work(async ({ id: job, data, signal }) => {
+      if (!isDeepStrictEqual(data, receivedValues)) world.judge.finds({ promise: 'data', text: `the data of ${job} has changed` })
       world.tell(`slot ${container.slot} begins ${job}`)
       this.busy.set(container, { job, sinceMs: world.time.nowMs })
       await world.within(Number.POSITIVE_INFINITY, () => signal.aborted || !this.held.has(job))
@@ -61,6 +64,6 @@ export class Workers {
     const [{ caller, cluster }, { clock, random }] = [this.#world.terminal, this.#world.time]
     const node = `app${this.#world.serial()}`
     const app = new Coordinator({ caller, clock, random, logger: { warn: () => undefined }, self: () => ({ node }), ...place })
-    return { app, queue: createQueue<string>({ duties: app.api.duties, queues: cluster.queues }, names.queue) }
+    return { app, queue: createQueue({ duties: app.api.duties, queues: cluster.queues }, names.queue) }
   }
 }

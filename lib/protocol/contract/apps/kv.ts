@@ -52,7 +52,7 @@ export interface KeyListOptions extends Call {
 
 /** Each write replaces the key's lifetime. Without these options the key stays until it is deleted. */
 export interface KeyLifetime {
-  /** The leader deletes the key this many milliseconds after the write. From 1 to a year. */
+  /** The leader deletes the key this many milliseconds after the write. From 1 to a year; a fraction is rounded up. */
   readonly ttlMs?: number | undefined
   /** The key is deleted when this peer or client stops, dies, or loses contact with the leader for 10 s. See `KV.onLost`. */
   readonly ephemeral?: boolean | undefined

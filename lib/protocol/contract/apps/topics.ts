@@ -25,7 +25,7 @@ export interface Subscription<Message = unknown> extends AsyncIterable<Message>,
 export interface Topics {
   /**
    * Sends a message at most once to each subscriber of the topic, also in this process. Resolves when the leader has it.
-   * @param message Plain data of at most 64 KiB: JSON values, dates and bytes.
+   * @param message At most 64 KiB of JSON values, dates and bytes. A class instance arrives as its fields, or as its `toJSON()`.
    * @throws ERR_SKEIN_TOO_LARGE, ERR_SKEIN_BUSY (too many unsent messages), ERR_SKEIN_NO_QUORUM, ERR_SKEIN_OUTCOME_UNKNOWN
    * @example
    * await cluster.broadcast('prices', { item: 'tea', cents: 350 })
