@@ -39,6 +39,7 @@ const named = {
     'pairs/all/',
     'deploys/more-seeds',
     'system/dashboard-many-logs',
+    'system/dashboard-queues',
     'system/server-upgrade/',
     'system/servers/long-',
     'system/rebuild/faults',

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { Agent, fetch } from 'undici'
 import { WebSocket } from 'ws'
+import { createQueue } from '../../../lib/features/queues/index.js'
 import { connect, createPeer, serveDashboard } from '../../../lib/index.js'
 import { selfSigned } from '../../support/self-signed.js'
 import { dir, invite, manager, skein, task, worker } from './dashboard-site.js'
@@ -76,7 +77,14 @@ t.test('an access key acts as itself, also on a worker’s page, until it is rev
   const { url } = worker.dashboard!
   // The addresses in a key's text are not dialled.
   const ann = await visit(url, (await keyOf('ann', 'deployer')).replace(/@.*/, '@unused.invalid:1'))
-  const identity = { name: 'key shop/ann · deployer', mayOperate: true, mayDrain: false, mayOpenTerminal: true }
+  const identity = {
+    name: 'key shop/ann · deployer',
+    mayOperate: true,
+    mayDrain: false,
+    mayOpenTerminal: true,
+    mayReadJobs: true,
+    seesOnlyQueues: false,
+  }
   t.strictSame(await (await ann.get('session')).json(), { acceptsKeys: true, identity })
   const state = (await ann.get('state')).body!.pipeThrough(new TextDecoderStream()).getReader()
   let seen = ''
@@ -122,10 +130,41 @@ t.test('a viewer changes nothing, and a session ends when its key expires or it 
   t.equal((await brief.get('state')).status, 401)
 })
 
-t.test('a key that is unsuited, mistyped or sent in the clear is refused with the reason', async (t) => {
+t.test('jobs follow the roles and namespaces of skein queue, and a read-only link is a viewer', async (t) => {
+  const { url, link } = manager.dashboard!
+  const id = '"'.repeat(256)
+  await createQueue(shop, 'mail').add('of the tenant', { id })
+  await createQueue(manager, 'shop/mail').add('of the operator', { id })
+  const confined = await serveDashboard(shop)
+  t.teardown(() => confined.stop())
+  const byLink = (address: string) => visit(address, address.split('=')[1]!)
+  const [own, other] = ['shop/mail', 'default/shop/mail']
+  const jobOf = (target: string) => `job/${encodeURIComponent(target)}?id=${id}`
+  const app = await visit(url, await keyOf('app', 'coordinator'))
+  for (const [session, target] of [
+    [await visit(url, await keyOf('onlooker', 'viewer')), own],
+    [await byLink(link()), own],
+    [await byLink(confined.link({ operate: true })), other],
+    [app, other],
+  ] as const) {
+    for (const path of [jobOf(target), `jobs/${target}?state=waiting`]) t.equal((await session.get(path)).status, 403)
+    for (const action of [{ verb: 'cancelJob', id }, { verb: 'retryJob', id }, { verb: 'retryAll' }])
+      t.equal(await session.act({ ...action, target }), 403)
+  }
+  t.match(await (await app.get(jobOf(own))).json(), { job: { data: "'of the tenant'" } })
+  for (const query of ['', 'state=lost', 'state=dead&after=x']) t.equal((await app.get(`jobs/${own}?${query}`)).status, 400)
+  t.equal(await app.act({ verb: 'retryJob', target: own }), 400)
+  t.equal(await app.act({ verb: 'retryJob', target: own, id }), 409)
+  for (const status of [200, 409]) t.equal(await app.act({ verb: 'cancelJob', target: own, id }), status)
+  t.equal((await app.get(`service/${cart.id}`)).status, 403)
+  t.equal(await app.act({ verb: 'restart', target: cart.id }), 403)
+  const operator = await byLink(link({ operate: true }))
+  t.match(await (await operator.get(jobOf(other))).json(), { job: { state: 'waiting', data: "'of the operator'" } })
+})
+
+t.test('a key that is mistyped or sent in the clear is refused with the reason', async (t) => {
   const { url } = manager.dashboard!
   const key = await keyOf('eve', 'viewer')
-  t.match(await visit(url, await keyOf('app', 'coordinator')), { status: 403, error: /needs the role viewer/ })
   t.match(await visit(url, key.replace(/.@/, '@')), { status: 401, error: /no access key of this cluster/ })
   t.match(await visit(url, invite.manager), { status: 401 })
   const proxied = { 'x-forwarded-proto': 'https' }

@@ -7,13 +7,15 @@ import { defaultNamespace, namespaceOf } from '../../../model/tenants/namespace.
 import type { Cluster } from '../../../protocol/contract/cluster.js'
 import type { Action } from './protocol.js'
 
-const bodyBytesMax = 1_024
+/** The longest queue name and job id fit, even if JSON escapes every character. */
+const bodyBytesMax = 1_536
 const target = v.string()
 const schema = v.variant('verb', [
   v.strictObject({ verb: v.literal('scale'), target, replicas: v.number() }),
   v.strictObject({ verb: v.literal('rollback'), target, to: v.exactOptional(v.number()) }),
   v.strictObject({ verb: v.literal('rollbackStack'), target, to: v.number() }),
-  v.strictObject({ verb: v.picklist(['restart', 'run', 'promote', 'abort', 'resume', 'drain', 'activate']), target }),
+  v.strictObject({ verb: v.picklist(['restart', 'run', 'promote', 'abort', 'resume', 'drain', 'activate', 'retryAll']), target }),
+  v.strictObject({ verb: v.picklist(['retryJob', 'cancelJob']), target, id: v.string() }),
 ])
 /** A restart of a job starts a run. */
 const methods = {
@@ -38,9 +40,14 @@ export async function carryOut(cluster: Cluster, action: Action): Promise<unknow
   const { verb, target } = action
   if (verb === 'drain' || verb === 'activate') return await cluster.namespace(defaultNamespace).nodes[verb](target)
   if (verb === 'rollbackStack') {
-    const { stacks, name } = stackOf(cluster, target)
+    const { stacks, name } = scopeOf(cluster, target)
     return await stacks.rollback(name, { to: action.to, wait: false })
   }
+  if (verb === 'retryAll') {
+    const { queues, name } = scopeOf(cluster, target)
+    return await queues.retry(name)
+  }
+  if (verb === 'retryJob' || verb === 'cancelJob') return await changeJob(cluster, action)
   const service = await cluster.services.get(target)
   const { services } = cluster.namespace(namespaceOf(service))
   if (verb === 'scale') return await services.scale(service.id, action.replicas)
@@ -48,12 +55,20 @@ export async function carryOut(cluster: Cluster, action: Action): Promise<unknow
   return await services[methods[verb]](service.id)
 }
 
+async function changeJob(cluster: Cluster, { verb, target, id }: Extract<Action, { id: string }>): Promise<void> {
+  const { queues, name } = scopeOf(cluster, target)
+  const changed = await (verb === 'retryJob' ? queues.retry(name, { ids: [id], deadlineMs: 10_000 }) : queues.cancel(name, [id]))
+  if (changed > 0) return
+  const words = `Nothing was changed: job ${id} ${verb === 'retryJob' ? 'is no longer dead' : 'has already finished'}, or was removed.`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'job', reason: 'not-applicable' })
+}
+
 /** @param qualified `shop/blog`, or `blog` in `default`. */
-export function stackOf(
+export function scopeOf(
   cluster: Cluster,
   qualified: string,
-): Pick<Cluster, 'stacks' | 'services' | 'usage'> & { readonly name: string } {
+): Pick<Cluster, 'stacks' | 'services' | 'usage' | 'queues'> & { readonly name: string } {
   const at = qualified.indexOf('/')
-  const { stacks, services, usage } = cluster.namespace(at < 0 ? defaultNamespace : qualified.slice(0, at))
-  return { stacks, services, usage, name: qualified.slice(at + 1) }
+  const { stacks, services, usage, queues } = cluster.namespace(at < 0 ? defaultNamespace : qualified.slice(0, at))
+  return { stacks, services, usage, queues, name: qualified.slice(at + 1) }
 }

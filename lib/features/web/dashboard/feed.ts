@@ -4,12 +4,17 @@
  */
 import { setMaxListeners } from 'node:events'
 import type { Clock } from '../../../base/clock.js'
-import { isSkeinError, messageOf } from '../../../base/errors.js'
+import { isOneOf, isSkeinError, messageOf } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
 import type { EventRow, ProblemRow, Rows } from './protocol.js'
+import { QueueMeter } from './queue-rows.js'
+import { ofOlderCluster } from './reads.js'
 import { eventRow, nodeRow, problemRows, remarkRow, serviceRow, statusRow, taskRows, usageRow } from './rows.js'
 import { Tables } from './tables.js'
+
+/** With `queues`, nothing else is requested, because each refusal would enter the audit trail. */
+export type FeedScope = 'all' | 'queues'
 
 /** The shortest pause between two reads. A lost leader shows at most this much later than the manager notices it. */
 const restMs = 150
@@ -19,6 +24,7 @@ const restPerRowMs = 0.25
 const idleRests = 15
 const retryMs = 500
 const problemsEveryMs = 1_000
+const queuesEveryMs = 1_000
 const usageEveryMs = 2_000
 /** Task failures are counted apart, so that a crash loop cannot push out who changed what. */
 const eventsKept = { tasks: 50, others: 500 }
@@ -29,6 +35,7 @@ export class Feed {
   readonly #clock: Clock
   readonly #stopping = new AbortController()
   readonly #faults = new Map<string, Rows['faults']>()
+  readonly #meter = new QueueMeter()
   #changes = 0
 
   constructor(cluster: Cluster, clock: Clock) {
@@ -36,10 +43,15 @@ export class Feed {
     this.#clock = clock
   }
 
-  start(): void {
+  start(scope: FeedScope = 'all'): void {
     const [cluster, { signal }] = [this.#cluster, this.#stopping]
     setMaxListeners(0, signal)
     this.tables.replace('faults', [])
+    void this.#repeat('queues', () => this.#readQueues(), queuesEveryMs)
+    if (scope === 'queues') {
+      for (const name of ['nodes', 'services', 'tasks'] as const) this.#publish(name, [])
+      return
+    }
     void this.#repeat('status', async () => {
       this.#publish('status', [statusRow(await cluster.clusterStatus({ signal, deadlineMs: 2_000 }))])
     })
@@ -103,6 +115,16 @@ export class Feed {
     const rows = usage ? [...usage.services, ...usage.nodes].map(usageRow) : []
     this.#publish('usage', rows)
     await pause(this.#clock, rows.length * restPerRowMs, this.#stopping.signal)
+  }
+
+  async #readQueues(): Promise<void> {
+    const { signal } = this.#stopping
+    const list = await this.#cluster.queues.list({ signal }).catch((error: unknown) => {
+      if (!isOneOf(error, ofOlderCluster)) throw error
+      return { items: [], stale: false }
+    })
+    this.#publish('queues', this.#meter.rowsOf(list, this.#clock.now()))
+    await pause(this.#clock, list.items.length * restPerRowMs, signal)
   }
 
   async #followEvents(): Promise<void> {

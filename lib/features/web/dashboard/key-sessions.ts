@@ -67,7 +67,12 @@ export class KeySessions {
     try {
       const signal = AbortSignal.any([ended.signal, this.#stopping.signal])
       client = await this.#connect(accessToken, signal)
-      const key = readerOf(await client.access.self({ signal }))
+      const key = await client.access.self({ signal })
+      if (key === undefined)
+        throw new SkeinError('ERR_SKEIN_FORBIDDEN', 'the cluster does not know this access key', {
+          role: 'session',
+          verb: 'dashboard',
+        })
       signal.throwIfAborted()
       let known = this.#keys.get(key.id)
       if (known === undefined) {
@@ -116,7 +121,7 @@ export class KeySessions {
       const [largest] = groups.sort((a, b) => b.length - a.length)
       largest?.sort((a, b) => a.usedMs - b.usedMs)[0].ended.abort()
     }
-    const viewer = new Viewer(client.namespace(allNamespaces), this.#world.clock)
+    const viewer = new Viewer(client.namespace(allNamespaces), this.#world.clock, key.role === 'coordinator' ? 'queues' : 'all')
     const kept = { key, viewer, ended, streams: 0, usedMs: this.#world.clock.now(), sessions: new Map<string, true>() }
     this.#keys.set(key.id, kept)
     setMaxListeners(0, ended.signal)
@@ -142,10 +147,4 @@ export class KeySessions {
     }
     await client[Symbol.asyncDispose]()
   }
-}
-
-function readerOf(key: AccessKey | undefined): AccessKey {
-  if (key !== undefined && key.role !== 'coordinator') return key
-  const words = 'this key may not look at services; the dashboard needs the role viewer, deployer or admin'
-  throw new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role: 'coordinator', verb: 'dashboard' })
 }

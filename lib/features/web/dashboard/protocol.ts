@@ -9,6 +9,9 @@ export interface Identity {
   readonly mayOperate: boolean
   readonly mayDrain: boolean
   readonly mayOpenTerminal: boolean
+  readonly mayReadJobs: boolean
+  /** The role `coordinator` may not look at services or nodes. */
+  readonly seesOnlyQueues: boolean
 }
 
 /** The answer to `GET /api/session`. `identity` is absent without a session. */
@@ -111,7 +114,7 @@ export interface ProblemRow {
   readonly isOld?: boolean
   /** Why the cluster cannot tell whether the problem lasts. */
   readonly unknown?: string
-  /** The id of the service or node that has the problem. */
+  /** The id of the service, node or queue that has the problem. */
   readonly subject?: string | undefined
   /** The ids of the subject, and of the services that suffer from the problem. */
   readonly about: readonly string[]
@@ -147,7 +150,53 @@ export interface EventRow {
   readonly lines: readonly string[]
 }
 
+export type JobState = 'waiting' | 'delayed' | 'blocked' | 'active' | 'completed' | 'dead' | 'cancelled'
+
+/** Per second. `failed` counts attempts. */
+export type Throughput = Readonly<Record<'added' | 'completed' | 'failed', number>>
+
+export interface QueueRow {
+  /** `NAMESPACE/NAME`, also in `default`, because a queue's name may contain a slash. */
+  readonly id: string
+  readonly name: string
+  readonly state: string
+  readonly tone: Tone
+  readonly counts: Readonly<Record<JobState, number>>
+  readonly oldestWaitingMs: number
+  /** Only a leader knows them. */
+  readonly workers: number | undefined
+  readonly throughput: Throughput | undefined
+}
+
+export interface JobRow {
+  readonly id: string
+  readonly state: JobState
+  readonly group: string | undefined
+  readonly attempts: number
+  readonly atMs: number
+  readonly error: string | undefined
+}
+
+export interface JobDetails extends JobRow {
+  readonly priority: number
+  readonly attemptsMax: number
+  readonly node: string | undefined
+  readonly addedAtMs: number
+  readonly data: string
+  readonly result: string | undefined
+  /** Newest first. */
+  readonly errors: readonly {
+    readonly attempt: number
+    readonly atMs: number
+    readonly node: string
+    readonly reason: string
+    readonly message: string
+    readonly stack?: string
+  }[]
+}
+
 export interface Rows {
+  readonly queues: QueueRow
   readonly status: StatusRow
   readonly nodes: NodeRow
   readonly services: ServiceRow
@@ -230,6 +279,9 @@ export interface Reads {
     readonly spec: readonly (readonly [path: string, value: string])[]
   }
   readonly stack: { readonly urls: readonly string[]; readonly releases: readonly ReleaseRow[] }
+  /** `after` is this page's cursor, and `next` that of the next page. */
+  readonly jobs: { readonly rows: readonly JobRow[]; readonly after: string | undefined; readonly next: string | undefined }
+  readonly job: { readonly job: JobDetails | undefined }
   readonly stackRollback: readonly Line[]
   readonly drain: readonly Line[]
   /** Empty if the cluster keeps no hour, or the session may not see it. */
@@ -257,7 +309,8 @@ export type Action =
   | { readonly verb: 'scale'; readonly target: string; readonly replicas: number }
   | { readonly verb: 'rollback'; readonly target: string; readonly to?: number }
   | { readonly verb: 'rollbackStack'; readonly target: string; readonly to: number }
-  | { readonly verb: Exclude<ServiceVerb, 'scale'> | 'drain' | 'activate'; readonly target: string }
+  | { readonly verb: 'retryJob' | 'cancelJob'; readonly target: string; readonly id: string }
+  | { readonly verb: Exclude<ServiceVerb, 'scale'> | 'drain' | 'activate' | 'retryAll'; readonly target: string }
 
 /** The last message of a terminal. */
 export type TerminalEnd = { readonly exitCode: number } | { readonly why: string }

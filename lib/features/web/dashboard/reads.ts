@@ -9,14 +9,15 @@ import type { HttpPorts } from '../../../model/traffic/http-route.js'
 import { guardWarnings } from '../../../model/traffic/route-guards.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
-import { stackOf } from './actions.js'
+import { scopeOf } from './actions.js'
 import { drainLines, releaseRow, routeUrls, runRow, specRows, versionRow, volumeRow } from './detail-rows.js'
-import type { Reads } from './protocol.js'
+import type { JobState, Reads } from './protocol.js'
+import { jobDetails, jobRow } from './queue-rows.js'
 import { usageRow } from './rows.js'
 
 interface Request {
   readonly cluster: Cluster
-  /** The id of a service or a node, or the qualified name of a stack. */
+  /** The id of a service, a node or a queue, or the qualified name of a stack. */
   readonly ref: string
   readonly query: URLSearchParams
   readonly signal: AbortSignal
@@ -24,7 +25,9 @@ interface Request {
 }
 
 /** How a manager of an earlier release, or a cluster below level 5, refuses what it lacks. */
-const ofOlderCluster = ['ERR_SKEIN_UNKNOWN_METHOD', 'ERR_SKEIN_INVALID_OPTION', 'ERR_SKEIN_PRECONDITION'] as const
+export const ofOlderCluster = ['ERR_SKEIN_UNKNOWN_METHOD', 'ERR_SKEIN_INVALID_OPTION', 'ERR_SKEIN_PRECONDITION'] as const
+
+const jobsPerPage = 20
 
 const readers: { readonly [Name in keyof Reads]: (request: Request) => Promise<Reads[Name]> } = {
   async service(request) {
@@ -39,7 +42,7 @@ const readers: { readonly [Name in keyof Reads]: (request: Request) => Promise<R
   },
   async stack(request) {
     const { signal } = request
-    const { stacks, services, name } = stackOf(request.cluster, request.ref)
+    const { stacks, services, name } = scopeOf(request.cluster, request.ref)
     const { items } = await services.list({ labels: { [stackLabel]: name } }, { signal })
     const urls: string[] = []
     for (const service of items) urls.push(...(await urlsOf(request, service)))
@@ -48,8 +51,20 @@ const readers: { readonly [Name in keyof Reads]: (request: Request) => Promise<R
     })
     return { urls, releases: history?.items.map(releaseRow) ?? [] }
   },
+  async jobs({ cluster, ref, query, signal }) {
+    const { queues, name } = scopeOf(cluster, ref)
+    // The call validates both.
+    const [state, after] = [query.get('state') as JobState, query.get('after') ?? undefined]
+    const { items, next } = await queues.jobs(name, { state, after, limit: jobsPerPage, signal })
+    return { rows: items.map(jobRow), after, next }
+  },
+  async job({ cluster, ref, query, signal }) {
+    const { queues, name } = scopeOf(cluster, ref)
+    const job = await queues.job(name, query.get('id') ?? '', { signal })
+    return { job: job && jobDetails(job) }
+  },
   async stackRollback({ cluster, ref, query, signal }) {
-    const { stacks, name } = stackOf(cluster, ref)
+    const { stacks, name } = scopeOf(cluster, ref)
     const { create, update, remove } = await stacks.planRollback(name, { to: Number(query.get('to')), signal })
     return [
       ...update.flatMap(({ current, spec }) => guardWarnings(current.spec, spec)).map((text) => ({ tone: 'bad', text }) as const),
@@ -72,7 +87,7 @@ const readers: { readonly [Name in keyof Reads]: (request: Request) => Promise<R
   },
   async history({ cluster, ref, query, signal }) {
     const of = query.get('of')
-    const { usage, name } = of === 'stack' ? stackOf(cluster, ref) : { usage: cluster.usage, name: ref }
+    const { usage, name } = of === 'stack' ? scopeOf(cluster, ref) : { usage: cluster.usage, name: ref }
     try {
       const { points } = await usage.history({ [of === 'stack' || of === 'node' ? of : 'service']: name }, { signal })
       return points.map(({ at, ...figures }) => ({ atMs: at.getTime(), ...figures }))

@@ -189,7 +189,8 @@ export function problemRows({ items, omitted, unchecked = [] }: ProblemList): Pr
       { id, severity, title, detail, remedy, since, stale = false, service, node, affects = [], crash, unknown },
       rank,
     ): ProblemRow => {
-      const about = [service, node, ...affects].filter((each) => each !== undefined)
+      const queue = /^queue\/\w+\/(.+)$/s.exec(id)?.[1]
+      const about = [service, node, queue, ...affects].filter((each) => each !== undefined)
       return {
         id,
         rank,
@@ -199,7 +200,7 @@ export function problemRows({ items, omitted, unchecked = [] }: ProblemList): Pr
         remedy,
         sinceMs: since.getTime(),
         isOld: stale,
-        subject: service ?? node,
+        subject: service ?? node ?? queue,
         about,
         ...(unknown && { unknown }),
         ...(crash && { crash: crash.task }),

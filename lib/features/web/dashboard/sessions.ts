@@ -81,12 +81,15 @@ export class Sessions {
     const mayOperate = access === 'operate'
     const key = signedIn?.key ?? (mayOperate ? await this.#ownKey() : undefined)
     const isConfined = signedIn === undefined && this.#world.namespace !== undefined
+    const seesOnlyQueues = signedIn?.key.role === 'coordinator'
     const linkName = mayOperate ? 'operator' : 'read-only'
     return {
       name: signedIn ? `${labelOfKey(signedIn.key)} · ${signedIn.key.role}` : linkName,
       mayOperate,
       mayDrain: mayOperate && !isConfined && (key === undefined || key.reach === 'cluster'),
-      mayOpenTerminal: mayOperate && isPrivate,
+      mayOpenTerminal: mayOperate && isPrivate && !seesOnlyQueues,
+      mayReadJobs: key === undefined ? mayOperate : key.role !== 'viewer',
+      seesOnlyQueues,
     }
   }
 

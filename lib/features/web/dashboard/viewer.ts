@@ -1,16 +1,18 @@
 import type { Clock } from '../../../base/clock.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
-import { Feed } from './feed.js'
+import { Feed, type FeedScope } from './feed.js'
 import type { Patch } from './protocol.js'
 
 /** The cluster as one caller sees it. All links share a viewer, and each access key has its own. */
 export class Viewer {
   readonly cluster: Cluster
   readonly #clock: Clock
+  readonly #scope: FeedScope
   #feed: Feed | undefined
   #pages = 0
 
-  constructor(cluster: Cluster, clock: Clock) {
+  constructor(cluster: Cluster, clock: Clock, scope: FeedScope = 'all') {
+    this.#scope = scope
     this.cluster = cluster
     this.#clock = clock
   }
@@ -19,7 +21,7 @@ export class Viewer {
   async *patches(signal: AbortSignal): AsyncGenerator<Patch> {
     const feed = this.#feed ?? new Feed(this.cluster, this.#clock)
     this.#feed = feed
-    if (this.#pages++ === 0) feed.start()
+    if (this.#pages++ === 0) feed.start(this.#scope)
     try {
       yield* feed.tables.patches(signal)
     } finally {

@@ -16,6 +16,9 @@ const words = {
   rollbackStack: ['Roll back', 'Every service returns to that release. Services that were added since are removed.'],
   drain: ['Drain', 'Its tasks move to other nodes. Tasks that fit nowhere else are stopped.'],
   activate: ['Activate', 'The node takes new tasks again.'],
+  retryJob: ['Retry', 'The job runs again, with all its attempts.'],
+  retryAll: ['Retry all', 'Every dead job of this queue runs again, including those on other pages.'],
+  cancelJob: ['Cancel job', 'The job never runs again. If it is running, its handler is aborted.'],
 } as const
 
 export function ActionButton(proposal: Proposal) {
@@ -151,7 +154,7 @@ export function Confirm({ action, name, changes, onClose, onLeave }: Proposal & 
         )}
         <div class="row">
           <button type="button" class="end" onClick={() => dialog.current?.close()}>
-            {isSending || refusal ? 'Close' : 'Cancel'}
+            {isSending || refusal || action.verb === 'cancelJob' ? 'Close' : 'Cancel'}
           </button>
           <button type="submit" class="primary" disabled={isSending || lacksPlan}>
             {label}

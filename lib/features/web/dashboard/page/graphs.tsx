@@ -1,6 +1,6 @@
 /** The last hour. The library that draws it is loaded with the first graph. */
 import { useEffect, useRef, useState } from 'preact/hooks'
-import type { Figures, Point } from '../protocol.js'
+import type { Figures, Point, Throughput } from '../protocol.js'
 import { timeOfDay } from './format.js'
 import type { Graph as Drawn } from './lazy/graphs.js'
 import { Fault, figureColumns, Panel } from './parts.js'
@@ -12,9 +12,18 @@ const stepMs = 10_000
 const pointsMin = 30
 
 type Column = (typeof figureColumns)[number]
+type Series = keyof Figures | keyof Throughput
+
+interface GraphProps {
+  readonly column: { readonly name: Series; readonly label: string; readonly text: (value: number) => string }
+  readonly names: readonly Series[]
+  readonly points: readonly (Point & Partial<Throughput>)[]
+  /** The time that the points cover, for screen readers. */
+  readonly period: string
+}
 
 /** A second line in the same graph. */
-const seconds: Partial<Record<Column['name'], readonly [keyof Figures, string]>> = {
+const seconds: Partial<Record<Series, readonly [keyof Figures, string]>> = {
   latencyMs: ['latencyP95Ms', 'p95'],
   cpus: ['hostCpus', 'host'],
   memoryBytes: ['hostMemoryBytes', 'host'],
@@ -34,21 +43,23 @@ export function Graphs({ of, path }: { of: 'service' | 'stack' | 'node'; path: s
       <Fault text={fault} />
       <div class="graphs">
         {measured.map((column) => (
-          <Graph key={namesOf(column).join()} column={column} names={namesOf(column)} points={points} />
+          <Graph key={namesOf(column).join()} column={column} names={namesOf(column)} points={points} period="in the last hour" />
         ))}
       </div>
     </Panel>
   )
 }
 
-function Graph({ column, names, points }: { column: Column; names: readonly (keyof Figures)[]; points: readonly Point[] }) {
+export function Graph({ column, names, points, period }: GraphProps) {
   const { name, label, text } = column
   const box = useRef<HTMLDivElement>(null)
   const [drawn, setDrawn] = useState<Drawn | undefined>(undefined)
   const [fault, setFault] = useState('')
   const [pointed, setPointed] = useState<number | undefined>(undefined)
   useEffect(() => {
-    const colours = names.map((each) => (each !== name ? '--muted' : name === 'errorsPerSecond' ? '--bad' : '--accent'))
+    const colours = names.map((each) =>
+      each !== name ? '--muted' : name === 'errorsPerSecond' || name === 'failed' ? '--bad' : '--accent',
+    )
     const drawing = import('./lazy/graphs.js').then(
       ({ drawGraph }) =>
         drawGraph(box.current ?? document.createElement('div'), {
@@ -81,7 +92,7 @@ function Graph({ column, names, points }: { column: Column; names: readonly (key
         <small class="end">{pointed !== undefined && point && timeOfDay(point.atMs)}</small>
       </figcaption>
       <Fault text={fault} />
-      <div ref={box} role="img" aria-label={`${label} in the last hour: at most ${text(highest)}`} />
+      <div ref={box} role="img" aria-label={`${label} ${period}: at most ${text(highest)}`} />
     </figure>
   )
 }

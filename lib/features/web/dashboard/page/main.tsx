@@ -2,6 +2,7 @@ import '../../theme.css'
 import './dashboard.css'
 import './panels.css'
 import './logs/logs.css'
+import './queues/queues.css'
 import { render } from 'preact'
 import { useLayoutEffect, useMemo, useState } from 'preact/hooks'
 import type { Identity } from '../protocol.js'
@@ -14,6 +15,8 @@ import { NodePage } from './node-page.js'
 import { Overview } from './overview.js'
 import { Badge, Title } from './parts.js'
 import { Problems } from './problems.js'
+import { QueuePage } from './queues/queue-page.js'
+import { Queues } from './queues/queues.js'
 import { ServicePage } from './service-page.js'
 import { SignIn } from './sign-in.js'
 import { type Proposal, type Site, SiteContext, useSite } from './site.js'
@@ -25,6 +28,11 @@ function Dashboard({ identity }: { identity: Identity }) {
   const cluster = useCluster()
   const address = useAddress()
   const [proposal, propose] = useState<Proposal | undefined>(undefined)
+  const [actions, setActions] = useState(0)
+  const closeDialog = (): void => {
+    propose(undefined)
+    setActions(actions + 1)
+  }
   const [outcomes, awaitOutcome] = useOutcomes()
   const { lost, problems, tasks = [], events = [], status: [status] = [] } = cluster
   useLayoutEffect(() => {
@@ -38,6 +46,8 @@ function Dashboard({ identity }: { identity: Identity }) {
     services: useMemo(() => sortedServices(cluster.services ?? [], problems ?? []), [cluster.services, problems]),
     nodes: useMemo(() => sortedNodes(cluster.nodes ?? [], problems ?? []), [cluster.nodes, problems]),
     usage: useMemo(() => new Map(cluster.usage?.map((row) => [row.id, row])), [cluster.usage]),
+    queues: cluster.queues,
+    revision: String(actions),
     ...{ tasks, events, problems, propose },
   }
   const count = problems?.filter(({ tone }) => tone !== 'off').length ?? 0
@@ -47,7 +57,7 @@ function Dashboard({ identity }: { identity: Identity }) {
         <h1>
           <a href="#/">skein</a>
         </h1>
-        <small class="cluster">cluster {status?.id}</small>
+        {status && <small class="cluster">cluster {status.id}</small>}
         {stale ? <Badge tone="bad">out of date</Badge> : <Badge tone="ok">live</Badge>}
         {address.kind !== '' && count > 0 && (
           <a href="#/" class={`badge ${problems?.some(({ tone }) => tone === 'bad') ? 'bad' : 'warn'}`}>
@@ -67,7 +77,7 @@ function Dashboard({ identity }: { identity: Identity }) {
       {outcomes}
       {cluster.nodes && cluster.services && cluster.tasks ? (
         <main key={`${address.kind}/${address.name}`} class={site.isOld ? 'old' : ''}>
-          {address.kind === '' ? <Overview status={status} /> : <Page {...address} />}
+          {address.kind === '' && !identity.seesOnlyQueues ? <Overview status={status} /> : <Page {...address} />}
         </main>
       ) : (
         <>
@@ -75,13 +85,19 @@ function Dashboard({ identity }: { identity: Identity }) {
           <p class="muted">Reading the cluster…</p>
         </>
       )}
-      {proposal && <Confirm {...proposal} onLeave={awaitOutcome} onClose={() => propose(undefined)} />}
+      {proposal && <Confirm {...proposal} onLeave={awaitOutcome} onClose={closeDialog} />}
     </SiteContext.Provider>
   )
 }
 
 function Page({ kind, name, query }: ReturnType<typeof useAddress>) {
-  const { services, nodes } = useSite()
+  const { services, nodes, queues } = useSite()
+  if (kind === 'queues' || kind === '') {
+    if (queues === undefined) return <p class="muted">Reading the queues…</p>
+    if (name === '') return <Queues queues={queues} />
+    const queue = queues.find(({ id }) => id === name)
+    if (queue) return <QueuePage queue={queue} query={query} />
+  }
   const service = kind === 'services' && services.find((each) => each.name === name)
   if (service) return <ServicePage key={service.id} service={service} />
   const node = kind === 'nodes' && nodes.find((each) => each.name === name)

@@ -6,6 +6,7 @@ import type { StatusRow, Tone } from '../protocol.js'
 import { Nodes } from './nodes.js'
 import { Age } from './parts.js'
 import { Problems } from './problems.js'
+import { Queues } from './queues/queues.js'
 import { Services } from './services.js'
 import { useSite } from './site.js'
 import { Timeline } from './timeline.js'
@@ -13,7 +14,7 @@ import { useRead } from './use-cluster.js'
 import { Volumes } from './volumes.js'
 
 export function Overview({ status }: { status: StatusRow | undefined }) {
-  const { nodes, services, tasks, events } = useSite()
+  const { nodes, services, tasks, events, queues = [] } = useSite()
   const [search, setSearch] = useState('')
 
   // A matching node brings its services along, and a matching service its nodes.
@@ -21,6 +22,7 @@ export function Overview({ status }: { status: StatusRow | undefined }) {
   const found = new Set([...nodes, ...services].filter(({ name, labels }) => matches(name, ...labels)).map(({ id }) => id))
   const foundTasks = tasks.filter(({ service, node = '' }) => found.has(service) || found.has(node))
   for (const { service, node = '' } of foundTasks) found.add(service).add(node)
+  const foundQueues = queues.filter(({ name }) => matches(name))
   const filter = (
     <input
       type="search"
@@ -34,6 +36,7 @@ export function Overview({ status }: { status: StatusRow | undefined }) {
       <Problems />
       {status && <Figures {...status} />}
       <Services services={services.filter(({ id }) => found.has(id))} tools={filter} />
+      {foundQueues.length > 0 && <Queues queues={foundQueues} />}
       <Volumes where={({ name, nodeName, services }) => matches(name, nodeName, ...services)} />
       <div class="split">
         <Nodes nodes={nodes.filter(({ id }) => found.has(id))} tasks={foundTasks} />

@@ -9,7 +9,7 @@ import { useSite } from './site.js'
  * @param here The id of the page's own service or node, to which no link leads.
  */
 export function Problems({ about, here }: { about?: readonly string[]; here?: string }) {
-  const { problems, services, nodes, isOld } = useSite()
+  const { problems, services, nodes, queues, isOld } = useSite()
   const chosen = (problems ?? []).filter((problem) => about === undefined || problem.about.some((id) => about.includes(id)))
   const [shown, more] = useFirst(
     chosen.sort((a, b) => a.rank - b.rank),
@@ -17,6 +17,8 @@ export function Problems({ about, here }: { about?: readonly string[]; here?: st
   )
   const hrefTo = (id: string | undefined): string | undefined => {
     if (id === here) return undefined
+    const queue = queues?.find((row) => row.id === id)
+    if (queue) return hrefOf('queues', queue.id)
     const [service, node] = [services, nodes].map((rows) => rows.find((row) => row.id === id))
     return service ? hrefOf('services', service.name) : node && hrefOf('nodes', node.name)
   }

@@ -1,7 +1,7 @@
 /** What every panel knows: the tables, the session, and how to propose an action. */
 import { createContext } from 'preact'
 import { useContext } from 'preact/hooks'
-import type { Action, EventRow, Figures, Identity, NodeRow, ProblemRow, ServiceRow, TaskRow } from '../protocol.js'
+import type { Action, EventRow, Figures, Identity, NodeRow, ProblemRow, QueueRow, ServiceRow, TaskRow } from '../protocol.js'
 
 /** An action that waits for confirmation. */
 export interface Proposal {
@@ -21,6 +21,9 @@ export interface Site {
   readonly services: readonly ServiceRow[]
   readonly nodes: readonly NodeRow[]
   readonly tasks: readonly TaskRow[]
+  readonly queues: readonly QueueRow[] | undefined
+  /** Changes after each action, so that a panel can show its effect at once. */
+  readonly revision: string
   readonly events: readonly EventRow[]
   readonly problems: readonly ProblemRow[] | undefined
   /** By the id of a service or a node. */

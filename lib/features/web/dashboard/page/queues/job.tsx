@@ -1,0 +1,66 @@
+import { useLayoutEffect, useRef } from 'preact/hooks'
+import type { JobDetails, JobRow } from '../../protocol.js'
+import { queryOf } from '../address.js'
+import { ActionButton } from '../confirm.js'
+import { Badge, Facts, Fault, Panel, Time } from '../parts.js'
+import { useSite } from '../site.js'
+import { useRead } from '../use-cluster.js'
+import { looks } from './states.js'
+
+/** Each read carries the job's data. */
+const everyMs = 4_000
+
+export function JobButton({ queue, job: { id, state } }: { queue: string; job: JobRow }) {
+  if (!useSite().identity.mayOperate || state === 'completed' || state === 'cancelled') return null
+  return <ActionButton name={id} action={{ verb: state === 'dead' ? 'retryJob' : 'cancelJob', target: queue, id }} />
+}
+
+export function Job({ queue, id, backHref }: { queue: string; id: string; backHref: string }) {
+  const { answer, fault } = useRead('job', encodeURIComponent(queue) + queryOf({ id }), { everyMs, revision: useSite().revision })
+  const heading = useRef<HTMLHeadingElement>(null)
+  useLayoutEffect(() => heading.current?.focus(), [])
+  const job = answer?.job
+  return (
+    <Panel title="Job" tools={<a href={backHref}>Close</a>}>
+      <div class="stack job">
+        <div class="row">
+          <h3 ref={heading} tabIndex={-1}>
+            {id}
+          </h3>
+          {job && <Badge tone={looks[job.state].tone}>{job.state}</Badge>}
+          <span class="end">{job && <JobButton queue={queue} job={job} />}</span>
+        </div>
+        <Fault text={fault} />
+        {job && <Details {...job} />}
+        {answer && !job && <p class="muted">This queue has no job with this id. Finished jobs are removed after a while.</p>}
+      </div>
+    </Panel>
+  )
+}
+
+function Details({ state, atMs, addedAtMs, attempts, attemptsMax, priority, group, node, data, result, errors }: JobDetails) {
+  const facts = {
+    Added: <Time atMs={addedAtMs} />,
+    [looks[state].time]: <Time atMs={atMs} />,
+    Attempts: `${attempts} (attemptsMax is ${attemptsMax})`,
+    Priority: priority,
+    Group: group,
+    Worker: node,
+    Data: <pre>{data}</pre>,
+    Result: result && <pre>{result}</pre>,
+  }
+  return (
+    <>
+      <Facts facts={facts} />
+      {errors.map(({ attempt, atMs, node, reason, message, stack }, at) => (
+        <details key={`${attempt} ${reason}`} open={at === 0}>
+          <summary>
+            <b>Attempt {attempt}</b> <Badge tone="bad">{reason}</Badge> <small>on {node}</small> <Time atMs={atMs} />
+          </summary>
+          <p>{message}</p>
+          {stack && <pre>{stack}</pre>}
+        </details>
+      ))}
+    </>
+  )
+}

@@ -1,0 +1,92 @@
+/** One page of the jobs in a state. Pages are found by cursor, so each costs the same however long the queue is. */
+import { useRef, useState } from 'preact/hooks'
+import type { JobState, QueueRow } from '../../protocol.js'
+import { hrefOf, queryOf } from '../address.js'
+import { ActionButton } from '../confirm.js'
+import { whole } from '../format.js'
+import { Fault, Panel, Time } from '../parts.js'
+import { useSite } from '../site.js'
+import { useRead } from '../use-cluster.js'
+import { JobButton } from './job.js'
+import { looks } from './states.js'
+
+const everyMs = 2_000
+
+export function Jobs({ queue, state, chosen }: { queue: QueueRow; state: JobState; chosen: string | undefined }) {
+  const { identity, revision } = useSite()
+  const [cursors, setCursors] = useState<readonly string[]>([])
+  const search = useRef<HTMLInputElement>(null)
+  const after = cursors.at(-1)
+  const { answer, fault } = useRead('jobs', encodeURIComponent(queue.id) + queryOf({ state, after }), { everyMs, revision })
+  const { rows = [], next } = answer ?? {}
+  // The last page stays on show until the requested one arrives.
+  const hasNext = next !== undefined && answer?.after === after
+  const hrefTo = (job: string | undefined): string => hrefOf('queues', queue.id, { state, job })
+  const find = (event: Event): void => {
+    event.preventDefault()
+    location.hash = hrefTo(search.current?.value)
+  }
+  const tools = (
+    <form class="row" onSubmit={find}>
+      {identity.mayOperate && state === 'dead' && queue.counts.dead > 0 && (
+        <ActionButton name={`dead jobs of ${queue.name}`} action={{ verb: 'retryAll', target: queue.id }} />
+      )}
+      <input ref={search} type="search" aria-label="Job id" placeholder="Find a job by id" />
+    </form>
+  )
+  return (
+    <Panel title={`${state} jobs`} tools={tools}>
+      <Fault text={fault} />
+      {rows.length > 0 ? (
+        <table class="jobs">
+          <thead>
+            <tr>
+              <th>Job</th>
+              <th>{looks[state].time}</th>
+              <th class="figure">Attempts</th>
+              <th colSpan={2}>{rows.some(({ error }) => error) && 'Last error'}</th>
+            </tr>
+          </thead>
+          <tbody>
+            {rows.map((job) => (
+              <tr key={job.id} aria-current={job.id === chosen}>
+                <td class="name">
+                  <a href={hrefTo(job.id)}>{job.id}</a> {job.group && <span class="label">{job.group}</span>}{' '}
+                  {job.state !== state && <small>stopping</small>}
+                </td>
+                <td>
+                  <Time atMs={job.atMs} />
+                </td>
+                <td class="figure" data-label="Attempts">
+                  {job.attempts}
+                </td>
+                <td class="last-error">{job.error}</td>
+                <td class="figure">
+                  <JobButton queue={queue.id} job={job} />
+                </td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      ) : (
+        !fault && <p class="muted">{answer ? `No ${after ? 'further ' : ''}${state} jobs.` : 'Reading the jobs…'}</p>
+      )}
+      {(after ?? next) !== undefined && (
+        <div class="row pager">
+          <small>
+            Page {cursors.length + 1} · {whole(queue.counts[state])} in all, earliest first
+          </small>
+          <button type="button" class="small end" aria-disabled={!after} onClick={() => setCursors([])}>
+            First
+          </button>
+          <button type="button" class="small" aria-disabled={!after} onClick={() => setCursors(cursors.slice(0, -1))}>
+            Previous
+          </button>
+          <button type="button" class="small" aria-disabled={!hasNext} onClick={() => hasNext && setCursors([...cursors, next])}>
+            Next
+          </button>
+        </div>
+      )}
+    </Panel>
+  )
+}

@@ -1,0 +1,90 @@
+import { useEffect, useRef, useState } from 'preact/hooks'
+import type { QueueRow, Throughput } from '../../protocol.js'
+import { hrefOf } from '../address.js'
+import { duration, rate, whole } from '../format.js'
+import { Graph } from '../graphs.js'
+import { Badge, Facts, Panel, Title } from '../parts.js'
+import { Problems } from '../problems.js'
+import { useSite } from '../site.js'
+import { Job } from './job.js'
+import { Jobs } from './jobs.js'
+import { looks, states } from './states.js'
+
+const stepMs = 1_000
+/** The graphs span at least this time, so that their axes show two full minutes. */
+const spanMsMin = 120_000
+const pointsMax = 3_600
+const graphs = [
+  { name: 'added', label: 'Added', text: rate },
+  { name: 'completed', label: 'Completed', text: rate },
+  { name: 'failed', label: 'Failed attempts', text: rate },
+] as const
+
+export function QueuePage({ queue, query }: { queue: QueueRow; query: string }) {
+  const { mayReadJobs } = useSite().identity
+  const { id, name, counts, workers, oldestWaitingMs } = queue
+  const fields = new URLSearchParams(query)
+  // Chosen once, so that the list does not switch while somebody reads it.
+  const [firstState] = useState((['dead', ...states] as const).find((each) => counts[each] > 0) ?? 'waiting')
+  const state = states.find((each) => each === fields.get('state')) ?? firstState
+  const job = fields.get('job') || undefined
+  const backlog = counts.waiting > 0 && `the oldest job has waited ${duration(oldestWaitingMs)}`
+  return (
+    <>
+      <div class="panel stack">
+        <Title kind="Queue" name={name}>
+          <Badge tone={queue.tone}>{queue.state}</Badge>
+        </Title>
+        <Facts facts={{ Workers: workers?.toString() ?? 'unknown', Backlog: backlog || 'none' }} />
+      </div>
+      <Problems about={[id]} here={id} />
+      <Rates throughput={queue.throughput} />
+      <nav class="figures states" aria-label="Job states">
+        {states.map((each) => (
+          <a
+            key={each}
+            class={`panel ${counts[each] > 0 ? looks[each].tone : 'off'}`}
+            href={hrefOf('queues', id, { state: each })}
+            aria-current={each === state}
+          >
+            <h2>{each}</h2>
+            <strong>{whole(counts[each])}</strong>
+          </a>
+        ))}
+      </nav>
+      {mayReadJobs ? (
+        <div class={job === undefined ? 'stack' : 'stack with-job'}>
+          {job !== undefined && <Job key={`job ${job}`} queue={id} id={job} backHref={hrefOf('queues', id, { state })} />}
+          <Jobs key={state} queue={queue} state={state} chosen={job} />
+        </div>
+      ) : (
+        <p class="notice off">
+          Jobs can hold private data. To see them, use an operator’s link, or a key with the role coordinator, deployer or admin.
+        </p>
+      )}
+    </>
+  )
+}
+
+function Rates({ throughput }: { throughput: Throughput | undefined }) {
+  const { isOld } = useSite()
+  const latest = useRef(throughput)
+  latest.current = isOld ? undefined : throughput
+  const sample = () => ({ atMs: Date.now(), ...latest.current })
+  const [samples, setSamples] = useState([sample()])
+  useEffect(() => {
+    const timer = setInterval(() => setSamples((was) => [...was.slice(1 - pointsMax), sample()]), stepMs)
+    return () => clearInterval(timer)
+  }, [])
+  const startMs = Date.now() - spanMsMin
+  const points = samples.every(({ atMs }) => atMs > startMs) ? [{ atMs: startMs }, ...samples] : samples
+  return (
+    <Panel title="Throughput" tools={<small>since this page was opened</small>}>
+      <div class="graphs">
+        {graphs.map((column) => (
+          <Graph key={column.name} column={column} names={[column.name]} points={points} period="since this page was opened" />
+        ))}
+      </div>
+    </Panel>
+  )
+}

@@ -1,0 +1,67 @@
+import type { QueueRow } from '../../protocol.js'
+import { hrefOf } from '../address.js'
+import { duration, rate, whole } from '../format.js'
+import { Badge, colourOf, Panel, useFirst } from '../parts.js'
+
+const columns: Readonly<Record<string, (queue: QueueRow) => string | undefined | false>> = {
+  Waiting: ({ counts }) => whole(counts.waiting),
+  Delayed: ({ counts }) => whole(counts.delayed),
+  Blocked: ({ counts }) => whole(counts.blocked),
+  Active: ({ counts }) => whole(counts.active),
+  Dead: ({ counts }) => whole(counts.dead),
+  Throughput: ({ throughput }) => throughput && rate(throughput.completed),
+  'Longest wait': ({ counts, oldestWaitingMs }) => counts.waiting > 0 && duration(oldestWaitingMs),
+  Workers: ({ workers }) => workers?.toString(),
+}
+
+/** Queues in trouble come first. */
+export function Queues({ queues }: { queues: readonly QueueRow[] }) {
+  const troubleOf = ({ tone, counts }: QueueRow): number => Number(tone === 'warn' || counts.dead > 0)
+  const [shown, more] = useFirst(
+    [...queues].sort((a, b) => troubleOf(b) - troubleOf(a) || a.name.localeCompare(b.name)),
+    10,
+  )
+  if (shown.length === 0)
+    return (
+      <Panel title="Queues">
+        <p class="muted">No queues. A queue appears with its first job.</p>
+      </Panel>
+    )
+  return (
+    <Panel title="Queues">
+      <table>
+        <thead>
+          <tr>
+            <th>Name</th>
+            <th>State</th>
+            {Object.keys(columns).map((label) => (
+              <th key={label} class="figure">
+                {label}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {shown.map((queue) => (
+            <tr key={queue.id} style={colourOf(queue.name)}>
+              <td class="name">
+                <a class="opener" href={hrefOf('queues', queue.id)}>
+                  {queue.name}
+                </a>
+              </td>
+              <td>
+                <Badge tone={queue.tone}>{queue.state}</Badge>
+              </td>
+              {Object.entries(columns).map(([label, text]) => (
+                <td key={label} class={label === 'Dead' && queue.counts.dead > 0 ? 'figure stderr' : 'figure'} data-label={label}>
+                  {text(queue)}
+                </td>
+              ))}
+            </tr>
+          ))}
+        </tbody>
+      </table>
+      {more}
+    </Panel>
+  )
+}

@@ -1,0 +1,14 @@
+import type { JobState, Tone } from '../../protocol.js'
+
+/** In the order of the page. `time` says what a job's time means in that state. */
+export const looks: Readonly<Record<JobState, { readonly tone: Tone; readonly time: string }>> = {
+  waiting: { tone: 'busy', time: 'Due' },
+  delayed: { tone: 'busy', time: 'Due' },
+  blocked: { tone: 'warn', time: 'Due' },
+  active: { tone: 'ok', time: 'Started' },
+  completed: { tone: 'ok', time: 'Finished' },
+  dead: { tone: 'bad', time: 'Failed' },
+  cancelled: { tone: 'off', time: 'Cancelled' },
+}
+
+export const states = Object.keys(looks) as readonly JobState[]

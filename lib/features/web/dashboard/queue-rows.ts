@@ -1,0 +1,78 @@
+/** Turns queues and jobs into what the page shows. Pure. */
+import { inspect } from 'node:util'
+import { namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
+import type { QueueJob, QueueJobSummary, QueueStatus, QueueTotals } from '../../../protocol/contract/apps/queues.js'
+import type { JobDetails, JobRow, QueueRow, Throughput } from './protocol.js'
+
+/** Throughput is the average over this time. */
+const windowMs = 10_000
+/** A megabyte of nested data can become many megabytes of text. */
+const textCharsMax = 100_000
+
+/** The cluster keeps only totals, so throughput is the difference between two readings. */
+export class QueueMeter {
+  #readings: { readonly atMs: number; readonly totals: ReadonlyMap<string, QueueTotals> }[] = []
+
+  rowsOf({ items, stale }: { readonly items: readonly QueueStatus[]; readonly stale: boolean }, atMs: number): QueueRow[] {
+    const recent = this.#readings.filter((each, at, all) => atMs - each.atMs <= windowMs || at === all.length - 1)
+    const first = stale ? undefined : recent[0]
+    this.#readings = stale ? [] : [...recent, { atMs, totals: new Map(items.map((queue) => [idOf(queue), queue.totals])) }]
+    return items.map((queue) => ({
+      id: idOf(queue),
+      name: qualifiedName(queue, queue.name),
+      ...stateOf(queue, stale),
+      counts: queue.counts,
+      oldestWaitingMs: queue.oldestWaitingMs,
+      workers: stale ? undefined : queue.workers,
+      throughput: first && throughputOf(first.totals.get(idOf(queue)), queue.totals, atMs - first.atMs),
+    }))
+  }
+}
+
+export function jobRow({ id, state, group, attempts, at, errors }: QueueJobSummary): JobRow {
+  return { id, state, group, attempts, atMs: at.getTime(), error: errors.at(-1)?.message }
+}
+
+export function jobDetails(job: QueueJob): JobDetails {
+  const { priority, attemptsMax, node, addedAt, data, result, errors } = job
+  return {
+    ...jobRow(job),
+    priority,
+    attemptsMax,
+    node,
+    addedAtMs: addedAt.getTime(),
+    data: textOf(data),
+    result: result === undefined ? undefined : textOf(result),
+    errors: errors.map(({ at, ...error }) => ({ ...error, atMs: at.getTime() })).reverse(),
+  }
+}
+
+function idOf(queue: QueueStatus): string {
+  return `${namespaceOf(queue)}/${queue.name}`
+}
+
+function stateOf({ isPaused, counts, workers }: QueueStatus, isStale: boolean): Pick<QueueRow, 'state' | 'tone'> {
+  if (isPaused) return { state: 'paused', tone: 'warn' }
+  if (isStale) return { state: 'unknown', tone: 'off' }
+  if (workers > 0) return { state: 'running', tone: 'ok' }
+  return { state: 'no worker', tone: counts.waiting > 0 ? 'warn' : 'off' }
+}
+
+/** Undefined if the totals have started again, as they do after a queue was emptied. */
+function throughputOf(was: QueueTotals | undefined, now: QueueTotals, elapsedMs: number): Throughput | undefined {
+  const rateOf = (name: keyof QueueTotals): number => (1_000 * (now[name] - (was?.[name] ?? 0))) / elapsedMs
+  const rates = { added: rateOf('added'), completed: rateOf('completed'), failed: rateOf('failed') }
+  return Object.values(rates).every((rate) => rate >= 0) ? rates : undefined
+}
+
+/** Unlike JSON, this tells dates and bytes from strings. */
+function textOf(value: unknown): string {
+  const text = inspect(value, {
+    depth: null,
+    maxArrayLength: 1_000,
+    maxStringLength: textCharsMax,
+    breakLength: 60,
+    colors: false,
+  })
+  return text.length <= textCharsMax ? text : `${text.slice(0, textCharsMax)}\n… truncated; skein queue inspect prints all of it`
+}

@@ -1,0 +1,159 @@
+/** The queue page with 100,000 jobs. Set SCREENSHOTS to a folder to keep pictures of it. */
+import { once } from 'node:events'
+import type { Page } from 'playwright-core'
+import t from 'tap'
+import { createQueue } from '../../lib/features/queues/index.js'
+import { manager, markup, undo } from '../cluster/insight/dashboard-site.js'
+import { launchBrowser, noBrowser, openPage } from '../support/browser.js'
+
+async function photograph(page: Page, name: string): Promise<void> {
+  if (process.env.SCREENSHOTS === undefined) return
+  for (const colorScheme of ['dark', 'light'] as const) {
+    await page.emulateMedia({ colorScheme })
+    await page.screenshot({ path: `${process.env.SCREENSHOTS}/${name}-${colorScheme}.png`, fullPage: true })
+  }
+}
+
+async function confirm(page: Page, name: string): Promise<void> {
+  await page.getByRole('button', { name, exact: true }).first().press('Enter')
+  await page.locator('dialog [type=submit]').press('Enter')
+  await page.locator('dialog').waitFor({ state: 'detached' })
+}
+
+t.setTimeout(300_000)
+t.test('in a browser', { skip: noBrowser, timeout: 300_000 }, async (t) => {
+  const { url, link } = manager.dashboard!
+  const mail = createQueue(manager, 'mail', { attemptsMax: 2, backoffMs: 0 })
+  const failing = mail.work(function sendMail() {
+    throw new Error(`550 no such mailbox ${markup}`)
+  })
+  const data = { to: 'user@example.com', body: markup, at: new Date(0) }
+  const dead = await mail.addMany(Array.from({ length: 25 }, (_, at) => ({ id: `bounce/${at}`, data })))
+  await Promise.allSettled(dead.map((job) => job.result()))
+  await failing.stop()
+  await mail.addMany(Array.from({ length: 100_000 }, (_, at) => ({ id: `news/${at}`, data: at })))
+  await manager.namespaces.create({ name: 'shop', allow: ['all'] })
+  const [shop, odd] = [manager.namespace('shop'), `../a+b?c=%2F&d#é ${markup}`]
+  await createQueue(shop, odd).add('private', { id: odd })
+
+  const browser = await launchBrowser()
+  undo.push(() => browser.close())
+  const { page, problems } = await openPage(browser, link({ operate: true }))
+  const linkTo = (name: string | RegExp) => page.getByRole('link', { name, exact: true })
+  const job = page.getByRole('region', { name: 'Job', exact: true })
+  const find = async (id: string) => {
+    await page.getByLabel('Job id').fill(id)
+    await page.keyboard.press('Enter')
+  }
+
+  await t.test('a problem leads to the dead jobs, whose data and stack traces are text', async (t) => {
+    await page.getByRole('cell', { name: '100,000' }).waitFor()
+    await photograph(page, 'overview')
+    await linkTo('Queue mail has 25 dead jobs').click()
+    await linkTo('bounce/3').click()
+    await page.reload()
+    await job.getByText(`body: '${markup}'`).waitFor()
+    t.match(await job.locator('details[open] pre').textContent(), /550 no such mailbox <img.*\n +at sendMail/)
+    t.equal(await page.locator('img').count(), 0)
+  })
+
+  await t.test('a page of 100,000 jobs is a few kilobytes, and any job is found by its id', async (t) => {
+    await linkTo(/^waiting 100,000$/i).click()
+    await linkTo('news/0').waitFor()
+    const response = page.waitForResponse(/api\/jobs\/.*after=/)
+    for (const [name, first] of [
+      ['Next', 20],
+      ['Next', 40],
+      ['Previous', 20],
+      ['First', 0],
+    ] as const) {
+      await page.getByRole('button', { name }).press('Enter')
+      await linkTo(`news/${first}`).waitFor()
+      t.strictSame(
+        await page.locator('.jobs a').allInnerTexts(),
+        Array.from({ length: 20 }, (_, at) => `news/${first + at}`),
+      )
+    }
+    t.ok((await (await response).body()).length < 4_000)
+    t.ok((await page.locator('*').count()) < 600)
+    await find('nothing')
+    await job.getByText('no job with this id').waitFor()
+    await find('news/99999')
+    await confirm(page, 'Cancel job news/99999')
+    await job.getByText('cancelled', { exact: true }).waitFor()
+  })
+
+  await t.test('a page at the end of the long list costs about as much as a page of a short one', async (t) => {
+    let after: string | undefined
+    for (let done = 0; done < 199; done++) after = (await mail.list({ state: 'waiting', limit: 500, after })).next
+    const headers = { authorization: `Bearer ${await page.evaluate<string>('sessionStorage.token')}` }
+    const fastestMs = async (query: string, first: RegExp): Promise<number> => {
+      const read = async () => (await fetch(`${url}api/jobs/default/mail?${query}`, { headers })).json()
+      t.match(await read(), { rows: [{ id: first }] })
+      const times: number[] = []
+      while (times.length < 50) {
+        const startMs = performance.now()
+        await read()
+        times.push(performance.now() - startMs)
+      }
+      return Math.min(...times)
+    }
+    const [shortMs, longMs] = [await fastestMs('state=dead', /bounce/), await fastestMs(`state=waiting&after=${after}`, /99500/)]
+    t.ok(longMs < 4 * shortMs, `${longMs.toFixed(1)} ms, compared with ${shortMs.toFixed(1)} ms`)
+  })
+
+  await t.test('throughput shows, a cancel aborts a running job, and dead jobs are retried', async (t) => {
+    await mail.configure({ rateMax: 40 })
+    let aborted: AbortSignal | undefined
+    const worker = mail.work(
+      async ({ id, signal }) => {
+        if (id !== 'news/0') return 'sent'
+        aborted = signal
+        return await once(signal, 'abort')
+      },
+      { concurrency: 10, stopMs: 0 },
+    )
+    await page.getByRole('img', { name: /^Completed since .* at most [1-9]/ }).waitFor()
+    await linkTo(/^active/i).click()
+    await page.getByRole('region', { name: 'active jobs' }).waitFor()
+    await confirm(page, 'Cancel job news/0')
+    await linkTo(/^cancelled 2$/i).waitFor()
+    t.match(aborted?.reason, { code: 'ERR_SKEIN_JOB_CANCELLED' })
+    await find('news/1')
+    await job.getByText("'sent'").waitFor()
+    await linkTo(/^dead 25$/i).click()
+    await linkTo('bounce/3').click()
+    await job.getByText('Attempt 2').waitFor()
+    await photograph(page, 'queue')
+    await worker.stop()
+    await confirm(page, 'Retry bounce/3')
+    await linkTo(/^dead 24$/i).waitFor()
+    await confirm(page, 'Retry all dead jobs of mail')
+    await page.getByText('No dead jobs.').waitFor()
+    t.strictSame(problems, [])
+    await page.close()
+  })
+
+  for (const role of ['viewer', 'coordinator'] as const)
+    await t.test(`on a phone, a ${role} sees what skein queue would show`, async (t) => {
+      const { page, problems } = await openPage(browser, url, { viewport: { width: 320, height: 640 } })
+      await page.getByLabel('Access key').fill((await shop.access.create({ name: role, role })).key)
+      await page.keyboard.press('Enter')
+      const queues = page.getByRole('region', { name: 'Queues' }).getByRole('link')
+      t.equal(await queues.textContent(), `shop/${odd}`)
+      await queues.click()
+      if (role === 'viewer') await page.getByText('Jobs can hold private data.').waitFor()
+      else {
+        await page.locator('.jobs a').click()
+        await page.getByText("'private'").waitFor()
+        await photograph(page, 'phone')
+        await confirm(page, `Cancel job ${odd}`)
+        t.equal((await shop.queues.job(odd, odd))?.state, 'cancelled')
+      }
+      t.equal(await page.evaluate('document.documentElement.scrollWidth'), 320)
+      t.strictSame(problems, [])
+      await shop.access.revoke(role)
+      await page.getByText('This session has ended.').waitFor()
+      await page.close()
+    })
+})
