@@ -1,5 +1,6 @@
 import { TLSSocket } from 'node:tls'
 import { SkeinError } from '../../base/errors.js'
+import { runtimeName } from '../../base/runtime-name.js'
 
 /**
  * Refuses a JavaScript runtime that cannot bind a link's proofs to its TLS connection (RFC 9266). Deno is one: its first link
@@ -7,9 +8,7 @@ import { SkeinError } from '../../base/errors.js'
  */
 export function checkRuntime(socket: object = TLSSocket.prototype, versions: NodeJS.Dict<string> = process.versions): void {
   if ('exportKeyingMaterial' in socket) return
-  const { deno, bun } = versions
-  const name = deno !== undefined ? `Deno ${deno}` : bun !== undefined ? `Bun ${bun}` : 'this runtime'
-  const words = `skein cannot run on ${name}: its node:tls lacks exportKeyingMaterial, which secures the links between peers; use Node.js`
+  const words = `skein cannot run on ${runtimeName(versions)}: its node:tls lacks exportKeyingMaterial, which secures the links between peers; use Node.js`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'runtime', reason: 'unsupported' })
 }
 

@@ -52,7 +52,7 @@ export class Host {
       this.count('answers')
     })
     ports.questions.on('message', ([method, argument]: [string, unknown]) => this.#answer(method, argument))
-    this.channel.serve({ ping: () => this.#beat(), flush: async () => await this.outbox.sent })
+    this.channel.serve({ ping: () => this.#beat(), now: () => systemClock.now(), flush: async () => await this.outbox.sent })
     watchHangs({
       clock: systemClock,
       hangMs,

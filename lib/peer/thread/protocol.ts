@@ -85,6 +85,7 @@ export interface ThreadCalls
   /** Resolves when the app has all notices. */
   flush(): Promise<void>
   ping(): void
+  now(): number
   call(request: readonly [Verb, unknown, CallHead], signal?: AbortSignal): Promise<unknown>
   stream(request: StreamRequest & { readonly head: StreamHead | undefined }, signal: AbortSignal): Promise<void>
   openLease(request: {

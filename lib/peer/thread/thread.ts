@@ -5,6 +5,7 @@ import { receiveMessageOnPort, type Worker } from 'node:worker_threads'
 import { whenAborted } from '../../base/async/abort.js'
 import { SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
+import { runtimeName } from '../../base/runtime-name.js'
 import { systemClock } from '../../base/system.js'
 import { deathGraceMs } from '../../model/apps/lease.js'
 import { type Answer, type Argument, CallChannel } from './channel.js'
@@ -53,6 +54,20 @@ export class Thread {
   /** Aborts with the error that later calls get. */
   get ended(): AbortSignal {
     return this.#ended.signal
+  }
+
+  /**
+   * Leases and deadlines cross as readings of the monotonic clock. Bun starts that clock anew in each thread, so the app would
+   * see its leases expire early, or at once.
+   * @throws {SkeinError} ERR_SKEIN_PRECONDITION, ERR_SKEIN_THREAD_FAILED
+   */
+  async requireSharedClock(): Promise<void> {
+    await this.channel.call('ping') // the thread's start would hide a difference
+    const beforeMs = systemClock.now()
+    const threadMs = await this.channel.call('now')
+    if (beforeMs <= threadMs && threadMs <= systemClock.now()) return
+    const words = `thread: cannot be used on ${runtimeName()}, because its threads do not share the clock of process.hrtime; remove the option, or use Node.js`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'runtime', reason: 'unsupported' })
   }
 
   nextId(): number {

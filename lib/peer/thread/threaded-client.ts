@@ -10,7 +10,8 @@ export async function connectInThread(url: string, o: ClientOptions, hangMs: num
   const thread = new Thread(checkConnect(url, o), { hangMs, hasLogger: o.logger !== undefined })
   thread.channel.serve({ run: async () => await o.reread?.() })
   const start = { url, discover: o.discover === true, rereads: o.reread !== undefined }
-  const self = await thread.channel.call('startClient', start, o.signal).catch(async (error: unknown) => {
+  const started = thread.requireSharedClock().then(() => thread.channel.call('startClient', start, o.signal))
+  const self = await started.catch(async (error: unknown) => {
     await thread.close()
     throw error
   })

@@ -45,6 +45,7 @@ export async function createPeerInThread(given: PeerOptions, hangMs: number, net
     },
   })
   try {
+    await thread.requireSharedClock()
     const readings = await thread.channel.call('startPeer', { options, network }, signal)
     const peer = new ThreadedPeer(thread, resolved, readings)
     thread.onLeads(term)

@@ -59,3 +59,15 @@ t.test("a bundle without the thread's file or the native module names the cure",
     /^ERR_SKEIN_MODULE_MISSING .*--external:skein.*\nERR_SKEIN_MODULE_MISSING .*--external:classic-level/,
   )
 })
+
+t.test('a runtime whose threads have their own clocks, as Bun does, is refused at the start', async (t) => {
+  const source = `const { hrtime } = process
+    process.hrtime = () => hrtime().map((part, at) => (at === 0 ? part + 60 : part))
+    const { connect, createPeer } = await import('skein')
+    const show = ({ code, detail }) => console.log(code, detail.what, detail.reason)
+    await createPeer({ thread: true }).catch(show)
+    const peer = await createPeer({ listen: '127.0.0.1:0' })
+    await connect(await peer.invite('worker'), { thread: true }).catch(show)
+    await peer.stop()`
+  t.equal(run(['--input-type=module', '-e', source]), 'ERR_SKEIN_PRECONDITION runtime unsupported\n'.repeat(2))
+})
