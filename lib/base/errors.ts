@@ -216,6 +216,15 @@ export class SkeinError<Code extends ErrorCode = ErrorCode> extends Error {
   }
 }
 
+// `instanceof` also matches the errors of another copy of skein, such as the CommonJS build. A subclass keeps the usual rule.
+const mark = Symbol.for('skein.SkeinError')
+Object.defineProperty(SkeinError.prototype, mark, { value: true })
+Object.defineProperty(SkeinError, Symbol.hasInstance, {
+  value(this: unknown, value: unknown): boolean {
+    return this === SkeinError ? mark in Object(value) : Function.prototype[Symbol.hasInstance].call(this, value)
+  },
+})
+
 /**
  * True for an error of this code, also when two copies of skein are loaded.
  * @example
