@@ -11,7 +11,7 @@ import { Terminal } from './terminal.js'
 
 /** The package is linked in place of being installed, so these two ask no registry. */
 const npmAndNpx = `npm() { [ "$1" = install ]; }
-npx() { [ "$1" = skein ] && shift && node node_modules/skein/dist/npm/cli.js "$@"; }`
+npx() { [ "$1 $2" = "--no skein" ] && shift 2 && node node_modules/skein/dist/npm/cli.js "$@"; }`
 
 t.jobs = 3
 t.setTimeout(300_000)
