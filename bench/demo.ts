@@ -92,7 +92,7 @@ const rows = [
   atMost('npm start → 5 of 5 running and answering, ms', of('allRunning'), 4_000, 'ms', swarm.firstReplicaMs),
   atMost('leader SIGKILLed → write accepted, ms', of('newLeaderAfterKill'), 2_000, 'ms', swarm.writeAfterKillMs),
   atMost('leader SIGKILLed → all replicas on live nodes, ms', of('healedAfterLeaderKill'), 8_000, 'ms', swarm.healedMs),
-  atMost('installed size, MB', size.megabytes, 23, 'MB'),
+  atMost('installed size, MB', size.megabytes, 25, 'MB'),
   atMost('installed packages', size.packages, 34, 'packages'),
 ]
 print({ machine: machine(), rows }, format, [

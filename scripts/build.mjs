@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url'
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
 const stamp = join(root, 'dist', '.built')
 const projects = ['tsconfig.json', 'tsconfig.pages.json']
-const bundlers = ['scripts/bundle.mjs', 'scripts/few-chunks.mjs', 'scripts/pages.mjs']
+const bundlers = ['scripts/bundle.mjs', 'scripts/commonjs.mjs', 'scripts/few-chunks.mjs', 'scripts/pages.mjs']
 const sources = ['lib', 'test', 'bench', 'examples', ...bundlers, ...projects, 'package.json']
 
 function newest(path) {

@@ -4,6 +4,7 @@
 import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
 import { build, transform } from 'esbuild'
+import { bundleCommonJs } from './commonjs.mjs'
 import { fewChunks } from './few-chunks.mjs'
 import { bundlePages } from './pages.mjs'
 
@@ -32,6 +33,7 @@ const entries = {
   janitor: 'lib/frontends/cli/demo/janitor.ts',
 }
 const programs = new Set(['cli', 'peer-process', 'skein-proxy', 'skein-thread', 'janitor'])
+const libraries = Object.keys(entries).filter((name) => !programs.has(name))
 
 /**
  * CommonJS packages, and how their used parts are exported. `require` bypasses Node's module loader and saves a quarter of the
@@ -69,9 +71,11 @@ export async function bundle(root) {
   for (const [name, exported] of Object.entries(required))
     writeFileSync(
       join(out, `${name}.js`),
-      `import { createRequire } from 'node:module'\n${exported} createRequire(import.meta.url)('${name}')\n`,
+      `import { createRequire } from 'node:module'\n${exported} createRequire(import.meta.url)('${name}')\n` +
+        "export const traced = () => import('./traced.cjs')\n",
     )
-  await bundlePages(root)
+  await Promise.all([bundlePages(root), bundleCommonJs(root, out, libraries)])
+  writeFileSync(join(out, 'traced.cjs'), tracedFiles(out))
   const members = join(root, 'dist', 'bench', 'overlay')
   for (const name of readdirSync(members)) if (name.endsWith('.cache')) rmSync(join(members, name))
   // Code that is loaded from V8's code cache cannot use `import()`.
@@ -94,9 +98,13 @@ export async function bundle(root) {
   await build({ ...common(root), ...thread, plugins: [withoutComments, bundling] })
   const types = join(out, 'types')
   const copied = new Set()
-  for (const [name, source] of Object.entries(entries)) {
-    if (!programs.has(name)) copyTypes(join(root, 'dist', source.replace(/\.ts$/, '.d.ts')))
+  // An ES module may import CommonJS types, but under `node16` not the reverse. Two sets would make each class two types.
+  for (const name of libraries) {
+    const module = entries[name].replace(/\.ts$/, '')
+    copyTypes(join(root, 'dist', `${module}.d.ts`))
+    writeFileSync(join(types, `${relative('lib', module)}.d.mts`), `export * from './${basename(module)}.js'\n`)
   }
+  writeFileSync(join(types, 'package.json'), '{ "type": "commonjs" }\n')
 
   /** Copies a declaration file and every file that it refers to. */
   function copyTypes(file) {
@@ -108,6 +116,28 @@ export async function bundle(root) {
     for (const [, path] of readFileSync(file, 'utf8').matchAll(/\b(?:from|import)\s*\(?['"](\.[^'"]+)\.js['"]/g))
       copyTypes(join(dirname(file), `${path}.d.ts`))
   }
+}
+
+/**
+ * Names what skein loads by a computed path, in the forms that file tracers such as @vercel/nft understand. They reach this list
+ * through the wrappers of `required`. Bundlers skip those wrappers, so they copy no program into an app's bundle.
+ */
+function tracedFiles(out) {
+  const files = readdirSync(out)
+  const programs = files.filter((file) => /^skein-.*\.js$/.test(file)).map((file) => `./${file}`)
+  const scripts = readdirSync(join(out, 'dashboard')).map((file) => `dashboard/${file}`)
+  return [
+    '// Never loaded. It shows file tracers what skein needs at run time.',
+    "const fs = require('fs')",
+    "const path = require('path')",
+    ...Object.keys(required).map((name) => `require('${name}')`),
+    ...[...programs, 'bcryptjs', 'apache-md5'].map((name) => `import('${name}')`),
+    "try { require('acme-client') } catch {}",
+    ...[...files.filter((file) => file.endsWith('.html')), ...scripts].map(
+      (file) => `fs.readFileSync(path.join(__dirname, '${file}'))`,
+    ),
+    '',
+  ].join('\n')
 }
 
 /**

@@ -23,7 +23,7 @@ const lints = [
 ]
 const packageChecks = [
   ['package is well formed (publint)', bin('publint'), '--strict'],
-  ['types resolve for consumers (attw)', bin('attw'), '--pack', '.', '--profile', 'esm-only', '--no-emoji'],
+  ['types resolve for consumers (attw)', bin('attw'), '--pack', '.', '--no-emoji'],
   ['docs/reference says what the types say', process.execPath, 'scripts/reference.mjs', '--check'],
   ['no unused files, exports or dependencies (knip)', bin('knip')],
 ]

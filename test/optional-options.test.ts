@@ -12,8 +12,12 @@ const records =
 const files = /\/lib\/(model\/(?!dashboard-options)|raft\/core\/messages|protocol\/security\/credentials)/
 
 t.test('every optional member of a public parameter accepts undefined under exactOptionalPropertyTypes', async (t) => {
-  const { exports }: { exports: Record<string, { types?: string }> } = JSON.parse(readFileSync(`${root}package.json`, 'utf8'))
-  const entries = Object.values(exports).flatMap(({ types }) => types?.replace('./dist/npm/types/', `${root}dist/lib/`) ?? [])
+  const { exports }: { exports: Record<string, { require?: { types: string } }> } = JSON.parse(
+    readFileSync(`${root}package.json`, 'utf8'),
+  )
+  const entries = Object.values(exports).flatMap(
+    (target) => target.require?.types.replace('./dist/npm/types/', `${root}dist/lib/`) ?? [],
+  )
   const exact = exactMembers(entries, records, files)
   t.same(
     exact.map((member) => `${relative(root, member.getSourceFile().fileName)}: ${member.getText().split('\n')[0]}`),

@@ -1,5 +1,5 @@
-import { spawnSync } from 'node:child_process'
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { execFileSync, spawnSync } from 'node:child_process'
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
@@ -20,11 +20,37 @@ for (const [entry, target] of Object.entries(exports)) {
   if (typeof target === 'string') continue
   t.test(`${entry} of the package exports what its module exports`, async (t) => {
     const name = join('skein', entry)
-    const module = (await import(target.types.replace('./dist/npm/types', '../lib').replace(/\.d\.ts$/, '.js'))) as object
+    const module = (await import(target.types.replace('./dist/npm/types', '../lib').replace(/\.d\.mts$/, '.js'))) as object
     t.same(Object.keys((await import(name)) as object), Object.keys(module))
     t.equal(fileURLToPath(import.meta.resolve(name)), join(root, target.default))
   })
 }
+
+for (const [loader, copies, flags] of [
+  ['Node', 1, []],
+  ['a loader that cannot require ES modules', 2, ['--no-experimental-require-module']],
+] as const) {
+  t.test(`a process imports and requires skein under ${loader}`, { timeout: 120_000 }, async (t) => {
+    const program = join(root, 'test/data/toolchains/both-ways.mjs')
+    const result = { job: 42, user: 'ann', isInstance: true }
+    const seen = JSON.parse(execFileSync(process.execPath, [...flags, program], { encoding: 'utf8', timeout: 100_000 }))
+    t.strictSame(seen, { differing: [], copies: [copies], results: [result, result] })
+  })
+}
+
+t.test('an installation has at most 25 MB and 34 packages', { timeout: 120_000 }, async (t) => {
+  const flags = ['--dry-run', '--json', '--ignore-scripts', '--offline', '--no-update-notifier']
+  const [{ unpackedSize }] = JSON.parse(execFileSync('npm', ['pack', ...flags], { cwd: root, encoding: 'utf8' }))
+  const { packages } = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8'))
+  const dependencies = Object.keys(packages).filter((path) => path !== '' && !packages[path].dev)
+  const paths = dependencies.flatMap((path) =>
+    readdirSync(join(root, path), { recursive: true, encoding: 'utf8' }).map((file) => join(root, path, file)),
+  )
+  const stats = [...new Set(paths)].map((path) => statSync(path))
+  const bytes = stats.reduce<number>((sum, stat) => sum + (stat.isFile() ? stat.size : 0), unpackedSize)
+  t.ok(bytes <= 25e6, `${(bytes / 1e6).toFixed(1)} MB`)
+  t.ok(dependencies.length + 1 <= 34, `${dependencies.length + 1} packages`)
+})
 
 /** Kilobytes that each entry may load, about a tenth above its size. One misplaced chunk adds more; see scripts/few-chunks.mjs. */
 const loadedMax: Readonly<Record<string, number>> = {

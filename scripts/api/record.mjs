@@ -21,7 +21,7 @@ export async function recordRelease(archive) {
     symlinkSync(join(root, 'node_modules'), join(dir, 'node_modules'))
     const { version, exports } = JSON.parse(readFileSync(join(dir, 'package.json'), 'utf8'))
     const typed = Object.entries(exports).filter(([, { types }]) => types !== undefined)
-    const entries = new Map(typed.map(([path, { types }]) => [`skein${path.slice(1)}`, join(dir, types)]))
+    const entries = new Map(typed.map(([path, target]) => [`skein${path.slice(1)}`, join(dir, (target.require ?? target).types)]))
     const types = flatDeclarations(ts.createProgram([...entries.values()], { ...options, paths: {} }), entries)
     assertCompiles(types)
     const surface = await surfaceOf(dir, await loadInternals(join(dir, 'dist', 'npm')))

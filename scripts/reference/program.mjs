@@ -11,7 +11,7 @@ const built = join(root, 'dist', 'lib')
 export const entries = new Map(
   Object.entries(JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).exports)
     .filter(([, target]) => target.types !== undefined)
-    .map(([path, { types }]) => [`skein${path.slice(1)}`, join(built, types.replace('./dist/npm/types/', ''))]),
+    .map(([path, target]) => [`skein${path.slice(1)}`, join(built, target.require.types.replace('./dist/npm/types/', ''))]),
 )
 
 export const options = {

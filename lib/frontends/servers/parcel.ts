@@ -22,9 +22,12 @@ export interface Build {
   readonly acmeCommand: string
 }
 
-/** Sources, maps and types, and native code that was built for another system. The digest is then the same on every laptop. */
+/**
+ * Sources, maps, types, skein's CommonJS build, and native code that was built for another system. The digest is then the same on
+ * every laptop.
+ */
 const unneeded =
-  /\.(?:map|[cm]?ts|cc|h)$|^build\/(?:Release|Debug|Makefile|.*\.(?:mk|gypi|Makefile)$)|^prebuilds\/(?!linux-(?:x64|arm64))|(?:^|\/)\./
+  /\.(?:map|[cm]?ts|cc|h)$|^dist\/npm\/(?:types|.*\.cjs)$|^build\/(?:Release|Debug|Makefile|.*\.(?:mk|gypi|Makefile)$)|^prebuilds\/(?!linux-(?:x64|arm64))|(?:^|\/)\./
 
 /** @throws {SkeinError} ERR_SKEIN_MODULE_MISSING */
 export function packSkein(root = dirname(createRequire(import.meta.url).resolve('skein/package.json'))): Build {
