@@ -37,6 +37,7 @@ const named = {
     ...coveredInCi,
     'app-deploys/more-seeds',
     'pairs/all/',
+    'toolchains/',
     'deploys/more-seeds',
     'system/dashboard-many-logs',
     'system/dashboard-queues',
@@ -96,6 +97,7 @@ const impure = [
   'scripts/',
   'base/storage/storage',
   'support/',
+  'toolchains/',
   'tutorials/',
 ]
 

@@ -1,0 +1,1 @@
+export default { output: 'standalone', ...(process.env.SKEIN_IS === 'external' && { serverExternalPackages: ['skein'] }) }

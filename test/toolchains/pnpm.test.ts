@@ -1,0 +1,16 @@
+/** pnpm links packages from a store, and runs no install scripts. */
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { expectedTour, installProject, run, slow } from './support.js'
+
+const dir = await installProject(t, 'pnpm')
+
+t.test('an app completes a job and finds all files', slow, async (t) => {
+  t.strictSame(JSON.parse(await run(dir, [process.execPath, 'app.mjs'])), [expectedTour, expectedTour])
+})
+
+t.test("the manual's form of npx passes flags on to skein", slow, async (t) => {
+  await run(dir, ['npx', '--no', 'skein', 'lab', '--out', 'lab.html'])
+  t.ok(existsSync(join(dir, 'lab.html')))
+})

@@ -1,0 +1,37 @@
+/** Installs the packed package into the projects of test/data/toolchains, and runs their tools. */
+import { execFile } from 'node:child_process'
+import { createRequire } from 'node:module'
+import { join } from 'node:path'
+import type { Test } from 'tap'
+import { freshDir } from '../cluster/support.js'
+import { root } from '../documents.js'
+import { freePort } from '../support/ports.js'
+
+export const slow = { timeout: 840_000 }
+export const expectedTour: unknown = createRequire(import.meta.url)(join(root, 'test/data/toolchains/tour.cjs')).expected
+export const env = {
+  ...process.env,
+  NODE_OPTIONS: '',
+  NO_COLOR: '1',
+  NEXT_TELEMETRY_DISABLED: '1',
+  DO_NOT_TRACK: '1',
+  npm_config_update_notifier: 'false',
+  TOUR_PORT: String(await freePort()),
+}
+
+/** Resolves to the project's directory. */
+export async function installProject(t: Test, name: string, tools: readonly string[] = []): Promise<string> {
+  t.setTimeout(slow.timeout)
+  const dir = freshDir(t)
+  await run(root, [process.execPath, 'scripts/install-toolchain.mjs', name, dir, ...tools])
+  return dir
+}
+
+/** Resolves to the standard output. Rejects with all output unless the program exits by itself, with 0. */
+export function run(cwd: string, [command, ...args]: readonly [string, ...string[]], variables: object = {}): Promise<string> {
+  return new Promise((resolve, reject) => {
+    execFile(command, args, { cwd, env: { ...env, ...variables }, timeout: 600_000 }, (error, stdout) =>
+      error ? reject(new Error(`${error.message}\n${stdout}`)) : resolve(stdout),
+    )
+  })
+}
