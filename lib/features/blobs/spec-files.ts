@@ -1,7 +1,8 @@
 /** Replaces the paths of the caller's host in a spec by the digests of what they hold. */
 
-import { basename, isAbsolute, relative, resolve, sep } from 'node:path'
+import { basename, isAbsolute, resolve } from 'node:path'
 import { isSkeinError } from '../../base/errors.js'
+import { relative } from '../../base/paths.js'
 import type { Calls } from '../../control/client/calls.js'
 import { copyNameOf, isDigest, isUnsent } from '../../model/data/files.js'
 import type { Mount } from '../../model/data/mount.js'
@@ -48,7 +49,7 @@ export async function readFilesOf(
 /** An absolute working directory inside the folder becomes a relative one. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function withCode({ workingDir: given, ...task }: TaskTemplate, path: string, upload: Upload): TaskTemplate {
   if (!upload.isDirectory) throw invalid('task.files', `${upload.folder.name} is a file; name the folder that holds it`, path)
-  const workingDir = given !== undefined && isAbsolute(given) ? relative(path, given).replaceAll(sep, '/') : given
+  const workingDir = given !== undefined && isAbsolute(given) ? relative(path, given) : given
   if (workingDir?.split('/')[0] === '..')
     throw invalid('task.workingDir', `${given} is outside ${upload.folder.name}, in which the task starts; leave it out`, given)
   return { ...task, files: upload.digest, ...(workingDir && { workingDir }) }

@@ -18,7 +18,7 @@ export interface StackConfig {
 export interface StackPath {
   /** The service's name in the cluster. */
   readonly service: string
-  /** The absolute path. */
+  /** The absolute path. On Windows, a mount's path has the form that the nodes use: `/mnt/c/shop` for `C:\shop`. */
   readonly path: string
   /** The path relative to the stack's directory. */
   readonly name: string

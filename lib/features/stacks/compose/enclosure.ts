@@ -1,5 +1,6 @@
 /** What is different for a stack that is given as text: it has only the files that came with it, and perhaps no directory. */
-import { relative, resolve, sep } from 'node:path'
+
+import { prefixOf, relative, resolve } from '../../../base/paths.js'
 import type { StackBuild } from '../../../model/stacks/build-settings.js'
 import type { Place } from '../../../model/stacks/note.js'
 import { type Findings, refuse, warn } from './notes.js'
@@ -47,13 +48,13 @@ export function enclosedBuild(
       ? warn(at, `${why}; the image is pulled instead`, findings)
       : refuse(at, `${why}; add it, or give \`image\``, findings)
   }
-  const prefix = context.endsWith(sep) ? context : `${context}${sep}`
+  const prefix = prefixOf(context)
   const inside = [...files].filter(([each]) => each.startsWith(prefix))
   findings.budget.spend(valueBytes * files.size, at)
   return {
     ...build,
     context: relative(root, context) || '.',
     dockerfileInline: dockerfileInline ?? new TextDecoder().decode(data),
-    files: Object.fromEntries(inside.map(([each, bytes]) => [each.slice(prefix.length).replaceAll(sep, '/'), bytes])),
+    files: Object.fromEntries(inside.map(([each, bytes]) => [each.slice(prefix.length), bytes])),
   }
 }

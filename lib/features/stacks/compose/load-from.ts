@@ -1,7 +1,7 @@
 /** The loader. It has no way to a file or a variable except the `Supply` that it is handed. */
 
-import { basename, dirname, join, resolve, sep } from 'node:path'
 import { codeOf, SkeinError } from '../../../base/errors.js'
+import { basename, dirname, homeIn, prefixOf, resolve } from '../../../base/paths.js'
 import { decodeText } from '../../../base/text/decode-text.js'
 import { visible } from '../../../base/text/visible.js'
 import { checkPayload, type PayloadKind, payloadBytesMax } from '../../../model/data/payload.js'
@@ -141,7 +141,7 @@ export async function parseFiles(files: readonly string[], supply: Supply): Prom
   const dir = isPipe ? cwd : dirname(resolve(cwd, first))
   const texts: StackText[] = []
   for (const each of files) texts.push({ file: each, text: await readText(each, cwd, read) })
-  const named = (text: string): string => (enclosure === undefined ? text : text.replaceAll(join(cwd, sep), ''))
+  const named = (text: string): string => (enclosure === undefined ? text : text.replaceAll(prefixOf(cwd), ''))
   const file = first === standardInput ? first : named(resolve(cwd, first))
   return { ...(await readForDestination(texts, dir, supply)), files, file, named }
 }
@@ -228,8 +228,8 @@ async function readWhole(
   let drivers: Declarations | undefined
   for (;;) {
     const contents = new Contents(known)
-    const variables = new Variables(shell, { path: join(dir, '.env'), contents }, enclosure === undefined ? 'warn' : 'refuse')
-    const parsed = readStack(texts, { stack, dir, home: env.HOME, enclosure, variables, contents, drivers, containers })
+    const variables = new Variables(shell, { path: resolve(dir, '.env'), contents }, enclosure === undefined ? 'warn' : 'refuse')
+    const parsed = readStack(texts, { stack, dir, home: homeIn(env), enclosure, variables, contents, drivers, containers })
     const hasOtherDriver = parsed.services.some(({ task }) => abilitiesOf(driverOf(task)).isAssumed)
     if (hasOtherDriver && drivers === undefined && nodes !== undefined) drivers = declarationsForFiles(await nodes())
     else if (contents.wanted.size === 0) {

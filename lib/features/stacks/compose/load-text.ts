@@ -1,6 +1,7 @@
 /** Loads a stack from memory. Nothing that this file imports can reach the disk or the variables of this process. */
-import { isAbsolute, resolve } from 'node:path'
+import { isAbsolute } from 'node:path'
 import { types } from 'node:util'
+import { nodePath, resolve } from '../../../base/paths.js'
 import { invalidOption, refuseUnknown } from '../../../model/options.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { notEnclosed, notEnclosedWords } from './enclosure.js'
@@ -42,7 +43,7 @@ export async function loadStackText(text: string | readonly string[], options: L
   if (dir !== undefined && !(typeof dir === 'string' && isAbsolute(dir)))
     throw invalidOption('dir', 'dir: expected an absolute path on the nodes', dir)
   if (!isRecord(given)) throw invalidOption('files', 'files: expected an object of paths and contents', undefined)
-  const root = resolve(dir ?? noDirectory)
+  const root = resolve('/', nodePath(dir ?? noDirectory))
   const own = texts.map((each, index) => [index === 0 ? 'compose.yaml' : `compose-${index + 1}.yaml`, each] as const)
   const files = new Map([...Object.entries(given), ...own].map(([path, data]) => [resolve(root, path), bytesOf(path, data)]))
   const read: ReadFile = async (path, bytesMax) => {

@@ -1,6 +1,6 @@
 /** Prints the merged source of a stack as one stack file, which deploys the same from the first file's directory. */
-import { relative, resolve } from 'node:path'
 import { Scalar, stringify } from 'yaml'
+import { relative, resolve } from '../../../base/paths.js'
 import type { LineBook } from './source/line-book.js'
 import type { Source, SourceMap, SourceScalar } from './source/source-tree.js'
 

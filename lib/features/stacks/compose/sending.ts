@@ -1,5 +1,6 @@
 /** Finds the paths of a stack that may travel to the nodes. The deploy decides, because it knows the disk and the cluster. Pure. */
-import { relative, sep } from 'node:path'
+
+import { isWindowsPath, prefixOf, relative } from '../../../base/paths.js'
 import type { Mount } from '../../../model/data/mount.js'
 import type { StackPath } from '../../../model/stacks/loaded-stack.js'
 import type { Place } from '../../../model/stacks/note.js'
@@ -34,7 +35,8 @@ export function noteBind(
       ? undefined
       : readFlag({ ...fieldAt(field, 'x-skein-send'), source: setting }, findings)
   const files = context.enclosure && enclosedAt(mount.source, context.enclosure, field, findings)
-  notes.set(mount, { isRelative: source?.kind === 'scalar' && !/^[/~]/.test(source.text), ...defined({ send, files }) })
+  const isRelative = source?.kind === 'scalar' && !/^[/~]/.test(source.text) && !isWindowsPath(source.text)
+  notes.set(mount, { isRelative, ...defined({ send, files }) })
   return files !== undefined && send !== false
 }
 
@@ -45,7 +47,7 @@ export function pathsOf(
   findings: Findings,
 ) {
   const { dir, enclosure } = context
-  const pathOf = (path: string) => ({ service, path, name: relative(dir, path).replaceAll(sep, '/') || '.' })
+  const pathOf = (path: string) => ({ service, path, name: relative(dir, path) || '.' })
   const paths = mounts.flatMap((mount): StackPath[] => {
     const note = notes.get(mount)
     if (mount.type !== 'bind' || note === undefined || !(note.isRelative || note.send)) return []
@@ -70,9 +72,9 @@ function enclosedAt(
   findings: Findings,
 ): NonNullable<StackPath['files']> | undefined {
   findings.budget.spend(valueBytes * files.size, at)
-  const prefix = path.endsWith(sep) ? path : `${path}${sep}`
-  if (!prefix.startsWith(root.endsWith(sep) ? root : `${root}${sep}`)) return files.get(path)
+  const prefix = path.endsWith('/') ? path : `${path}/`
+  if (!prefix.startsWith(prefixOf(root))) return files.get(path)
   const inside = [...files].filter(([each]) => each.startsWith(prefix))
   if (inside.length === 0) return files.get(path)
-  return Object.fromEntries(inside.map(([each, bytes]) => [each.slice(prefix.length).replaceAll(sep, '/'), bytes]))
+  return Object.fromEntries(inside.map(([each, bytes]) => [each.slice(prefix.length), bytes]))
 }

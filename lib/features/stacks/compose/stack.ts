@@ -1,4 +1,4 @@
-import { basename } from 'node:path'
+import { basename, homeIn } from '../../../base/paths.js'
 import { isContainer } from '../../../model/nodes/driver-abilities.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { StackBuild } from '../../../model/stacks/build-settings.js'
@@ -77,7 +77,7 @@ export function parseStack(
   const { services, builds, secrets, configs, networks, findings } = readStack([{ file: '', text }], {
     stack,
     dir,
-    home: env.HOME,
+    home: homeIn(env),
     variables: new Variables(env),
     contents,
   })

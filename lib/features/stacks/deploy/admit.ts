@@ -1,7 +1,7 @@
 /** Asks whether a stack's namespace admits a deploy, before any of it is written. */
 
-import { basename, dirname, relative } from 'node:path'
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
+import { basename, dirname, relative } from '../../../base/paths.js'
 import type { Workflow } from '../../../control/client/workflow.js'
 import type { Mount } from '../../../model/data/mount.js'
 import type { PayloadKind } from '../../../model/data/payload.js'

@@ -1,8 +1,8 @@
 /** The files of a deploy: reads what travels, and puts the digests into the specs. Only `sendFiles` sends anything. */
 import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs'
 import { hostname } from 'node:os'
-import { join, relative, sep } from 'node:path'
 import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
+import { localPath, relative, resolve } from '../../../base/paths.js'
 import type { Workflow } from '../../../control/client/workflow.js'
 import { digestsOfFiles } from '../../../model/data/blob.js'
 import { copyPathOf, filesLevel } from '../../../model/data/files.js'
@@ -145,7 +145,7 @@ class FilesPlan {
     if (route.type === 'send') return await this.#packed(group, around)
     if (route.type === 'inside') {
       const outer = this.#sent.get(route.outer)
-      const subpath = relative(route.outer, path).replaceAll(sep, '/')
+      const subpath = relative(route.outer, path)
       if (outer !== undefined) return { ...outer, source, subpath }
       if (send === true || sentBefore(group, around.running)?.copy === group.copy) return await this.#packed(group, around)
       return this.#stay(group, `it lies inside ${route.outer}, which a task may write`)
@@ -153,7 +153,7 @@ class FilesPlan {
     if (route.why === 'declined') return undefined
     if (route.why === 'shared') return this.#stay(group, 'the nodes share it')
     // A directory that tasks write is expected on the node. Anything else is more likely meant to be edited and deployed.
-    const isData = group.isWritten && group.files === undefined && isDirectory(path)
+    const isData = group.isWritten && group.files === undefined && isDirectory(localPath(path))
     return this.#stay(group, 'the cluster already has it from its node', isData ? undefined : 'note')
   }
 
@@ -180,7 +180,7 @@ class FilesPlan {
     if (upload === undefined && send === true) throw this.#missing(services.join(', '), path, 'x-skein-send')
     if (upload === undefined && before !== undefined) {
       const remedy = "bring it back, or mount the node's own path with `x-skein-send: false`"
-      const words = `${services.join(', ')}: ${path} does not exist, but the running version was sent from ${source}; ${remedy}; nothing was changed`
+      const words = `${services.join(', ')}: ${localPath(path)} does not exist, but the running version was sent from ${source}; ${remedy}; nothing was changed`
       throw new SkeinError('ERR_SKEIN_INVALID_STACK', words, { file: this.#stack.file })
     }
     if (upload === undefined) return undefined
@@ -212,7 +212,7 @@ class FilesPlan {
     const { path, source, uses } = group
     const [earlier, ...more] = otherCheckoutsOf(group, around)
     const outer = [...this.#kept].findLast(([each]) => isInside(path, each))
-    let kept = outer && join(outer[1], relative(outer[0], path))
+    let kept = outer && resolve(outer[1], relative(outer[0], path))
     if (earlier !== undefined && (more.length > 0 || (await this.#hasMoved(earlier, path)))) {
       const left = [earlier, ...more].join(' or ')
       this.#say('warn', `${source} is now ${path} on the nodes; the tasks do not see data that is still in ${left}`)
@@ -235,7 +235,7 @@ class FilesPlan {
   }
 
   #stay({ path, source, uses, files }: PathGroup, why: string, remark?: 'note' | 'warn'): undefined {
-    if (files === null || (files === undefined && !existsSync(path))) return undefined
+    if (files === null || (files === undefined && !existsSync(localPath(path)))) return undefined
     const services = [...new Set(uses.map(({ service }) => service))]
     this.#staying.push({ path: source, services, action: 'stay', why })
     const remedy = remark === 'note' ? 'to send it, set `x-skein-send: true`' : 'to accept that, set `x-skein-send: false`'
@@ -253,7 +253,7 @@ class FilesPlan {
     const key = `${use} ${path}`
     const upload =
       uploads.get(key) ??
-      (files === null ? Promise.resolve(undefined) : readUpload(files ?? path, options, this.#flow.call.signal))
+      (files === null ? Promise.resolve(undefined) : readUpload(files ?? localPath(path), options, this.#flow.call.signal))
     uploads.set(key, upload)
     return upload
   }
@@ -291,7 +291,7 @@ class FilesPlan {
   }
 
   #missing(service: string, path: string, key: string): SkeinError {
-    const words = `${service}: ${path} does not exist, and \`${key}\` asks to send it; nothing was changed`
+    const words = `${service}: ${localPath(path)} does not exist, and \`${key}\` asks to send it; nothing was changed`
     return new SkeinError('ERR_SKEIN_INVALID_STACK', words, { file: this.#stack.file })
   }
 }

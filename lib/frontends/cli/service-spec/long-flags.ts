@@ -3,7 +3,9 @@ import { createHash } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { InvalidArgumentError } from 'commander'
-import { hostPath, parseVolume, propagations } from '../../../features/stacks/compose/values/mount-text.js'
+import { homeIn } from '../../../base/paths.js'
+import { decodeText } from '../../../base/text/decode-text.js'
+import { clientPath, hostPath, parseVolume, propagations } from '../../../features/stacks/compose/values/mount-text.js'
 import { parseRate, rateWords } from '../../../features/stacks/compose/values/rate.js'
 import { seccompFileOf, seccompOptionOf } from '../../../features/stacks/compose/values/seccomp.js'
 import type { Mount } from '../../../model/data/mount.js'
@@ -158,11 +160,11 @@ export function portText({ target, published, address, protocol, mode, name, bal
 }
 
 export function mountIn(text: string, { cwd, env }: FlagWorld): Mount {
-  const bases = { dir: cwd, home: env.HOME }
+  const bases = { dir: cwd, home: homeIn(env) }
   if (/^[-a-z]+[=,]/.test(text)) {
     const mount = { type: 'volume', ...fieldsIn(text, mountKeys) } as Mount
     return (mount.type === 'bind' || mount.type === 'files') && mount.source
-      ? { ...mount, source: hostPath(mount.source, bases) }
+      ? { ...mount, source: (mount.type === 'bind' ? hostPath : clientPath)(mount.source, bases) }
       : mount
   }
   const parsed = parseVolume(text, bases)
@@ -178,7 +180,7 @@ export function securityOptionIn(text: string, { cwd }: FlagWorld): string {
   const file = seccompFileOf(text)
   if (file === undefined) return text
   const path = resolve(cwd, file)
-  const option = existsSync(path) ? seccompOptionOf(readFileSync(path, 'utf8')) : undefined
+  const option = existsSync(path) ? seccompOptionOf(decodeText(readFileSync(path)).text) : undefined
   if (option === undefined) throw new InvalidArgumentError(`Expected a seccomp profile in JSON at ${path}.`)
   return option
 }

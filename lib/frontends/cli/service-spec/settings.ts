@@ -7,6 +7,7 @@
  */
 
 import { resolve } from 'node:path'
+import { resolveOnNode } from '../../../base/paths.js'
 import type { ConfigUse, SecretUse } from '../../../model/spec/service.js'
 import { integer, pairOf, spreadOf } from '../flags.js'
 import { autoscaleSettings } from './autoscale-settings.js'
@@ -97,7 +98,7 @@ export const settings: readonly Setting[] = [
     words: 'working directory on the nodes; relative to this directory',
     path: ['task', 'workingDir'],
     fallback: "the peer's",
-    parse: (text, { cwd }) => resolve(cwd, text),
+    parse: (text, { cwd }) => resolveOnNode(cwd, text),
     show: String,
     none: [''],
   },

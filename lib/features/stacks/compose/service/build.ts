@@ -1,5 +1,6 @@
 /** Reads `build:` of a service. */
-import { resolve } from 'node:path'
+
+import { resolve } from '../../../../base/paths.js'
 import type { BuildSettings } from '../../../../model/stacks/build-settings.js'
 import { type Field, readFlag, readPairs, readText } from '../fields.js'
 import { knownBuildKeys } from '../keys.js'

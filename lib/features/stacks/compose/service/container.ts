@@ -1,6 +1,6 @@
 /** The keys of a service that apply to containers only. */
 
-import { resolve } from 'node:path'
+import { resolve } from '../../../../base/paths.js'
 import type { ContainerSettings } from '../../../../model/spec/container.js'
 import type { RestartPolicy } from '../../../../model/spec/service.js'
 import { lacksDirectory } from '../enclosure.js'

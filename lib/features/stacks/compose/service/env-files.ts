@@ -1,5 +1,6 @@
 /** `env_file:` of a service: one path, a list of them, or of maps with `path`, `required` and `format`. */
-import { basename, resolve } from 'node:path'
+
+import { basename, resolve } from '../../../../base/paths.js'
 import { pathTo } from '../../../../model/validate.js'
 import { type Field, readFlag, readMap, readText } from '../fields.js'
 import { knownNowhere } from '../keys.js'

@@ -10,7 +10,7 @@ import { type Field, readCount, readText } from '../fields.js'
 import { type Findings, refuse, report } from '../notes.js'
 import { asField, defined, fieldAt, listOf, mapOf, type Reader, readFileMode, readLabels } from '../readers.js'
 import type { Source } from '../source/source-tree.js'
-import { hostPath } from '../values/mount-text.js'
+import { clientPath } from '../values/mount-text.js'
 import { askModel } from './check-spec.js'
 import type { FileContext, PayloadNames } from './file-context.js'
 
@@ -90,7 +90,7 @@ function originKeys({ lines, variables, home }: Context) {
       return from && { from, at }
     }
   return {
-    file: reader((file, { line }) => ({ type: 'file', path: hostPath(file, { dir: lines.dirOf(line), home }) })),
+    file: reader((file, { line }) => ({ type: 'file', path: clientPath(file, { dir: lines.dirOf(line), home }) })),
     content: reader((text) => ({ type: 'text', text })),
     environment: reader((variable, at, findings) => {
       const text = variables.valueOf(variable, at, findings)

@@ -1,6 +1,6 @@
 /** Reads the keys of one service. `service-spec.ts` turns them into a spec. */
 
-import { resolve } from 'node:path'
+import { resolve, resolveOnNode } from '../../../../base/paths.js'
 import {
   type Abilities,
   abilitiesOf,
@@ -124,7 +124,7 @@ function commonKeys(driver: FileDriver, { stack, lines, secrets, configs, networ
     working_dir: (field, findings) => {
       const path = readText(field, findings)
       if (path && !driver.runsContainer && lacksDirectory(path, field, enclosure, findings)) return undefined
-      return path && resolve(driver.runsContainer ? '/' : lines.dirOf(field.line), path)
+      return path && resolveOnNode(driver.runsContainer ? '/' : lines.dirOf(field.line), path)
     },
     secrets: usesOf('secret', secrets, driver),
     configs: usesOf('config', configs, driver),

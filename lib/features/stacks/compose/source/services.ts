@@ -1,5 +1,6 @@
 /** Resolves `extends` and `env_file`, so that each service of a stack file is self-contained. */
-import { dirname, resolve } from 'node:path'
+
+import { dirname, resolve } from '../../../../base/paths.js'
 import { encodingRemedy } from '../../../../base/text/decode-text.js'
 import { pathTo } from '../../../../model/validate.js'
 import { type Field, readMap, readText, wrong } from '../fields.js'

@@ -1,6 +1,6 @@
 /** Combines the files of a stack into one source, with `include`, `extends` and `env_file` resolved. */
-import { basename, dirname, resolve } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
+import { basename, dirname, resolve } from '../../../../base/paths.js'
 import type { Place } from '../../../../model/stacks/note.js'
 import { pathTo } from '../../../../model/validate.js'
 import { type Field, readMap, readText, readTexts, wrong } from '../fields.js'

@@ -1,5 +1,6 @@
 /** Docker's short forms of mounts, shared by stack files and flags. */
-import { resolve } from 'node:path'
+
+import { isWindowsPath, nodePath, resolve } from '../../../../base/paths.js'
 import type { Mount, TmpfsMount } from '../../../../model/data/mount.js'
 import { tmpfsOptionForm } from '../../../../model/data/mount.js'
 import { parseMemoryBytes } from './memory.js'
@@ -21,23 +22,30 @@ export interface ParsedMount<Kind> {
 const withoutEffect = ['z', 'Z', 'cached', 'delegated', 'consistent']
 const volumeOptions = ['ro', 'rw', 'nocopy', ...propagations, ...withoutEffect]
 
-/** Parses `[SOURCE:]TARGET[:OPTIONS]`, or returns undefined. A source that begins with `/`, `.` or `~` is a path of the node. */
+/** The target must follow, because `c:/data` alone mounts the volume `c`. */
+const windowsSourceForm = /^((?:[a-z]:[\\/]|\\\\)[^:]*):(\/.*)$/is
+
+/**
+ * Parses `[SOURCE:]TARGET[:OPTIONS]`, or returns undefined. A source is a path if it begins with `/`, `.` or `~`, or on Windows
+ * with a drive or a server.
+ */
 export function parseVolume(text: string, bases: Bases): ParsedMount<Mount> | undefined {
-  const parts = text.split(':')
+  const [, windowsSource, rest = text] = (isWindowsPath(bases.dir ?? '') && windowsSourceForm.exec(text)) || []
+  const parts = [windowsSource ?? [], rest.split(':')].flat()
   const isAnonymous = parts.length === 1 || (parts.length === 2 && volumeOptions.includes(parts[1] as string))
   const [source, target, optionsText, excess] = isAnonymous ? [undefined, ...parts] : parts
   const options = optionsText ? optionsText.split(',') : []
   if (!target || source === '' || excess !== undefined || options.some((each) => !volumeOptions.includes(each))) return undefined
   const ignored = options.filter((option) => withoutEffect.includes(option))
   const common = { target, ...(options.includes('ro') && { readOnly: true }) }
-  if (source === undefined || !/^[/.~]/.test(source))
+  if (source === undefined || (windowsSource === undefined && !/^[/.~]/.test(source)))
     return {
       mount: { type: 'volume', ...(source && { source }), ...common, ...(options.includes('nocopy') && { noCopy: true }) },
       ignored,
     }
   const propagation = propagations.find((each) => options.includes(each))
   // Compose files rely on `./data` being created. A missing absolute path is an error, as in Swarm.
-  const more = { ...(propagation && { propagation }), ...(!source.startsWith('/') && { createSource: true }) }
+  const more = { ...(propagation && { propagation }), ...(/^[.~]/.test(source) && { createSource: true }) }
   return { mount: { type: 'bind', source: hostPath(source, bases), ...common, ...more }, ignored }
 }
 
@@ -59,8 +67,14 @@ export function parseTmpfs(text: string): ParsedMount<TmpfsMount> {
   return { mount, ignored }
 }
 
+/** The source of a bind mount, as the nodes name it. */
+export function hostPath(path: string, bases: Bases): string {
+  const absolute = clientPath(path, bases)
+  return isWindowsPath(bases.dir ?? '') ? nodePath(absolute) : absolute
+}
+
 /** Makes a path absolute. Without the directory that it starts at, the path stays as it is, and validation refuses it. */
-export function hostPath(path: string, { dir, home = '~' }: Bases): string {
-  if (path === '~' || path.startsWith('~/')) return `${home}${path.slice(1)}`
+export function clientPath(path: string, { dir, home = '~' }: Bases): string {
+  if (path === '~' || path.startsWith('~/') || (isWindowsPath(home) && path.startsWith('~\\'))) return `${home}${path.slice(1)}`
   return path.startsWith('/') || dir === undefined ? path : resolve(dir, path)
 }

@@ -1,7 +1,7 @@
 /** `skein stack export --kubernetes`. The manifests go to stdout, and the notes and commands to stderr. */
 
-import { relative } from 'node:path'
 import { SkeinError } from '../../../../base/errors.js'
+import { localPath, relative } from '../../../../base/paths.js'
 import { firstNames, namesUsed, withGenerations } from '../../../../features/stacks/compose/generations.js'
 import type { PayloadKind } from '../../../../model/data/payload.js'
 import { isOneOff } from '../../../../model/spec/one-off.js'
@@ -47,7 +47,9 @@ async function fromFiles(session: Session, name: string | undefined, flags: File
   const { stack, configs, exposed } = survey
   const shown = (path: string): string => `./${relative(session.world.cwd, path)}`.replace(/^\.\/(?=\.\.)|\/$/, '')
   const sent = new Set(survey.paths.flatMap(({ path, target, send }) => (target === undefined || send === false ? [] : path)))
-  const paths = new Map<string, LocalPath>([...sent].map((path) => [path, { shown: shown(path), files: readLocalFiles(path) }]))
+  const paths = new Map<string, LocalPath>(
+    [...sent].map((path) => [path, { shown: shown(path), files: readLocalFiles(localPath(path)) }]),
+  )
   const typed = (origins: ReadonlyMap<string, PayloadOrigin>) =>
     new Map([...origins].map(([payload, origin]) => [payload, 'file' in origin ? { file: shown(origin.file) } : origin]))
   const secretFiles = [...survey.origins.secret.values()].flatMap(

@@ -1,6 +1,6 @@
 /** Finds and reads the files of a stack, for all commands that take them. */
 import { existsSync } from 'node:fs'
-import { join, relative, resolve } from 'node:path'
+import { delimiter, join, relative, resolve } from 'node:path'
 import { type Command, Option } from 'commander'
 import { SkeinError } from '../../../../base/errors.js'
 import type { LoadStackOptions } from '../../../../features/stacks/compose/load.js'
@@ -65,7 +65,7 @@ export async function loadOptions(
 
 export function filesOf({ world: { cwd, env } }: Session, { composeFile }: FileFlags): readonly string[] {
   const files =
-    composeFile?.flatMap((each) => filesIn(each, cwd)) ?? (env.COMPOSE_FILE ? env.COMPOSE_FILE.split(':') : findFiles(cwd))
+    composeFile?.flatMap((each) => filesIn(each, cwd)) ?? (env.COMPOSE_FILE ? env.COMPOSE_FILE.split(delimiter) : findFiles(cwd))
   return files.map((each) => (each === '-' ? each : resolve(cwd, each)))
 }
 
