@@ -215,6 +215,9 @@ t.test('the command line and the dashboard reach a running cluster only through 
     // Contexts check a key's form and store it, without a cluster.
     'protocol/security/access-key.ts',
     'base/storage/whole-file.ts',
+    'base/storage/busy-files.ts',
+    // An export tells programs from other local files.
+    'runtime/files/windows-files.ts',
   ]
   const inner = imports.filter(({ from, to }) => isDoor(from) && !isAmong(cannotCall, to) && !alsoAllowed.includes(to))
   t.strictSame(inner, [], 'no import of the inside of the client, a peer or a manager')

@@ -219,7 +219,8 @@ function unusable(dir: string, cause: unknown): SkeinError {
  */
 function isDamage(error: unknown): boolean {
   return (
-    codeOf(error) === 'LEVEL_CORRUPTION' || /Invalid argument|No such file or directory|does not match/.test(messageOf(error))
+    codeOf(error) === 'LEVEL_CORRUPTION' ||
+    /Invalid argument|No such file or directory|cannot find the file|does not match/.test(messageOf(error))
   )
 }
 

@@ -1,5 +1,6 @@
-import { type FileHandle, open, rename } from 'node:fs/promises'
+import { type FileHandle, open } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { rename } from './busy-files.js'
 
 /** Writes a small file whole or not at all, also across a power cut: temporary file (0600), fsync, rename, fsync of the directory. */
 export async function writeWhole(file: string, content: string): Promise<void> {
@@ -10,8 +11,9 @@ export async function writeWhole(file: string, content: string): Promise<void> {
 }
 
 /** Makes the names that were created or changed in the directory outlast a power cut. */
-export function syncDirectory(path: string): Promise<void> {
-  return syncedAfter(path, 'r')
+export async function syncDirectory(path: string): Promise<void> {
+  if (process.platform === 'win32') return // Windows cannot sync a read-only handle, and NTFS journals its names
+  await syncedAfter(path, 'r')
 }
 
 async function syncedAfter(path: string, flags: 'w' | 'r', write?: (handle: FileHandle) => Promise<void>): Promise<void> {

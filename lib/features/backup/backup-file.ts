@@ -1,7 +1,8 @@
 import { randomBytes } from 'node:crypto'
-import { open, realpath, rename, rm, stat } from 'node:fs/promises'
+import { open, realpath, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { isError, messageOf, SkeinError } from '../../base/errors.js'
+import { rename } from '../../base/storage/busy-files.js'
 import { syncDirectory } from '../../base/storage/whole-file.js'
 
 /**

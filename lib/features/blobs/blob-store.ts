@@ -1,11 +1,13 @@
 import { createHash, type Hash, randomBytes } from 'node:crypto'
 import { constants, createReadStream } from 'node:fs'
-import { type FileHandle, mkdir, mkdtemp, open, readdir, rename, rm, stat, statfs } from 'node:fs/promises'
+import { type FileHandle, mkdir, mkdtemp, open, readdir, rm, stat, statfs } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import * as v from 'valibot'
 import { unreachable } from '../../base/assert.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
+import { rename } from '../../base/storage/busy-files.js'
+import { syncDirectory } from '../../base/storage/whole-file.js'
 import { memory } from '../../base/text/size-text.js'
 import { type BlobStoreRequest, blobAnswerSchema } from '../../protocol/contract/peers/blob-store.js'
 import type { Bulk } from '../../protocol/contract/peers/bulk.js'
@@ -184,7 +186,7 @@ async function writeAt(dir: string, handle: FileHandle, offset: number, data: Ui
 async function finish(dir: string, part: string, file: string): Promise<void> {
   await withFile(join(dir, part), (handle) => handle.datasync(), constants.O_WRONLY)
   await rename(join(dir, part), join(dir, file))
-  if (process.platform !== 'win32') await withFile(dir, (handle) => handle.sync(), constants.O_RDONLY)
+  await syncDirectory(dir)
 }
 
 async function withFile(

@@ -103,6 +103,6 @@ export async function sendUpload(
     if (`sha256:${hash.digest('hex')}` !== digest) throw changedMeanwhile(folder.name)
     await blobs.put(file, { what: folder.name, ...(signal && { signal }), ...(onProgress && { onProgress }) })
   } finally {
-    await rm(dir, { recursive: true, force: true })
+    await rm(dir, { recursive: true, force: true, maxRetries: 5 }) // a virus scanner may still be reading the file
   }
 }

@@ -1,8 +1,9 @@
 /** Exports and imports tar archives. Loaded on first use. */
-import { type FileHandle, open, rename, stat } from 'node:fs/promises'
+import { type FileHandle, open, stat } from 'node:fs/promises'
 import { pipeline, Readable } from 'node:stream'
 import { createGunzip } from 'node:zlib'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
+import { rename } from '../../base/storage/busy-files.js'
 import type { Calls } from '../../control/client/calls.js'
 import { isCopyPath } from '../../model/data/files.js'
 import { refuseUnknown, sharedOptions, signalOf } from '../../protocol/contract/call-options.js'

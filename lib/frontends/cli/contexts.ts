@@ -5,8 +5,11 @@ import { dirname, isAbsolute, join } from 'node:path'
 import * as v from 'valibot'
 import type { Clock } from '../../base/clock.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
+import { homeIn } from '../../base/paths.js'
 import { pause } from '../../base/pause.js'
+import { retryWhileBusy } from '../../base/storage/busy-files.js'
 import { writeWhole } from '../../base/storage/whole-file.js'
+import { decodeText } from '../../base/text/decode-text.js'
 import { namespaceForm } from '../../model/tenants/namespace.js'
 import type { CliWorld } from './world.js'
 
@@ -45,7 +48,8 @@ const fileSchema = v.looseObject({
 })
 
 /** Undefined for a user without a home directory. */
-export function contextsFile({ env: { XDG_CONFIG_HOME: config = '', HOME: home = '' } }: Place): string | undefined {
+export function contextsFile({ env }: Place): string | undefined {
+  const [config = '', home = ''] = [env.XDG_CONFIG_HOME, homeIn(env)]
   if (isAbsolute(config)) return join(config, 'skein', 'contexts.json')
   return isAbsolute(home) ? join(home, '.config', 'skein', 'contexts.json') : undefined
 }
@@ -55,7 +59,7 @@ export function readContexts(place: Place): Contexts {
   const file = contextsFile(place)
   if (file === undefined) return { contexts: [] }
   try {
-    return v.parse(fileSchema, JSON.parse(readFileSync(file, 'utf8')))
+    return v.parse(fileSchema, JSON.parse(decodeText(readFileSync(file)).text))
   } catch (error) {
     const { code, syscall } = error as NodeJS.ErrnoException
     // After `sudo -u`, HOME may still be the home of another user, whose contexts are not ours.
@@ -83,7 +87,7 @@ async function takeLock(lock: string, clock: Clock): Promise<void> {
   for (const endMs = clock.now() + lockAbandonedMs; clock.now() < endMs; await pause(clock, lockPollMs)) {
     try {
       await mkdir(dirname(lock), { recursive: true, mode: 0o700 })
-      return await writeFile(lock, '', { flag: 'wx' })
+      return await retryWhileBusy(() => writeFile(lock, '', { flag: 'wx' }))
     } catch (cause) {
       const { code, syscall } = cause as NodeJS.ErrnoException
       if (code !== 'EEXIST' || syscall !== 'open') throw unwritable(lock, cause)

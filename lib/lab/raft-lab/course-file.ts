@@ -1,6 +1,7 @@
 /** Reads a teacher's file of lessons and challenges. The file is data, and each mistake is reported with its line. */
 import { open } from 'node:fs/promises'
 import { messageOf, SkeinError } from '../../base/errors.js'
+import { decodeText } from '../../base/text/decode-text.js'
 import { type Challenge, challengeDefaults, type Goal } from './challenges.js'
 import { judge } from './check-link.js'
 import { builtInCourse, type Course } from './course.js'
@@ -29,7 +30,9 @@ export async function readCourse(path: string): Promise<Course> {
     const words = `course: cannot read ${path} (${messageOf(cause)})`
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'course', got: path }, { cause })
   }
-  return parseCourse(Buffer.concat(chunks).toString(), path)
+  const bytes = Buffer.concat(chunks)
+  // Decoding could shrink a file that was cut off to below the limit.
+  return parseCourse(bytes.length > fileBytesMax ? bytes.toString() : decodeText(bytes).text, path)
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, whose message begins with `FILE:LINE:` */

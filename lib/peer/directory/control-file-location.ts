@@ -2,8 +2,9 @@
  * The control file normally lives in the peer's directory. With a passphrase it lives in a private tmpfs directory, and only a
  * symlink is on disk. A stolen disk then holds no key, even after a crash.
  */
-import { lstat, mkdtemp, readdir, readFile, readlink, rename, rm, stat, symlink, writeFile } from 'node:fs/promises'
+import { lstat, mkdtemp, readdir, readFile, readlink, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
+import { rename } from '../../base/storage/busy-files.js'
 import { lifetimes } from '../../protocol/security/index.js'
 import { isTmpfs, sharedMemory } from '../../runtime/drivers/process/task-files.js'
 import { type StateDir, unusable } from './state-dir.js'

@@ -1,8 +1,9 @@
 /** Saves the member list for the next start. */
-import { readFile, rename, writeFile } from 'node:fs/promises'
+import { readFile, writeFile } from 'node:fs/promises'
 import type { Clock } from '../../base/clock.js'
 import { codeOf, messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
+import { rename } from '../../base/storage/busy-files.js'
 import { decode, encode } from '../../base/wire/index.js'
 import { type MemberSnapshot, readSnapshot, type SwimEvent } from '../../overlay/swim/index.js'
 

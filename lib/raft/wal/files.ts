@@ -3,8 +3,10 @@
  * data.
  */
 import { constants, write } from 'node:fs'
-import { type FileHandle, mkdir, open, readdir, rename, stat, unlink } from 'node:fs/promises'
+import { type FileHandle, mkdir, open, readdir, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { rename, unlink } from '../../base/storage/busy-files.js'
+import { syncDirectory } from '../../base/storage/whole-file.js'
 import { lockDir } from './lock.js'
 
 /** One open file. Positions and sizes in bytes. */
@@ -46,24 +48,14 @@ export interface WalFiles {
 
 /** The disk, through node:fs. */
 export const nodeFiles: WalFiles = {
-  makeDir: (dir) => makeDirs(dir, syncDir),
+  makeDir: (dir) => makeDirs(dir, syncDirectory),
   lock: lockDir,
   list: (dir) => readdir(dir),
   create: async (path) => new NodeFile(path, await open(path, 'w+', 0o600)),
   open: async (path) => new NodeFile(path, await open(path, 'r+')),
   rename,
   remove: unlink,
-  syncDir,
-}
-
-async function syncDir(dir: string): Promise<void> {
-  if (process.platform === 'win32') return // Windows has no fsync of a directory; NTFS journals its names
-  const handle = await open(dir, 'r')
-  try {
-    await handle.sync()
-  } finally {
-    await handle.close()
-  }
+  syncDir: syncDirectory,
 }
 
 /**

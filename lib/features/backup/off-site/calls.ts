@@ -68,7 +68,8 @@ async function keyFor({ call, clock }: ClientWorld, { passphrase, ...place }: Se
   const cancel = clock.after(lookWithinMs, () => late.abort())
   const signal = AbortSignal.any([late.signal, o?.signal ?? []].flat())
   // The first write reports a fault of the target.
-  const earlier = await earlierKey(openTarget(place, clock), cluster, { passphrase, signal }).catch(() => undefined)
+  const look = async () => earlierKey(openTarget(place, clock), cluster, { passphrase, signal })
+  const earlier = await look().catch(() => undefined)
   cancel()
   const warning = "this passphrase does not open the cluster's last run there; if it is mistyped, repeat the command"
   const key = typeof earlier === 'object' ? earlier : await keyFromPassphrase(passphrase)

@@ -1,10 +1,11 @@
 /** A directory as a target. Only the last part of its path is ever created, so most missing mounts are noticed. */
 import { randomBytes } from 'node:crypto'
-import { mkdir, open, readdir, readFile, rename, rm, rmdir, stat, writeFile } from 'node:fs/promises'
+import { mkdir, open, readdir, readFile, rm, rmdir, stat, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { abortable } from '../../../base/async/abort.js'
 import { limited } from '../../../base/async/limited.js'
 import { codeOf, isSkeinError } from '../../../base/errors.js'
+import { rename } from '../../../base/storage/busy-files.js'
 import { syncDirectory } from '../../../base/storage/whole-file.js'
 import { fullWords, objectBytesMax, type StoredObject, type Target, targetFault, throwIfAborted } from './target.js'
 
@@ -38,7 +39,8 @@ export function fileTarget(url: string, root: string): Target {
 async function write(root: string, key: string, parts: readonly Uint8Array[]): Promise<void> {
   let file = root
   for (const name of key.split('/')) {
-    await mkdir(file, 0o700).then(() => syncDirectory(dirname(file)), unless('EEXIST'))
+    // For the root of a drive, Windows reports EPERM instead of EEXIST.
+    if (dirname(file) !== file) await mkdir(file, 0o700).then(() => syncDirectory(dirname(file)), unless('EEXIST'))
     file = join(file, name)
   }
   const temporary = `${file}.${randomBytes(4).toString('hex')}.part`

@@ -18,7 +18,10 @@ const prefixBytesMax = 900
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function openTarget(given: BackupTarget, clock: Clock, env: Env = process.env): Target {
   const { url, s3 } = resolveTarget(given, env)
-  if (isDirectory(url)) return fileTarget(url, resolve(fileURLToPath(url)))
+  if (isDirectory(url)) {
+    if (isPath(url)) return fileTarget(url, resolve(fileURLToPath(url)))
+    throw invalidOption('url', 'url: expected a directory with its drive, such as file:///C:/backups', undefined)
+  }
   const [bucket = '', ...prefix] = url.slice('s3://'.length).split('/')
   return s3Target({ url, bucket, prefix: prefix.map((part) => `${part}/`).join(''), ...s3 }, clock)
 }
@@ -31,7 +34,8 @@ export function isDirectory(url: string): boolean {
 export function resolveTarget(given: BackupTarget, env: Env = process.env): { readonly url: string; readonly s3: S3Access } {
   const refuse = (option: string, words: string) => invalidOption(option, `${option}: ${words}`, undefined)
   const url = typeof given?.url === 'string' ? given.url.replace(/(?<=[^/])\/+$/, '') : ''
-  if (/^file:\/[^?#]*$/.test(url) && isPath(url)) return { url, s3: {} }
+  // A client on Windows may schedule backups to a directory of the managers, which has no drive.
+  if (/^file:\/[^?#]*$/.test(url) && (isPath(url) || isPath(url, { windows: false }))) return { url, s3: {} }
   const [, prefix] = /^s3:\/\/[a-z0-9][-\w.]{1,254}((?:\/[^/\p{Cc}\p{Cs}]+)*)$/iu.exec(url) ?? []
   if (prefix === undefined || /\/\.\.?(?:\/|$)/.test(prefix) || Buffer.byteLength(prefix) > prefixBytesMax)
     throw refuse('url', `expected s3://bucket/prefix with a prefix of at most ${prefixBytesMax} bytes, or file:///path`)
@@ -56,9 +60,9 @@ export function idOfTarget({ url, s3 }: BackupTarget): string {
   return createHash('sha256').update(`${url} ${s3?.endpoint}`).digest('hex').slice(0, 16)
 }
 
-function isPath(url: string): boolean {
+function isPath(url: string, rules?: { readonly windows: boolean }): boolean {
   try {
-    return !fileURLToPath(url).includes('\0')
+    return !fileURLToPath(url, rules).includes('\0')
   } catch {
     return false // the caller says what is expected
   }

@@ -1,6 +1,7 @@
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
+import { decodeText } from '../../../base/text/decode-text.js'
 import { isAccessString, parseAccessString } from '../../../protocol/security/access-key.js'
 import { parseJoinString } from '../../../protocol/security/join-token.js'
 import { type Act, formatOption } from '../command.js'
@@ -81,7 +82,7 @@ async function sshOf(cwd: string, { ssh: targets, sshConfig }: AddFlags): Promis
 
 async function keyOfStdin({ world, output }: Session): Promise<string> {
   if (world.isTyped) output.say('paste the access key or join string, and press Enter')
-  return Buffer.from(await world.readStdin({ line: true })).toString()
+  return decodeText(await world.readStdin({ line: true })).text
 }
 
 async function use(

@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
+import { decodeText } from '../../../base/text/decode-text.js'
 import type { Webhook } from '../../../protocol/contract/insight/problems.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
@@ -20,11 +21,7 @@ async function set(session: Session, given: string, flags: { readonly secretStdi
   const { world } = session
   world.setTitle('skein webhook set')
   const isRead = (given === '-' || flags.secretStdin) && !world.isTyped
-  const lines = isRead
-    ? Buffer.from(await world.readStdin())
-        .toString()
-        .split(/\r?\n/)
-    : []
+  const lines = isRead ? decodeText(await world.readStdin()).text.split(/\r?\n/) : []
   const nextLine = (option: string): string => {
     const line = lines.shift()
     if (line) return line

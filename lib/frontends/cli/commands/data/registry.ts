@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import { SkeinError } from '../../../../base/errors.js'
+import { decodeText } from '../../../../base/text/decode-text.js'
 import type { Registry } from '../../../../protocol/contract/data/images.js'
 import { type Act, addSharedOptions, allNamespacesOption } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
@@ -43,11 +44,7 @@ async function login(
 
 /** Refuses a terminal, which would show the password as it is typed. */
 async function passwordOfStdin({ world }: Session): Promise<string> {
-  const password = world.isTyped
-    ? ''
-    : Buffer.from(await world.readStdin())
-        .toString()
-        .replace(/\r?\n$/, '')
+  const password = world.isTyped ? '' : decodeText(await world.readStdin()).text.replace(/\r?\n$/, '')
   if (password !== '') return password
   const words = 'password: pipe it in, as in `skein registry login HOST -u NAME --password-stdin < token.txt`'
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'password' })

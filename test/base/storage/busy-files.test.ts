@@ -1,0 +1,20 @@
+import t from 'tap'
+import { codeOf } from '../../../lib/base/errors.js'
+import { retryWhileBusy } from '../../../lib/base/storage/busy-files.js'
+
+t.test('only Windows retries, only a busy file, and only for about 5 s', async (t) => {
+  for (const [platform, code, busyMs, expected] of [
+    ['win32', 'EPERM', 50, [undefined, 70]],
+    ['win32', 'EBUSY', 5_000, [undefined, 5_110]],
+    ['win32', 'EACCES', 60_000, ['EACCES', 5_110]],
+    ['win32', 'ENOENT', 50, ['ENOENT', 0]],
+    ['linux', 'EPERM', 50, ['EPERM', 0]],
+  ] as const) {
+    let nowMs = 0
+    const act = async (): Promise<void> => {
+      if (nowMs < busyMs) throw Object.assign(new Error(code), { code })
+    }
+    const outcome = await retryWhileBusy(act, platform, async (ms) => (nowMs += ms)).catch(codeOf)
+    t.strictSame([outcome, nowMs], expected)
+  }
+})
