@@ -1,7 +1,7 @@
 /** Packs a directory, or files in memory, as the context of a build. */
 
 import { createReadStream } from 'node:fs'
-import { lstat, readdir, readFile, readlink, stat } from 'node:fs/promises'
+import { lstat, readdir, readFile, realpath, stat } from 'node:fs/promises'
 import { posix, resolve } from 'node:path'
 import { toBytes } from '../../base/bytes.js'
 import { messageOf } from '../../base/errors.js'
@@ -9,6 +9,7 @@ import { readDockerfile } from '../../model/data/dockerfile.js'
 import { invalid } from '../../model/validate.js'
 import { IgnoreRules } from '../../runtime/files/ignore-rules.js'
 import { archiveEnd, headerOf, paddingOf } from '../../runtime/files/tar.js'
+import { readLink } from '../../runtime/files/windows-files.js'
 
 /** Files by their relative paths. */
 type Files = Readonly<Record<string, string | Uint8Array>>
@@ -59,7 +60,8 @@ async function treeOnDisk(root: string): Promise<Tree> {
   const found = await stat(root).catch(() => undefined)
   if (found?.isDirectory() !== true) throw invalid('build.context', `${root} is not a directory on this machine`, root)
   const nameOf = (path: string): string => resolve(root, path)
-  return { nameOf, read: (path) => readIfAny(nameOf(path)), entries: (rules) => entriesBelow(root, '', rules) }
+  const real = await realpath(root)
+  return { nameOf, read: (path) => readIfAny(nameOf(path)), entries: (rules) => entriesBelow(real, '', rules) }
 }
 
 /** Files in memory have no modes. All are executable, as in a context that Docker packs on Windows, so that scripts can run. */
@@ -123,12 +125,13 @@ async function* entriesBelow(root: string, directory: string, rules: IgnoreRules
     if (isExcluded && !rules.mayIncludeBelow(readable)) continue
     const file = onDisk(path)
     const stats = await lstat(file)
-    const entry = { path, mode: stats.mode, modifiedMs: stats.mtimeMs, sizeBytes: 0 }
+    // Windows has no modes. Docker's own client also makes everything executable there.
+    const entry = { path, mode: process.platform === 'win32' ? 0o755 : stats.mode, modifiedMs: stats.mtimeMs, sizeBytes: 0 }
     if (stats.isDirectory()) {
       if (!isExcluded) yield headerOf({ ...entry, type: 'directory' })
       yield* entriesBelow(root, `${path}/`, rules)
     } else if (!isExcluded && stats.isSymbolicLink()) {
-      yield headerOf({ ...entry, type: 'link', link: await readlink(file, 'latin1') })
+      yield headerOf({ ...entry, type: 'link', link: await readLink(file) })
     } else if (!isExcluded && stats.isFile()) {
       yield headerOf({ ...entry, type: 'file', sizeBytes: stats.size })
       yield* contentOf(file, stats.size)

@@ -1,6 +1,7 @@
 /** Reads a mounted file or folder of this machine, if it is small enough for a ConfigMap. */
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join, posix } from 'node:path'
+import { isProgram } from '../../runtime/files/windows-files.js'
 import type { LocalFile } from '../kubernetes/index.js'
 
 /** A ConfigMap holds 1 MiB. */
@@ -19,7 +20,9 @@ export function readLocalFiles(root: string): readonly LocalFile[] | undefined {
       if (stats.isDirectory()) for (const name of readdirSync(join(root, path)).sort()) paths.push(posix.join(path, name))
       bytes += stats.isFile() ? stats.size : 0
       if (bytes > bytesMax || paths.length > entriesMax) return undefined
-      if (stats.isFile()) files.push({ path, data: readFileSync(join(root, path)), isExecutable: (stats.mode & 0o100) !== 0 })
+      if (!stats.isFile()) continue
+      const data = readFileSync(join(root, path))
+      files.push({ path, data, isExecutable: process.platform === 'win32' ? isProgram(data) : (stats.mode & 0o100) !== 0 })
     }
   } catch {
     return undefined // the export then makes an empty claim, and says so

@@ -1,11 +1,15 @@
-/** Lists what is sent of a file or a directory. Reads no content, so that a folder over the limit is refused quickly. */
+/** Lists what is sent of a file or a directory. A folder over the limit is refused before any content is read. */
 import { createReadStream, type Stats } from 'node:fs'
-import { lstat, readdir, readFile, readlink, realpath, stat } from 'node:fs/promises'
-import { join, relative } from 'node:path'
+import { lstat, readdir, readFile, realpath, stat } from 'node:fs/promises'
+import { join, resolve } from 'node:path'
+import { limited } from '../../base/async/limited.js'
+import { relative } from '../../base/paths.js'
+import { decodeText } from '../../base/text/decode-text.js'
 import { type FilesLimit, filesLimits } from '../../model/data/files.js'
 import { IgnoreRules } from './ignore-rules.js'
 import { ArchiveRules, parentOf, rootName, type SentType, safeMode, shownPath } from './sent-archive.js'
 import type { TarEntry } from './tar.js'
+import { modeByContent, readLink, usualOwner } from './windows-files.js'
 
 export interface Folder {
   readonly name: string
@@ -35,22 +39,28 @@ export const atOnce = 16
  * Undefined if nothing is at the path, or a socket or a device. A link at the path itself is followed, as an engine does.
  * @throws {SkeinError} ERR_SKEIN_TOO_LARGE, ERR_SKEIN_INVALID_SPEC; and the error of a file that cannot be read
  */
-export async function folderOnDisk(path: string, { name, use, withheld = [] }: FolderOptions): Promise<Folder | undefined> {
+export async function folderOnDisk(
+  path: string,
+  { name, use, withheld = [] }: FolderOptions,
+  platform = process.platform,
+): Promise<Folder | undefined> {
   const top = await stat(path).catch(absent)
   if (top === undefined || typeOf(top) === undefined) return undefined
   const root = await realpath(path)
   const onDisk = (at: string): Buffer => Buffer.concat([Buffer.from(root), Buffer.from(at.slice(rootName.length), 'latin1')])
-  const ignored = top.isDirectory() ? await readFile(join(root, ignoreFile), 'utf8').catch(absent) : undefined
+  const ignored = top.isDirectory() ? await readFile(join(root, ignoreFile)).catch(absent) : undefined
   const rules = rulesOf(ignored)
-  const skipped = new Set(withheld.map((each) => relative(path, each)))
+  const isWindows = platform === 'win32'
+  const keyOf = (inside: string): string => (isWindows ? inside.toLowerCase() : inside)
+  const skipped = new Set((await namesInside(resolve(path), root, withheld)).map(keyOf))
   const list = new EntryList(name, filesLimits[use])
   const visit = async (at: string, stats: Stats, isExcluded: boolean): Promise<void> => {
     const type = typeOf(stats)
     if (type === undefined) return
     const entry = {
-      ...entryOf(at, type, stats.mode, type === 'file' ? stats.size : 0),
-      ...(use === 'mount' && { uid: stats.uid, gid: stats.gid }),
-      ...(type === 'link' && { link: await readlink(onDisk(at), 'latin1') }),
+      ...entryOf(at, type, isWindows ? 0o755 : stats.mode, type === 'file' ? stats.size : 0),
+      ...(use === 'mount' && (isWindows ? usualOwner : { uid: stats.uid, gid: stats.gid })),
+      ...(type === 'link' && { link: await readLink(onDisk(at)) }),
     }
     list.add(entry, { isExcluded })
     if (type !== 'directory') return
@@ -59,7 +69,8 @@ export async function folderOnDisk(path: string, { name, use, withheld = [] }: F
     const children = names.flatMap((each) => {
       const shown = shownPath(`${at}/${each}`)
       const excluded = rules.excludes(shown)
-      const isLeftOut = skipped.has(shown) || (isPeers && peerNames.test(each)) || (excluded && !rules.mayIncludeBelow(shown))
+      const isLeftOut =
+        skipped.has(keyOf(shown)) || (isPeers && peerNames.test(each)) || (excluded && !rules.mayIncludeBelow(shown))
       return isLeftOut ? [] : [{ path: `${at}/${each}`, excluded }]
     })
     for (let from = 0; from < children.length; from += atOnce) {
@@ -71,7 +82,20 @@ export async function folderOnDisk(path: string, { name, use, withheld = [] }: F
   await visit(rootName, top, false)
   const read: Folder['read'] = ({ path: at, sizeBytes }) =>
     sizeBytes <= wholeBytesMax ? readFile(onDisk(at)) : streamOf(onDisk(at), sizeBytes)
-  return { name, entries: list.end(), read }
+  return { name, entries: isWindows ? await withModesByContent(list.end(), onDisk) : list.end(), read }
+}
+
+/** Each file as it was named, and as the disk lists it. The two differ after a link, a short name of Windows, or another case. */
+async function namesInside(folder: string, realFolder: string, files: readonly string[]): Promise<readonly string[]> {
+  const real = await Promise.all(files.map((file) => realpath(file).catch(() => []))) // a pipe has no real path
+  return [...files.map((file) => relative(folder, file)), ...real.flat().map((file) => relative(realFolder, file))]
+}
+
+function withModesByContent(entries: readonly TarEntry[], onDisk: (path: string) => Buffer): Promise<readonly TarEntry[]> {
+  const inTurn = limited(atOnce)
+  const withMode = async (entry: TarEntry): Promise<TarEntry> =>
+    entry.type === 'file' ? { ...entry, mode: await inTurn(() => modeByContent(onDisk(entry.path))) } : entry
+  return Promise.all(entries.map(withMode))
 }
 
 /** Files in memory have no modes or owners. Everybody may read them, and a script with `#!` may be run. */
@@ -84,7 +108,7 @@ export function folderInMemory(given: Uint8Array | Readonly<Record<string, Uint8
   }
   if (ArrayBuffer.isView(given)) addFile(rootName, given)
   else {
-    const rules = rulesOf(new TextDecoder().decode(given[ignoreFile]))
+    const rules = rulesOf(given[ignoreFile])
     list.add(entryOf(rootName, 'directory', 0o755, 0), { isExcluded: false })
     for (const [path, data] of Object.entries(given).sort(([a], [b]) => (a < b ? -1 : 1)))
       if (!rules.excludes(path)) addFile(`${rootName}/${Buffer.from(path).toString('latin1')}`, data)
@@ -118,8 +142,10 @@ class EntryList {
 }
 
 /** As in `.gitignore`, a pattern without a slash in it matches at any depth. */
-function rulesOf(file = ''): IgnoreRules {
-  const lines = ['.git', '.skein', ...file.split('\n')].map((line) => line.trim().replace(/^(!?)([^#!/][^/]*\/?)$/, '$1**/$2'))
+function rulesOf(file: Uint8Array = new Uint8Array()): IgnoreRules {
+  const lines = ['.git', '.skein', ...decodeText(file).text.split('\n')].map((line) =>
+    line.trim().replace(/^(!?)([^#!/][^/]*\/?)$/, '$1**/$2'),
+  )
   return new IgnoreRules(lines.join('\n'), ignoreFile)
 }
 
