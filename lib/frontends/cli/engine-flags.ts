@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import type { Command } from 'commander'
 import { SkeinError } from '../../base/errors.js'
+import { needsWsl } from '../../base/windows.js'
 import type { PeerOptions } from '../../peer/options.js'
 import type { CliWorld } from './world.js'
 
@@ -42,6 +43,7 @@ export async function engineOptions(world: CliWorld, flags: EngineFlags, dir: st
   const { allowPrivileged = false, addressPool: addressPools, credentialHelper } = flags
   const socket = flags.docker ?? world.findEngine?.()
   if (socket === undefined || socket === false) {
+    if (process.platform === 'win32') world.stderr.write(`note: ${needsWsl('running containers and processes')}\n`)
     if (!allowPrivileged && addressPools === undefined && credentialHelper === undefined) return {}
     const option = allowPrivileged ? '--allow-privileged' : addressPools ? '--address-pool' : '--credential-helper'
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option} needs a Docker engine; name its socket with --docker`, { option })

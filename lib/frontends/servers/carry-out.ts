@@ -1,6 +1,7 @@
 /** Carries out one server's part of a plan. */
 import { access, constants } from 'node:fs/promises'
 import { messageOf } from '../../base/errors.js'
+import { refuseOnWindows } from '../../base/windows.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Situation } from './draft.js'
 import type { ChangeOptions } from './fleet.js'
@@ -38,6 +39,7 @@ export async function prepare(o: InstallOptions, chosen: Situation['chosen']) {
   }
   if (node !== undefined)
     await access(node, constants.R_OK).catch((error) => Promise.reject(invalidOption('node', `node: ${messageOf(error)}`, node)))
+  refuseOnWindows('installing a server')
   const build = packSkein()
   const names = { skein: build.skein.name, acme: build.acme?.name, acmeCommand: build.acmeCommand }
   return { build, situation: { build: names, settings, chosen, node, nodeMirror, nodeSha256 } }

@@ -5,6 +5,7 @@ import { parseHostPort } from '../../base/host-port.js'
 import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
 import { systemClock } from '../../base/system.js'
+import { refuseOnWindows } from '../../base/windows.js'
 import { connect } from '../../peer/client/connect.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Client } from '../../protocol/contract/cluster.js'
@@ -59,6 +60,7 @@ const patienceMs = 180_000
 
 /** Logs in to each target and inspects it. A target that fails is in `failures`. */
 export async function openServers(targets: readonly string[], o: SshOptions) {
+  refuseOnWindows('managing servers') // its OpenSSH cannot share a connection
   if (targets.length > targetsMax) throw invalidOption('targets', `targets: expected at most ${targetsMax}`, targets.length)
   for (const target of targets) parseTarget(target)
   const opened: AsyncDisposable[] = []

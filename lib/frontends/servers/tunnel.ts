@@ -138,7 +138,9 @@ function forward(target: string, place: string, ssh: SshOptions): { stream: Dupl
   const child = spawn('ssh', sshArguments(target, ssh, ['-W', place, ...settings]), { detached })
   const kill = (): void => {
     if (child.pid === undefined || child.exitCode !== null || child.signalCode !== null) return
-    process.kill(detached ? -child.pid : child.pid) // the group includes the ssh of a jump host
+    // The group includes the ssh of a jump host.
+    if (detached) process.kill(-child.pid)
+    else child.kill()
   }
   let said = ''
   child.stderr.setEncoding('utf8').on('data', (text) => (said = (said + text).slice(-8_192)))

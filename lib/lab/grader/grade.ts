@@ -6,6 +6,9 @@ import { limits } from './limits.js'
 import { type Finding, failedWith, type StageRequest, type StageResult } from './report.js'
 
 const program = new URL('./skein-grader.js', import.meta.url)
+const hasGroups = process.platform !== 'win32'
+/** Node's exit code after an abort on Windows, which has no signals. */
+const abortCode = 134
 
 /**
  * Runs each stage in a process of its own, and yields the results in order. Whatever the file does, every stage gets a result.
@@ -25,7 +28,7 @@ async function runJob(job: Job, signal: AbortSignal): Promise<StageResult> {
   signal.throwIfAborted()
   // The environment is empty, because it may hold the teacher's keys and options for Node.
   const child = fork(program, [JSON.stringify(job)], {
-    detached: true,
+    detached: hasGroups,
     env: {},
     execArgv: [],
     stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
@@ -38,7 +41,8 @@ async function runJob(job: Job, signal: AbortSignal): Promise<StageResult> {
     if (child.pid !== undefined) endGroup(child.pid)
   }
   signal.addEventListener('abort', end)
-  child.once('exit', end)
+  // Windows leaves no group behind, and may reuse the pid at once.
+  if (hasGroups) child.once('exit', end)
   try {
     const [code, signalName] = (await once(child, 'close')) as [number | null, string | null]
     signal.throwIfAborted()
@@ -50,7 +54,7 @@ async function runJob(job: Job, signal: AbortSignal): Promise<StageResult> {
 
 /** V8 aborts the whole process if a single allocation is far beyond the heap's limit. */
 function causeOfDeath(code: number | null, signalName: string | null): Finding {
-  if (signalName === 'SIGABRT' || signalName === 'SIGTRAP' || signalName === 'SIGILL')
+  if (signalName === 'SIGABRT' || signalName === 'SIGTRAP' || signalName === 'SIGILL' || (!hasGroups && code === abortCode))
     return {
       property: 'memory',
       message: `Node has aborted, as it does when a value outgrows the ${limits.heapMb} MB of the heap`,

@@ -5,6 +5,7 @@ import { abortable } from '../../../base/async/abort.js'
 import { limited } from '../../../base/async/limited.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { silentLogger } from '../../../base/logger.js'
+import { refuseOnWindows } from '../../../base/windows.js'
 import { legacyTaskText } from '../../../model/legacy-text/tasks.js'
 import type { HostProblem } from '../../../model/nodes/host-problem.js'
 import type { DriverStatus } from '../../../model/nodes/node.js'
@@ -54,6 +55,7 @@ import { TaskData } from './task-data.js'
  * const peer = await createPeer({ dir: '.skein', drivers: [dockerDriver(), processDriver()] })
  */
 export function dockerDriver(options: DockerDriverOptions = {}): RuntimeDriver {
+  refuseOnWindows('the docker driver')
   const settings = resolveDockerOptions(options)
   let driver: DockerDriver | undefined
   let isAttached = false

@@ -4,6 +4,7 @@ import { mkdir, readdir, readFile, rm, rmdir, stat, writeFile } from 'node:fs/pr
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf, SkeinError } from '../../../base/errors.js'
+import { needsWsl } from '../../../base/windows.js'
 import { refuseUnknown } from '../../../model/options.js'
 import type { Assigned, DriverDescription, KeptLog, RuntimeDriver, Unit } from '../driver.js'
 import { hostShare } from '../host-share.js'
@@ -122,7 +123,7 @@ class ProcessDriver implements RuntimeDriver {
 
   async prepare(task: Assigned, signal: AbortSignal): Promise<Unit> {
     if (process.platform === 'win32') {
-      throw new SkeinError('ERR_SKEIN_TASK_REJECTED', 'the process driver needs a POSIX system', { task: task.id })
+      throw new SkeinError('ERR_SKEIN_TASK_REJECTED', needsWsl('the process driver'), { task: task.id })
     }
     const command = await readyCommand(task, process.env)
     await this.#open()
