@@ -43,6 +43,7 @@ const named = {
     'system/dashboard-queues',
     'system/server-upgrade/',
     'system/servers/long-',
+    'system/platforms/',
     'system/rebuild/faults',
     'system/rebuild/servers',
     'system/engine/off-site',

@@ -1,32 +1,15 @@
 /** The packed package in an empty project, with its dependencies and no optional peer, builds and runs containers. */
-import { execFile, execFileSync } from 'node:child_process'
-import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { execFile } from 'node:child_process'
+import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import t from 'tap'
-import { root } from '../documents.js'
 import { enterLab } from '../support/engine.js'
 import { publish } from '../support/engine-cli.js'
+import { installPacked } from '../support/installation.js'
 
 const lab = await enterLab()
 t.setTimeout(300_000)
-
-/** Does what `npm install` does, without a registry: the lock file tells which packages users get. */
-function install(project: string): void {
-  const flags = ['--silent', '--ignore-scripts', '--offline', '--no-update-notifier', '--pack-destination', project]
-  const archive =
-    execFileSync('npm', ['pack', ...flags], { cwd: root, encoding: 'utf8' })
-      .trim()
-      .split('\n')
-      .at(-1) ?? ''
-  const own = join(project, 'node_modules', 'skein')
-  mkdirSync(own, { recursive: true })
-  execFileSync('tar', ['xzf', join(project, archive), '-C', own, '--strip-components=1'])
-  const lock = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8'))
-  for (const [path, { dev }] of Object.entries<{ readonly dev?: boolean }>(lock.packages))
-    if (path !== '' && !dev && existsSync(join(root, path)))
-      cpSync(join(root, path), join(project, path), { recursive: true, dereference: true })
-}
 
 const app = `
 import { createPeer, dockerDriver } from 'skein'
@@ -56,7 +39,7 @@ t.test('a project that has only skein pulls, builds, runs, reads logs and runs c
     await publish(engine, name)
   }
   const project = lab.dir()
-  install(project)
+  installPacked(project)
   t.notOk(existsSync(join(project, 'node_modules', 'dockerode')))
   writeFileSync(join(project, 'app.mjs'), app)
   const { stdout } = await promisify(execFile)(process.execPath, ['app.mjs', engine.socket, base, lab.dir()], { cwd: project })

@@ -1,0 +1,42 @@
+#!/usr/bin/env bash
+# Prepares DIR for test/system/platforms: Node for Windows from conda-forge with a Wine prefix, and Debian 13's Node for arm64.
+# Run it as root on Debian x64. It installs Wine and qemu-user; everything else stays in DIR.
+# The tests look in /usr/local/lib/skein-test-platforms, or where SKEIN_TEST_PLATFORMS points.
+set -euo pipefail
+dir=$(realpath -m "${1:?usage: install-platforms.sh DIR}")
+mkdir -p "$dir"
+work=$(mktemp -d -p "$dir")
+trap 'rm -r "$work"' EXIT
+cd "$work"
+
+{ command -v wine && command -v qemu-aarch64; } >/dev/null ||
+  apt-get install -y -qq -o DPkg::Lock::Timeout=300 --no-install-recommends wine wine64 qemu-user >/dev/null
+
+[ -f "$dir/windows/node.exe" ] ||
+  micromamba create -q -y -p "$dir/windows" --platform win-64 -c conda-forge nodejs=22 >/dev/null
+
+if [ ! -d "$dir/wine" ]; then
+  # The overrides keep Wine from downloading Mono and Gecko, and from writing desktop menus.
+  TMPDIR=$work WINEPREFIX=$work/wine WINEDEBUG=-all WINEDLLOVERRIDES='mscoree,mshtml=;winemenubuilder.exe=' \
+    unshare --net sh -ec 'wineboot -i; wine winecfg -v win10; wineserver -w' </dev/null
+  rm -f wine/wineserver # names a temporary directory
+  mv wine "$dir"
+fi
+
+if [ ! -d "$dir/arm64" ]; then
+  # shellcheck disable=SC2016 # apt expands these names
+  mirror=$(apt-get indextargets --no-release-info --format '$(RELEASE) $(REPO_URI)' |
+    awk -v suite="$(. /etc/os-release && echo "$VERSION_CODENAME")" '$1 == suite && $2 ~ /debian\/?$/ && !found++ { print $2 }')
+  [ -n "$mirror" ] || { echo "the apt sources of this machine name no mirror of Debian" >&2; exit 1; }
+  mkdir -p lists/partial cache/archives/partial parts arm64
+  touch status
+  echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror trixie main" >sources.list
+  apt=(apt-get -qq -o "Dir::Etc::sourcelist=$work/sources.list" -o "Dir::Etc::sourceparts=$work/parts" -o "Dir::State::lists=$work/lists"
+    -o "Dir::State::status=$work/status" -o "Dir::Cache=$work/cache" -o APT::Sandbox::User=root
+    -o APT::Architecture=arm64 -o APT::Architectures=arm64)
+  "${apt[@]}" update
+  "${apt[@]}" install -y --download-only --no-install-recommends nodejs
+  for deb in cache/archives/*.deb; do dpkg-deb -x "$deb" arm64; done
+  ln -s usr/lib arm64/lib
+  mv arm64 "$dir"
+fi
