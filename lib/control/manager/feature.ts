@@ -36,6 +36,8 @@ export interface Hooks {
   routeCertificates(): readonly RouteCertificate[]
   /** What `task why` adds to `reason` about the task's data. */
   dataNote(task: Task, reason: string): string
+  /** The operations with which a deploy of these specs would bind their data. */
+  bindingsFor(specs: readonly ServiceSpec[], namespace: string): Promise<readonly Op[]>
   /** The operations that follow a write of a service, in its command. */
   opsAfterWrite(view: View, namespace: string, service: string, spec: ServiceSpec): readonly Op[]
   /** Returns a test for the nodes that do not answer although no leader can record that. Undefined while there is a leader. */

@@ -22,6 +22,7 @@ import {
 } from '../../model/data/volume.js'
 import { engineDriverOf } from '../../model/nodes/driver-status.js'
 import { newServiceSpec } from '../../model/spec/new-spec.js'
+import type { ServiceSpec } from '../../model/spec/service.js'
 import { isTerminal } from '../../model/tasks/task.js'
 import { inNamespace, namespaceOf, sees, type Visibility } from '../../model/tenants/namespace.js'
 import type { Volume, VolumeCopy, volumeVerbs } from '../../protocol/contract/data/volumes.js'
@@ -88,12 +89,7 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
       return shown(await findVolume(world, name))
     },
     'volumes.reserve': async ({ specs }, context) => {
-      const planned = specs.map((spec) => {
-        const was = view().serviceByName(spec.name, context.namespace)
-        return plannedIn(view(), context.namespace, was?.id ?? '', newServiceSpec(spec, was?.spec))
-      })
-      const adopted = await adoptVolumes(view(), world.engines, planned)
-      const ops = hasMarks(view()) ? [...adopted, ...reserveOps(view(), planned, adopted)] : adopted
+      const ops = await bindingsFor(world, specs, context.namespace)
       if (ops.length > 0) await submit(ops, context)
       return null
     },
@@ -118,6 +114,20 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
       return admission
     },
   }
+}
+
+/** The operations that bind the data of these services before the first of them is placed. */
+export async function bindingsFor(
+  { store, engines }: VolumeWorld,
+  specs: readonly ServiceSpec[],
+  namespace: string,
+): Promise<readonly Op[]> {
+  const planned = specs.map((spec) => {
+    const was = store.view().serviceByName(spec.name, namespace)
+    return plannedIn(store.view(), namespace, was?.id ?? '', newServiceSpec(spec, was?.spec))
+  })
+  const adopted = await adoptVolumes(store.view(), engines, planned)
+  return hasMarks(store.view()) ? [...adopted, ...reserveOps(store.view(), planned, adopted)] : adopted
 }
 
 /**

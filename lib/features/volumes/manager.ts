@@ -1,9 +1,10 @@
 import { managerFeature } from '../../control/manager/feature.js'
 import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import type { ServiceSpec } from '../../model/spec/service.js'
 import type { Task } from '../../model/tasks/task.js'
 import type { Bulk } from '../../protocol/contract/peers/bulk.js'
 import { DiskKeeper } from './disks/disk-keeper.js'
-import { volumeHandlers } from './handlers.js'
+import { bindingsFor, volumeHandlers } from './handlers.js'
 import { volumeProblems } from './problems.js'
 import { adoptVolumes, plannedIn } from './transfers/adopt.js'
 import { transferHandlers } from './transfers/handlers.js'
@@ -19,6 +20,12 @@ export function volumesManager(world: FeatureWorld & { readonly bulk: Bulk }) {
     keepers: [() => volumeKeeper(world), () => new DiskKeeper(world).loop, () => new TransferKeeper(world).loop],
     problems: volumeProblems,
     offers: {
+      bindingsFor: (specs: readonly ServiceSpec[], namespace: string) =>
+        bindingsFor(
+          world,
+          specs.filter(({ task }) => task.mounts !== undefined),
+          namespace,
+        ),
       dataNote: (task: Task, reason: string) =>
         homesNote(store.view(), task, reason) + copyNote(store.view(), task, store.time.peek()),
     },

@@ -86,7 +86,9 @@ export function rolloutHandlers(world: ControlWorld, { submit, once }: Writer): 
       }
       const tenant = view().namespace(context.namespace)
       if (tenant) refuseEndState(view(), tenant, { services: specs, removed })
+      const bindings = await world.features().offers.bindingsFor(specs, context.namespace)
       const options = {
+        bindings,
         version: view().version,
         nowMs: store.time.peek(),
         missing,

@@ -48,6 +48,8 @@ export interface DryRunOptions {
   readonly namespace?: string
   /** What to do about secrets, configs and networks that do not exist. */
   readonly missing: 'refuse' | 'assume'
+  /** The bindings that the real change would begin with. */
+  readonly bindings?: readonly Op[]
   /** Plans the specs as one release of a stack. The services in `unbuilt` take part, but get no plan. */
   readonly release?: { readonly pruned: readonly string[]; readonly unbuilt: readonly ServiceSpec[] }
 }
@@ -63,6 +65,7 @@ export function* dryRun(
 ): Generator<void, readonly ServicePlan[]> {
   const stage = new Stage(options)
   for (const row of rows) yield stage.copy(row)
+  stage.assume(options.bindings ?? [])
   if (options.release !== undefined) return yield* playRelease(stage, specs, options.release)
   const plans: ServicePlan[] = []
   for (const spec of specs) {
@@ -141,6 +144,10 @@ class Stage {
     this.#apply([{ op: 'service.remove', id }])
     yield
     this.#apply([{ op: 'tasks.observe', updates: this.#obedientReports(id) }])
+  }
+
+  assume(ops: readonly Op[]): void {
+    if (ops.length > 0) this.#applyOverQuota(ops)
   }
 
   /** A plan sends no files. */
