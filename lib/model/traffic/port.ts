@@ -78,7 +78,7 @@ export function collide(a: PortClaim, b: PortClaim): boolean {
   return isWildcard(a.address) || isWildcard(b.address) || a.address === b.address
 }
 
-function isWildcard(address: string | undefined): boolean {
+export function isWildcard(address: string | undefined): boolean {
   return address === undefined || address === '0.0.0.0' || address === '::'
 }
 

@@ -4,17 +4,18 @@ import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Workflow } from '../workflow.js'
 
 /** Ports on which well-known servers do not speak HTTP. */
-const schemes: Readonly<Record<number, string>> = {
-  22: 'tcp',
-  25: 'tcp',
-  53: 'tcp',
-  443: 'https',
-  3306: 'tcp',
-  5432: 'tcp',
-  5672: 'tcp',
-  6379: 'tcp',
-  8443: 'https',
-  27017: 'tcp',
+const plainPorts = new Set(
+  [
+    [25, 110, 143, 465, 587, 993, 995, 1025, 4190], // mail
+    [1433, 3306, 5432, 6379, 11211, 27017], // databases
+    [1883, 4222, 5671, 5672, 8883, 9092], // message brokers
+    [21, 22, 53, 389, 445, 636, 853],
+  ].flat(),
+)
+
+function schemeOf(port: number): string {
+  if (plainPorts.has(port)) return 'tcp'
+  return port === 443 || port === 8443 ? 'https' : 'http'
 }
 
 /** One URL for each published port, on a node that runs a task of the service. Empty while no task runs. */
@@ -33,6 +34,6 @@ export async function addressesOf(
   return open.map(({ published, target = 0, protocol, address = '::' }) => {
     const bound = address.includes(':') ? `[${address}]` : address
     const host = address === '::' || address === '0.0.0.0' ? nodeHost : bound
-    return `${protocol === 'udp' ? protocol : (schemes[target] ?? 'http')}://${host}:${published}`
+    return `${protocol === 'udp' ? protocol : schemeOf(target)}://${host}:${published}`
   })
 }

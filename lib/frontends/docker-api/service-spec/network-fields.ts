@@ -1,10 +1,15 @@
 /** Translates ports and networks. Networks go by name here; see `references` for their ids. Pure. */
 
 import type { ServiceSpec } from '../../../model/spec/service.js'
-import type { Port } from '../../../model/traffic/port.js'
+import { isWildcard, type Port } from '../../../model/traffic/port.js'
 import { parsePorts } from '../../../model/traffic/short-ports.js'
 import { defined, type Lens, unlessEmpty, withValue } from './field.js'
 import type { DockerPort, DockerTemplate } from './shape.js'
+
+/** Docker's ports have no address, and its clients print each ingress port as `*:PORT`. That is untrue of a port on one address. */
+export function showPublishedPort(port: Port): DockerPort {
+  return showPort(isWildcard(port.address) ? port : { ...port, mode: 'host' })
+}
 
 export function showPort({ name, protocol = 'tcp', target, published, mode = 'ingress' }: Port): DockerPort {
   return defined({ Name: name, Protocol: protocol, TargetPort: target, PublishedPort: published || undefined, PublishMode: mode })

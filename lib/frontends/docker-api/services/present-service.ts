@@ -4,7 +4,7 @@ import { resolveMode } from '../../../model/spec/resolve-mode.js'
 import type { Network } from '../../../protocol/contract/networks.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import { metaOf } from '../meta.js'
-import { showPort } from '../service-spec/network-fields.js'
+import { showPublishedPort } from '../service-spec/network-fields.js'
 import type { DockerSpec } from '../service-spec/shape.js'
 import { withDefaults } from '../service-spec/translate.js'
 
@@ -30,7 +30,7 @@ export function presentService(
     PreviousSpec: hasPrevious(service) ? previous : undefined,
     Endpoint: {
       Spec: spec.EndpointSpec ?? {},
-      Ports: published.length === 0 ? undefined : published.map(showPort),
+      Ports: published.length === 0 ? undefined : published.map(showPublishedPort),
       VirtualIPs: address === undefined ? undefined : networks.map(({ id }) => ({ NetworkID: id, Addr: `${address}/32` })),
     },
     UpdateStatus: updateStatusOf(service),
