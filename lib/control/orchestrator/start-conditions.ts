@@ -18,7 +18,7 @@ import { preDeployGate } from './jobs/pre-deploy.js'
 import { isSkipped, outcomeOf, type Run, runOf } from './jobs/run.js'
 import { isSameProgram } from './program.js'
 import type { Gate } from './start-condition-state.js'
-import { unreadyTasksOf } from './task-facts.js'
+import { isLeftUnhealthy, unreadyTasksOf } from './task-facts.js'
 
 /** The gates of the services that were already looked at, by id. */
 type Seen = Map<string, Gate>
@@ -107,6 +107,9 @@ function dependencyGate(view: View, waiting: Service, { service: name, condition
   const [unready] = unreadyTasksOf(view, other.id)
   if (unready !== undefined)
     return { state: 'wait', reason: `${reason}, and ${name}.${unready.slot} is ${taskText(unready)}`, isStuck: true }
+  for (const { occupancy } of condition === 'service_healthy' ? run.active : [])
+    if (occupancy.state === 'filled' && isLeftUnhealthy(view, occupancy.task))
+      return { state: 'wait', reason: `${reason}, and ${name}.${occupancy.task.slot} ${taskText(occupancy.task)}`, isStuck: true }
   return { state: 'wait', reason, isStuck: isHopeless(ahead) || isTroubled(view, run) }
 }
 

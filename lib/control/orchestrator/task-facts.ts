@@ -3,6 +3,7 @@
 import type { Node } from '../../model/nodes/node.js'
 import { isUnready } from '../../model/spec/health.js'
 import { isTerminal, rank, type Task, wasDisplaced } from '../../model/tasks/task.js'
+import { hasReason } from '../../model/tasks/task-status.js'
 import type { View } from '../../protocol/store/view.js'
 import { maySuit } from '../../scheduler/index.js'
 
@@ -82,6 +83,16 @@ export function movesWithinBudget(view: View, task: Placed): boolean {
 function isReplica(view: View, { service, specVersion }: Placed): boolean {
   const mode = view.spec(service, specVersion)?.mode
   return mode !== undefined && !mode.isGlobal && mode.job === undefined
+}
+
+/** True if the task is not healthy, and its node will not end it for that. */
+export function isLeftUnhealthy(view: View, task: Task): boolean {
+  return hasReason(task, 'health-check-failing') && view.spec(task.service, task.specVersion)?.task.health?.reportOnly === true
+}
+
+/** True if the task fails a check that never ends it, so that whoever waits for it needs a deadline. */
+export function mayFailForever(view: View, task: Task): boolean {
+  return isUnready(task) || isLeftUnhealthy(view, task)
 }
 
 /** The tasks of a service that should run, and whose nodes report that they fail their ready check. */

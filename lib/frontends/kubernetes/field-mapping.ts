@@ -47,7 +47,7 @@ const mounts: FieldMapping<Mount> = {
 
 const task: FieldMapping<Pick<TaskTemplate, LeftToCaller>> = {
   mounts,
-  health: { ...probe, disabled: true, startPeriodMs: true, startIntervalMs: true },
+  health: { ...probe, disabled: true, startPeriodMs: true, startIntervalMs: true, reportOnly: true },
   ready: probe,
   networks: true,
   localImage: { name: true, ids: () => undefined, stored: true, platform: true },

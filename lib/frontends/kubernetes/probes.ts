@@ -16,6 +16,7 @@ export function probesOf(draft: Draft, app: App): object {
   const times = healthTimes(health)
   const periodSeconds = seconds(times.startIntervalMs)
   const steady = { ...action, ...timesOf(times) }
+  if (health.reportOnly) return { readinessProbe: readinessProbe ?? (app.isJob ? undefined : steady) }
   return {
     startupProbe: {
       ...steady,

@@ -34,6 +34,11 @@ export interface HealthCheck {
   readonly startPeriodMs?: number
   /** Time between probes until the task is healthy for the first time. Default: `intervalMs`, but at most 1,000. */
   readonly startIntervalMs?: number
+  /**
+   * An unhealthy task is reported and keeps running, as under Docker Compose. A task that misses its start deadline counts as
+   * running and unhealthy. Needs feature level 7. Default false.
+   */
+  readonly reportOnly?: boolean
 }
 
 /** Exactly one of `command`, `http` and `tcp`. A task that fails this check gets no traffic, and keeps running. */
@@ -49,7 +54,7 @@ export interface ReadyCheck extends Pick<HealthCheck, 'command' | 'http' | 'tcp'
 /** With one retry less, a single lost probe would turn away the clients of a lone replica. */
 export const readyDefaults = { intervalMs: 5_000, timeoutMs: 5_000, retries: 2 } as const
 
-export type HealthTimes = Required<Omit<HealthCheck, 'command' | 'http' | 'tcp' | 'disabled'>>
+export type HealthTimes = Required<Omit<HealthCheck, 'command' | 'http' | 'tcp' | 'disabled' | 'reportOnly'>>
 
 export const defaultRetries = 3
 /** The time to become healthy for a check that sets neither `startPeriodMs` nor `retries`. */

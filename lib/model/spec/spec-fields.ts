@@ -221,6 +221,7 @@ const health = {
   },
   startPeriodMs: { level: 3, change: 'replace', tenant: true, schema: milliseconds },
   startIntervalMs: { level: 3, change: 'replace', tenant: true, schema: someMilliseconds },
+  reportOnly: { level: 7, change: 'replace', tenant: true, schema: flag() },
 } as const satisfies Table<HealthCheck>
 
 const ready = {

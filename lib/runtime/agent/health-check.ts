@@ -25,6 +25,7 @@ export type HealthResult =
 
 /**
  * Probes until the task is unhealthy or has ended. A watch that begins at `starting` also ends at the first probe that passes.
+ * With `reportOnly`, only such a watch ends as unhealthy.
  * @throws {SkeinError} ERR_SKEIN_ABORTED
  */
 export async function watchHealth(watch: HealthWatch, from: 'starting' | 'healthy', signal: AbortSignal): Promise<HealthResult> {
@@ -59,6 +60,7 @@ async function probeUntilDecided(watch: HealthWatch, from: 'starting' | 'healthy
     }
     const health = healthAfter(was, fault, clock.now() - beganMs - lostMs, times)
     onProbe(fault)
+    if (health.state === 'unhealthy' && check.reportOnly && from === 'healthy') continue
     if (health.state === 'unhealthy' || (health.state === 'healthy' && from === 'starting')) return health
     was = health
   }

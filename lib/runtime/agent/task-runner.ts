@@ -372,7 +372,7 @@ export class TaskRunner {
     return effectiveHealth(this.#options.task.spec.health, this.#unit?.imageHealth)
   }
 
-  /** Resolves with undefined if the task has no health check. After the result `unhealthy`, the loop stops the task. */
+  /** Resolves with undefined if no health check decides about the task. After the result `unhealthy`, the loop stops it. */
   async #watchHealth(
     unit: Unit,
     from: 'starting' | 'healthy',
@@ -386,6 +386,7 @@ export class TaskRunner {
     const onProbe = (detail: string | undefined): void =>
       this.#probed(detail === undefined ? undefined : { code: 'health-check-failing', detail })
     const result = await watchHealth({ ...watch, onHeldUp, onProbe }, from, signal)
+    if (result.state === 'unhealthy' && check.reportOnly) return undefined
     if (result.state === 'unhealthy') this.#failedHealth = result.reason
     return result
   }
@@ -514,7 +515,10 @@ export class TaskRunner {
 
   async #learned(outcome: StepResult | undefined): Promise<void> {
     const observation = outcome && observe(this.#report.state, outcome)
-    if (observation !== undefined) await this.#observed(observation)
+    if (observation === undefined) return
+    // A task that starts unhealthy must not look healthy for a moment, because that would start its dependents.
+    const fault = observation.state === 'running' && this.#check?.reportOnly ? this.#healthFault : undefined
+    await this.#observed({ ...observation, ...(fault && { reason: fault }) })
   }
 
   async #observed({ reason, ...observation }: Observation): Promise<void> {

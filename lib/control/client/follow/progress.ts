@@ -107,7 +107,7 @@ export function notConvergedText(
   timeoutMs: number,
   isStale: boolean,
 ): string {
-  const waiting = slots.find(waitsForData) ?? slots.find(({ state }) => state !== 'running')
+  const waiting = slots.find(waitsForData) ?? slots.find(({ state }) => state !== 'running') ?? slots.find(isFailing)
   const older = tasks.filter((task) => shouldRun(task) && !task.current && task.observed === 'running' && !task.away)
   const kept = older.find((task) => hasReason(task, 'update-blocked'))
   const failed = lastFailure(service, tasks)

@@ -6,7 +6,7 @@ import { trafficDoubt, trafficFault, trafficText } from '../../../model/tasks/ca
 import { trialFromMs } from '../../../model/tasks/rollout.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { taskText } from '../../../model/tasks/task-status.js'
-import { isMeantToRun, isOver, isServing, nodeIsGone } from '../task-facts.js'
+import { isMeantToRun, isOver, isServing, mayFailForever, nodeIsGone } from '../task-facts.js'
 import type { Canaries } from './canary-tasks.js'
 import { hasCanariesBeside, type RolloutContext } from './context.js'
 import { type Failure, nameOf } from './failure.js'
@@ -99,7 +99,7 @@ function isUnderWayIn(context: RolloutContext, { place, task }: Canaries['slots'
   if (place.slot.tasks.some((other) => !isMeantToRun(other) && !isOver(other) && !nodeIsGone(context.view, other))) return true
   if (task === undefined) return hasCanariesBeside(context)
   if (tally.isUnplaced(task)) return false
-  if (isServing(task)) return !isUnready(task)
+  if (isServing(task)) return !mayFailForever(context.view, task)
   return (
     task.node === undefined || (task.observed !== task.desired && (hasCanariesBeside(context) || !tally.failed.has(task.slot)))
   )

@@ -2,7 +2,7 @@
 
 import { earlier } from '../../../base/clock.js'
 import { waitsForData } from '../../../model/data/volume.js'
-import { isFailing, isUnready } from '../../../model/spec/health.js'
+import { isFailing } from '../../../model/spec/health.js'
 import { isUnderWay, type Rollout, trialFromMs } from '../../../model/tasks/rollout.js'
 import { isTerminal, type Task } from '../../../model/tasks/task.js'
 import { transferHolding } from '../../../protocol/store/nouns/transfer/queries.js'
@@ -11,7 +11,7 @@ import { drainsOutsideSlot } from '../draining.js'
 import { awaitsReport } from '../reports.js'
 import { startsAtMs, stoppedByMs } from '../restart.js'
 import type { Slot } from '../slots.js'
-import { isMeantToRun, isServing, mustLeave } from '../task-facts.js'
+import { isMeantToRun, isServing, mayFailForever, mustLeave } from '../task-facts.js'
 import type { Place } from '../update.js'
 import { isHeld, type RolloutContext } from './context.js'
 import { crashIn, deadlineOf, type Failure, isRepeating, missedDeadline } from './failure.js'
@@ -147,7 +147,7 @@ export class Tally implements Counts {
     const { place, task } = serving
     const isCurrent = freshness.isCurrent(task)
     // A task from before the rollout has been ready, and no step of the rollout depends on it, unless it has to be probed.
-    const isExcused = port === undefined && isUnready(task) && task.specVersion < (this.#rollout?.specVersion ?? 0)
+    const isExcused = port === undefined && mayFailForever(view, task) && task.specVersion < (this.#rollout?.specVersion ?? 0)
     if (isCurrent && isFailing(task) && !isExcused && !mustLeave(view, task)) {
       // The task either recovers or is ended by its node. Until then the slot has proved nothing.
       this.#addDown(place, task)
@@ -181,7 +181,7 @@ export class Tally implements Counts {
     const isUnplaced = this.isUnplaced(successor)
     const isStranded = isUnplaced && mustLeave(this.#context.view, serving.task)
     this.serving++
-    if (isServing(successor) && isUnready(successor)) this.unready ??= successor
+    if (isServing(successor) && mayFailForever(this.#context.view, successor)) this.unready ??= successor
     else if (isFailing(successor) || (isServing(successor) && this.#context.port !== undefined)) this.isMoving = true
     // A task that cannot leave its node must not hold up the tasks that can.
     if (!isStranded) this.doubled++
@@ -200,7 +200,7 @@ export class Tally implements Counts {
     } else if (this.failed.has(slot.number) || this.#hasRepeated(place)) return
     else if (task === undefined) this.isMoving = true
     else if (this.isOverdue(task)) return
-    else if (isServing(task) && isUnready(task)) this.unready ??= task
+    else if (isServing(task) && mayFailForever(this.#context.view, task)) this.unready ??= task
     else if (!this.isUnplaced(task) || this.#waitsForStop(place, task) || this.waitsUntil(this.drainedAtMs)) this.isMoving = true
     else if (transferHolding(this.#context.view, task) !== undefined) this.isMoving = true
     else if (this.#wasUnplacedAnyway(place)) return

@@ -1,11 +1,12 @@
 /** Decides whether a rollout goes on, completes, pauses or rolls back, and keeps its record up to date. Pure. */
+
 import { SkeinError } from '../../../base/errors.js'
 import { dataWords } from '../../../model/data/volume.js'
 import { legacyServiceText } from '../../../model/legacy-text/service.js'
 import { isUnready } from '../../../model/spec/health.js'
 import { lastGood, type Rollout, type RolloutStep, restoresGood } from '../../../model/tasks/rollout.js'
 import { type Task, taskId } from '../../../model/tasks/task.js'
-import { taskText } from '../../../model/tasks/task-status.js'
+import { hasReason, taskText } from '../../../model/tasks/task-status.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { rebuildHold } from '../../../protocol/store/nouns/cluster/rebuild.js'
 import { homesOfTask } from '../../../protocol/store/nouns/volume/queries.js'
@@ -13,6 +14,7 @@ import { obstacleFor, summaryOf } from '../../../scheduler/index.js'
 import type { Silence } from '../fencing.js'
 import { isIdle } from '../global.js'
 import type { PlanStep } from '../plan.js'
+import { isLeftUnhealthy } from '../task-facts.js'
 import type { CanaryVerdict } from './canary-verdict.js'
 import type { RolloutContext } from './context.js'
 import { type Failure, nameOf } from './failure.js'
@@ -108,6 +110,7 @@ function followCanary(
 }
 
 function unreadyIn(context: RolloutContext, task: Task | undefined): Failure | undefined {
+  if (task && isLeftUnhealthy(context.view, task)) return { task, reason: `${nameOf(context, task)} ${taskText(task)}` }
   return task && isUnready(task) ? { task, reason: `${nameOf(context, task)} is ${taskText(task)}` } : undefined
 }
 
@@ -145,7 +148,14 @@ function record({ service }: RolloutContext, rollout: Rollout, step: RolloutStep
 /** Rolls back where the policy asks for it and a good version can be restored. Otherwise pauses. */
 function halt(context: RolloutContext, step: RolloutStep, { reason, task }: Failure): RolloutVerdict {
   const { view, service, policy } = context
-  if (policy.onFailure !== 'rollback') return pause(context, step, { reason, task })
+  // A rollback would kill the task, which may be in the middle of a migration.
+  const isSlow =
+    task?.observed === 'starting'
+      ? hasReason(task, 'starting') && context.spec.task.health?.reportOnly
+      : task && isLeftUnhealthy(view, task)
+  const { onFailure, canary } = service.spec.update ?? {}
+  if (policy.onFailure !== 'rollback' || (isSlow && onFailure === undefined && canary === undefined))
+    return pause(context, step, { reason, task })
   const good = lastGood(service.kept)
   if (good === undefined) return pause(context, step, { reason: `${reason}; no earlier version was good`, task })
   try {

@@ -18,6 +18,7 @@ export const healthSettings: readonly Setting[] = [
     asDuration,
   ),
   value('health-start-interval <duration>', `${at}.startIntervalMs`, 'between probes until the first success', asDuration),
+  toggle('health-report-only', `${at}.reportOnly`, 'report an unhealthy task, and keep it running'),
   { ...toggle('no-healthcheck', `${at}.disabled`, "run no check, not even the image's"), clears: [at] },
   ...checkSettings('ready'),
   value('ready-retries <n>', 'task.ready.retries', 'failed probes in a row that take a task out of the traffic', asCount),

@@ -99,10 +99,10 @@ export const healthcheck: Lens<Of<'Healthcheck'>> = {
     return unlessEmpty(defined({ Test, ...Object.fromEntries(times), Retries: health.retries }))
   },
   apply(spec, sent = {}, objections) {
-    const { http, tcp } = spec.task.health ?? {}
+    const { http, tcp, reportOnly } = spec.task.health ?? {}
     const probe = sent.Test === undefined ? defined({ http, tcp }) : probeOf(sent.Test, objections)
     const times = timeKeys.map((key) => [healthTimes[key], toMs(sent[key] ?? 0, objections) || undefined] as const)
-    return withValue(spec, 'task.health', defined({ ...probe, ...Object.fromEntries(times), retries: sent.Retries }))
+    return withValue(spec, 'task.health', defined({ ...probe, ...Object.fromEntries(times), retries: sent.Retries, reportOnly }))
   },
 }
 
