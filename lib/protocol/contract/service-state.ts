@@ -30,6 +30,8 @@ export interface Service extends Meta {
   readonly desired: number
   /** The slots that have a running task. */
   readonly running: number
+  /** The slots whose task has exited with 0, and is not restarted. Absent if there are none, and for a job. */
+  readonly completed?: number
   /** Only with a ready check: the running tasks that pass it. */
   readonly ready?: number
   /** The service has `autoscale.min: 0` and no replica. The next request or connection wakes it. */

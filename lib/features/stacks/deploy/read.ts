@@ -68,9 +68,9 @@ function summaryOf(name: string, services: readonly Service[]): StackSummary {
   return { name, services: byName(services), running: sum(({ running }) => running), desired: sum(expectedToRun) }
 }
 
-/** A job's completed tasks are not missing, nor are those of a job that waits for its schedule. */
-function expectedToRun({ job, running, desired }: Service): number {
-  if (job === undefined) return desired
+/** Completed tasks are not missing, nor are those of a job that waits for its schedule. */
+function expectedToRun({ job, running, desired, completed = 0 }: Service): number {
+  if (job === undefined) return desired - completed
   return job.state === 'running' || job.state === 'failed' ? Math.max(running, desired - job.completed) : running
 }
 

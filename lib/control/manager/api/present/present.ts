@@ -25,7 +25,7 @@ import type { Task } from '../../../../protocol/contract/tasks.js'
 import type { KeyObject } from '../../../../protocol/contract/watch.js'
 import { portWaitOf } from '../../../../protocol/store/nouns/service/port-wait.js'
 import type { View } from '../../../../protocol/store/view.js'
-import { delayText, heldUpdate, isAway, isNodeAway, isSuspended, unreadyTasksOf } from '../../../orchestrator/index.js'
+import { delayText, heldUpdate, isAway, isNodeAway, isSuspended, slotEnd, unreadyTasksOf } from '../../../orchestrator/index.js'
 import { presentMode } from './present-mode.js'
 import { presentRollout } from './present-rollout.js'
 
@@ -65,12 +65,19 @@ export function presentService(view: View, service: ServiceRecord, isSilent?: Li
     ...(running > 0 && presentPortCheck(view, service)),
     ...(service.spec.task.ready && presentReadiness(view, service, running)),
     ...presentMode(view, service),
+    ...presentCompleted(view, service),
     ...(service.rebalance && presentRebalance(service.rebalance)),
     ...(service.shortage && { shortage: service.shortage }),
     ...(service.autoscaled && presentScaling(service.autoscaled)),
     ...(service.rollout && presentRollout(view, service, service.rollout)),
     running,
   }
+}
+
+function presentCompleted(view: View, { id, spec: { mode, restart } }: ServiceRecord): Pick<Service, 'completed'> {
+  if (mode?.job !== undefined || (restart?.when ?? 'any') === 'any') return {}
+  const completed = [...view.taskCounts(id).eventful].filter((slot) => slotEnd(view, id, slot)?.kind === 'finished').length
+  return completed === 0 ? {} : { completed }
 }
 
 function presentPortCheck(view: View, service: ServiceRecord): Pick<Service, 'portCheck' | 'why'> {

@@ -107,13 +107,14 @@ export const serviceColumns: readonly Column<Service>[] = [
 
 const marks = { good: '✔', waiting: '○', bad: '✖' } as const
 
-function toneOf({ running, ready = running, desired, job }: Service): keyof typeof marks {
+function toneOf({ running, ready = running, desired, completed = 0, job }: Service): keyof typeof marks {
   if (job?.state === 'failed') return 'bad'
-  return (job === undefined ? running === desired && ready === running : job.state !== 'running') ? 'good' : 'waiting'
+  return (job === undefined ? running + completed === desired && ready === running : job.state !== 'running') ? 'good' : 'waiting'
 }
 
-function countText({ running, desired, job, spec: { mode } }: Service): string {
-  if (job === undefined) return `${running}/${desired}${mode === 'global' ? ' (global)' : ''}`
+function countText({ running, desired, completed, job, spec: { mode } }: Service): string {
+  if (job === undefined)
+    return `${running}/${desired}${mode === 'global' ? ' (global)' : ''}${completed ? ` (${completed} completed)` : ''}`
   return `${job.completed}/${desired} completed${mode?.schedule ? ` (${mode.schedule.cron}${mode.schedule.suspended ? ', suspended' : ''})` : ''}`
 }
 
