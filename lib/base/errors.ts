@@ -179,6 +179,7 @@ export type PreconditionReason =
   | 'wrong-platform'
   | 'credentials-rejected'
   | 'data-unavailable'
+  | 'data-would-be-hidden'
   | 'transfer-refused'
   | 'transfer-failed'
   | 'backup-incomplete'

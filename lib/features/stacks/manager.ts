@@ -3,11 +3,12 @@ import type { FeatureWorld } from '../../control/manager/feature-list.js'
 import { releaseHandlers, restorationOps } from './handlers.js'
 import { releaseRunHandlers } from './run/handlers.js'
 import { releaseKeeper } from './run/leader-run.js'
+import { surveyHandlers } from './survey-handler.js'
 
 /** Records the releases of stacks, and executes those that clients submit. */
 export function stacksManager(world: FeatureWorld) {
   return managerFeature({
-    handlers: { ...releaseHandlers(world, world.writer), ...releaseRunHandlers(world) },
+    handlers: { ...releaseHandlers(world, world.writer), ...releaseRunHandlers(world), ...surveyHandlers(world) },
     keepers: [() => releaseKeeper(world)],
     offers: { opsAfterWrite: restorationOps },
   })

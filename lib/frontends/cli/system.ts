@@ -59,7 +59,8 @@ export function systemCliWorld(): CliWorld {
     clock: systemClock,
     random: systemRandom,
     isTyped: isatty(0), // `process.stdin.isTTY` would open the stream, which affects its other readers
-    readStdin: ({ line } = { line: false }) => readStreamAtMost(process.stdin, stdinMaxBytes, { isLine: line }),
+    readStdin: ({ line, keepsOpen = false } = { line: false }) =>
+      readStreamAtMost(process.stdin, stdinMaxBytes, { isLine: line, keepsOpen }),
     openInput,
     onSignal(heard) {
       listeners.add(heard)

@@ -55,8 +55,8 @@ export interface CliWorld {
   readonly random: Random
   /** Whether stdin is a terminal. */
   readonly isTyped: boolean
-  /** Reads stdin to its end, or with `line` to the end of the first line. */
-  readStdin(o?: { readonly line: boolean }): Promise<Uint8Array>
+  /** Reads stdin to its end, or with `line` to the end of the first line. `keepsOpen` allows another question. */
+  readStdin(o?: { readonly line: boolean; readonly keepsOpen?: boolean }): Promise<Uint8Array>
   /** Streams stdin. */
   openInput?(mode: 'raw' | 'plain'): TypedInput
   /** Calls the listener with each signal and the number of signals so far. Returns a function that unsubscribes. */

@@ -3,6 +3,8 @@
 import type { Node } from '../nodes/node.js'
 import { specError } from '../spec-error.js'
 
+export type NodeAttributes = Pick<Node, 'id' | 'name' | 'role' | 'labels' | 'description'>
+
 /** One parsed constraint; `text` is as the user wrote it, for explanations. */
 export interface Constraint {
   readonly text: string
@@ -102,11 +104,11 @@ function readAttribute(key: string): Attribute | undefined {
 }
 
 /** The node's normalised, lower-case value of an attribute. A missing value is '', so that `!=` matches. */
-export function attributeOf(node: Node, attribute: Attribute): string {
+export function attributeOf(node: NodeAttributes, attribute: Attribute): string {
   return comparable(attribute, rawValue(node, attribute))
 }
 
-function rawValue(node: Node, attribute: Attribute): string {
+function rawValue(node: NodeAttributes, attribute: Attribute): string {
   switch (attribute.name) {
     case 'id':
       return node.id
@@ -132,12 +134,12 @@ function comparable(attribute: Attribute, value: string): string {
   return lower
 }
 
-export function meets(node: Node, constraint: Constraint): boolean {
+export function meets(node: NodeAttributes, constraint: Constraint): boolean {
   return (attributeOf(node, constraint.attribute) === constraint.value) === constraint.equal
 }
 
 /** True when the node meets all constraints. No node meets an invalid constraint. */
-export function meetsConstraints(node: Node, texts: readonly string[]): boolean {
+export function meetsConstraints(node: NodeAttributes, texts: readonly string[]): boolean {
   return readConstraints(texts).every((constraint) => typeof constraint !== 'string' && meets(node, constraint))
 }
 

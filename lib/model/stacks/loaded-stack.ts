@@ -4,6 +4,7 @@ import type { ServiceSpec } from '../spec/service.js'
 import type { EngineNetwork } from '../traffic/network.js'
 import type { StackBuild } from './build-settings.js'
 import type { Note } from './note.js'
+import type { StackMode } from './stack-mode.js'
 
 /** A config or secret that a deploy creates. */
 export interface StackConfig {
@@ -38,6 +39,24 @@ export interface Stack {
   readonly file: string
   /** One spec for each service, named `STACK_SERVICE`. */
   readonly services: readonly ServiceSpec[]
+  /** The file's `x-skein-mode`. The deploy applies it to `services`, because it depends on the cluster. */
+  readonly mode?: StackMode
+  /** What Compose mode needs to know about the file, beyond its specs. Absent without containers. */
+  readonly written?: {
+    /** The file has no `deploy` and no `x-skein-*` key. */
+    readonly isPlain: boolean
+    /** The services that run containers. */
+    readonly containers: readonly {
+      /** The service's name in the cluster. */
+      readonly service: string
+      /** Its name in the file. */
+      readonly key: string
+      /** Its `container_name`. */
+      readonly containerName?: string
+      /** The targets of its bind mounts in the short form, whose missing sources Compose creates. */
+      readonly shortMounts: readonly string[]
+    }[]
+  }
   /** The images to build before the services are written. */
   readonly builds: readonly StackBuild[]
   /** The paths that a deploy may send. Until then, `services` mounts them from the node. */

@@ -39,6 +39,7 @@ import { releaseVerbs } from './releases.js'
 import { rolloutVerbs } from './rollouts.js'
 import { type Certificates, certificateVerbs, routeVerbs, type UrlWhy } from './routes.js'
 import { type Services, serviceVerbs } from './services.js'
+import { surveyVerbs } from './stack-survey.js'
 import type { Stacks } from './stacks.js'
 import { type Status, statusVerbs } from './status.js'
 import { type Tasks, taskVerbs } from './tasks.js'
@@ -208,6 +209,7 @@ export const verbs = {
   ...queueVerbs,
   ...rebuildVerbs,
   ...releaseVerbs,
+  ...surveyVerbs,
   ...releaseRunVerbs,
   ...rolloutVerbs,
   ...routeVerbs,

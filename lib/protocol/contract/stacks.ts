@@ -3,6 +3,7 @@
 import type { ServiceSpec } from '../../model/spec/service.js'
 import type { Stack as LoadedStack } from '../../model/stacks/loaded-stack.js'
 import type { Note } from '../../model/stacks/note.js'
+import type { ComposeDifference, StackMode } from '../../model/stacks/stack-mode.js'
 import type { ServicePlan } from '../../model/tasks/service-plan.js'
 import type { Call } from './call.js'
 import type { Config, Secret } from './data/payloads.js'
@@ -131,6 +132,8 @@ export interface StackFromText {
 export interface PlanOptions extends LongCall<StackEvent> {
   /** Removes the stack's services that the source no longer names, once the others work. Default false. */
   readonly prune?: boolean | undefined
+  /** Whose defaults the file gets. Default: its `x-skein-mode`, or the stack's current mode, or `swarm`. `compose` needs feature level 7. */
+  readonly mode?: StackMode | undefined
   /** With false, uses the images that exist instead of building. Default true. */
   readonly build?: boolean | undefined
 }
@@ -184,6 +187,10 @@ export interface StackDiff extends StackNotes {
   readonly version: number
   /** For a rollback, the release that it restores. */
   readonly rollbackTo?: number
+  /** The mode that the stack gets. */
+  readonly mode: StackMode
+  /** How it differs from Docker Compose. Listed in Compose mode, and at the first deploy of a plain Compose file without `mode`. */
+  readonly differences: readonly ComposeDifference[]
   /** False if a deploy would change nothing. */
   readonly hasChanges: boolean
   /** The specs of the services that do not exist yet. */

@@ -66,6 +66,7 @@ export interface Remark {
     | 'placement'
     | 'rollout'
     | 'level'
+    | 'mode'
     | 'network'
     | 'stale'
     | 'prune'

@@ -103,6 +103,8 @@ export interface EngineCalls extends DataCalls, DiskCalls {
   readBuilt: [{ readonly build: string; readonly digest: string; readonly offset: number; readonly length: number }, Uint8Array]
   /** Forgets a build, and cancels it if it still runs. */
   endBuild: [{ readonly build: string }, null]
+  /** The ids under which the host's processes know their machine, and the networks of other tools that containers can join. */
+  surveyHost: [Record<never, never>, { readonly machines: readonly string[]; readonly networks: readonly string[] }]
   listVolumes: [Record<never, never>, readonly EngineVolume[]]
   /** One finding for each volume's name or absolute path. */
   inspectData: [{ readonly sources: readonly string[] }, readonly DataFinding[]]
@@ -121,7 +123,8 @@ export interface EngineStore {
   readonly data?: () => Promise<Answering<keyof DataCalls>>
   /** Without these calls, the node's volumes have no sizes, and a restored cluster does not find its copies. */
   readonly disk?: () => Answering<keyof DiskCalls>
-  readonly calls: Answering<Exclude<EngineMethod, keyof DataCalls | keyof DiskCalls>>
+  readonly calls: Answering<Exclude<EngineMethod, keyof DataCalls | keyof DiskCalls | 'surveyHost'>> &
+    Partial<Answering<'surveyHost'>>
   /** Called before the first task is prepared. */
   connect(host: EngineStoreHost): void
 }

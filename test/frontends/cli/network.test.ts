@@ -61,7 +61,7 @@ t.test(
     t.equal(await run(missing, 'stack deploy -c stack.yaml --detach shop'), 1)
     t.match(
       missing.err(),
-      /shop_web: the cluster has no network shared; create it with `skein network create shared`; nothing was changed/,
+      /shop_web: the cluster has no network shared; create it with `skein network create shared`; .* add `--existing shared`; nothing was changed/,
     )
     t.notOk(missing.state.calls.some(({ verb }) => verb.endsWith('.create')))
     const world = fakeWorld({ cwd })

@@ -6,7 +6,6 @@ import fc from 'fast-check'
 import t from 'tap'
 import { messageOf } from '../../../lib/base/errors.js'
 import { loadStack, parseStack, type Stack } from '../../../lib/features/stacks/compose/index.js'
-import { dataVolumeOf } from '../../../lib/features/stacks/deploy/travel.js'
 import {
   promiseWarnings,
   refuseStaleRoutes,
@@ -20,6 +19,7 @@ import { copyNameOf } from '../../../lib/model/data/files.js'
 import type { Mount } from '../../../lib/model/data/mount.js'
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import { promisesOf } from '../../../lib/model/spec/spec-promises.js'
+import { dataVolumeOf } from '../../../lib/model/stacks/folder-copies.js'
 import { plainName } from '../../../lib/runtime/drivers/kubernetes/pod-names.js'
 import { publicDir } from '../../features/stacks/compose/public-files.js'
 import type { Json } from '../../support/kube.js'

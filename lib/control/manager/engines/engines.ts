@@ -65,6 +65,7 @@ const answers: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCa
   }),
   readBuilt: bytes,
   endBuild: v.null(),
+  surveyHost: v.object({ machines: v.array(words), networks: v.array(words) }),
   listVolumes: v.array(
     v.object({
       name: words,

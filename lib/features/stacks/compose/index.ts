@@ -10,6 +10,7 @@
 export type { BuildSettings, StackBuild } from '../../../model/stacks/build-settings.js'
 export type { Stack, StackConfig, StackNetwork, StackPath } from '../../../model/stacks/loaded-stack.js'
 export type { Note } from '../../../model/stacks/note.js'
+export type { StackMode } from '../../../model/stacks/stack-mode.js'
 export { type ConfigPlan, configPlan } from './config-plan.js'
 export { type DeployPlan, deployPlan, namespaceLabel } from './deploy-plan.js'
 export { type LoadStackOptions, loadStack } from './load.js'

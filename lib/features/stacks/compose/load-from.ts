@@ -27,6 +27,7 @@ import type { SourceMap } from './source/source-tree.js'
 import type { StackText } from './source/stack-source.js'
 import { Variables } from './source/variables.js'
 import { type ParsedStack, readStack } from './stack.js'
+import { writtenIn } from './written.js'
 
 /** Lists a cluster's nodes, as `async () => (await cluster.nodes.list()).items` does. */
 export type ListNodes = () => Promise<readonly Pick<Node, 'description'>[]>
@@ -83,7 +84,9 @@ export async function loadFrom(files: readonly string[], supply: Supply): Promis
   const { paths } = parsed
   const ofSecrets = parsed.secrets.flatMap(({ from }) => (from.type === 'text' ? [] : from.path))
   const withheld = [...files.map((file) => resolve(supply.cwd, file)), ...ofSecrets]
-  const stack = { ...accepted(parsed), ...payloads, ...(paths && { paths, withheld }) }
+  const outline = accepted(parsed)
+  const written = writtenIn(parsed.source as SourceMap, parsed.name, parsed.services)
+  const stack = { ...outline, ...payloads, ...(written && { written }), ...(paths && { paths, withheld }) }
   origins.set(stack.warnings, originFrom(parsed))
   return stack
 }
@@ -158,6 +161,7 @@ export function accepted({
   networks,
   leftOut,
   routedByLabels,
+  mode,
   findings,
   lines,
   named,
@@ -181,6 +185,7 @@ export function accepted({
     configs: heads(configs),
     networks,
     leftOut,
+    ...(mode && { mode }),
     ...(routedByLabels && { routedByLabels }),
     notHonoured,
     warnings,

@@ -2,6 +2,7 @@
 import { Scalar, stringify } from 'yaml'
 import { relative, resolve } from '../../../base/paths.js'
 import type { LineBook } from './source/line-book.js'
+import { isUsersKey } from './source/source.js'
 import type { Source, SourceMap, SourceScalar } from './source/source-tree.js'
 
 /** Where a value is a path. Keys are joined with `/`, and the items of a list have the key of the list. */
@@ -22,7 +23,7 @@ export function printStack(root: SourceMap, lines: LineBook): string {
     done.set(source, value)
     return value
   }
-  const entries = root.entries.filter(({ key }) => !key.startsWith('x-'))
+  const entries = root.entries.filter(({ key }) => !isUsersKey(key))
   const text = stringify(plain({ ...root, entries }, '', 0), { lineWidth: 0, compat: 'yaml-1.1', doubleQuotedAsJSON: true })
   // JSON leaves these characters as they are. `safely` has put each of them between double quotes.
   return text.replace(/[\x7f-\x9f\p{Cf}\p{Zl}\p{Zp}]/gu, (each) => {

@@ -19,7 +19,10 @@ interface Sender {
 }
 
 /** What the file says about a bind mount, beyond the mount itself. */
-const notes = new WeakMap<Mount, Pick<StackPath, 'send' | 'files'> & { readonly isRelative: boolean }>()
+const notes = new WeakMap<
+  Mount,
+  Pick<StackPath, 'send' | 'files'> & { readonly isRelative: boolean; readonly isShort: boolean }
+>()
 
 /** Records how a bind mount was written. Returns whether its files came with the text. */
 export function noteBind(
@@ -36,8 +39,12 @@ export function noteBind(
       : readFlag({ ...fieldAt(field, 'x-skein-send'), source: setting }, findings)
   const files = context.enclosure && enclosedAt(mount.source, context.enclosure, field, findings)
   const isRelative = source?.kind === 'scalar' && !/^[/~]/.test(source.text) && !isWindowsPath(source.text)
-  notes.set(mount, { isRelative, ...defined({ send, files }) })
+  notes.set(mount, { isShort: field.source.kind === 'scalar', isRelative, ...defined({ send, files }) })
   return files !== undefined && send !== false
+}
+
+export function isShortBind(mount: Mount): boolean {
+  return notes.get(mount)?.isShort === true
 }
 
 export function pathsOf(

@@ -3,13 +3,14 @@ import { isContainer } from '../../../model/nodes/driver-abilities.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { StackBuild } from '../../../model/stacks/build-settings.js'
 import type { StackNetwork, StackPath } from '../../../model/stacks/loaded-stack.js'
+import { type StackMode, stackModes } from '../../../model/stacks/stack-mode.js'
 import { secretsOfRoutes } from '../../../model/traffic/http-route.js'
 import { pathTo } from '../../../model/validate.js'
 import { enclosedBuild } from './enclosure.js'
 import { type Field, readMap, readText, readTexts, wrong } from './fields.js'
 import { knownTopLevelKeys } from './keys.js'
 import { type Findings, noFindings, refuse } from './notes.js'
-import { fieldAt } from './readers.js'
+import { choiceOf, defined, fieldAt } from './readers.js'
 import type { Reading } from './reading.js'
 import { pathsOf } from './sending.js'
 import { checkSpec } from './service/check-spec.js'
@@ -46,6 +47,7 @@ export interface ParsedStack {
   readonly source: SourceMap | undefined
   readonly services: readonly ServiceSpec[]
   readonly builds: readonly StackBuild[]
+  readonly mode?: StackMode
   readonly paths?: readonly StackPath[]
   readonly routedByLabels?: readonly string[]
   readonly secrets: readonly DesiredPayload[]
@@ -70,7 +72,7 @@ export interface ParsedStack {
 export function parseStack(
   text: string,
   { stack, dir, env }: ServiceContext,
-): Omit<ParsedStack, 'name' | 'source' | 'paths' | 'routedByLabels' | 'leftOut' | 'lines' | 'findings'> & {
+): Omit<ParsedStack, 'name' | 'source' | 'mode' | 'paths' | 'routedByLabels' | 'leftOut' | 'lines' | 'findings'> & {
   readonly findings: Omit<Findings, 'budget'>
 } {
   const contents = new Contents()
@@ -142,6 +144,9 @@ function readWithinBudget(texts: readonly StackText[], given: StackContext, unre
       services: (field) => {
         const { active, others } = byProfile(field, variables, findings)
         parsed = { ...parsed, ...readServices(active, context, findings), leftOut: others.map((key) => serviceName(stack, key)) }
+      },
+      'x-skein-mode': (field) => {
+        parsed = { ...parsed, ...defined({ mode: choiceOf(...stackModes)(field, findings) }) }
       },
       secrets: readAlready,
       configs: readAlready,

@@ -6,6 +6,7 @@ import type { Workflow } from '../../../control/client/workflow.js'
 import type { Mount } from '../../../model/data/mount.js'
 import type { PayloadKind } from '../../../model/data/payload.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
+import { dataVolumeOf } from '../../../model/stacks/folder-copies.js'
 import type { Stack, StackConfig } from '../../../model/stacks/loaded-stack.js'
 import { defaultNamespace, type InNamespace } from '../../../model/tenants/namespace.js'
 import { groupsOfSpec, refuseObjections } from '../../../model/tenants/wall.js'
@@ -15,7 +16,7 @@ import { type DeployPlan, namespaceLabel } from '../compose/deploy-plan.js'
 import { originOf, refusalOfStack } from '../compose/load-from.js'
 import type { Setting } from '../compose/places.js'
 import type { PayloadPlan } from './payloads.js'
-import { dataVolumeOf, isInside, writablePaths } from './travel.js'
+import { isInside, writablePaths } from './travel.js'
 
 interface Writes extends Pick<Stack, 'networks'> {
   readonly stack: Stack
@@ -107,8 +108,15 @@ function earlierValues(kind: PayloadKind, { spare, outdated }: PayloadPlan): str
 /**
  * A namespace has no directories on the nodes. A writable directory below the stack's own, such as `./data`, becomes a volume,
  * also for the services that only read it. That does not depend on `host-paths`, so opening the group moves no data.
+ * @param isHostFolder True for a folder that Compose mode mounts, or has left data in.
  */
-export function withDataInVolumes(flow: Workflow, stack: Stack, spec: ServiceSpec, current: readonly Service[]): ServiceSpec {
+export function withDataInVolumes(
+  flow: Workflow,
+  stack: Stack,
+  spec: ServiceSpec,
+  current: readonly Service[],
+  isHostFolder: (path: string) => boolean,
+): ServiceSpec {
   const was = current.find(({ name }) => name === spec.name)?.spec
   const dir = originOf(stack)?.dir ?? dirname(stack.file)
   const written = writablePaths(stack.services)
@@ -118,6 +126,7 @@ export function withDataInVolumes(flow: Workflow, stack: Stack, spec: ServiceSpe
     if (!/^(?!\.\.(?:\/|$))[-\w./]+$/.test(path)) return mount
     const source = dataVolumeOf(stack.name, path)
     const isNew = !was?.task.mounts?.some((other) => other.type === 'volume' && other.source === source)
+    if (isNew && isHostFolder(mount.source)) return mount
     if (isNew) flow.note('volume', `${spec.name}: in a namespace, ./${path} is kept in the volume ${source}`)
     const outer = written.find((other) => other !== mount.source && isInside(mount.source, other))
     if (outer !== undefined) {

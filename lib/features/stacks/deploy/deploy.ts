@@ -35,6 +35,7 @@ const beginAttemptsMax = 50
 
 export async function deployStack(world: ClientWorld, source: StackSource, o: DeployOptions | undefined): Promise<DeployResult> {
   const flow = new Workflow<StackEvent>(world, 'stacks.deploy', o, [
+    'mode',
     'prune',
     'build',
     'wait',
@@ -60,7 +61,7 @@ export function checkDeployOptions(flow: Workflow, o: DeployOptions | undefined)
     throw invalidOption('ifVersion', `${flow.name}: ifVersion: expected the version of a plan`, ifVersion)
   if (confirm !== undefined && typeof confirm !== 'function')
     throw invalidOption('confirm', `${flow.name}: confirm: expected a function`, undefined)
-  return { prune, build, wait, ifVersion, confirm, acceptsAny }
+  return { prune, build, wait, ifVersion, confirm, acceptsAny, mode: o?.mode }
 }
 
 /** @param target The release that `given` was made from, in a rollback. */
@@ -74,6 +75,7 @@ export async function deployLoaded(
   const isConfirmed = confirm !== undefined && !o.acceptsAny
   const first = await prepareDeploy(flow, given, o)
   refuseChangedStack(first, ifVersion)
+  for (const remark of first.remarks) flow.emit(remark)
   for (const text of first.sharedVolumes) flow.warn('volume', text)
   if (
     confirm !== undefined &&

@@ -11,15 +11,16 @@ import { type PreparedDeploy, type PrepareOptions, prepareDeploy } from './prepa
 import { loadSource } from './source.js'
 
 export async function planStack(world: ClientWorld, source: StackSource, o: PlanOptions | undefined): Promise<StackPlan> {
-  const flow = new Workflow<StackEvent>(world, 'stacks.plan', o, ['prune', 'build'])
-  const { prune = false, build = true } = o ?? {}
+  const flow = new Workflow<StackEvent>(world, 'stacks.plan', o, ['mode', 'prune', 'build'])
+  const { prune = false, build = true, mode } = o ?? {}
   refuseNonFlags(flow.name, { prune, build })
-  return await planLoaded(flow, await loadSource(flow, source), { prune, build })
+  return await planLoaded(flow, await loadSource(flow, source), { prune, build, mode })
 }
 
 export async function planLoaded(flow: Workflow, given: Stack, o: PrepareOptions): Promise<StackPlan> {
   const prepared = await prepareDeploy(flow, given, o)
   const { stack, services } = prepared
+  for (const remark of prepared.remarks) flow.emit(remark)
   for (const text of prepared.sharedVolumes) flow.warn('volume', text)
   const changed = new Map([...services.create, ...services.update.map(({ spec }) => spec)].map((spec) => [spec.name, spec]))
   // An image that has yet to be built cannot be pinned, so its service cannot be planned.
@@ -54,6 +55,8 @@ export function diffOf(prepared: PreparedDeploy): StackDiff {
   return {
     stack: name,
     version,
+    mode: prepared.mode,
+    differences: prepared.differences,
     hasChanges,
     create,
     update,

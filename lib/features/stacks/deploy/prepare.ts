@@ -1,6 +1,5 @@
 /** Works out what a deploy will do. Writes nothing, and refuses early what would stop the deploy halfway. */
 
-import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../base/errors.js'
 import type { Workflow } from '../../../control/client/workflow.js'
 import { findLevel } from '../../../model/level.js'
@@ -21,16 +20,16 @@ import { withGenerations } from '../compose/generations.js'
 import { defined } from '../compose/readers.js'
 import { inStartOrder } from '../compose/service/relations.js'
 import { refuseLostRoutes } from '../compose/traefik/withheld-routes.js'
-import { admitDeploy, namespaceOfDeploy, withDataInVolumes } from './admit.js'
+import { admitDeploy, namespaceOfDeploy } from './admit.js'
+import { type AppliedMode, applyMode, type ModeOptions } from './apply-mode.js'
 import { withExternalVolumes } from './external-volumes.js'
 import { possibleBuilds, withImagesPinned } from './images.js'
 import { intentOf } from './intent.js'
+import { networksToMake } from './networks.js'
 import { type PayloadPlan, planPayloads } from './payloads.js'
 import { refuseRemoteLacks } from './remote.js'
-import type { StackFiles } from './stack-files.js'
-import { planFiles } from './stack-files.js'
 
-export interface PreparedDeploy {
+export interface PreparedDeploy extends AppliedMode {
   /** The stack with its final specs, each after its dependencies. Only `builds` can still change them. */
   readonly stack: Stack
   readonly services: DeployPlan<Service>
@@ -38,7 +37,6 @@ export interface PreparedDeploy {
   readonly networks: Stack['networks']
   readonly secrets: PayloadPlan
   readonly configs: PayloadPlan
-  readonly files: StackFiles
   /** The version of the store at which the services were read. */
   readonly since: number
   /** Undefined in `default`. */
@@ -49,10 +47,9 @@ export interface PreparedDeploy {
   readonly hasStoppedService: boolean
 }
 
-export interface PrepareOptions {
+export interface PrepareOptions extends ModeOptions {
   readonly prune: boolean
   readonly build: boolean
-  readonly isRollback?: boolean
 }
 
 /** @throws {SkeinError} ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_NOT_FOUND, ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION */
@@ -62,16 +59,12 @@ export async function prepareDeploy(flow: Workflow, given: Stack, o: PrepareOpti
   if (stale) flow.note('stale', 'this manager has no quorum')
   const secrets = await planPayloads(flow, 'secret', given, current, o)
   const configs = await planPayloads(flow, 'config', given, current, o)
-  const networks = await networksToMake(flow, given)
+  const { networks, joinings } = await networksToMake(flow, given)
   const namespace = await namespaceOfDeploy(flow, current)
   await refuseRemoteLacks(flow, build ? given : { ...given, builds: [] }, inNamespace(namespace))
-  const files = await planFiles(
-    flow,
-    given,
-    current.map(({ spec }) => spec),
-  )
+  const applied = await applyMode(flow, given, current, namespace, o)
+  const { files } = applied
   const specs = (await withinLevel(flow, given, current, await withExternalVolumes(flow, inStartOrder(files.services), current)))
-    .map((spec) => (namespace === undefined ? spec : withDataInVolumes(flow, given, spec, current)))
     .map((spec) => withGenerations(spec, 'secret', secrets.names))
     .map((spec) => withGenerations(spec, 'config', configs.names))
   const builds = build ? possibleBuilds(flow, given) : []
@@ -89,7 +82,19 @@ export async function prepareDeploy(flow: Workflow, given: Stack, o: PrepareOpti
   if (!stale) refuseTakenAddresses(new ReleasePlanner(intentOf(stack.services, services, o)), stack.name, current)
   const sharedVolumes = sharedVolumeWarnings(stack.name, stack.services, current)
   const hasStoppedService = current.some(({ spec }) => spec.labels?.[stackLabel] === stack.name && isSetAside(spec))
-  return { stack, services, networks, secrets, configs, files, since, namespace, sharedVolumes, hasStoppedService }
+  return {
+    ...applied,
+    remarks: [...joinings, ...applied.remarks],
+    stack,
+    services,
+    networks,
+    secrets,
+    configs,
+    since,
+    namespace,
+    sharedVolumes,
+    hasStoppedService,
+  }
 }
 
 function refuseImpossible({ taken: [taken], create, update }: DeployPlan<Service>): void {
@@ -186,23 +191,4 @@ function withoutEngineExtras(spec: ServiceSpec): { readonly spec: ServiceSpec; r
   if (cdiDevices !== undefined) without.push(`the CDI devices ${cdiDevices.join(', ')}`)
   const task = { ...spec.task, ...(mounts && { mounts }), ...(cdiDevices && { container: { devices: [], ...container } }) }
   return { spec: { ...spec, task }, without }
-}
-
-/** Returns the stack's networks that must be created. Throws if an external network is missing. */
-async function networksToMake(flow: Workflow, { services, networks }: Stack): Promise<Stack['networks']> {
-  if (services.every(({ task }) => task.networks === undefined)) return []
-  const { items } = await flow.cluster.networks.list({}, flow.call)
-  const stored = new Map(items.map((network) => [network.name, network]))
-  const known = new Set([...items, ...networks].map(({ name }) => name))
-  for (const { name, task } of services) {
-    const missing = (task.networks ?? []).find((network) => !known.has(network))
-    if (missing === undefined) continue
-    const words = `${name}: the cluster has no network ${missing}; create it with \`skein network create ${missing}\`; nothing was changed`
-    throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'network', ref: missing })
-  }
-  for (const { name, engine } of networks) {
-    if (stored.has(name) && !isDeepStrictEqual(stored.get(name)?.engine, engine))
-      flow.note('network', `network ${name} exists with other settings, and keeps them; to change them, give it another \`name\``)
-  }
-  return networks.filter(({ name }) => !stored.has(name))
 }

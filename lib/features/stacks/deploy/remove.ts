@@ -4,13 +4,16 @@ import { isSkeinError, messageOf } from '../../../base/errors.js'
 import type { ClientWorld } from '../../../control/client/calls.js'
 import { reachAll } from '../../../control/client/waiting/goals.js'
 import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
+import { copyPathOf } from '../../../model/data/files.js'
+import { namedSourceOf } from '../../../model/data/volume.js'
+import { bringBackCommand, folderOfCopy } from '../../../model/stacks/folder-copies.js'
 import { removalWaves } from '../../../model/stacks/release-planner.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import { withFence } from '../../../protocol/contract/call-options.js'
 import type { StackChange } from '../../../protocol/contract/releases.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
-import type { RemovedStack, RemoveStackOptions, StackEvent } from '../../../protocol/contract/stacks.js'
+import type { RemovedStack, RemoveStackOptions, StackEvent, StackSummary } from '../../../protocol/contract/stacks.js'
 import type { GoalOutcome } from '../../../protocol/contract/waiting.js'
 import { releasesOver, requestOf, withoutHistory } from '../releases.js'
 import { getStack } from './read.js'
@@ -64,7 +67,33 @@ export async function removeStacks(
         else if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) failed(name, error)
       }
     }
+  for (const stack of stacks) await warnOfCopies(flow, stack)
   return { removed: done.service, secretsRemoved: done.secret, configsRemoved: done.config, networksRemoved: done.network, ended }
+}
+
+/** Whoever returns to Docker Compose would otherwise start on the folder's old data. */
+async function warnOfCopies(flow: Workflow, { name: stack, services }: StackSummary): Promise<void> {
+  const namespace = services[0]?.namespace
+  const folders = new Map<string, string>()
+  for (const mount of services.flatMap(({ spec }) => spec.task.mounts ?? [])) {
+    if (mount.type === 'tmpfs' || mount.readOnly) continue
+    const source = mount.type === 'files' ? copyPathOf(mount.copy ?? '') : (mount.source ?? '')
+    const folder = folderOfCopy(stack, source, namespace)
+    if (folder !== undefined) folders.set(source, folder)
+  }
+  if (folders.size === 0) return
+  // The stack is gone, so a failure here must not fail the call.
+  const { items } = await flow.cluster.volumes.list(flow.call).catch(() => ({ items: [] }))
+  for (const [source, folder] of folders) {
+    const bindings = items.filter(({ name }) => namedSourceOf(name) === source)
+    if (bindings.length === 0)
+      flow.warn('files', `whatever tasks have written to ${folder} is in a copy on their nodes; see skein volume ls`)
+    const changed = new Map(bindings.filter(({ isUnchanged }) => !isUnchanged).map(({ nodeName, name }) => [nodeName, name]))
+    for (const [node, name] of changed) {
+      const text = `the newer data of ${folder} is in a copy on ${node}; to bring it back, run this as root in the project directory:`
+      flow.emit({ type: 'warning', about: 'files', text, details: [bringBackCommand(folder, name, namespace)] })
+    }
+  }
 }
 
 /**

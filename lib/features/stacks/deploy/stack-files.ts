@@ -1,4 +1,5 @@
 /** The files of a deploy: reads what travels, and puts the digests into the specs. Only `sendFiles` sends anything. */
+
 import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
@@ -8,12 +9,12 @@ import { digestsOfFiles } from '../../../model/data/blob.js'
 import { copyPathOf, filesLevel } from '../../../model/data/files.js'
 import type { FilesMount, Mount } from '../../../model/data/mount.js'
 import { namedSourceOf } from '../../../model/data/volume.js'
-import { findLevel } from '../../../model/level.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack, StackPath } from '../../../model/stacks/loaded-stack.js'
 import type { PlannedFiles, StackEvent } from '../../../protocol/contract/stacks.js'
 import { ignoreRemedy, withCode } from '../../blobs/spec-files.js'
 import { readUpload, reserveUpload, sendUpload, type Upload, withRemedy } from '../../blobs/upload.js'
+import { isBelowLevel } from './read-site.js'
 import {
   groupsOf,
   isCopied,
@@ -91,7 +92,7 @@ class FilesPlan {
     const { name, paths = [], services: specs } = this.#stack
     const all = groupsOf(name, paths, specs)
     // What must be sent is refused by its field if the cluster's level is too low.
-    const groups = all.length > 0 && (await this.#isBelowLevel()) ? all.filter(({ send }) => send === true) : all
+    const groups = all.length > 0 && (await isBelowLevel(this.#flow, filesLevel)) ? all.filter(({ send }) => send === true) : all
     const around = { specs, running: this.#running, bound: await this.#boundPaths(groups) }
     for (const group of groups) {
       const sent = await this.#sentOf(group, around)
@@ -124,7 +125,7 @@ class FilesPlan {
   async result(): Promise<StackFiles> {
     const { cluster, call } = this.#flow
     const digests = [...new Set(this.#read.map(({ upload }) => upload.digest))]
-    const canSend = digests.length > 0 && !(await this.#isBelowLevel())
+    const canSend = digests.length > 0 && !(await isBelowLevel(this.#flow, filesLevel))
     const missing = new Set(canSend ? await cluster.blobs.missing(digests, call) : [])
     const lacks = (name: string, { digest }: Upload): boolean =>
       missing.has(digest) || !digestsOfFiles(this.#running.find((spec) => spec.name === name)?.task ?? {}).includes(digest)
@@ -265,15 +266,6 @@ class FilesPlan {
     if (!groups.some((group) => group.isWritten && isNew(group))) return []
     const { items } = await this.#flow.cluster.volumes.list(this.#flow.call)
     return items.map(({ name }) => name)
-  }
-
-  /** A new cluster raises its level by itself, and a write waits for that. */
-  async #isBelowLevel(): Promise<boolean> {
-    const { cluster, call } = this.#flow
-    const { level = 1 } = await cluster.clusterStatus(call)
-    if (level >= filesLevel) return false
-    const finding = findLevel({ level }, (await cluster.nodes.list(call)).items)
-    return finding.type === 'stay' && !finding.because.every(({ why }) => why === 'unknown')
   }
 
   #replaceMount(service: string, old: Mount, next: Mount): void {

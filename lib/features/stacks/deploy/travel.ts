@@ -1,9 +1,11 @@
 /** Decides which mounted paths of a stack travel, before any of them is read. Pure. */
+
 import { relative, sep } from 'node:path'
 import { copyNameOf, copyPathOf, filesVolumeOf, isCopyPath } from '../../../model/data/files.js'
 import type { BindMount, FilesMount, Mount } from '../../../model/data/mount.js'
 import { isPath, namedSourceOf } from '../../../model/data/volume.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
+import { dataVolumeOf } from '../../../model/stacks/folder-copies.js'
 import type { StackPath } from '../../../model/stacks/loaded-stack.js'
 
 /** One mount of one service. */
@@ -148,11 +150,6 @@ export function writablePaths(specs: readonly ServiceSpec[], except: ReadonlySet
   return specs.flatMap(({ task }) =>
     (task.mounts ?? []).flatMap((mount) => (mount.type === 'bind' && !mount.readOnly && !except.has(mount) ? mount.source : [])),
   )
-}
-
-/** Doubling the dots keeps `a/b` and `a.b` apart. */
-export function dataVolumeOf(stack: string, path: string): string {
-  return `${stack}_dir.${path.replaceAll('.', '..').replaceAll('/', '.')}`
 }
 
 /** Also true for the directory itself. */

@@ -2,6 +2,7 @@
 
 import type { TaskTemplate } from '../../../model/spec/service.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
+import { modeOfService } from '../../../model/stacks/stack-mode.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 import type { ShownService } from '../services/present-service.js'
 import { dockerTaskName } from '../services/present-task.js'
@@ -33,6 +34,7 @@ export function labelsOf({ name, task, service, template }: Container): Readonly
   const stack = service?.spec.labels?.[stackLabel]
   return {
     ...(stack !== undefined && { [stackLabel]: stack }),
+    ...(stack !== undefined && service && modeOfService(service.spec) === 'compose' && composeLabels(stack, task)),
     ...template.container?.labels,
     'com.docker.swarm.node.id': task.node ?? '',
     'com.docker.swarm.service.id': task.service,
@@ -40,5 +42,16 @@ export function labelsOf({ name, task, service, template }: Container): Readonly
     'com.docker.swarm.task': '',
     'com.docker.swarm.task.id': dockerTaskId(task),
     'com.docker.swarm.task.name': name,
+  }
+}
+
+/** `docker compose ps` selects by these. The engine's containers lack them, so that Compose on the host never removes a task. */
+function composeLabels(stack: string, { serviceName, slot }: Task): Readonly<Record<string, string>> {
+  return {
+    'com.docker.compose.project': stack,
+    'com.docker.compose.service': serviceName.slice(stack.length + 1),
+    'com.docker.compose.container-number': String(slot),
+    'com.docker.compose.oneoff': 'False',
+    'com.docker.compose.config-hash': '',
   }
 }

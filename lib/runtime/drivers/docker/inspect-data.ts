@@ -99,6 +99,7 @@ async function seesEngineFiles(engine: Engine, signal: AbortSignal): Promise<boo
 
 interface EngineFacts {
   readonly ID?: string
+  readonly Name?: string
   readonly DockerRootDir: string
 }
 

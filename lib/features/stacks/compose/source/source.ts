@@ -148,6 +148,11 @@ class Reader {
   }
 }
 
+/** True for an extension key that skein does not read. */
+export function isUsersKey(key: string): boolean {
+  return key.startsWith('x-') && !key.startsWith('x-skein-')
+}
+
 /** Interpolates every string. Skips top-level `x-` keys, whose content is interpolated where an alias uses it. */
 export function interpolateSource(root: Source, variables: Variables, findings: Findings): Source {
   const done = new Map<Source, Source>() // an anchor is one object however often it is used: replaced once, reported once
@@ -162,7 +167,7 @@ export function interpolateSource(root: Source, variables: Variables, findings: 
     if (source.kind === 'list') return { ...source, items: source.items.map((item, index) => visit(item, pathTo(path, index))) }
     if (source.kind === 'map') {
       const entries = source.entries.map((entry) => {
-        const skip = path === '' && entry.key.startsWith('x-')
+        const skip = path === '' && isUsersKey(entry.key)
         return skip ? entry : { ...entry, value: visit(entry.value, pathTo(path, entry.key)) }
       })
       return { ...source, entries }
@@ -180,7 +185,7 @@ export function interpolateSource(root: Source, variables: Variables, findings: 
 function pay(root: Source, { budget }: Findings): void {
   if (root.kind !== 'map') return
   for (const { key, line, value } of root.entries) {
-    if (key.startsWith('x-')) continue
+    if (isUsersKey(key)) continue
     if (value.kind !== 'map') budget.spend(readBytesOf(value), { path: key, line })
     else
       for (const each of value.entries)

@@ -3,6 +3,7 @@
 import { SkeinError } from '../../../../base/errors.js'
 import { commandText } from '../../../../base/text/command-text.js'
 import { memory } from '../../../../base/text/size-text.js'
+import { type StackMode, stackModes } from '../../../../model/stacks/stack-mode.js'
 import type { StackDiff } from '../../../../protocol/contract/stacks.js'
 import { differences } from '../../service-spec/differences.js'
 import type { Session } from '../../session.js'
@@ -25,6 +26,18 @@ export async function confirm(
   }
   world.stderr.write('Deploy? [y/N] ')
   return /^y(?:es)?$/i.test(new TextDecoder().decode(await world.readStdin({ line: true })).trim())
+}
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION for an answer that names no mode */
+export async function askMode({ world }: Session): Promise<StackMode> {
+  world.stderr.write('Which mode, compose or swarm? [swarm] ')
+  const answer = new TextDecoder()
+    .decode(await world.readStdin({ line: true, keepsOpen: true }))
+    .trim()
+    .toLowerCase()
+  const mode = answer === '' ? 'swarm' : stackModes.find((each) => each.startsWith(answer))
+  if (mode !== undefined) return mode
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'expected compose or swarm; nothing was changed', { option: 'mode' })
 }
 
 /** The images, files, networks, secrets and configs that a deploy adds or changes. */

@@ -7,7 +7,7 @@ import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { reachedText } from '../../print/progress.js'
 import { addressLines, failureWith, outcomeValues } from '../../print/service-outcomes.js'
 import type { Session } from '../../session.js'
-import { confirm } from './stack-confirm.js'
+import { askMode, confirm } from './stack-confirm.js'
 import { type FileFlags, readStackFiles } from './stack-files.js'
 import type { PlanFlags } from './stack-plan.js'
 import { doneLines, shownStackCall } from './stack-progress.js'
@@ -28,10 +28,32 @@ export async function deploy(session: Session, name: string | undefined, flags: 
 export async function deployStack(session: Session, loaded: Stack, flags: DeployFlags): Promise<ExitCode> {
   const { prune, build, ifVersion, detach, isConfirming } = flags
   const { stacks } = await session.cluster()
-  const ask = isConfirming ? (diff: StackDiff) => confirm(session, diff, flags) : undefined
-  return await showDeploy(session, (call) =>
-    stacks.deploy({ loaded }, { ...call, prune, build, ifVersion, wait: !detach, confirm: ask, acceptsAny: flags.yes }),
-  )
+  let { mode } = flags
+  const ask = async (diff: StackDiff): Promise<boolean> => {
+    if (diff.mode === 'swarm' && diff.differences.length > 0 && !flags.yes && session.world.isTyped) mode = await askMode(session)
+    return diff.mode === (mode ?? diff.mode) && (await confirm(session, diff, flags))
+  }
+  return await showDeploy(session, async (call) => {
+    const options = {
+      ...call,
+      prune,
+      build,
+      ifVersion,
+      wait: !detach,
+      confirm: isConfirming ? ask : undefined,
+      acceptsAny: flags.yes,
+    }
+    try {
+      return await stacks.deploy({ loaded }, { ...options, mode })
+    } catch (error) {
+      if (mode === flags.mode || mode === 'swarm' || !isDeclined(error)) throw error
+      return await stacks.deploy({ loaded }, { ...options, mode })
+    }
+  })
+}
+
+function isDeclined(error: unknown): boolean {
+  return isSkeinError(error, 'ERR_SKEIN_ABORTED') && error.detail.what === 'confirm'
 }
 
 /** Runs a deploy or a rollback with its progress, and prints the result. */
@@ -48,7 +70,7 @@ export async function showDeploy(
     return exitCodes.done
   } catch (error) {
     if (partial !== undefined) throw failureWith(session, error, partial.services, factsOf(partial))
-    if (!isSkeinError(error, 'ERR_SKEIN_ABORTED') || error.detail.what !== 'confirm') throw error
+    if (!isDeclined(error)) throw error
     session.output.say('nothing was changed')
     return exitCodes.failed
   }

@@ -1,4 +1,5 @@
 /** `skein stack plan`: what a deploy would do. Changes nothing. */
+import type { StackMode } from '../../../../model/stacks/stack-mode.js'
 import type { StackPlan } from '../../../../protocol/contract/stacks.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { planExitCode, planLines, planValue } from '../../print/plan-text.js'
@@ -8,6 +9,7 @@ import { type FileFlags, readStackFiles } from './stack-files.js'
 import { shownStackCall } from './stack-progress.js'
 
 export interface PlanFlags {
+  readonly mode?: StackMode | undefined
   readonly prune?: boolean
   /** False with `--no-build`. */
   readonly build?: boolean
@@ -20,7 +22,10 @@ export async function planStack(
 ): Promise<ExitCode> {
   const loaded = await readStackFiles(session, name, flags)
   const { stacks } = await session.cluster()
-  const plan = await stacks.plan({ loaded }, { ...shownStackCall(session), prune: flags.prune, build: flags.build })
+  const plan = await stacks.plan(
+    { loaded },
+    { ...shownStackCall(session), prune: flags.prune, build: flags.build, mode: flags.mode },
+  )
   return printPlan(session, plan, flags)
 }
 
@@ -49,6 +54,8 @@ export function printPlan(session: Session, plan: StackPlan, flags: { readonly e
     built,
     unchanged,
     removed,
+    ...(plan.mode === 'compose' && { mode: plan.mode }),
+    ...(plan.differences.length > 0 && { differences: plan.differences }),
     ...(plan.files.length > 0 && { files: plan.files }),
   }
   session.output.value(value, lines, String(version))

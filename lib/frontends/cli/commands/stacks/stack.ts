@@ -1,4 +1,5 @@
 import { type Command, Option } from 'commander'
+import { stackModes } from '../../../../model/stacks/stack-mode.js'
 import type { Task } from '../../../../protocol/contract/tasks.js'
 import { type Act, addSharedOptions, allNamespacesOption } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
@@ -35,6 +36,7 @@ export function addStackCommands(program: Command, act: Act): void {
     act(printConfig),
   )
   addFileOptions(add('plan [stack]', 'show what a deploy would start, stop and move, and change nothing'), 'found')
+    .addOption(modeOption())
     .option('--prune', 'as for deploy')
     .option('--exit-code', exitCodeWords)
     .action(act(planStack))
@@ -69,10 +71,15 @@ export function addStackCommands(program: Command, act: Act): void {
 
 function addDeployOptions(command: Command): Command {
   return command
+    .addOption(modeOption())
     .option('--prune', 'remove services of the stack that the files no longer name, once the others work')
     .option('--no-build', 'use the images that exist instead of building')
     .option('--if-version <version>', 'refuse if the stack has changed since this plan', planVersion)
     .option('-d, --detach', 'do not wait until they run')
+}
+
+function modeOption(): Option {
+  return new Option('--mode <mode>', 'whose defaults the file gets; the stack remembers it').choices(stackModes)
 }
 
 interface StackRow {

@@ -14,6 +14,7 @@ import { BuildCache } from '../build/cache.js'
 import type { DockerData } from '../data/docker-data.js'
 import type { EngineDisk } from '../disk/engine-disk.js'
 import type { Engine } from '../engine.js'
+import { surveyHost } from '../host/survey-host.js'
 import { inspectData } from '../inspect-data.js'
 import { listSlotVolumes } from '../slot-volumes.js'
 import { listVolumes, removeVolume } from '../volume-mounts.js'
@@ -112,6 +113,7 @@ export class DockerStore implements EngineStore {
     readBuild: async ({ build, from }) => this.#builds.get(build).read(from),
     readBuilt: async ({ build, ...part }) => this.#builds.get(build).readBuilt(part),
     endBuild: ({ build }) => this.#builds.end(build),
+    surveyHost: async (_params, signal) => surveyHost(this.#engine(), signal),
     listVolumes: async (_params, signal) => listVolumes(this.#engine(), this.#host.cluster, signal),
     inspectData: async ({ sources }, signal) => inspectData(this.#engine(), this.#host, sources, signal),
     listSlotVolumes: async (_params, signal) => listSlotVolumes(this.#engine(), this.#host.cluster, signal),

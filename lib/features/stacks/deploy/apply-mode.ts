@@ -1,0 +1,157 @@
+/** Gives a stack its mode and its mounts. `../mode` decides; this file asks the cluster, and tells the user. */
+
+import { dirname, isAbsolute } from 'node:path'
+import { SkeinError } from '../../../base/errors.js'
+import type { Workflow } from '../../../control/client/workflow.js'
+import { isContainer } from '../../../model/nodes/driver-abilities.js'
+import { isOneOff } from '../../../model/spec/one-off.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import { stackLabel } from '../../../model/stacks/stack-label.js'
+import {
+  type ComposeDifference,
+  composeModeLevel,
+  modeLabels,
+  modeOfService,
+  type StackMode,
+} from '../../../model/stacks/stack-mode.js'
+import { formatClaim } from '../../../model/traffic/port.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import type { Remark } from '../../../protocol/contract/waiting.js'
+import { originOf } from '../compose/load-from.js'
+import { refuseStaleFolders, refuseSwitchedData } from '../mode/hidden-data.js'
+import { chooseHome, chooseMode, refuseHiddenData } from '../mode/home.js'
+import { durableRedirects, isTemporary, projectRedirects, type Redirect, redirected } from '../mode/node-paths.js'
+import { differencesOf, inComposeMode, portsOf } from '../mode/rules.js'
+import { bindsOf, isBound, isMounted, type Site } from '../mode/site.js'
+import { withDataInVolumes } from './admit.js'
+import { isBelowLevel, readSite } from './read-site.js'
+import { planFiles, type StackFiles } from './stack-files.js'
+
+export interface AppliedMode {
+  readonly mode: StackMode
+  /** Its services have their final mounts. */
+  readonly files: StackFiles
+  readonly differences: readonly ComposeDifference[]
+  /** A deploy may be prepared several times, and makes these remarks once. */
+  readonly remarks: readonly Remark[]
+}
+
+export interface ModeOptions {
+  readonly mode?: StackMode | undefined
+  readonly isRollback?: boolean
+}
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_PRECONDITION, and as `planFiles` */
+export async function applyMode(
+  flow: Workflow,
+  given: Stack,
+  current: readonly Service[],
+  namespace: string | undefined,
+  o: ModeOptions,
+): Promise<AppliedMode> {
+  const all = current.map(({ spec }) => spec)
+  const running = all.filter((spec) => spec.labels?.[stackLabel] === given.name && !isOneOff(spec))
+  // The specs of an earlier release are translated already.
+  const mode = chooseMode(given, o.isRollback ? given.services : running, o.mode)
+  const translates = mode === 'compose' && !o.isRollback
+  if (translates) await refuseLowLevel(flow)
+  const isUndecided = running.length === 0 && o.mode === undefined && given.written?.isPlain === true
+  const needsSite =
+    translates ||
+    isUndecided ||
+    running.some((spec) => modeOfService(spec) !== mode) ||
+    given.paths?.some(({ path, target }) => target !== undefined && (namespace !== undefined || isTemporary(path)))
+  const site = needsSite ? await readSite(flow, given, running) : { hosts: [], running, volumes: [] }
+  const { stack, kept, isOnNode } = translates
+    ? translated(given, site)
+    : { stack: given, kept: [], isOnNode: site.hosts.some(({ isCaller }) => isCaller) }
+  const files = await planFiles(flow, stack, all)
+  const isHostFolder = (path: string): boolean =>
+    isBound(path, site) ||
+    (translates &&
+      (isMounted(path, site) || (isOnNode && stack.paths?.some((each) => each.path === path && each.send === false) === true)))
+  const placed = files.services.map((spec) =>
+    namespace === undefined || o.isRollback ? spec : withDataInVolumes(flow, stack, spec, current, isHostFolder),
+  )
+  const moved = isOnNode ? [] : durableRedirects({ ...stack, services: placed }, site, namespace)
+  const services = redirected(placed, moved)
+  refuseSwitchedData(given.name, services, site)
+  const differences = translates || isUndecided ? differencesOf(given, site, services) : []
+  const remarks = [
+    ...modeRemarks(given.name, services, running, differences),
+    ...notesOn(kept, (to) => `is not sent: the stack mounts ${to} on its node; edit it there, or set \`x-skein-send: true\``),
+    ...notesOn(moved, (to) => `is kept in ${to} on its node, because a reboot may empty a temporary directory`),
+    ...services.flatMap(firewallWarnings),
+  ]
+  return { mode, files: { ...files, services }, differences, remarks }
+}
+
+async function refuseLowLevel(flow: Workflow): Promise<void> {
+  if (!(await isBelowLevel(flow, composeModeLevel))) return
+  const words = `Compose mode needs feature level ${composeModeLevel}; upgrade the managers (skein level show); nothing was changed`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' })
+}
+
+function translated(given: Stack, site: Site) {
+  const { file, paths = [] } = given
+  const isText = file !== '-' && !isAbsolute(file)
+  const home = chooseHome(given, site, isText ? undefined : (originOf(given)?.dir ?? dirname(file)))
+  const isOnNode = home.host.isCaller && !isText
+  if (isText) refuseTextOverFolders(given, site)
+  const kept = isOnNode || isText || home.dir === undefined ? [] : projectRedirects(given, site, home.dir)
+  const others = paths.filter(({ path, target }) => target === undefined || !kept.some((each) => each.path === path))
+  const composed = inComposeMode({ ...given, services: redirected(given.services, kept) }, site, home)
+  const stack = kept.length === 0 ? composed : { ...composed, paths: others }
+  if (isOnNode) refuseStaleFolders(stack, site)
+  return { stack, kept, isOnNode }
+}
+
+/** A text cannot reach the project directory on the node, unless its caller names that directory. */
+function refuseTextOverFolders({ name: stack, paths = [] }: Stack, { running }: Site): void {
+  const lines = paths.flatMap(({ service, target, path, name }) =>
+    running
+      .filter((spec) => spec.name === service && spec.labels?.[modeLabels.dir] !== undefined)
+      .flatMap(bindsOf)
+      .filter((mount) => mount.target === target && !mount.readOnly && mount.source !== path)
+      .map(({ source }) => `./${name} is ${source} on its node; deploy from the files, or pass the project directory as \`dir\``),
+  )
+  refuseHiddenData(`a stack that is given as text would hide data of ${stack}`, lines)
+}
+
+function modeRemarks(
+  stack: string,
+  specs: readonly ServiceSpec[],
+  running: readonly ServiceSpec[],
+  differences: readonly ComposeDifference[],
+): readonly Remark[] {
+  const details = differences.map(({ text }) => text)
+  const node = specs.find((spec) => modeOfService(spec) === 'compose')?.labels?.[modeLabels.node]
+  if (node !== undefined) {
+    const text = `${stack} runs in Compose mode on ${node}${details.length > 0 ? ', and still differs from Compose:' : ''}`
+    return [{ type: 'note', about: 'mode', text, details }]
+  }
+  if (running.some((was) => modeOfService(was) === 'compose' && specs.some(({ name }) => name === was.name)))
+    return [{ type: 'warning', about: 'mode', text: `${stack} leaves Compose mode, and gets Swarm's defaults` }]
+  const advice = "for Compose's defaults, deploy with `--mode compose`, or add `x-skein-mode: compose` to the file"
+  const text = `${stack} gets Swarm's defaults, which differ from Docker Compose:`
+  return details.length === 0 ? [] : [{ type: 'note', about: 'mode', text, details: [...details, advice] }]
+}
+
+function notesOn(redirects: readonly Redirect[], words: (to: string) => string): readonly Remark[] {
+  return [...new Set(redirects.map(({ name, to }) => `./${name} ${words(to)}`))].map((text) => ({
+    type: 'note',
+    about: 'files',
+    text,
+  }))
+}
+
+function firewallWarnings(spec: ServiceSpec): readonly Remark[] {
+  const open = portsOf(spec)
+    .filter(({ mode, address = '' }) => isContainer(spec.task) && mode === 'host' && !/^127\.|^::1$/.test(address))
+    .map(({ published: port, target, protocol = 'tcp', address }) =>
+      port ? formatClaim({ port, protocol, address }) : `a free port for ${target}`,
+    )
+  const text = `${spec.name}: Docker publishes ${open.join(', ')} on the host, which bypasses ufw; bind a private port to 127.0.0.1`
+  return open.length === 0 ? [] : [{ type: 'warning', about: 'network', text }]
+}

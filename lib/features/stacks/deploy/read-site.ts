@@ -1,0 +1,68 @@
+/** Asks the cluster what the decisions in `../mode` need. */
+
+import { existsSync } from 'node:fs'
+import { hostname } from 'node:os'
+import { isSkeinError } from '../../../base/errors.js'
+import { machineId } from '../../../base/machine-id.js'
+import type { Workflow } from '../../../control/client/workflow.js'
+import { isPath } from '../../../model/data/volume.js'
+import { findLevel } from '../../../model/level.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import { composeModeLevel } from '../../../model/stacks/stack-mode.js'
+import type { Host, Site } from '../mode/site.js'
+
+export async function readSite(flow: Workflow, stack: Stack, running: readonly ServiceSpec[]): Promise<Site> {
+  const hasMounts = [...stack.services, ...running].some(({ task }) => task.mounts !== undefined)
+  const [hosts, volumes] = await Promise.all([
+    readHosts(flow, stack),
+    hasMounts ? flow.cluster.volumes.list(flow.call).catch(noneIfOlder) : { items: [] },
+  ])
+  return { hosts, running, volumes: volumes.items }
+}
+
+/** Without an answer from a node's engine, its host name decides whether the caller runs there. */
+export async function readHosts(flow: Workflow, { name, services, networks: own, paths }: Stack): Promise<readonly Host[]> {
+  const mounts = services.flatMap(({ task }) => task.mounts ?? [])
+  const sources = [
+    ...new Set(mounts.flatMap((mount) => ((mount.type === 'bind' || mount.type === 'volume') && mount.source) || [])),
+  ]
+  const networks = [...new Set(services.flatMap(({ task }) => task.networks ?? []))].filter(
+    (each) => !own.some((network) => network.name === each),
+  )
+  const { items: nodes } = await flow.cluster.nodes.list(flow.call)
+  const asked = { stack: name, machine: machineId(), networks, sources }
+  const { items: surveys } = (await isBelowLevel(flow, composeModeLevel))
+    ? { items: [] }
+    : await flow.calls.call('stacks.survey', asked, flow.call, { name: flow.name }).catch(noneIfOlder)
+  // The peer's user may not be allowed to look into the project. The paths of a text never reach this disk.
+  const seen = sources.filter(
+    (source) => isPath(source) && paths?.some(({ path, files }) => path === source && files === undefined) && existsSync(source),
+  )
+  return nodes.map((node) => {
+    const survey = surveys.find((each) => each.node === node.id)
+    const { isCaller = node.description?.hostname === hostname(), present = [] } = survey ?? {}
+    return {
+      ...node,
+      networks: [],
+      ran: [],
+      ...survey,
+      isCaller,
+      present: isCaller ? [...new Set([...present, ...seen])] : present,
+    }
+  })
+}
+
+/** A new cluster raises its level by itself, and a write waits for that. */
+export async function isBelowLevel({ cluster, call }: Workflow, needed: number): Promise<boolean> {
+  const { level = 1 } = await cluster.clusterStatus(call)
+  if (level >= needed) return false
+  const finding = findLevel({ level }, (await cluster.nodes.list(call)).items)
+  return finding.type === 'stay' && !finding.because.every(({ why }) => why === 'unknown')
+}
+
+function noneIfOlder(error: unknown): { readonly items: readonly never[] } {
+  const isOlder = isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'level'
+  if (isOlder || isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) return { items: [] }
+  throw error
+}

@@ -1,0 +1,83 @@
+/** Rejects a deploy or a rollback whose mode would show tasks other data than they have written. */
+
+import { placeOf } from '../../../model/data/data-switch.js'
+import { copyPathOf } from '../../../model/data/files.js'
+import type { Mount } from '../../../model/data/mount.js'
+import { dataOf, namedSourceOf, shellName } from '../../../model/data/volume.js'
+import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import { bringBackCommand, folderOfCopy } from '../../../model/stacks/folder-copies.js'
+import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import { modeOfService } from '../../../model/stacks/stack-mode.js'
+import { refuseHiddenData } from './home.js'
+import { bindsOf, hostsFor, isMounted, isSystemPath, type Site } from './site.js'
+
+/**
+ * Copies outlive their stack, so this also applies to a first deploy.
+ * @param stack In Compose mode.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION
+ */
+export function refuseStaleFolders({ name: stack, paths = [] }: Stack, site: Site): void {
+  const direct = paths.filter(({ send, path }) => send === false && !isMounted(path, site))
+  const plain = (path: string): string => `${path}/`.replace(/^\.\/+/, '')
+  const copies = site.volumes.flatMap((volume) => {
+    const folder = volume.isUnchanged ? undefined : folderOfCopy(stack, namedSourceOf(volume.name), volume.namespace)
+    const own = paths.filter(({ name }) => folder !== undefined && plain(name) === plain(folder))
+    // The tasks keep this copy, or have left it in an earlier deploy.
+    if (own.length > 0 && !own.some((each) => direct.includes(each))) return []
+    const overlaps = (a: string, b: string): boolean => a.startsWith(b) || b.startsWith(a)
+    return folder !== undefined && direct.some(({ name }) => overlaps(plain(name), plain(folder))) ? { ...volume, folder } : []
+  })
+  const stop = site.running.length > 0 ? `run \`skein stack rm ${stack}\`, and then` : 'run'
+  refuseHiddenData(
+    `Compose mode would mount folders of ${stack} whose newer data is in a copy`,
+    copies.flatMap(({ name, folder, namespace, nodeName }) => {
+      const same = copies.filter((each) => each.folder === folder && each.nodeName === nodeName).map((each) => each.name)
+      const remove = `skein volume rm ${same.map(shellName).join(' ')}${namespace ? ` --namespace ${namespace}` : ''}`
+      if (name !== same[0]) return []
+      return [
+        `${folder}: to bring its data back from ${nodeName}, ${stop} this as root in the project directory:`,
+        `  ${bringBackCommand(folder, name, namespace)}`,
+        `once ${folder} has the data that you want, delete the copy with \`${remove}\`, and deploy again`,
+      ]
+    }),
+  )
+}
+
+/** @param final The specs that the deploy writes. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
+export function refuseSwitchedData(stack: string, final: readonly ServiceSpec[], site: Site): void {
+  const lines = final.flatMap((spec) => {
+    const before = site.running.find(({ name }) => name === spec.name)
+    if (before === undefined || modeOfService(before) === modeOfService(spec)) return []
+    return [...switchedMounts(before, spec, site), ...(modeOfService(spec) === 'swarm' ? looseMounts(spec, site) : [])]
+  })
+  refuseHiddenData(`the change of mode would hide data of ${stack}`, lines)
+}
+
+function switchedMounts(before: ServiceSpec, { name, task: { mounts = [] } }: ServiceSpec, site: Site): readonly string[] {
+  return (before.task.mounts ?? []).flatMap((was) => {
+    const next = mounts.find(({ target }) => target === was.target)
+    if (next === undefined || !holdsData(was, site) || mounts.some((each) => placeOf(each) === placeOf(was))) return []
+    const remedy = 'change the mount in a separate deploy, and move the data with `skein volume export` and `skein volume import`'
+    return `${name} has written ${was.target} to ${placeOf(was)}, and would get ${placeOf(next)}; ${remedy}`
+  })
+}
+
+function holdsData(mount: Mount, { volumes }: Site): boolean {
+  if (mount.type === 'tmpfs' || mount.readOnly || mount.source === undefined) return false
+  const copies = mount.type === 'files' ? volumes.filter(({ name }) => namedSourceOf(name) === copyPathOf(mount.copy ?? '')) : []
+  return copies.length === 0 || copies.some(({ isUnchanged }) => !isUnchanged)
+}
+
+/** The paths that only the mode's constraint has kept a service with. */
+function looseMounts(spec: ServiceSpec, site: Site): readonly string[] {
+  const isHeld =
+    spec.mode === 'global' ||
+    spec.placement !== undefined ||
+    dataOf(resolveServiceSpec(spec).resolved, '', 1).some(({ binds }) => binds)
+  if (isHeld || hostsFor(spec, site).length <= 1) return []
+  const remedy = 'keep it on its node with `deploy.placement.constraints`, or upload the path with `x-skein-send: true`'
+  return bindsOf(spec)
+    .filter(({ source, shared }) => !shared && !isSystemPath(source))
+    .map(({ source }) => `${spec.name} could move to a node without its ${source}; ${remedy}`)
+}

@@ -1,0 +1,113 @@
+/** Chooses the mode of a deploy, and the node of a stack in Compose mode. */
+
+import { SkeinError } from '../../../base/errors.js'
+import { dataOf, dataWords, isPath, shellName } from '../../../model/data/volume.js'
+import { invalidOption } from '../../../model/options.js'
+import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import { modeLabels, modeOfService, type StackMode, stackModes } from '../../../model/stacks/stack-mode.js'
+import type { Home } from './rules.js'
+import { bindsOf, followsStack, type Host, hostsFor, isSystemPath, type Site } from './site.js'
+
+/** Data that a service would lose sight of on any other node. */
+interface Anchor {
+  readonly what: string
+  readonly hosts: readonly Host[]
+  remedy(to: string): string
+}
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export function chooseMode(stack: Stack, running: readonly ServiceSpec[], asked: StackMode | undefined): StackMode {
+  if (asked !== undefined && !stackModes.includes(asked)) throw invalidOption('mode', 'mode: expected compose or swarm', asked)
+  // Otherwise the next deploy without the option would change the mode back.
+  if (asked !== undefined && asked !== (stack.mode ?? asked))
+    throw invalidOption(
+      'mode',
+      `mode: the file says \`x-skein-mode: ${stack.mode}\`; change it there; nothing was changed`,
+      asked,
+    )
+  return asked ?? stack.mode ?? (rememberedBy(stack, running) ? 'compose' : 'swarm')
+}
+
+/**
+ * A stack stays on its node. A new one goes to the caller's machine, or else to its data, or else to the least busy node.
+ * @param dir The project directory on the caller's machine.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION
+ */
+export function chooseHome(stack: Stack, site: Site, dir: string | undefined): Home {
+  const labels = rememberedBy(stack, site.running)?.labels
+  const followers = stack.services.filter(followsStack)
+  const anchors = followers.flatMap((spec) => anchorsOf(spec, site))
+  const merits = (host: Host): readonly number[] => [
+    Number(host.isCaller),
+    anchors.filter(({ hosts }) => hosts.includes(host)).length,
+    Number(host.state === 'ready' && host.availability === 'active'),
+    host.networks.length + host.present.length + host.ran.length,
+    -host.tasks,
+  ]
+  const [best] = site.hosts
+    .filter((host) => followers.every((spec) => hostsFor(spec, { ...site, hosts: [host] }).length > 0))
+    .map((host) => ({ host, merits: merits(host) }))
+    .sort((a, b) => b.merits.map((merit, at) => merit - (a.merits[at] ?? 0)).find(Boolean) ?? 0)
+  const host = site.hosts.find(({ name }) => name === labels?.[modeLabels.node]) ?? best?.host
+  if (host === undefined) {
+    const words = `Compose mode needs one node that can run all services of ${stack.name}, and none has their drivers (skein node ls); nothing was changed`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'mode', reason: 'node-unavailable' })
+  }
+  const away = anchors.filter(({ hosts }) => hosts.length > 0 && !hosts.includes(host))
+  refuseHiddenData(
+    `Compose mode would run ${stack.name} on ${host.name}, away from its data`,
+    away.map((each) => `${each.what} is on ${each.hosts.map(({ name }) => name).join(', ')}; ${each.remedy(host.name)}`),
+  )
+  return { host, dir: (host.isCaller ? dir : undefined) ?? labels?.[modeLabels.dir] }
+}
+
+/** @throws {SkeinError} ERR_SKEIN_PRECONDITION unless `lines` is empty */
+export function refuseHiddenData(headline: string, lines: readonly string[]): void {
+  if (lines.length === 0) return
+  const words = [`${headline}; nothing was changed`, ...new Set(lines)].join('\n  ')
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'mode', reason: 'data-would-be-hidden' })
+}
+
+/** A service that the files no longer name may have missed a change of mode, so it counts only if there is no other. */
+function rememberedBy({ services }: Stack, running: readonly ServiceSpec[]): ServiceSpec | undefined {
+  const named = running.filter(({ name }) => services.some((spec) => spec.name === name))
+  return (named.length > 0 ? named : running).find((spec) => modeOfService(spec) === 'compose')
+}
+
+function anchorsOf(spec: ServiceSpec, { hosts, volumes, running }: Site): readonly Anchor[] {
+  const orPlace = `or keep ${spec.name} there with \`deploy.placement.constraints\``
+  const named = dataOf(resolveServiceSpec(spec).resolved, '', 1).flatMap(({ name }) => (isPath(name) ? [] : name))
+  const isOwnPath = (name: string): boolean => bindsOf(spec).length > 0 && name.replace(/\.\d+$/, '').endsWith(`@${spec.name}`)
+  const bound = volumes
+    .filter(({ name, isUnchanged }) => named.includes(name) || (isOwnPath(name) && !isUnchanged))
+    .map(({ name, nodeName }) => ({
+      what: `the ${dataWords(name)}`,
+      hosts: hosts.filter((host) => host.name === nodeName),
+      remedy: (to: string) => `move it with \`skein volume move ${shellName(name)} --to ${to}\`, ${orPlace}`,
+    }))
+  const unbound = named
+    .filter((name) => !volumes.some((volume) => volume.name === name))
+    .map((name) => ({
+      what: `the volume ${name}`,
+      hosts: hosts.filter(({ present }) => present.includes(name)),
+      remedy: (to: string) => `deploy on that node, copy the volume to ${to}, ${orPlace}`,
+    }))
+  const runs = hosts.flatMap((host) => host.ran.filter(({ service }) => service === spec.name).map((run) => ({ ...run, host })))
+  const mounted = running.filter(({ name }) => name === spec.name).flatMap(bindsOf)
+  const paths = bindsOf(spec)
+    .filter(({ source, readOnly, shared }) => !readOnly && !shared && !isSystemPath(source))
+    .filter(({ source }) => mounted.some((each) => each.source === source && !each.createSource))
+    .map(({ source }) => ({
+      what: `the directory ${source}`,
+      hosts: runs.map(({ host }) => host),
+      remedy: (to: string) => `remove the service and copy the directory to ${to}, ${orPlace}`,
+    }))
+  const ofImage = {
+    what: `the data in the image's VOLUME of ${spec.name}`,
+    hosts: runs.flatMap(({ host, hasImageData }) => (hasImageData ? host : [])),
+    remedy: () => `copy it into a named volume, ${orPlace}`,
+  }
+  return [...bound, ...unbound, ...paths, ofImage]
+}

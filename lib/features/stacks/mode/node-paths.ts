@@ -1,0 +1,61 @@
+/** The node's paths for a deploy from another machine, whose own paths mean nothing there. */
+
+import { posix } from 'node:path'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import { durablePathOf } from '../../../model/stacks/folder-copies.js'
+import type { Stack, StackPath } from '../../../model/stacks/loaded-stack.js'
+import { bindsOf, isBound, isMounted, mapBinds, type Site } from './site.js'
+
+export interface Redirect extends Pick<StackPath, 'path' | 'name'> {
+  readonly to: string
+}
+
+/** A reboot or a cleaner empties these. */
+export function isTemporary(path: string): boolean {
+  return /^(?:\/private)?\/(?:tmp|var\/tmp|var\/folders|(?:var\/)?run|dev\/shm)\//.test(`${path}/`)
+}
+
+/** The paths that the stack already mounts from its project directory on its node. */
+export function projectRedirects({ paths = [] }: Stack, site: Site, dir: string): readonly Redirect[] {
+  const inProject = site.running.flatMap(bindsOf).filter(({ source }) => isWithin(source, dir))
+  return paths.flatMap(({ service, path, name, target, send }) => {
+    if (target === undefined || send === true) return []
+    const to = posix.join(dir, name)
+    if (isMounted(to, site) || isBound(to, site) || inProject.some(({ source }) => isWithin(to, source)))
+      return { path, name, to }
+    // Data stays in the directory of its first deploy, which may be an earlier one.
+    const before = site.running.filter((spec) => spec.name === service).flatMap(bindsOf)
+    const kept = before.find((mount) => mount.target === target && mount.source.endsWith(`/${name}`))
+    return kept === undefined ? [] : { path, name, to: kept.source }
+  })
+}
+
+/** The new folders that tasks would write below a temporary directory, and the mounts that show them. */
+export function durableRedirects(
+  { name: stack, paths = [], services }: Stack,
+  site: Site,
+  namespace: string | undefined,
+): readonly Redirect[] {
+  const created = services.flatMap(bindsOf).filter(({ createSource }) => createSource)
+  const own = paths.filter(
+    ({ path, files }) => files === undefined && isTemporary(path) && created.some(({ source }) => source === path),
+  )
+  const exists = (path: string): boolean =>
+    isMounted(path, site) || isBound(path, site) || site.hosts.some(({ present }) => present.includes(path))
+  return own.flatMap(({ path, name }) => {
+    const outermost = own.reduce((outer, each) => (isWithin(outer, each.path) ? each.path : outer), path)
+    const tree = created.filter(({ source }) => isWithin(source, outermost))
+    const to = durablePathOf(stack, name, namespace)
+    const isNew = tree.some(({ readOnly }) => !readOnly) && !tree.some(({ source }) => exists(source))
+    return isNew || (exists(to) && !isMounted(path, site)) ? { path, name, to } : []
+  })
+}
+
+export function redirected(specs: readonly ServiceSpec[], redirects: readonly Redirect[]): readonly ServiceSpec[] {
+  const targets = new Map(redirects.map(({ path, to }) => [path, to]))
+  return specs.map((spec) => mapBinds(spec, (mount) => ({ ...mount, source: targets.get(mount.source) ?? mount.source })))
+}
+
+function isWithin(path: string, directory: string): boolean {
+  return `${path}/`.startsWith(`${directory}/`)
+}

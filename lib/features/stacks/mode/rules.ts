@@ -1,0 +1,213 @@
+/**
+ * Compose mode is this table. Each rule gives a service one of Compose's defaults, unless its file says otherwise. Outside the
+ * mode, the rules that would change a service are the stack's differences from Compose.
+ */
+
+import { isDeepStrictEqual } from 'node:util'
+import type { BindMount } from '../../../model/data/mount.js'
+import { abilitiesOf, driverOf, isContainer } from '../../../model/nodes/driver-abilities.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import type { Stack, StackPath } from '../../../model/stacks/loaded-stack.js'
+import { type ComposeDifference, modeLabels, modeOfService } from '../../../model/stacks/stack-mode.js'
+import { chosenReplicas } from '../../../model/traffic/handover.js'
+import type { Port } from '../../../model/traffic/port.js'
+import { parsePorts } from '../../../model/traffic/short-ports.js'
+import { bindsOf, followsStack, type Host, hostsFor, isBound, isSystemPath, mapBinds, type Site } from './site.js'
+
+/** Where a stack in Compose mode runs. */
+export interface Home {
+  readonly host: Pick<Host, 'name' | 'isCaller' | 'present'>
+  /** The project directory on that host. */
+  readonly dir?: string | undefined
+}
+
+interface Member {
+  readonly spec: ServiceSpec
+  readonly paths: readonly StackPath[]
+}
+
+interface Context extends Home {
+  readonly stack: Stack
+  readonly site: Site
+}
+
+interface Rule {
+  readonly topic: ComposeDifference['topic']
+  readonly appliesToProcesses?: true
+  /** Absent if Compose mode differs too. */
+  translate?(member: Member, context: Context): Partial<Member>
+  /** What the difference affects. @param final The spec that the deploy writes. */
+  subjects(member: Member, context: Context, final: ServiceSpec): readonly string[]
+  readonly difference: string
+}
+
+const rules: readonly Rule[] = [
+  {
+    topic: 'folders',
+    translate({ spec, paths }, { host, site }) {
+      const isOnHost = host.isCaller && (followsStack(spec) || hostsFor(spec, site).every(({ name }) => name === host.name))
+      // The paths of a stack that is given as text have `files`.
+      return {
+        paths: paths.map((each) => (isOnHost && each.target && each.files === undefined ? { send: false, ...each } : each)),
+      }
+    },
+    subjects: ({ paths }, _, final) =>
+      paths.flatMap(({ name, path }) => (bindsOf(final).some(({ source }) => source === path) ? [] : `./${name}`)),
+    difference: 'containers get a copy, so your folder misses what they write, and they see your edits only after a deploy',
+  },
+  {
+    topic: 'missing-folders',
+    translate: (member, context) => ({
+      spec: mapBinds(member.spec, (mount) => {
+        const { createSource: _, ...plain } = mount
+        return isCreated(mount, member, context) ? { ...plain, createSource: true } : plain
+      }),
+    }),
+    subjects: (member, context) =>
+      bindsOf(member.spec).flatMap((mount) => (!mount.createSource && isCreated(mount, member, context) ? mount.source : [])),
+    difference: 'a missing folder is not created, and the container does not start without it',
+  },
+  {
+    topic: 'node',
+    appliesToProcesses: true,
+    translate: ({ spec }, { host }) =>
+      followsStack(spec) ? { spec: { ...spec, placement: { constraints: [`node.name == ${host.name}`] } } } : {},
+    subjects: ({ spec }, { stack, site }) => (hostsFor(spec, site).length > 1 ? [keyOf(spec, stack)] : []),
+    difference: 'containers may run on any node',
+  },
+  {
+    topic: 'ports',
+    translate({ spec }, { site }) {
+      if (spec.ports === undefined || mayShareNode(spec, site)) return {}
+      const onHost = (port: Port): Port => (port.balance || port.proxyProtocol ? port : { mode: 'host', ...port })
+      return { spec: { ...spec, ports: portsOf(spec).map(onHost) } }
+    },
+    subjects: ({ spec }) => portsOf(spec).flatMap(({ mode, published, target }) => (mode ? [] : `port ${published ?? target}`)),
+    difference: "every node's proxy forwards it, so each client has a private address, and an allow list may admit outsiders",
+  },
+  {
+    topic: 'restart',
+    appliesToProcesses: true,
+    translate: ({ spec }) => (spec.restart || spec.mode?.schedule ? {} : { spec: { ...spec, restart: { when: 'none' } } }),
+    subjects: ({ spec }, { stack }) => (spec.mode?.job === undefined ? [keyOf(spec, stack)] : []),
+    difference: 'without `restart`, a container that exits is started again, even after exit code 0',
+  },
+  {
+    topic: 'health',
+    // Only the node knows whether the image has a check, so every container gets the setting.
+    translate: ({ spec, spec: { task } }) =>
+      task.health?.disabled ? {} : { spec: { ...spec, task: { ...task, health: { reportOnly: true, ...task.health } } } },
+    subjects: ({ spec }, { stack }) => (spec.task.health ? [keyOf(spec, stack)] : []),
+    difference: 'an unhealthy container is killed; a slow start, such as a database recovery, needs a longer `start_period`',
+  },
+  {
+    topic: 'names',
+    translate({ spec, spec: { task } }, { stack }) {
+      const entries = Object.entries(task.container?.aliases ?? {})
+      const aliases = Object.fromEntries(
+        entries.map(([network, names]) => [network, [...new Set([...names, composeName(spec, stack)])]]),
+      )
+      return entries.length === 0 ? {} : { spec: { ...spec, task: { ...task, container: { ...task.container, aliases } } } }
+    },
+    subjects: ({ spec }, { stack }) => (writtenOf(spec, stack)?.containerName ? [] : [composeName(spec, stack)]),
+    difference: 'such a name does not resolve; the name of the service does',
+  },
+  {
+    topic: 'container-name',
+    subjects: ({ spec }, { stack }) => [writtenOf(spec, stack)?.containerName ?? []].flat(),
+    difference: '`container_name` is only a host name, so `docker exec NAME` and apps that ask the engine for that name fail',
+  },
+]
+
+export function inComposeMode(stack: Stack, site: Site, home: Home): Stack {
+  const { host, dir } = home
+  const labels = { [modeLabels.mode]: 'compose', [modeLabels.node]: host.name, ...(dir && { [modeLabels.dir]: dir }) }
+  const members = membersOf(stack).map((given) =>
+    rules
+      .filter((rule) => rule.appliesToProcesses || runsInEngine(given.spec))
+      .reduce((member, rule) => applied(rule, member, { ...home, stack, site }), given),
+  )
+  return {
+    ...stack,
+    services: members.map(({ spec }) => ({ ...spec, labels: { ...spec.labels, ...labels } })),
+    paths: members.flatMap(({ paths }) => paths),
+  }
+}
+
+/** @param final The specs that the deploy writes. */
+export function differencesOf(stack: Stack, site: Site, final: readonly ServiceSpec[]): readonly ComposeDifference[] {
+  // Compose would run the stack on the caller's machine.
+  const context = { stack, site, host: { name: '', isCaller: true, present: site.hosts.flatMap(({ present }) => present) } }
+  const members = membersOf(stack).filter(({ spec }) => runsInEngine(spec))
+  return rules.flatMap((rule) => {
+    const affected = members.flatMap((member) => {
+      const written = final.find(({ name }) => name === member.spec.name) ?? member.spec
+      const differs =
+        rule.translate === undefined ||
+        (modeOfService(written) === 'swarm' && !isDeepStrictEqual(member, applied(rule, member, context)))
+      return differs ? rule.subjects(member, context, written).map((subject) => ({ service: written.name, subject })) : []
+    })
+    const all = (key: 'service' | 'subject') => [...new Set(affected.map((each) => each[key]))]
+    const text = `${all('subject').join(', ')}: ${rule.difference}`
+    return affected.length === 0 ? [] : { topic: rule.topic, services: all('service'), text }
+  })
+}
+
+export function portsOf({ ports = [] }: ServiceSpec): readonly Port[] {
+  return ports.flatMap((port) => (typeof port === 'object' ? port : parsePorts(port)))
+}
+
+function applied(rule: Rule, member: Member, context: Context): Member {
+  return { ...member, ...rule.translate?.(member, context) }
+}
+
+function membersOf({ services, paths = [] }: Stack): readonly Member[] {
+  return services.map((spec) => ({ spec, paths: paths.filter(({ service }) => service === spec.name) }))
+}
+
+function runsInEngine({ task }: ServiceSpec): boolean {
+  return isContainer(task) && !abilitiesOf(driverOf(task)).isAssumed
+}
+
+/**
+ * A folder that tasks write with `createSource` is bound, and its binding keeps the engine from creating it twice. Any other
+ * path has no such protection, so it gets the setting only if it is missing at its first use.
+ */
+function isCreated(mount: BindMount, { spec, paths }: Member, { stack, site, host }: Context): boolean {
+  const { source, target, createSource } = mount
+  const isWritten = stack.services.flatMap(bindsOf).some((each) => each.source === source && !each.readOnly)
+  const isRelative = paths.some((each) => each.target === target)
+  if (createSource === false || source.includes(':')) return false
+  if (isWritten && (createSource || isRelative)) return true
+  if (!writtenOf(spec, stack)?.shortMounts.includes(target)) return createSource === true
+  if (isSystemPath(source)) return false
+  const hasRun = ({ name }: ServiceSpec) => site.hosts.some(({ ran }) => ran.some(({ service }) => service === name))
+  const earlier = site.running.flatMap((each) =>
+    bindsOf(each).flatMap((other) => {
+      if (other.source !== source) return []
+      if (modeOfService(each) === 'compose') return other.createSource === true
+      return hasRun(each) ? false : []
+    }),
+  )
+  return earlier[0] ?? (isBound(source, site) || !host.present.includes(source))
+}
+
+/** Two tasks on one node cannot have the same host port. */
+function mayShareNode({ name, mode, autoscale, update }: ServiceSpec, { running }: Site): boolean {
+  const before = running.find((each) => each.name === name)
+  // A file without a count keeps the operator's.
+  const replicas = mode === undefined ? before && chosenReplicas(before) : mode.replicas
+  return (replicas ?? 1) > 1 || autoscale !== undefined || update?.order === 'start-first' || update?.canary !== undefined
+}
+
+function writtenOf({ name }: ServiceSpec, { written }: Stack) {
+  return written?.containers.find(({ service }) => service === name)
+}
+
+function keyOf(spec: ServiceSpec, stack: Stack): string {
+  return writtenOf(spec, stack)?.key ?? spec.name.slice(stack.name.length + 1)
+}
+
+function composeName(spec: ServiceSpec, stack: Stack): string {
+  return `${stack.name}-${keyOf(spec, stack)}-1`
+}

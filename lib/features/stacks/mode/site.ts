@@ -1,0 +1,53 @@
+/** What the decisions about a stack's mode know of the cluster. Everything in this folder is pure. */
+
+import type { BindMount } from '../../../model/data/mount.js'
+import { namedSourceOf } from '../../../model/data/volume.js'
+import { abilitiesOf, driverOf } from '../../../model/nodes/driver-abilities.js'
+import { meetsConstraints, type NodeAttributes } from '../../../model/spec/constraints.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import type { Volume } from '../../../protocol/contract/data/volumes.js'
+import type { Node } from '../../../protocol/contract/nodes.js'
+import type { HostSurvey } from '../../../protocol/contract/stack-survey.js'
+
+export type Host = NodeAttributes & Pick<Node, 'state' | 'availability' | 'tasks'> & Required<Omit<HostSurvey, 'node'>>
+
+export interface Site {
+  readonly hosts: readonly Host[]
+  /** The stack's services as they are now. */
+  readonly running: readonly ServiceSpec[]
+  readonly volumes: readonly Pick<Volume, 'name' | 'nodeName' | 'isUnchanged' | 'namespace'>[]
+}
+
+export function bindsOf({ task }: ServiceSpec): readonly BindMount[] {
+  return task.mounts?.filter((mount) => mount.type === 'bind') ?? []
+}
+
+export function mapBinds(spec: ServiceSpec, change: (mount: BindMount) => BindMount): ServiceSpec {
+  const mounts = spec.task.mounts?.map((mount) => (mount.type === 'bind' ? change(mount) : mount))
+  return mounts === undefined ? spec : { ...spec, task: { ...spec.task, mounts } }
+}
+
+export function isBound(path: string, { volumes }: Site): boolean {
+  return volumes.some(({ name }) => namedSourceOf(name) === path.replace(/\/$/, ''))
+}
+
+export function isMounted(path: string, { running }: Site): boolean {
+  return running.flatMap(bindsOf).some(({ source }) => source === path)
+}
+
+/** Every host has its own sockets, devices and clock, so these tie a task to none. */
+export function isSystemPath(path: string): boolean {
+  return /^\/(?:dev|proc|sys|lib\/modules|etc\/(?:localtime|timezone))(?:\/|$)|\.sock$/.test(path)
+}
+
+/** False if the file says where the service runs, or gives it to a driver that only some nodes may have. */
+export function followsStack({ mode, placement = {}, task }: ServiceSpec): boolean {
+  const isPlaced = Object.values(placement).some((value) => (Array.isArray(value) ? value.length > 0 : value))
+  return !isPlaced && mode !== 'global' && mode?.job !== 'global' && !abilitiesOf(driverOf(task)).isAssumed
+}
+
+export function hostsFor({ task, placement }: ServiceSpec, { hosts }: Site): readonly Host[] {
+  return hosts.filter(
+    (host) => host.description?.drivers.includes(driverOf(task)) && meetsConstraints(host, placement?.constraints ?? []),
+  )
+}

@@ -1,0 +1,50 @@
+/** `stacks.survey`. A namespace learns only about the parts of a host that it may use. */
+
+import type { Handlers } from '../../control/manager/api/handlers.js'
+import type { ControlWorld } from '../../control/manager/api/world.js'
+import { lookUpMs } from '../../control/manager/engines/engines.js'
+import { isPath } from '../../model/data/volume.js'
+import { stackLabel } from '../../model/stacks/stack-label.js'
+import { defaultNamespace, namespaceOf } from '../../model/tenants/namespace.js'
+import { isAllowed, type SettingGroup } from '../../model/tenants/tenant.js'
+import type { HostSurvey, surveyVerbs } from '../../protocol/contract/stack-survey.js'
+import { lastRunOf, slotsInUse } from '../../protocol/store/nouns/volume/queries.js'
+import type { View } from '../../protocol/store/view.js'
+
+export function surveyHandlers({ store, engines }: ControlWorld): Handlers<keyof typeof surveyVerbs> {
+  return {
+    'stacks.survey': async (asked, { namespace }) => {
+      const isDefault = namespace === defaultNamespace
+      const may = (group: SettingGroup): boolean => isDefault || isAllowed(group, store.view().namespace(namespace)?.allow)
+      const networks = may('foreign-networks') ? asked.networks : []
+      const sources = asked.sources.filter((source) => (isPath(source) ? may('host-paths') : isDefault))
+      const [hosts, findings] = await Promise.all([
+        engines.askAll(engines.nodes(), 'surveyHost', {}, lookUpMs),
+        engines.askAll(sources.length === 0 ? [] : engines.nodes(), 'inspectData', { sources }, lookUpMs),
+      ])
+      const runs = lastRunsOf(store.view(), namespace, asked.stack)
+      const items = Array.from(store.view().nodes(), ({ id }): HostSurvey => {
+        const host = hosts.find(({ node }) => node.id === id)?.answer
+        const found = findings.find(({ node }) => node.id === id)?.answer
+        return {
+          node: id,
+          ...(host && { isCaller: host.machines.includes(asked.machine) }),
+          networks: networks.filter((name) => host?.networks.includes(name)),
+          present: sources.filter((_, at) => found?.[at]?.state === 'present'),
+          ran: runs.flatMap(({ nodes, ...run }) => (nodes.has(id) ? run : [])),
+        }
+      })
+      return { items }
+    },
+  }
+}
+
+function lastRunsOf(view: View, namespace: string, stack: string) {
+  return [...view.services()]
+    .filter((service) => namespaceOf(service) === namespace && service.spec.labels?.[stackLabel] === stack)
+    .map((service) => ({
+      service: service.spec.name,
+      hasImageData: (service.imageVolumesVersion ?? 0) >= (service.rollout?.specVersion ?? 1),
+      nodes: new Set(slotsInUse(view, service).map((slot) => lastRunOf(view, service.id, slot)?.node)),
+    }))
+}

@@ -1,0 +1,30 @@
+/** The mode of a stack. Its services carry it in labels, so a rollback or a restored backup brings it back with them. */
+
+export const stackModes = ['compose', 'swarm'] as const
+
+/** Whose defaults a stack file gets: those of Docker Compose on one node, or those of Swarm. See docs/guides/compose-mode.md. */
+export type StackMode = (typeof stackModes)[number]
+
+export const composeModeLevel = 7
+
+export const modeLabels = {
+  mode: 'skein.stack.mode',
+  /** The name of the stack's node. Unlike an id, it survives a rebuild of the host. */
+  node: 'skein.stack.node',
+  /** The project directory on that node. Absent if the stack was only deployed from other machines. */
+  dir: 'skein.stack.dir',
+} as const
+
+/** One way in which a stack behaves differently than under Docker Compose. */
+export interface ComposeDifference {
+  /** The subject. Later releases may add others. */
+  readonly topic: 'node' | 'folders' | 'missing-folders' | 'ports' | 'restart' | 'health' | 'names' | 'container-name'
+  /** The cluster names of the affected services. */
+  readonly services: readonly string[]
+  /** The difference, for a person to read. */
+  readonly text: string
+}
+
+export function modeOfService({ labels }: { readonly labels?: Readonly<Record<string, string>> }): StackMode {
+  return labels?.[modeLabels.mode] === 'compose' ? 'compose' : 'swarm'
+}

@@ -1,0 +1,17 @@
+/** Tells a deploy which machine an engine runs on, and which networks other tools have created there. */
+import type Dockerode from 'dockerode'
+import { machineId } from '../../../../base/machine-id.js'
+import type { EngineCalls } from '../../engine-store.js'
+import type { Engine } from '../engine.js'
+import { factsOf } from '../inspect-data.js'
+import { label } from '../labels.js'
+
+export async function surveyHost(engine: Engine, signal: AbortSignal): Promise<EngineCalls['surveyHost'][1]> {
+  const [listed, facts] = await Promise.all([
+    engine.read<Dockerode.NetworkInspectInfo[]>('/networks', { signal }),
+    factsOf(engine, signal),
+  ])
+  const joinable = listed.filter(({ Labels, Scope, Attachable }) => !Labels?.[label.node] && (Scope !== 'swarm' || Attachable))
+  // A peer in a container has another host name than its engine.
+  return { machines: [machineId(), machineId(facts.Name)], networks: joinable.map(({ Name }) => Name) }
+}

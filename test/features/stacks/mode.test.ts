@@ -1,0 +1,194 @@
+import t from 'tap'
+import { loadStack, loadStackText, type Stack } from '../../../lib/features/stacks/compose/index.js'
+import { outlineStack } from '../../../lib/features/stacks/compose/load.js'
+import { refuseStaleFolders, refuseSwitchedData } from '../../../lib/features/stacks/mode/hidden-data.js'
+import { chooseHome, chooseMode } from '../../../lib/features/stacks/mode/home.js'
+import { durableRedirects, projectRedirects } from '../../../lib/features/stacks/mode/node-paths.js'
+import { differencesOf, inComposeMode, portsOf } from '../../../lib/features/stacks/mode/rules.js'
+import { bindsOf, type Host, type Site } from '../../../lib/features/stacks/mode/site.js'
+import { showPublishedPort } from '../../../lib/frontends/docker-api/service-spec/network-fields.js'
+import { copyNameOf, copyPathOf } from '../../../lib/model/data/files.js'
+import type { ServiceSpec } from '../../../lib/model/spec/service.js'
+import { dataVolumeOf, durablePathOf, folderOfCopy } from '../../../lib/model/stacks/folder-copies.js'
+
+const textOf = (web: object, top = {}) =>
+  JSON.stringify({ services: { web: { image: 'web', ...web } }, volumes: { db: {} }, ...top })
+const readerOf = (text: string) => async (path: string) => Buffer.from(path.endsWith('.yaml') ? text : '')
+const load = (web: object, dir = '/srv/app', top = {}) =>
+  loadStack(`${dir}/compose.yaml`, { stack: 'app', read: readerOf(textOf(web, top)) })
+
+function host(name: string, more: Partial<Host> = {}): Host {
+  const description = {
+    hostname: name,
+    os: 'linux',
+    arch: 'x64',
+    pid: 1,
+    resources: { cpuNanos: 1, memoryBytes: 1 },
+    drivers: ['docker'],
+  }
+  const survey = { isCaller: false, networks: [], present: [], ran: [] }
+  return {
+    id: name,
+    name,
+    role: 'manager',
+    labels: {},
+    description,
+    state: 'ready',
+    availability: 'active',
+    tasks: 0,
+    ...survey,
+    ...more,
+  }
+}
+
+const siteOf = (more: Partial<Site> = {}): Site => ({
+  hosts: [host('h1'), host('h2', { isCaller: true })],
+  running: [],
+  volumes: [],
+  ...more,
+})
+const composed = (stack: Stack, site = siteOf()) => inComposeMode(stack, site, chooseHome(stack, site, '/srv/app'))
+const specOf = async (web: object, site?: Site) => composed(await load(web), site).services[0] as ServiceSpec
+const hidden = (message: RegExp) => ({ detail: { reason: 'data-would-be-hidden' }, message })
+
+t.test("a service gets Compose's defaults, and the same rules list its differences", async (t) => {
+  const stack = await load({ ports: ['8080:80'], volumes: ['./data:/data', '/srv/new:/new'], healthcheck: { test: 'true' } })
+  const { services, paths } = composed(stack)
+  t.match(paths, [{ send: false }])
+  t.match(services[0], {
+    placement: { constraints: ['node.name == h2'] },
+    ports: [{ mode: 'host' }],
+    restart: { when: 'none' },
+    task: { health: { reportOnly: true }, container: { aliases: { app_default: ['web', 'app-web-1'] } } },
+  })
+  const topics = (of: Stack, final = of.services, site = siteOf()) =>
+    differencesOf(of, site, final)
+      .map(({ topic }) => topic)
+      .join()
+  t.equal(topics(stack, [{ name: 'app_web', task: {} }]), 'folders,missing-folders,node,ports,restart,health,names')
+  t.equal(topics(stack, services), '')
+  const named = await load({ restart: 'always', container_name: 'web' })
+  t.equal(topics(named, named.services, siteOf({ hosts: [host('h1')] })), 'container-name')
+  t.equal(topics(named, composed(named).services), 'container-name')
+})
+
+t.test('explicit settings win', async (t) => {
+  const ports = ['8080:80']
+  for (const web of [
+    { ports, deploy: { replicas: 2 } },
+    { ports, deploy: { update_config: { order: 'start-first' } } },
+    { ports: [{ target: 80, mode: 'ingress' }] },
+    { ports: [{ target: 80, 'x-skein-proxy-protocol': 'v2' }] },
+  ])
+    t.not(portsOf(await specOf(web))[0]?.mode, 'host', JSON.stringify(web))
+  const scaled = siteOf({ running: [{ ...(await specOf({ ports })), mode: { replicas: 3 } }] })
+  t.not(portsOf(await specOf({ ports }, scaled))[0]?.mode, 'host')
+  const placement = { constraints: ['node.name == h1'] }
+  const placed = composed(await load({ restart: 'always', volumes: ['./data:/data'], deploy: { placement } }))
+  t.strictSame(
+    [placed.services[0]?.placement, placed.services[0]?.restart, placed.paths?.[0]?.send],
+    [placement, { when: 'any' }, undefined],
+  )
+  const text = await loadStackText(textOf({ volumes: ['./a:/a'] }), { stack: 'app', dir: '/srv/app', files: { a: '' } })
+  t.equal(composed(text).paths?.[0]?.send, undefined, 'a text sends its own files')
+})
+
+t.test('only a path that is missing at its first use may be created without a binding', async (t) => {
+  const volumes = [
+    './conf:/a:ro',
+    '/srv/old:/b',
+    '/srv/new:/c',
+    '/var/run/docker.sock:/d',
+    { type: 'bind', source: '/nas', target: '/e' },
+  ]
+  const first = await specOf(
+    { volumes },
+    siteOf({ hosts: [host('h2', { isCaller: true, present: ['/srv/app/conf', '/srv/old'] })] }),
+  )
+  t.strictSame(
+    bindsOf(first).flatMap(({ source, createSource }) => (createSource ? source : [])),
+    ['/srv/new'],
+  )
+  t.strictSame(await specOf({ volumes }, siteOf({ running: [first] })), first, 'also after they have vanished')
+})
+
+t.test('the mode comes from the option, the file or the running stack', async (t) => {
+  const top = { 'x-skein-mode': 'compose' }
+  const [plain, marked, running] = [await load({}), await load({}, '/srv/app', top), [await specOf({})]]
+  t.strictSame(
+    [
+      chooseMode(plain, [], undefined),
+      chooseMode(marked, [], undefined),
+      chooseMode(plain, running, undefined),
+      chooseMode(plain, running, 'swarm'),
+    ],
+    ['swarm', 'compose', 'compose', 'swarm'],
+  )
+  t.strictSame(
+    [plain, marked, await load({ deploy: {} })].map(({ written }) => written?.isPlain),
+    [true, false, false],
+  )
+  t.throws(() => chooseMode(marked, [], 'swarm'), { code: 'ERR_SKEIN_INVALID_OPTION' })
+  t.throws(() => chooseMode(plain, [], 'docker' as never), { code: 'ERR_SKEIN_INVALID_OPTION' })
+  await t.rejects(load({}, '/srv/app', { 'x-skein-mode': 'docker' }), { code: 'ERR_SKEIN_INVALID_STACK' })
+  t.match((await outlineStack('/a/compose.yaml', { read: readerOf(textOf({}, top)) })).text, 'x-skein-mode: compose')
+})
+
+t.test('a stack stays with its node and its data', async (t) => {
+  const stack = await load({ volumes: ['db:/db'] })
+  const homeIn = (site: Partial<Site>) => chooseHome(stack, siteOf(site), '/srv/app').host.name
+  t.equal(homeIn({ hosts: [host('h1', { isCaller: true }), host('h2')], running: [await specOf({})] }), 'h2')
+  t.equal(homeIn({ hosts: [host('h1'), host('h2', { tasks: 9, present: ['app_db'] })] }), 'h2')
+  t.throws(() => homeIn({ volumes: [{ name: 'app_db', nodeName: 'h1' }] }), hidden(/skein volume move app_db --to h2/))
+  const ran = [{ service: 'app_web', hasImageData: true }]
+  t.throws(() => homeIn({ hosts: [host('h1', { ran }), host('h2', { isCaller: true })] }), hidden(/VOLUME of app_web is on h1/))
+})
+
+t.test('a change of mode that would hide data is rejected', async (t) => {
+  const stack = composed(await load({ volumes: ['./data:/data'] }))
+  const copy = { name: '/skein-files/app/data@app_web.1', nodeName: 'h2' }
+  t.throws(() => refuseStaleFolders(stack, siteOf({ volumes: [copy] })), hidden(/skein volume export .* \.\/data/))
+  t.doesNotThrow(() => refuseStaleFolders(stack, siteOf({ volumes: [{ ...copy, isUnchanged: true }] })))
+  const sent: ServiceSpec = {
+    name: 'app_web',
+    task: { image: 'web', mounts: [{ type: 'files', source: './data', target: '/data', copy: 'app/data' }] },
+  }
+  t.throws(() => refuseSwitchedData('app', [sent], siteOf({ running: stack.services })), hidden(/\/srv\/app\/data/))
+  const loose = await load({ volumes: ['/srv/db:/db'] })
+  t.throws(
+    () => refuseSwitchedData('app', loose.services, siteOf({ running: composed(loose).services })),
+    hidden(/without its \/srv\/db/),
+  )
+})
+
+t.test("another machine's paths never replace the node's, and new data avoids temporary directories", async (t) => {
+  const volumes = ['./data:/data', './data/logs:/logs:ro', './conf:/conf:ro']
+  const stack = await load({ volumes }, '/tmp/ci')
+  t.strictSame(
+    projectRedirects(stack, siteOf({ running: [await specOf({ volumes: volumes.slice(0, 1) })] }), '/srv/app').map(
+      ({ to }) => to,
+    ),
+    ['/srv/app/data', '/srv/app/data/logs'],
+  )
+  const moved = (site: Partial<Site>) => durableRedirects(stack, siteOf(site), undefined).map(({ to }) => to)
+  t.strictSame(moved({}), ['/var/lib/skein-data/app/data', '/var/lib/skein-data/app/data/logs'])
+  t.strictSame(moved({ running: stack.services }), [])
+  t.strictSame(moved({ volumes: [{ name: '/tmp/ci/data@app_web.1', nodeName: 'h1' }] }), [])
+  t.strictSame(moved({ hosts: [host('h1', { present: ['/tmp/ci/data'] })] }), [])
+})
+
+t.test('the name of a copy leads back to its folder', async (t) => {
+  for (const source of [
+    copyPathOf(copyNameOf('app', 'a.b/ü c')),
+    dataVolumeOf('app', 'a.b/ü c'),
+    durablePathOf('app', 'a.b/ü c'),
+  ])
+    t.strictSame([folderOfCopy('app', source), folderOfCopy('ap', source)], ['./a.b/ü c', undefined])
+})
+
+t.test("Docker's clients do not take a loopback port for a public one", async (t) => {
+  t.strictSame(
+    ['127.0.0.1', '0.0.0.0'].map((address) => showPublishedPort({ published: 1, address }).PublishMode),
+    ['host', 'ingress'],
+  )
+})

@@ -1,0 +1,101 @@
+/** Compose mode through the library, with pretended engines. */
+import { once } from 'node:events'
+import t from 'tap'
+import { loadStack } from '../../lib/features/stacks/compose/index.js'
+import { inlineDriver, makeFoundingToken, type Peer, type RuntimeDriver } from '../../lib/index.js'
+import { holdLabel } from '../../lib/model/level.js'
+import type { EngineStore } from '../../lib/runtime/drivers/engine-store.js'
+import { eventually, freePorts, pass, startCluster, startPeer, type Teardown } from './support.js'
+
+const image = `registry.test/app@sha256:${'0'.repeat(64)}`
+const compose = { mode: 'compose' } as const
+const filesOf = (services: object, more = {}) => ({ name: 'app', text: JSON.stringify({ services, ...more }) })
+
+/** Only the engine of h2 has the network `proxy` and the volume `app_db`. */
+async function setUp(t: Teardown) {
+  const { client } = await startCluster(t, { managers: 1 })
+  const state = { probeCode: 0, started: [] as string[] }
+  for (const name of ['h1', 'h2']) {
+    const inline = inlineDriver({
+      functions: { serve: async ({ signal }) => void (await once(signal, 'abort')), seed: async () => {} },
+    })
+    const volume = { name: 'app_db', driver: 'local', mountpoint: '', labels: {}, isOnNodeDisk: true, isOurs: false }
+    const calls: Partial<EngineStore['calls']> = {
+      surveyHost: async () => ({ machines: [], networks: name === 'h2' ? ['proxy'] : [] }),
+      listVolumes: async () => (name === 'h2' ? [volume] : []),
+    }
+    const driver: RuntimeDriver = {
+      ...inline,
+      name: 'docker',
+      abilities: ['images', 'mounts', 'networks', 'exec'],
+      store: { calls: calls as EngineStore['calls'], connect() {} },
+      async prepare(task, signal) {
+        state.started.push(task.serviceName ?? '')
+        return Object.assign(await inline.prepare(task, signal), { exec: async () => state.probeCode })
+      },
+    }
+    await startPeer(t, { name, join: await client.invite('worker'), drivers: [driver] })
+  }
+  await eventually('all are ready', async () => (await client.nodes.list()).items.every((node) => node.state === 'ready'))
+  return { client, state }
+}
+
+t.test('a slow or unhealthy container is reported and never killed, and a completed one runs once', async (t) => {
+  const { client, state } = await setUp(t)
+  const healthcheck = { test: 'check', interval: '2s', retries: 1 }
+  const db = { image, command: 'serve', healthcheck, deploy: { update_config: { 'x-skein-progress-deadline': '20s' } } }
+  const seed = { image, command: 'seed', depends_on: { db: { condition: 'service_healthy' } } }
+  state.probeCode = 1
+  await t.rejects(client.stacks.deploy(filesOf({ db, seed }), compose), { message: /fails its health check/ })
+  t.strictSame(state.started, ['app_db'])
+  state.probeCode = 0
+  await client.stacks.deploy(filesOf({ db, seed }))
+  t.match(await client.stacks.get('app'), { running: 1, desired: 1, services: [{}, { completed: 1 }] })
+  state.probeCode = 1
+  await pass(10_000)
+  const next = filesOf({ db: { ...db, environment: ['EDITION=2'] }, seed })
+  await t.rejects(client.stacks.deploy(next), { code: 'ERR_SKEIN_UPDATE_PAUSED' })
+  state.probeCode = 0
+  t.match(await client.stacks.deploy(next), { converged: true })
+  t.strictSame(state.started, ['app_db', 'app_seed', 'app_db'])
+})
+
+t.test("a plan follows the engines' volumes and networks, and a namespace needs its permissions", async (t) => {
+  const { client } = await setUp(t)
+  const stored = await client.stacks.plan(
+    filesOf({ a: { image, volumes: ['db:/db'] }, b: { image, volumes: ['db:/db'] } }, { volumes: { db: {} } }),
+  )
+  t.strictSame(new Set(JSON.stringify(stored.services.map(({ steps }) => steps)).match(/"h\d"/g)), new Set(['"h2"']))
+  t.strictSame(
+    stored.differences.map(({ topic }) => topic),
+    ['node', 'restart', 'names'],
+  )
+
+  const joining = filesOf({ web: { image, command: 'serve', networks: ['proxy'] } }, { networks: { proxy: { external: true } } })
+  await client.stacks.deploy(joining, compose)
+  t.match(await client.networks.get('proxy'), { engine: { existing: 'proxy' } })
+  t.match((await client.tasks.list({})).items, [{ nodeName: 'h2' }])
+  await client.stacks.deploy(joining, { mode: 'swarm' })
+  await client.stacks.rollback('app')
+  t.match(await client.stacks.plan(joining), { mode: 'compose', hasChanges: false })
+
+  await client.namespaces.create({ name: 'team' })
+  const { stacks } = client.namespace('team')
+  await t.rejects(stacks.plan(joining), { message: /foreign-networks/ })
+  await t.rejects(stacks.plan(filesOf({ web: { image, ports: ['80'] } }), compose), { message: /host-ports/ })
+  const { text } = filesOf({ web: { image, volumes: ['/srv/data:/data'] } })
+  const loaded = await loadStack('/srv/app/compose.yaml', {
+    read: async (path) => Buffer.from(path.endsWith('.yaml') ? text : ''),
+  })
+  await t.rejects(stacks.plan({ loaded }, compose), { message: /host-paths/ })
+})
+
+t.test('below level 7 the mode is refused by name, and the differences are still listed', async (t) => {
+  const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
+  const options = { join: `skein://${makeFoundingToken()}@${addresses.join()}`, expect: 3, labels: { [holdLabel]: '6' } }
+  const [client] = (await Promise.all(addresses.map((listen) => startPeer(t, { ...options, listen })))) as [Peer]
+  await eventually('the level is 6', async () => (await client.clusterStatus()).level === 6)
+  const files = filesOf({ web: { image } })
+  await t.rejects(client.stacks.deploy(files, compose), { message: /Compose mode needs/, detail: { reason: 'upgrade-required' } })
+  t.match(await client.stacks.plan(files), { mode: 'swarm', differences: [{ topic: 'restart' }] })
+})
