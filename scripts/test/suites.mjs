@@ -39,6 +39,7 @@ const named = {
     'pairs/all/',
     'toolchains/',
     'deploys/more-seeds',
+    'system/compose-mode/',
     'system/dashboard-many-logs',
     'system/dashboard-queues',
     'system/server-upgrade/',

@@ -252,7 +252,11 @@ export class TestEngine {
     for (const command of execFileSync('busybox', ['--list'], { encoding: 'utf8' }).trim().split('\n'))
       if (command !== 'busybox') symlinkSync('busybox', join(root, 'bin', command))
     const users = { '/etc/passwd': 'root:x:0:0::/:/bin/sh\nnobody:x:65534:65534::/:/bin/sh\n', '/etc/group': 'root:x:0:\n' }
-    for (const [path, content] of Object.entries({ ...users, ...files })) writeFileSync(place(path), content, { mode: 0o755 })
+    for (const [path, content] of Object.entries({ ...users, ...files })) {
+      // Writing through a command's link would replace busybox itself.
+      rmSync(place(path), { force: true })
+      writeFileSync(place(path), content, { mode: 0o755 })
+    }
     execFileSync('sh', ['-c', 'chmod 755 . && mkdir -p -m 1777 tmp'], { cwd: root })
     const query = new URLSearchParams([
       ['fromSrc', '-'],

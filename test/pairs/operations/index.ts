@@ -1,6 +1,7 @@
 /** The table of operations. A new entry is crossed with all others. */
 import { apps } from './apps.js'
 import { backups } from './backups.js'
+import { composeMode } from './compose-mode.js'
 import { counts } from './counts.js'
 import { faults } from './faults.js'
 import { migrations } from './migrations.js'
@@ -19,6 +20,7 @@ const operations = {
   ...rollouts,
   ...stacks,
   ...releases,
+  ...composeMode,
   ...counts,
   ...migrations,
   ...streams,
