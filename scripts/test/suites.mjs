@@ -12,7 +12,9 @@ const restoreKills = ['source', 'target', 'leader'].map((victim) => `system/rest
 
 /** Expensive files that run only before a release. Each comment names what covers the same feature in CI. */
 const coveredInCi = [
-  'drill/drill', // system/shop-tutorial, system/rebuild/shop and drill/simulated
+  'drill/drill', // system/rebuild/shop and drill/simulated
+  'system/shop-tutorial', // system/rebuild/shop and tutorials/pages
+  'system/kubernetes-app', // system/kubernetes-driver and app-deploys
   'system/voting-app', // system/engine/builds and system/engine/travel
   'system/kubernetes-service', // system/kubernetes-driver
   'system/traffic/black-friday', // cluster/traffic/autoscale
