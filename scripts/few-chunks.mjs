@@ -20,6 +20,8 @@ const deciding = [
   'lib/raft/core/index.ts',
   'lib/lab/sim/index.ts',
   'lib/frontends/adapters/socket-io/index.ts',
+  // Keeps the adapters' shared code out of the chunk that imports the optional socket.io-adapter.
+  'lib/frontends/adapters/express-rate-limit.ts',
 ]
 /** Programs export nothing, so they are bundled as they are. */
 const programs = [

@@ -1,6 +1,6 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { documents } from './documents.js'
@@ -8,9 +8,10 @@ import { loadedBytes } from './support/loaded-bytes.js'
 
 /** The tests run the compiled modules one by one; this one looks at what is published: bundles of them. */
 const root = fileURLToPath(new URL('../..', import.meta.url))
-const { exports, bin, version, files } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as {
+const { exports, bin, version, files, peerDependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as {
   readonly exports: Readonly<Record<string, string | { readonly types: string; readonly default: string }>>
   readonly bin: Readonly<Record<string, string>>
+  readonly peerDependencies: Readonly<Record<string, string>>
   readonly version: string
   readonly files: readonly string[]
 }
@@ -77,6 +78,29 @@ t.test('no entry loads more than its bound', async (t) => {
     if (typeof target === 'string') continue
     const [loaded, most] = [Math.ceil(loadedBytes(join('skein', entry), root) / 1_000), loadedMax[entry] ?? 0]
     t.ok(loaded > 0 && loaded <= most, `${entry} loads ${loaded} kB, and may load ${most}`)
+  }
+})
+
+/** The files and packages that importing `file` loads. Lazy imports are left out. */
+function importsOf(file: string): ReadonlySet<string> {
+  const found = new Set([`./${basename(file)}`])
+  for (const each of found) {
+    if (!each.startsWith('.')) continue
+    const text = readFileSync(join(published, each), 'utf8')
+    for (const [, name] of text.matchAll(/^(?:import|export|\}) (?:.*from )?"([^"]+)";$/gm)) found.add(name as string)
+  }
+  return found
+}
+
+t.test('only its own adapter imports an optional peer dependency', async (t) => {
+  const own: Readonly<Record<string, string[]>> = {
+    './socket.io': ['socket.io-adapter'],
+    './express-session': ['express-session'],
+  }
+  for (const [entry, target] of Object.entries(exports)) {
+    if (typeof target === 'string') continue
+    const optional = [...importsOf(target.default)].filter((name) => name in peerDependencies)
+    t.strictSame(optional, own[entry] ?? [], entry)
   }
 })
 
