@@ -248,7 +248,7 @@ export function isOneOf(error: unknown, codes: readonly ErrorCode[]): boolean {
 
 /** Unlike `instanceof`, also true for Node's own errors when skein runs in a `vm` context, as under Jest. */
 export function isError(value: unknown): value is Error {
-  return value instanceof Error || Object.prototype.toString.call(value) === '[object Error]'
+  return value instanceof Error || ['[object Error]', '[object DOMException]'].includes(Object.prototype.toString.call(value))
 }
 
 /** The message of any thrown value. */

@@ -128,6 +128,7 @@ function hasToJson(value: { toJSON?: unknown }): value is { toJSON(): unknown } 
 /** Topics of earlier releases gave the result of `toJSON` to the codec unchecked. What arrived intact then still does. */
 function asCodecWrites(value: unknown): unknown {
   if (typeof value === 'bigint') return Number.isSafeInteger(Number(value)) ? Number(value) : value
+  if (types.isArrayBuffer(value)) return new Uint8Array(value)
   if (types.isSet(value)) return [...value]
   const isRecord = types.isMap(value) && [...value.keys()].every((key) => typeof key === 'string')
   return isRecord ? Object.fromEntries(value) : value

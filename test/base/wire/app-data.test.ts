@@ -11,6 +11,12 @@ t.test('instances, toJSON and values of another realm arrive as plain data', asy
   t.strictSame(unpackData(pack(sentValues) as Uint8Array), receivedValues)
 })
 
+t.test("a DOMException of another realm, such as an abort's reason under Jest, arrives as an error", async (t) => {
+  const foreign = Object.create(runInNewContext('Error.prototype'), Object.getOwnPropertyDescriptors(DOMException.prototype))
+  const reason = Object.setPrototypeOf(new DOMException('late', 'TimeoutError'), foreign)
+  t.match(unpackData(pack(reason) as Uint8Array), { name: 'TimeoutError', message: 'late' })
+})
+
 t.test('what earlier releases gave straight to the codec has the same bytes', async (t) => {
   class Itself {
     readonly a = 1
@@ -25,7 +31,7 @@ t.test('what earlier releases gave straight to the codec has the same bytes', as
     Object.assign([1], { toJSON: () => 2 }),
     Object.assign(Object.create(null), { a: 1, [Symbol.toStringTag]: 'Module' }),
     { a: new Converted(undefined), b: new Converted(new Converted(1)), c: new Itself() },
-    new Converted([new Set([1]), new Map([['a', 1]])]),
+    new Converted([new Set([1]), new Map([['a', 1]]), Uint8Array.of(1, 2).buffer]),
     nested(63),
   ])
     t.strictSame(pack(value), encode(value))
