@@ -81,16 +81,25 @@ t.test('no entry loads more than its bound', async (t) => {
   }
 })
 
-/** The files and packages that importing `file` loads. Lazy imports are left out. */
-function importsOf(file: string): ReadonlySet<string> {
+/** The files and packages that importing `file` loads. */
+function importsOf(file: string, { withLazy = false } = {}): ReadonlySet<string> {
   const found = new Set([`./${basename(file)}`])
   for (const each of found) {
     if (!each.startsWith('.')) continue
     const text = readFileSync(join(published, each), 'utf8')
     for (const [, name] of text.matchAll(/^(?:import|export|\}) (?:.*from )?"([^"]+)";$/gm)) found.add(name as string)
+    if (withLazy) for (const [, name] of text.matchAll(/\bimport\("(\.\/[\w-]+-[A-Z\d]{8}\.js)"\)/g)) found.add(name as string)
   }
   return found
 }
+
+t.test("an app's bundler never reaches the CLI, which webpack cannot compile", async (t) => {
+  for (const file of ['index.js', 'queue.js', 'drivers.js']) {
+    const reached = importsOf(file, { withLazy: true })
+    t.ok(reached.size > importsOf(file).size, `${file} has lazy imports`)
+    t.notOk(reached.has('#commander'), file)
+  }
+})
 
 t.test('only its own adapter imports an optional peer dependency', async (t) => {
   const own: Readonly<Record<string, string[]>> = {

@@ -1,4 +1,4 @@
-/** How skein refuses what Windows cannot do. */
+/** How skein refuses or replaces what Windows lacks. */
 import { SkeinError } from './errors.js'
 
 export function needsWsl(what: string): string {
@@ -9,4 +9,10 @@ export function needsWsl(what: string): string {
 export function refuseOnWindows(what: string): void {
   if (process.platform === 'win32')
     throw new SkeinError('ERR_SKEIN_PRECONDITION', needsWsl(what), { what, reason: 'unsupported' })
+}
+
+/** True for a script with `#!`, and for a Linux binary. Windows has no executable bit that would say so. */
+export function isProgram(content: Uint8Array): boolean {
+  const start = String.fromCharCode(...content.subarray(0, 4))
+  return start.startsWith('#!') || start === '\x7fELF'
 }

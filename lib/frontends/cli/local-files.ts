@@ -1,7 +1,7 @@
 /** Reads a mounted file or folder of this machine, if it is small enough for a ConfigMap. */
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join, posix } from 'node:path'
-import { isProgram } from '../../runtime/files/windows-files.js'
+import { isProgram } from '../../base/windows.js'
 import type { LocalFile } from '../kubernetes/index.js'
 
 /** A ConfigMap holds 1 MiB. */

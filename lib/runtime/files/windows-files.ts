@@ -1,15 +1,10 @@
 /** Gives files from Windows the modes, owners and links that they need on Linux. Windows reports mode 666 and owner 0 for all. */
 import { open, readlink } from 'node:fs/promises'
 import { dirname, isWindowsPath, relative } from '../../base/paths.js'
+import { isProgram } from '../../base/windows.js'
 
 /** The first user of a Linux laptop and of WSL. Many images run as this user, and could not write a folder of root's. */
 export const usualOwner = { uid: 1000, gid: 1000 }
-
-/** True for a script with `#!`, and for a Linux binary. */
-export function isProgram(content: Uint8Array): boolean {
-  const start = String.fromCharCode(...content.subarray(0, 4))
-  return start.startsWith('#!') || start === '\x7fELF'
-}
 
 export async function modeByContent(file: Buffer): Promise<number> {
   const handle = await open(file)
