@@ -8,6 +8,7 @@ import { defaultClusterSettings } from '../../model/cluster.js'
 import type { ResolvedServiceSpec } from '../../model/spec/service.js'
 import { isTerminal, settledMs, type Task } from '../../model/tasks/task.js'
 import { taskStatus } from '../../model/tasks/task-status.js'
+import { foldersReadBy } from '../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../protocol/store/view.js'
 import { speaksAgainstNode } from '../../scheduler/index.js'
 import { fencedInMs, noSilence, type Silence } from './fencing.js'
@@ -83,12 +84,14 @@ function forgettable(view: View, { tasks }: Slot, { restart }: ResolvedServiceSp
   let attempts = restart.attemptsMax
   const endedMs = kept.filter((task) => isTerminal(task.observed)).map((task) => task.observedAtMs)
   const newestMs = endedMs.reduce((newest, atMs) => Math.max(newest, atMs), 0)
+  // Without this task, a later attempt would recreate a folder that has vanished.
+  const reader = kept.findLast((task) => foldersReadBy(view, task).length > 0)
   for (const task of ended) {
     const isRecent = restart.windowMs === 0 || newestMs - task.observedAtMs <= restart.windowMs
     const counts = isRecent && task.specVersion === last?.specVersion && countsAsAttempt(tasks, task)
     const needed = counts && attempts-- > 0
     const remembered = history < 0 || room-- > 0
-    if (!needed && !remembered) gone.push(task)
+    if (!needed && !remembered && task !== reader) gone.push(task)
   }
   // Tasks that were never placed are not kept as history.
   return [...gone, ...past.filter((task) => !isTerminal(task.observed))]

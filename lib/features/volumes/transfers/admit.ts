@@ -25,6 +25,7 @@ import { occupantOf } from '../../../protocol/store/nouns/transfer/queries.js'
 import {
   boundVolumesOfTask,
   dataOfTask,
+  foldersReadBy,
   hasMarks,
   homeOf,
   homesOfTask,
@@ -95,8 +96,17 @@ export async function admitTask(
   const existing = mounted.flatMap(({ binding: { name, hasData, awaits } }) =>
     isPath(name) && hasData && awaits !== 'creation' ? [sourceOf(name)] : [],
   )
+  existing.push(...foldersReadBefore(view, task).filter((path) => !sources.includes(path)))
   const isGlobal = view.spec(task.service, task.specVersion)?.mode.isGlobal === true
   return { admission: { type: 'go', existing, isGlobal }, ops: [...ops, ...unboundOps(view, task, node, imagePaths)] }
+}
+
+/** The task's read-only folders that its service has already had on this node. */
+function foldersReadBefore(view: View, task: Task): readonly string[] {
+  const paths = dataOfTask(view, task).flatMap(({ source, isWritten }) => (isPath(source) && !isWritten ? source : []))
+  if (paths.length === 0) return []
+  const others = [...view.tasksOfNode(task.node ?? '')].filter(({ service }) => service === task.service)
+  return paths.filter((path) => others.some((other) => foldersReadBy(view, other).includes(path)))
 }
 
 /** A task must not take for its data what a transfer is writing, or has left behind. */

@@ -3,6 +3,7 @@
 import { dataOf, isPath, marksLevel, ownerOfData, type SlotData } from '../../../../model/data/volume.js'
 import { levelOf } from '../../../../model/level.js'
 import type { Service } from '../../../../model/spec/service.js'
+import { modeOfService } from '../../../../model/stacks/stack-mode.js'
 import type { Task } from '../../../../model/tasks/task.js'
 import { defaultNamespace } from '../../../../model/tenants/namespace.js'
 import type { View } from '../../view.js'
@@ -61,6 +62,17 @@ export function lastRunOf(view: View, service: string, slot: number): Task | und
     ({ node, desired, observed }) => node !== undefined && desired !== 'remove' && afterStart.has(observed),
   )
   return tasks.findLast(({ observed, desired }) => observed === 'running' && desired === 'running') ?? tasks.at(-1)
+}
+
+/**
+ * The read-only folders that a task in Compose mode has run with. They have no binding, so only the task shows that they
+ * have existed on its node.
+ */
+export function foldersReadBy(view: View, task: Task): readonly string[] {
+  const spec = view.spec(task.service, task.specVersion)
+  const hasRun = task.observed === 'running' || task.observed === 'failed' || task.exitCode !== undefined
+  if (!hasRun || spec === undefined || modeOfService(spec) !== 'compose') return []
+  return dataOfTask(view, task).flatMap(({ source, isWritten }) => (isPath(source) && !isWritten ? source : []))
 }
 
 /** The slots that are parked or have a task, in the order in which they are filled. */
