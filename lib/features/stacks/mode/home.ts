@@ -85,7 +85,7 @@ function anchorsOf(spec: ServiceSpec, { hosts, volumes, running }: Site): readon
     .map(({ name, nodeName }) => ({
       what: `the ${dataWords(name)}`,
       hosts: hosts.filter((host) => host.name === nodeName),
-      remedy: (to: string) => `move it with \`skein volume move ${shellName(name)} --to ${to}\`, ${orPlace}`,
+      remedy: (to: string) => `deploy on that node, move it with \`skein volume move ${shellName(name)} --to ${to}\`, ${orPlace}`,
     }))
   const unbound = named
     .filter((name) => !volumes.some((volume) => volume.name === name))
