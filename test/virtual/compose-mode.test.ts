@@ -1,5 +1,4 @@
 /** Compose mode through the library, with pretended engines. */
-import { once } from 'node:events'
 import t from 'tap'
 import { loadStack } from '../../lib/features/stacks/compose/index.js'
 import { inlineDriver, makeFoundingToken, type Peer, type RuntimeDriver } from '../../lib/index.js'
@@ -14,10 +13,17 @@ const filesOf = (services: object, more = {}) => ({ name: 'app', text: JSON.stri
 /** Only the engine of h2 has the network `proxy` and the volume `app_db`. */
 async function setUp(t: Teardown) {
   const { client } = await startCluster(t, { managers: 1 })
-  const state = { probeCode: 0, started: [] as string[] }
+  const state = { probeCode: 0, started: [] as string[], stop: () => {} }
   for (const name of ['h1', 'h2']) {
     const inline = inlineDriver({
-      functions: { serve: async ({ signal }) => void (await once(signal, 'abort')), seed: async () => {} },
+      functions: {
+        serve: ({ signal }) =>
+          new Promise<void>((resolve) => {
+            state.stop = resolve
+            signal.addEventListener('abort', () => resolve())
+          }),
+        seed: async () => {},
+      },
     })
     const volume = { name: 'app_db', driver: 'local', mountpoint: '', labels: {}, isOnNodeDisk: true, isOurs: false }
     const calls: Partial<EngineStore['calls']> = {
@@ -58,6 +64,18 @@ t.test('a slow or unhealthy container is reported and never killed, and a comple
   state.probeCode = 0
   t.match(await client.stacks.deploy(next), { converged: true })
   t.strictSame(state.started, ['app_db', 'app_seed', 'app_db'])
+})
+
+t.test('a deploy starts a server that has exited with 0', async (t) => {
+  const { client, state } = await setUp(t)
+  const files = filesOf({ db: { image, command: 'serve', healthcheck: { test: 'check' } } })
+  await client.stacks.deploy(files, compose)
+  state.stop()
+  await eventually('it is complete', async () => (await client.services.get('app_db')).completed === 1)
+  await client.stacks.deploy(files)
+  t.match(await client.services.get('app_db'), { running: 1 })
+  await client.stacks.deploy(files)
+  t.strictSame(state.started, ['app_db', 'app_db'])
 })
 
 t.test("a plan follows the engines' volumes and networks, and a namespace needs its permissions", async (t) => {

@@ -1,7 +1,9 @@
 /** Lets a deploy retry failed slots even if the spec is unchanged. Pure. */
 
+import { isDeepStrictEqual } from 'node:util'
 import { levelOf } from '../../model/level.js'
 import { isScaledOrRelabelled, type Service, type ServiceSpec } from '../../model/spec/service.js'
+import { modeOfService } from '../../model/stacks/stack-mode.js'
 import type { Op } from '../../protocol/store/command.js'
 import type { View } from '../../protocol/store/view.js'
 import { preDeployGate } from './jobs/pre-deploy.js'
@@ -34,8 +36,18 @@ export function newDeploy(view: View, service: string, spec?: ServiceSpec): read
   const was = view.service(service)
   if (was === undefined || isScaledOrRelabelled(was.spec, spec ?? was.spec)) return newTry(view, service)
   const { phase, isPausedByRequest } = was.rollout ?? {}
+  if (!isPausedByRequest && isStoppedServer(view, was) && isDeepStrictEqual(was.spec, spec ?? was.spec))
+    return [{ op: 'service.restart', id: service, tasks: 'all' }]
   const resume: Op = { op: 'rollout.steer', id: service, action: 'resume' }
   return [...newTry(view, service), ...(phase === 'paused' && !isPausedByRequest ? [resume] : [])]
+}
+
+/** Most servers exit with 0 on `docker stop`. Compose mode calls that complete, but a deploy must not leave them down. */
+function isStoppedServer(view: View, { id, spec }: Service): boolean {
+  if (modeOfService(spec) !== 'compose' || spec.mode?.job !== undefined) return false
+  const { ports = [], routes = [], task } = spec
+  const isServer = ports.length > 0 || routes.length > 0 || task.health?.command !== undefined
+  return isServer && [...view.taskCounts(id).eventful].some((slot) => slotEnd(view, id, slot)?.kind === 'finished')
 }
 
 function hasUsed(view: View, record: Service): boolean {
