@@ -1,4 +1,5 @@
 /** Operations that replace the data of the volume. */
+import { isFinalPhase } from '../../../lib/model/data/transfer.js'
 import type { SpareCopy, TransferCall, VolumeTransfer } from '../../../lib/protocol/contract/data/transfers.js'
 import { archiveOf } from '../../drill/simulated/uploads.js'
 import type { Given } from '../world/operator.js'
@@ -38,9 +39,14 @@ export const restores = {
         cluster: { volumes },
       } = world
       const { isAccepted, ended } = await importArchive(world)
-      const isWriting = async () => (await operator.insist(() => volumes.transfers())).items.some(({ leg }) => leg === 'write')
-      if (isAccepted) await world.within(patienceMs, isWriting)
-      const cancelled = isAccepted && operator.run({ words: 'cancel', write: () => volumes.cancel(names.volume) })
+      // The import may be over already, and a cancellation would then hit a scheduled copy.
+      const imports = async () =>
+        (await operator.insist(() => volumes.transfers())).items.filter(
+          ({ kind, phase }) => kind === 'restore' && !isFinalPhase(phase),
+        )
+      if (isAccepted) await world.within(patienceMs, async () => (await imports()).some(({ leg }) => leg === 'write'))
+      const isOpen = isAccepted && (await imports()).length > 0
+      const cancelled = isOpen && operator.run({ words: 'cancel', write: () => volumes.cancel(names.volume) })
       await meanwhile()
       await Promise.all([cancelled, ended])
     },
