@@ -19,7 +19,7 @@ interface Watermark {
   /** Becomes `untilMs` once no earlier report can still be on its way into the tables. */
   vouchedMs: number
   reportsInFlight: number
-  lastReply: { readonly atMs: number; readonly periodMs: number } | undefined
+  lastReply: { readonly atMs: number; readonly periodMs: number; readonly isRegistration?: true } | undefined
 }
 
 /** Lives for one term. */
@@ -44,16 +44,19 @@ export class ReportWatermarks {
     if (atMs > this.untilMs(node)) this.#requested.set(node, (this.#requested.get(node) ?? new Set<number>()).add(atMs))
   }
 
-  /** A registration vouches for nothing, because the last reply may have been lost. */
+  /**
+   * A registration vouches for nothing, because the last reply may have been lost. Nor does the next heartbeat: a worker whose
+   * timers lag still registers at once, and that heartbeat may be an overdue one.
+   */
   registered(node: string, nowMs: number, periodMs: number): void {
-    this.#of(node).lastReply = { atMs: nowMs, periodMs }
+    this.#of(node).lastReply = { atMs: nowMs, periodMs, isRegistration: true }
   }
 
   /** Records a heartbeat. Returns the period until the next one, which is at most `usualMs`. */
   beat(node: string, nowMs: number, usualMs: number): number {
     const mark = this.#of(node)
     const { lastReply } = mark
-    mark.vouchedMs = lastReply?.atMs ?? mark.vouchedMs
+    if (lastReply !== undefined && !lastReply.isRegistration) mark.vouchedMs = lastReply.atMs
     if (mark.reportsInFlight === 0) this.#advance(node, mark, mark.vouchedMs)
     const isLate = lastReply === undefined || nowMs > lastReply.atMs + lastReply.periodMs + lateMs
     const periodMs = isLate ? usualMs : Math.min(usualMs, this.#dueInMs(node, nowMs))

@@ -23,6 +23,7 @@ t.test('the first heartbeat after a stall confirms nothing of it, and the worker
 
 t.test('a heartbeat does not overtake a report, or the report that is queued behind it', async (t) => {
   const { marks, beat } = registered()
+  beat(0)
   beat(900)
   const settle = marks.reporting('n')
   beat(1_800)
