@@ -71,7 +71,7 @@ export async function removeStacks(
   return { removed: done.service, secretsRemoved: done.secret, configsRemoved: done.config, networksRemoved: done.network, ended }
 }
 
-/** Whoever returns to Docker Compose would otherwise start on the folder's old data. */
+/** Warns about folders whose newer data is in a copy, because Docker Compose would start with the stale folder. */
 async function warnOfCopies(flow: Workflow, { name: stack, services }: StackSummary): Promise<void> {
   const namespace = services[0]?.namespace
   const folders = new Map<string, string>()
