@@ -163,6 +163,7 @@ export type {
   BackupEvent,
   BackupPlan,
   BackupRun,
+  BackupRunOptions,
   BackupSchedule,
   BackupScheduleSpec,
   BackupStatus,

@@ -87,6 +87,19 @@ t.test("retention removes this cluster's old and abandoned runs, and nothing els
   t.same(await client.backups.list(), await runs())
 })
 
+t.test('retention stays off until it is turned on again', async (t) => {
+  const { client } = await startCluster(t, { managers: 1 })
+  const { spec, runs } = targetIn(t)
+  await client.backups.schedule({ ...spec, keep: { last: 1, daily: 0, weekly: 0 }, prune: false })
+  await nextRun(client)
+  t.equal((await client.backups.schedule(spec)).prune, false)
+  await nextRun(client)
+  t.equal((await runs()).length, 2)
+  await client.backups.schedule({ ...spec, prune: true })
+  await nextRun(client)
+  t.equal((await runs()).length, 1)
+})
+
 t.test('copies of an app that set the schedule at once all succeed, and none undoes the rule of another', async (t) => {
   for (const managers of [1, 3]) {
     const { client } = await startCluster(t, { managers })

@@ -34,6 +34,8 @@ export interface ScheduleRecord {
   readonly cron: string
   readonly timezone: string
   readonly keep: Retention
+  /** `false` while retention is off. Otherwise absent. */
+  readonly prune?: boolean
   /** Since when these times apply to this target. */
   readonly sinceMs: number
   readonly updatedAtMs: number

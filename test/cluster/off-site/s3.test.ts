@@ -5,7 +5,7 @@ import t, { type Test } from 'tap'
 import { systemClock } from '../../../lib/base/system.js'
 import { listRuns, verifyRun } from '../../../lib/features/backup/off-site/read-run.js'
 import { type Bucket, s3Target } from '../../../lib/features/backup/off-site/s3-target.js'
-import { key, write } from '../../features/backup/off-site/support.js'
+import { groupOf, key, write } from '../../features/backup/off-site/support.js'
 import { freePort } from '../../support/ports.js'
 import { refuse, S3StandIn } from '../../support/s3-stand-in.js'
 
@@ -44,6 +44,8 @@ t.test('a run survives a passing fault of every request', async (t) => {
     InternalError: (_, response) => refuse(response, 500, 'InternalError'),
     RequestTimeout: (_, response) => refuse(response, 400, 'RequestTimeout'),
     'a proxy': (_, response) => Boolean(response.writeHead(502).end('Bad Gateway')),
+    Cloudflare: (_, response) => Boolean(response.writeHead(522).end()),
+    BadDigest: (_, response) => refuse(response, 400, 'BadDigest'),
     'a reset': ({ request }) => Boolean(request.socket.resetAndDestroy()),
     'a cut body': (_, response) =>
       Boolean(response.writeHead(200, { 'content-length': 9 }).socket?.end('HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\ncut')),
@@ -59,6 +61,30 @@ t.test('a run survives a passing fault of every request', async (t) => {
     t.same((await verifyRun(target, { key })).volumes, ['rows'], name)
   }
 })
+
+for (const [minutes, isOutlasted] of [
+  [14, true],
+  [16, false],
+] as const)
+  t.test(`an outage of ${minutes} minutes ${isOutlasted ? 'delays' : 'fails'} a backup`, async (t) => {
+    const { server, target } = await start(t)
+    let [nowMs, reads] = [0, 0]
+    const clock = { ...systemClock, now: () => nowMs, after: (_ms: number, act: () => void) => systemClock.after(0, act) }
+    server.fault = ({ key }, response) => {
+      if (!key.endsWith('00000002') || nowMs >= minutes * 60_000) return false
+      nowMs += 15_000
+      return refuse(response, 503, 'SlowDown')
+    }
+    const rows = () => {
+      reads++
+      return groupOf('rows', Buffer.concat(body))
+    }
+    const warnings: unknown[] = []
+    const written = write(target, { volumes: { rows }, clock, onRetry: (error) => warnings.push(error) })
+    if (isOutlasted) t.same((await written.then(() => verifyRun(target, { key }))).volumes, ['rows'])
+    else await t.rejects(written, /503 SlowDown/)
+    t.same([reads, warnings.length], [1, 1])
+  })
 
 t.test('a lasting fault ends after its attempts, and is named', async (t) => {
   const { server, open, target } = await start(t)
@@ -97,12 +123,12 @@ t.test('a refusal is not repeated, and shows no credential', async (t) => {
   t.match(server.seen.at(-1)?.request.headers.authorization, /SignedHeaders=[^,]*x-amz-security-token/)
 })
 
-t.test('the region, the time and the need for a digest are learnt from the server', async (t) => {
+t.test('the region and the time are learnt from the server, and Object Lock gets its digest', async (t) => {
   const { server, open, target } = await start(t)
   Object.assign(server, { region: 'eu-central-1', aheadMs: -3 * 3_600_000, hasObjectLock: true })
   await target.put('a', body)
   await target.put('b', body)
-  t.equal(server.seen.length, 5)
+  t.equal(server.seen.length, 4)
   t.same(await target.get('b'), Buffer.concat(body))
   server.fault = (_, response) => refuse(response, 403, 'RequestTimeTooSkewed')
   await t.rejects(open().get('a'), /clock differs from the server's/)

@@ -1,15 +1,15 @@
 /** Changes of the schedule while the leader waits for its target. */
 import t, { type Test } from 'tap'
 import { markerKey } from '../../../lib/features/backup/off-site/layout.js'
-import { S3StandIn, type Seen } from '../../support/s3-stand-in.js'
+import { refuse, S3StandIn, type Seen } from '../../support/s3-stand-in.js'
 import { eventually, startPeer } from '../support.js'
 
 const marks = ({ key }: Seen) => key.endsWith(markerKey)
 
 async function start(t: Test) {
   const server = await S3StandIn.start(t)
-  const { backups } = await startPeer(t, { name: 'm1' })
-  return { server, backups, target: { url: 's3://vault/a', s3: server.s3, passphrase: 'correct horse' } }
+  const peer = await startPeer(t, { name: 'm1' })
+  return { server, peer, backups: peer.backups, target: { url: 's3://vault/a', s3: server.s3, passphrase: 'correct horse' } }
 }
 
 for (const [during, method, removed] of [
@@ -29,6 +29,16 @@ for (const [during, method, removed] of [
     await eventually('a second run begins', async () => (await backups.list()).filter(isNew).length >= 2)
     t.equal((await backups.list()).filter((run) => !isNew(run)).length, 3 - removed)
   })
+
+t.test('turning retention off resolves the problem of a key that may not delete', async (t) => {
+  const { server, peer, backups, target } = await start(t)
+  server.fault = ({ method }, response) => method === 'DELETE' && refuse(response, 403, 'AccessDenied')
+  await backups.schedule({ ...target, cron: '* * * * * *', keep: { last: 1, daily: 0, weekly: 0 } })
+  const problem = async () => (await peer.problems()).items.find(({ id }) => id === 'backup/prune')
+  t.match(await eventually('it is listed', problem), { remedy: /--no-prune/ })
+  await backups.schedule({ ...target, prune: false })
+  await eventually('it is resolved', async () => (await problem()) === undefined)
+})
 
 for (const url of [undefined, 's3://vault/b'])
   t.test(`a slow call does not undo a later ${url === undefined ? 'removal' : 'move'} of the schedule`, async (t) => {

@@ -13,7 +13,7 @@ import { isRehearsal } from '../../../protocol/store/nouns/cluster/rebuild.js'
 import { idOfTarget, isDirectory, resolveTarget } from '../off-site/open-target.js'
 import { askInTime, guardedTarget, markTarget, scheduled, sealTarget, targetOf, unsealTarget } from './stored-target.js'
 
-type Rule = 'cron' | 'timezone' | 'keep'
+type Rule = 'cron' | 'timezone' | 'keep' | 'prune'
 
 export function scheduleHandlers(
   world: FeatureWorld,
@@ -66,8 +66,8 @@ export function scheduleHandlers(
 /** The call is repeated for new credentials. The default rules would then delete runs that the present rules keep. */
 function rulesAfter(named: Pick<BackupScheduleSpec, Rule>, was: ScheduleRecord | undefined): Pick<ScheduleRecord, Rule> {
   const present = was ?? { ...scheduleDefaults, timezone: defaultTimezone }
-  const { cron = present.cron, timezone = present.timezone } = named
-  return { cron, timezone, keep: { ...present.keep, ...withoutUndefined({ ...named.keep }) } }
+  const { cron = present.cron, timezone = present.timezone, prune = was?.prune } = named
+  return { cron, timezone, keep: { ...present.keep, ...withoutUndefined({ ...named.keep }) }, ...(prune === false && { prune }) }
 }
 
 function refuseBadTimes({ cron, timezone }: Pick<ScheduleRecord, Rule>): void {

@@ -75,8 +75,17 @@ class Turn {
       if (isLeft) await removeRun(target, cut, signal).catch(() => undefined) // it is cleared later, as an abandoned run
       await this.#record({ running })
     }
+    const onRetry = (error: unknown) => logger.warn({ why: this.#failureOf(error) }, 'the backup target is failing; retrying')
     try {
-      const { manifest, sizeBytes } = await writeRun({ caller: control(), clock, target, key: { salt, key }, signal, begin })
+      const { manifest, sizeBytes } = await writeRun({
+        caller: control(),
+        clock,
+        target,
+        key: { salt, key },
+        signal,
+        begin,
+        onRetry,
+      })
       const [{ name: run, leftOut, warnings }, atMs] = [completeRun(manifest, sizeBytes), clock.wallMs()]
       logger.info({ run, sizeBytes }, 'a scheduled backup is complete')
       if (leftOut.length + warnings.length > 0) logger.warn({ run, leftOut, warnings }, 'the backup leaves data out')
@@ -109,7 +118,7 @@ class Turn {
     const isSound = mayPrune && !this.#history.verified?.failure
     // The rules may have changed during the run. If they change during the removals, the next run removes the rest.
     const rules = store.view().backupSchedule()
-    if (rules === undefined) return
+    if (rules === undefined || rules.prune === false) return
     const expired = expiredRuns(runs, { ...rules, cluster, wallMs: clock.wallMs() })
     let failure = ''
     try {

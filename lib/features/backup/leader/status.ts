@@ -31,6 +31,7 @@ export function backupStatus(view: View, wallMs: number): BackupStatus {
       cron,
       timezone,
       keep,
+      ...(record.prune === false && { prune: false }),
       state: isPaused ? 'paused' : ended?.failure || verified?.failure ? 'failed' : usual,
       ...times,
     },
@@ -68,7 +69,13 @@ function* findProblems({ view, wallMs }: Facts): Generator<Found> {
     yield problem('run', 'The scheduled backup is overdue', running ? 'a run is under way' : '', "see the leader's log")
   if (verified?.failure)
     yield problem('verify', 'A backup has failed its check', verified.failure, 'check the target; the next run is verified again')
-  if (pruned?.failure) yield problem('prune', 'Old backups cannot be removed', pruned.failure, 'let the key delete objects there')
+  if (pruned?.failure && schedule.prune !== false)
+    yield problem(
+      'prune',
+      'Old backups cannot be removed',
+      pruned.failure,
+      'allow the credentials to delete objects, or turn retention off with skein backups schedule URL --no-prune',
+    )
 }
 
 /** A new schedule hides an overdue run, but only a complete run is evidence. */

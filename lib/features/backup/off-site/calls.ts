@@ -8,7 +8,13 @@ import { scheduleDefaults } from '../../../model/data/off-site.js'
 import { refuseUnknownIn } from '../../../model/options.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import { refuseUnknown, signalOf } from '../../../protocol/contract/call-options.js'
-import type { BackupEvent, BackupRun, BackupScheduleSpec, SealedTarget } from '../../../protocol/contract/data/off-site.js'
+import type {
+  BackupEvent,
+  BackupRun,
+  BackupRunOptions,
+  BackupScheduleSpec,
+  SealedTarget,
+} from '../../../protocol/contract/data/off-site.js'
 import type { LongCall } from '../../../protocol/contract/waiting.js'
 import { keyFromPassphrase } from '../../../protocol/security/index.js'
 import { completeRun } from './manifest.js'
@@ -24,16 +30,25 @@ export { openTarget }
 /** The caller of `schedule` may have no way to the target. */
 const lookWithinMs = 5_000
 
-export async function run(world: ClientWorld, given: SealedTarget, o?: LongCall<BackupEvent>): Promise<BackupRun> {
+export async function run(world: ClientWorld, given: SealedTarget, options?: BackupRunOptions): Promise<BackupRun> {
+  const { onRetry, ...o } = options ?? {}
   const flow = new Workflow<BackupEvent>(world, 'backups.run', o as LongCall<unknown>)
   refuseUnknown(flow.name, given, ['url', 's3', 'passphrase'])
   const [{ caller, clock, call }, place, late] = [world, resolveTarget(given), new AbortController()]
   const { key, warnings } = await keyFor(world, { ...place, passphrase: given.passphrase }, o)
-  const signal = AbortSignal.any([late.signal, o?.signal ?? [], caller.stopping ?? []].flat())
+  const signal = AbortSignal.any([late.signal, o.signal ?? [], caller.stopping ?? []].flat())
   const cancel = flow.remainingMs && clock.after(Math.min(flow.remainingMs, timerMaxMs), () => late.abort())
   try {
     const target = openTarget(place, clock)
-    const { manifest, sizeBytes } = await writeRun({ caller, clock, target, key, signal, emit: (event) => flow.emit(event) })
+    const { manifest, sizeBytes } = await writeRun({
+      caller,
+      clock,
+      target,
+      key,
+      signal,
+      onRetry,
+      emit: (event) => flow.emit(event),
+    })
     const run = completeRun({ ...manifest, warnings: [...warnings, ...manifest.warnings] }, sizeBytes)
     const report = { name: run.name, target: idOfTarget(place), atMs: manifest.startedAtMs, sizeBytes }
     return await call('backups.report', { ...report, saved: manifest.volumes.map(checksumOf) }, signalOf(o)).then(
@@ -42,7 +57,7 @@ export async function run(world: ClientWorld, given: SealedTarget, o?: LongCall<
     )
   } catch (cause) {
     if (!late.signal.aborted) throw cause
-    const detail = { what: flow.name, timeoutMs: o?.deadlineMs ?? 0 }
+    const detail = { what: flow.name, timeoutMs: o.deadlineMs ?? 0 }
     throw new SkeinError('ERR_SKEIN_TIMEOUT', `${flow.name}: the time ran out before the run was complete`, detail, { cause })
   } finally {
     if (cancel) cancel()
@@ -51,11 +66,11 @@ export async function run(world: ClientWorld, given: SealedTarget, o?: LongCall<
 
 /** Resolves with warnings. */
 export async function schedule(world: ClientWorld, spec: BackupScheduleSpec, o: Call): Promise<readonly string[]> {
-  refuseUnknown('backups.schedule', spec, ['url', 's3', 'passphrase', 'cron', 'timezone', 'keep'])
+  refuseUnknown('backups.schedule', spec, ['url', 's3', 'passphrase', 'cron', 'timezone', 'keep', 'prune'])
   const { url, s3 } = resolveTarget(spec)
   refuseUnknownIn('keep', spec.keep, Object.keys(scheduleDefaults.keep))
-  const { cron, timezone, passphrase } = spec
-  const rules = withoutUndefined({ cron, timezone, keep: withoutUndefined({ ...spec.keep }) })
+  const { cron, timezone, prune, passphrase } = spec
+  const rules = withoutUndefined({ cron, timezone, prune, keep: withoutUndefined({ ...spec.keep }) })
   const { key, warnings } = await keyFor(world, { url, s3, passphrase }, o)
   await world.call('backups.schedule', { url, s3: withoutUndefined({ ...s3 }), ...key, ...rules }, o)
   const expiring = 'a session token expires, and the runs fail from then on; give the schedule a lasting key'

@@ -7,10 +7,22 @@ import { limited } from '../../../base/async/limited.js'
 import { codeOf, isSkeinError } from '../../../base/errors.js'
 import { rename } from '../../../base/storage/busy-files.js'
 import { syncDirectory } from '../../../base/storage/whole-file.js'
+import { targetOutage } from './outages.js'
 import { fullWords, objectBytesMax, type StoredObject, type Target, targetFault, throwIfAborted } from './target.js'
 
 /** By directory. A network mount that hangs must not take all four of Node's threads for files, which the Raft log needs too. */
 const queues = new Map<string, ReturnType<typeof limited>>()
+/** What NFS, SMB and FUSE mounts report while their server is unreachable. */
+const outageCodes = new Set<unknown>([
+  'EIO',
+  'ESTALE',
+  'ETIMEDOUT',
+  'ENOTCONN',
+  'ECONNRESET',
+  'EHOSTDOWN',
+  'EHOSTUNREACH',
+  'EAGAIN',
+])
 
 export function fileTarget(url: string, root: string): Target {
   const inTurn = queues.get(root) ?? limited(2)
@@ -20,7 +32,9 @@ export function fileTarget(url: string, root: string): Target {
     try {
       return await (signal === undefined ? work : abortable(work, signal, 'backup'))
     } catch (error) {
-      throw isSkeinError(error, 'ERR_SKEIN_ABORTED') ? error : targetFault(url, whyOf(codeOf(error)), error)
+      if (isSkeinError(error, 'ERR_SKEIN_ABORTED')) throw error
+      const code = codeOf(error)
+      throw (outageCodes.has(code) ? targetOutage : targetFault)(url, whyOf(code), error)
     }
   }
   return {

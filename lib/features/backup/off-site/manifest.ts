@@ -8,15 +8,17 @@ import { ofNewerRelease } from '../faults.js'
 import { checksum } from '../head.js'
 import { objectName } from './layout.js'
 
-const format = 1
+/** Format 2 compresses volumes. Every manager can read it from this feature level on. */
+export const compressionLevel = 7
+const newestFormat = 2
 /** A failed upload repeats this much. Smaller objects cost more requests and longer listings. */
 export const objectBytes = 16 * 1024 * 1024
 /** A seal adds a nonce and a tag. */
 export const sealBytes = 28
 
 const readHead = object({ run: string, release: string, level: natural, origin: string, salt: string, check: string })
-/** The numbers of its objects follow each other. */
-const stream = object({ first: natural, count: natural, sizeBytes: natural })
+/** Its objects have consecutive numbers. `gzipBytes` is the compressed size, and is absent if the stream is not compressed. */
+const stream = object({ first: natural, count: natural, sizeBytes: natural, gzipBytes: optional(natural) })
 const named = { namespace: optional(string), name: string }
 const volume = object({
   ...named,
@@ -53,13 +55,14 @@ export type Manifest = Read<typeof readManifest>
 
 export function headLine(head: RunHead): string {
   const facts = JSON.stringify(head)
+  const format = head.level >= compressionLevel ? newestFormat : 1
   return `skein run ${format} ${checksum(facts)} ${facts}\n`
 }
 
 /** Undefined if the line is damaged. @throws {SkeinError} ERR_SKEIN_PRECONDITION (of a newer release) */
 export function headIn(line: string, place: string): RunHead | undefined {
-  if (Number(/^skein run (\d{1,9}) /.exec(line)?.[1]) > format) throw ofNewerRelease(place, undefined)
-  const [, crc, facts = ''] = /^skein run 1 ([0-9a-f]{8}) (\{.*\})\n$/.exec(line) ?? []
+  if (Number(/^skein run (\d{1,9}) /.exec(line)?.[1]) > newestFormat) throw ofNewerRelease(place, undefined)
+  const [, crc, facts = ''] = /^skein run [12] ([0-9a-f]{8}) (\{.*\})\n$/.exec(line) ?? []
   let head: RunHead | undefined
   try {
     if (crc === checksum(facts)) head = readHead(JSON.parse(facts), 'head')
@@ -72,6 +75,12 @@ export function headIn(line: string, place: string): RunHead | undefined {
 
 export function objectsOf({ first, count }: Stream): readonly string[] {
   return Array.from({ length: count }, (_, at) => objectName(first + at))
+}
+
+/** The size that each object must have on the target, by its name. All but the last are full. */
+export function objectSizesOf(stream: Stream): readonly (readonly [name: string, sizeBytes: number])[] {
+  const storedBytes = stream.gzipBytes ?? stream.sizeBytes
+  return objectsOf(stream).map((name, at) => [name, sealBytes + Math.min(objectBytes, storedBytes - at * objectBytes)])
 }
 
 export function streamsOf({ state, volumes }: Manifest): readonly Stream[] {

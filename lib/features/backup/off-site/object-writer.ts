@@ -1,5 +1,6 @@
-/** Seals a run's streams into numbered objects, and uploads a few at a time. */
+/** Compresses and encrypts a backup's streams into numbered objects, and uploads a few at a time. */
 import { sealer } from '../../../protocol/security/index.js'
+import { Compressor } from './compression.js'
 import { keyOf, objectName } from './layout.js'
 import { objectBytes, type Stream } from './manifest.js'
 import type { Target } from './target.js'
@@ -13,7 +14,9 @@ export class ObjectWriter {
   readonly #uploads = new Set<Promise<void>>()
   readonly #to: { target: Target; run: string; head: string; key: Uint8Array; signal: AbortSignal }
   #next = 1
-  #stream = { first: 1, sizeBytes: 0 }
+  #stream = { first: 1, sizeBytes: 0, storedBytes: 0 }
+  #isCompressing = false
+  #compressor: Compressor | undefined
   #object: { sealer: ReturnType<typeof sealer>; sizeBytes: number } | undefined
 
   /** @param to.head The head's line, which every seal covers. */
@@ -24,11 +27,24 @@ export class ObjectWriter {
   /** Gives up a stream that has not ended. Its objects stay on the target. */
   begin(): void {
     this.#object = undefined
-    this.#stream = { first: this.#next, sizeBytes: 0 }
+    this.#stream = { first: this.#next, sizeBytes: 0, storedBytes: 0 }
+    this.#compressor = undefined
+  }
+
+  /** Call it between two streams. */
+  startCompressing(): void {
+    this.#isCompressing = true
   }
 
   async write(bytes: Uint8Array): Promise<void> {
     this.#stream.sizeBytes += bytes.length
+    if (!this.#isCompressing) return await this.#store(bytes)
+    this.#compressor ??= new Compressor((member) => this.#store(member))
+    await this.#compressor.write(bytes)
+  }
+
+  async #store(bytes: Uint8Array): Promise<void> {
+    this.#stream.storedBytes += bytes.length
     for (let at = 0; at < bytes.length; ) {
       this.#object ??= { sealer: sealer(this.#to.key, this.#to.head + objectName(this.#next)), sizeBytes: 0 }
       const part = bytes.subarray(at, at + objectBytes - this.#object.sizeBytes)
@@ -41,8 +57,10 @@ export class ObjectWriter {
 
   /** Ends the stream, and begins the next. */
   async end(): Promise<Stream> {
+    await this.#compressor?.end()
     await this.#upload()
-    const stream = { ...this.#stream, count: this.#next - this.#stream.first }
+    const { first, sizeBytes, storedBytes } = this.#stream
+    const stream = { first, count: this.#next - first, sizeBytes, ...(this.#compressor && { gzipBytes: storedBytes }) }
     this.begin()
     return stream
   }

@@ -4,6 +4,7 @@ import { isOneOf, isSkeinError, SkeinError } from '../../../base/errors.js'
 import type { BackupRun, RunSource, StoredRun } from '../../../protocol/contract/data/off-site.js'
 import { keyFromPassphrase, type PassphraseKey, unseal } from '../../../protocol/security/index.js'
 import { otherPassphrase } from '../faults.js'
+import { decompressed } from './compression.js'
 import { damagedName, headName, keyOf, type ListedRun, runsFolder, runsIn, shownRun } from './layout.js'
 import {
   completeRun,
@@ -11,6 +12,7 @@ import {
   labelOf,
   type Manifest,
   objectBytes,
+  objectSizesOf,
   objectsOf,
   type RunVolume,
   readManifest,
@@ -169,16 +171,18 @@ async function open(
     const volume = manifest.volumes.find(({ archive }) => archive === stream)
     return `(a part of ${volume ? labelOf(volume) : "the cluster's state"}) `
   }
-  // The listing shows most losses before a restore has begun. All objects of a stream but its last have one size.
+  // The listing shows most losses before a restore has begun.
   for (const stream of streamsOf(manifest)) {
-    for (const [at, name] of objectsOf(stream).entries()) {
+    for (const [name, expectedBytes] of objectSizesOf(stream)) {
       const sizeBytes = run.objects.get(name)?.sizeBytes
-      if (sizeBytes !== sealBytes + Math.min(objectBytes, stream.sizeBytes - at * objectBytes))
+      if (sizeBytes !== expectedBytes)
         throw damaged(target, run, name, partOf(stream) + (sizeBytes === undefined ? 'is missing' : changed))
     }
   }
-  const bytesOf = (stream: Stream, signal?: AbortSignal) =>
-    readAhead(objectsOf(stream), (name, over, into) => read(name, partOf(stream), over, into), signal)
+  const bytesOf = (stream: Stream, signal?: AbortSignal) => {
+    const stored = readAhead(objectsOf(stream), (name, over, into) => read(name, partOf(stream), over, into), signal)
+    return stream.gzipBytes === undefined ? stored : decompressed(stored)
+  }
   const newer = o.run === undefined ? runs.slice(0, runs.indexOf(run)) : []
   // A rebuilt cluster may never have completed a run. Its data is still newer than the old cluster's.
   const isUnrelated = ({ cluster }: ListedRun): boolean =>

@@ -52,7 +52,9 @@ export function pageIn(body: Buffer): { readonly objects: readonly StoredObject[
 /** True if the same request may succeed later. A new bucket answers 307 until its name has spread. */
 export function isPassing(status: number, code: string): boolean {
   if (fullCodes.test(code)) return false
-  return [307, 408, 429, 500, 502, 503, 504].includes(status) || /^(?:RequestTimeout|OperationAborted|IncompleteBody)$/.test(code)
+  // Proxies have statuses of their own, such as Cloudflare's 520 to 530.
+  if (status >= 500) return ![501, 505, 507].includes(status)
+  return [307, 408, 429].includes(status) || /^(?:RequestTimeout|OperationAborted|IncompleteBody|BadDigest)$/.test(code)
 }
 
 /** The server's own message is left out, because it may name the bucket or the key. */

@@ -1,6 +1,7 @@
 /** A bucket as a target. aws4fetch signs, and Node's own client sends, because `fetch` copies bodies and has no timeout for stalls. */
-import { createHash } from 'node:crypto'
+import { createHash, getFips } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
+import { setImmediate } from 'node:timers/promises'
 import { AwsV4Signer } from 'aws4fetch'
 import { backoffMs } from '../../../base/backoff.js'
 import type { Clock } from '../../../base/clock.js'
@@ -8,6 +9,7 @@ import { codeOf } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { systemRandom } from '../../../base/system.js'
 import type { S3Access } from '../../../model/data/off-site.js'
+import { targetOutage } from './outages.js'
 import { type Answer, isPassing, pageIn, refusalIn, textIn } from './s3-answers.js'
 import { objectBytesMax, type StoredObject, type Target, targetFault, throwIfAborted } from './target.js'
 
@@ -23,6 +25,7 @@ interface Request {
   /** Escaped, and relative to the bucket. */
   readonly path: string
   readonly parts?: readonly Uint8Array[]
+  readonly digest?: string | undefined
   readonly into?: Buffer | undefined
   readonly signal: AbortSignal | undefined
 }
@@ -31,19 +34,20 @@ interface Request {
 const usualLimits = { attempts: 10, firstMs: 200, maxMs: 15_000, stallMs: 30_000 }
 /** An endpoint that has never answered is probably mistyped. */
 const firstAttempts = 3
+/** The regional endpoints of Alibaba OSS and Tencent COS reject a bucket in the path. */
+const virtualHostsOnly = /^https?:\/\/(?:(?:s3\.)?oss-[-\w]+\.aliyuncs|cos\.[-\w]+\.myqcloud)\.com\/*$/
 
 export function s3Target(place: Bucket, clock: Clock, limits = usualLimits): Target {
   const { url, bucket, prefix, endpoint, accessKeyId = '', secretAccessKey = '', sessionToken } = place
   /** What the server's answers have taught. */
-  const known = { region: place.region ?? 'us-east-1', skewMs: 0, needsDigest: false, hasAnswered: false }
+  const known = { region: place.region ?? 'us-east-1', skewMs: 0, hasAnswered: false }
 
-  async function send({ method, path, parts = [], into, signal }: Request): Promise<Answer> {
-    const { region, skewMs, needsDigest } = known
-    const digest = needsDigest && parts.reduce((hash, part) => hash.update(part), createHash('md5')).digest('base64')
+  async function send({ method, path, parts = [], digest, into, signal }: Request): Promise<Answer> {
+    const { region, skewMs } = known
     const signed = await new AwsV4Signer({
       ...{ method, service: 's3', region, accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) },
       url: `${bucketUrl(bucket, region, endpoint)}/${path}`,
-      headers: digest && method === 'PUT' ? { 'content-md5': digest } : {},
+      headers: digest ? { 'content-md5': digest } : {},
       datetime: new Date(clock.wallMs() + skewMs).toISOString().replace(/[-:]|\.\d+/g, ''),
     }).sign()
     const length = method === 'PUT' && { 'content-length': parts.reduce((sum, part) => sum + part.length, 0) }
@@ -64,8 +68,6 @@ export function s3Target(place: Bucket, clock: Clock, limits = usualLimits): Tar
     const serverMs = Date.parse(textIn(body, 'ServerTime') || (headers.date ?? ''))
     if (code === 'RequestTimeTooSkewed' && serverMs > 0) known.skewMs = serverMs - clock.wallMs()
     else if (/^[-\w]{1,64}$/.test(region) && region !== known.region) known.region = region
-    // A bucket with Object Lock demands a digest.
-    else if (/content-md5/i.test(textIn(body, 'Message'))) known.needsDigest = true
     else return false
     return attempt < 4
   }
@@ -91,7 +93,7 @@ export function s3Target(place: Bucket, clock: Clock, limits = usualLimits): Tar
           throw targetFault(url, why, new Error(textIn(answer.body, 'Message')))
         }
       }
-      if (attempt >= limits.attempts) throw targetFault(url, `after ${attempt} attempts, ${why}`)
+      if (attempt >= limits.attempts) throw targetOutage(url, `after ${attempt} attempts, ${why}`)
       await pause(clock, backoffMs(attempt - 1, limits, systemRandom), request.signal)
     }
   }
@@ -99,7 +101,9 @@ export function s3Target(place: Bucket, clock: Clock, limits = usualLimits): Tar
   const pathOf = (key: string): string => (prefix + key).split('/').map(escaped).join('/')
   return {
     url,
-    put: async (key, parts, signal) => void (await ask({ method: 'PUT', path: pathOf(key), parts, signal }, () => true)),
+    async put(key, parts, signal) {
+      await ask({ method: 'PUT', path: pathOf(key), parts, digest: await md5Of(parts), signal }, () => true)
+    },
     get: (key, signal, into) => ask({ method: 'GET', path: pathOf(key), into, signal }, (body) => body),
     delete: async (key, signal) => void (await ask({ method: 'DELETE', path: pathOf(key), signal }, () => true)),
     async list(folder, signal) {
@@ -117,8 +121,20 @@ export function s3Target(place: Bucket, clock: Clock, limits = usualLimits): Tar
   }
 }
 
+/** Lets the server reject an upload that was damaged on its way. Object Lock requires it. Node has no MD5 in FIPS mode. */
+async function md5Of(parts: readonly Uint8Array[]): Promise<string | undefined> {
+  if (getFips()) return undefined
+  const hash = createHash('md5')
+  for (const part of parts) {
+    hash.update(part)
+    await setImmediate() // a whole object would block the event loop for about 30 ms
+  }
+  return hash.digest('base64')
+}
+
 /** Amazon's certificate covers a bucket in the host name only if the bucket's name has no dot. */
 export function bucketUrl(bucket: string, region: string, endpoint: string | undefined): string {
+  if (endpoint !== undefined && virtualHostsOnly.test(endpoint)) return new URL(endpoint).origin.replace('//', `//${bucket}.`)
   if (endpoint !== undefined) return `${endpoint.replace(/\/+$/, '')}/${bucket}`
   const host = `s3.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`
   return /^[-a-z0-9]+$/.test(bucket) ? `https://${bucket}.${host}` : `https://${host}/${bucket}`

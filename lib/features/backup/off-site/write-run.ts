@@ -14,8 +14,18 @@ import type { BackupEvent, BackupPlan, RunBinding, RunPlan } from '../../../prot
 import { type PassphraseKey, seal } from '../../../protocol/security/index.js'
 import { isLastPiece } from '../pieces.js'
 import { headName, keyOf, manifestName, runName } from './layout.js'
-import { headLine, labelOf, type Manifest, objectsOf, type RunVolume, type Stream, streamsOf } from './manifest.js'
+import {
+  compressionLevel,
+  headLine,
+  labelOf,
+  type Manifest,
+  objectSizesOf,
+  type RunVolume,
+  type Stream,
+  streamsOf,
+} from './manifest.js'
 import { ObjectWriter } from './object-writer.js'
+import { outlastingOutages } from './outages.js'
 import { objectsIn } from './read-run.js'
 import { heartbeatMs, removeRun } from './retention.js'
 import { type Target, targetFault, throwIfAborted } from './target.js'
@@ -27,6 +37,7 @@ export interface RunWorld {
   readonly key: PassphraseKey
   readonly signal: AbortSignal
   emit?(event: BackupEvent): void
+  readonly onRetry?: ((error: SkeinError) => void) | undefined
   /** Called before the first object is written. */
   begin?(run: string): Promise<void>
 }
@@ -38,7 +49,8 @@ const cleanUpMs = 30_000
 
 /** Resolves once the manifest is written, also if a volume is missing. After any other failure the run's objects are deleted. */
 export async function writeRun(world: RunWorld): Promise<{ readonly manifest: Manifest; readonly sizeBytes: number }> {
-  const { clock, target, key } = world
+  const { clock, key } = world
+  const target = outlastingOutages(world.target, clock, world.onRetry)
   const plan = await planOf(world)
   world.emit?.({ type: 'plan', ...shownPlan(plan) })
   const run = runName(plan.wallMs, plan.cluster, randomBytes(3).toString('hex'))
@@ -48,15 +60,17 @@ export async function writeRun(world: RunWorld): Promise<{ readonly manifest: Ma
   const head = headLine({ run, release: releaseVersion, level: plan.level, origin: plan.origin, salt, check })
   const over = new AbortController()
   const signal = AbortSignal.any([world.signal, over.signal])
-  const putHead = () => target.put(keyOf(run, headName), [toBytes(head)], signal)
+  const putHead = (to: Target) => to.put(keyOf(run, headName), [toBytes(head)], signal)
   await world.begin?.(run)
-  await putHead()
+  await putHead(target)
   const writer = new ObjectWriter({ target, run, head, key: key.key, signal })
-  const stopHeartbeat = clock.every(heartbeatMs, () => void putHead().catch(() => undefined)) // the uploads report a fault
+  const stopHeartbeat = clock.every(heartbeatMs, () => void putHead(world.target).catch(() => undefined)) // the uploads report a fault
   try {
     // A job that ends between the state and its volume then runs again. In the other order, its work would be lost.
     const state = await repeated(world, writer, () => saveState(world, writer))
     world.emit?.({ type: 'saved', sizeBytes: state.sizeBytes })
+    // The state arrives encrypted, so only the volumes can shrink.
+    if (plan.level >= compressionLevel) writer.startCompressing()
     const data = await saveVolumes(world, writer, plan)
     const { cluster, level, wallMs: startedAtMs } = plan
     const manifest = {
@@ -71,13 +85,13 @@ export async function writeRun(world: RunWorld): Promise<{ readonly manifest: Ma
     }
     await writer.settle()
     if (writer.failure !== undefined) throw writer.failure
-    return { manifest, sizeBytes: await finish(world, head, manifest) }
+    return { manifest, sizeBytes: await finish({ ...world, target }, head, manifest) }
   } catch (error) {
     over.abort()
     await writer.settle()
     const late = new AbortController()
     const cancel = clock.after(world.signal.aborted ? 500 : cleanUpMs, () => late.abort())
-    await removeRun(target, run, late.signal).then(cancel, cancel)
+    await removeRun(world.target, run, late.signal).then(cancel, cancel)
     throw error
   } finally {
     stopHeartbeat()
@@ -180,14 +194,11 @@ async function saveGroup(
   throw cutOff()
 }
 
-/** Deletes the objects of streams that were given up, and writes the manifest if all others are there. Resolves with the run's size. */
+/** Deletes the objects of streams that were given up, and writes the manifest if all others are whole. Resolves with the run's size. */
 async function finish({ target, key, signal }: RunWorld, head: string, manifest: Manifest): Promise<number> {
   const { run, missing } = manifest
-  const needed = new Set([headName, ...streamsOf(manifest).flatMap(objectsOf)])
-  const objects = await objectsIn(target, run, signal)
-  const lost = [...needed].find((name) => !objects.has(name))
-  if (lost !== undefined)
-    throw targetFault(target.url, `${keyOf(run, lost)} has vanished during the run; check the mount, and what else deletes there`)
+  const needed = new Map([[headName, toBytes(head).length], ...streamsOf(manifest).flatMap(objectSizesOf)])
+  const objects = await checkedObjects(target, run, needed, signal)
   const name = manifestName(needed.size - 1, missing.length)
   const sealed = seal(key.key, head + name, toBytes(JSON.stringify(manifest)))
   let sizeBytes = sealed.length
@@ -195,7 +206,23 @@ async function finish({ target, key, signal }: RunWorld, head: string, manifest:
     if (needed.has(each)) sizeBytes += object.sizeBytes
     else await target.delete(object.key, signal).catch(() => undefined) // a key that may not delete still makes backups
   await target.put(keyOf(run, name), [sealed], signal)
+  await checkedObjects(target, run, new Map([[name, sealed.length]]), signal)
   return sizeBytes
+}
+
+/** Lists a backup's objects. A server or proxy may acknowledge an upload that it has truncated or dropped. */
+async function checkedObjects(target: Target, run: string, sizes: ReadonlyMap<string, number>, signal: AbortSignal) {
+  const objects = await objectsIn(target, run, signal)
+  for (const [name, sentBytes] of sizes) {
+    const storedBytes = objects.get(name)?.sizeBytes
+    if (storedBytes === sentBytes) continue
+    const why =
+      storedBytes === undefined
+        ? 'has vanished during the backup; check the mount, and what else deletes there'
+        : `has ${storedBytes} bytes, but ${sentBytes} were uploaded; check the storage server, and any proxy in front of it`
+    throw targetFault(target.url, `${keyOf(run, name)} ${why}`)
+  }
+  return objects
 }
 
 function cutOff(): SkeinError {

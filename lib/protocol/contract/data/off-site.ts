@@ -81,6 +81,12 @@ export type BackupEvent =
   /** `volume` is absent for the cluster's state. */
   | { readonly type: 'saved'; readonly volume?: string; readonly sizeBytes: number }
 
+/** The options of `backups.run`. */
+export interface BackupRunOptions extends LongCall<BackupEvent> {
+  /** Called when a request to the target keeps failing. The backup retries it for up to 15 minutes. */
+  readonly onRetry?: ((error: SkeinError) => void) | undefined
+}
+
 /** When the leader writes runs, and which it keeps. A setting that is left out stays as it is, or begins with its default. */
 export interface BackupScheduleSpec extends SealedTarget {
   /** Five fields like `30 3 * * *`, six with seconds first, or a name like `@daily`. Default `0 3 * * *`. */
@@ -89,6 +95,8 @@ export interface BackupScheduleSpec extends SealedTarget {
   readonly timezone?: string | undefined
   /** The runs that stay. Only this cluster's runs are ever removed. */
   readonly keep?: { readonly [Rule in keyof Retention]?: number | undefined } | undefined
+  /** `false` turns retention off, for credentials that may not delete. Default true. */
+  readonly prune?: boolean | undefined
 }
 
 /** The cluster's schedule. It never shows credentials. */
@@ -101,6 +109,8 @@ export interface BackupSchedule {
   readonly timezone: string
   /** The runs that stay. */
   readonly keep: Retention
+  /** `false` if retention is off, so that `keep` has no effect. Otherwise absent. */
+  readonly prune?: boolean
   /** `paused`: it was restored from a backup, and waits for `resume`. `failed`: the last run, or its check, has failed. */
   readonly state: 'waiting' | 'running' | 'overdue' | 'failed' | 'paused'
   /** When the next run begins. Absent during a run, and while the schedule is paused. */
@@ -131,7 +141,7 @@ export interface Backups {
    * @example
    * await cluster.backups.run({ url: 's3://backups/shop', passphrase: 'a long passphrase' })
    */
-  run(target: SealedTarget, o?: LongCall<BackupEvent>): Promise<BackupRun>
+  run(target: SealedTarget, o?: BackupRunOptions): Promise<BackupRun>
   /** Says what a run would save, pause and leave out. */
   plan(o?: Call): Promise<BackupPlan>
   /**
@@ -229,6 +239,7 @@ export const offSiteVerbs = {
       cron: v.optional(v.string()),
       timezone: v.optional(v.string()),
       keep: v.optional(v.partial(v.strictObject({ last: v.pipe(kept, v.minValue(1)), daily: kept, weekly: kept }))),
+      prune: v.optional(v.boolean()),
     }),
     hidden: 'key',
   }),

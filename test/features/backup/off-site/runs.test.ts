@@ -19,17 +19,35 @@ async function contentsOf(target: Target, run?: string): Promise<Record<string, 
   return Object.fromEntries(await Promise.all(manifest.volumes.map(async (each) => [each.name, await buffer(volume(each))])))
 }
 
-t.test('a run returns its bytes at every size, and the target sees neither data nor names', async (t) => {
+for (const [level, objects] of [
+  [6, 8],
+  [7, 9],
+] as const)
+  t.test(`a backup at level ${level} returns its bytes at every size, and the target sees neither data nor names`, async (t) => {
+    const target = memoryTarget()
+    const all = { ...volumes, empty: Buffer.alloc(0), exact: large.subarray(0, objectBytes), large }
+    const { sizeBytes } = await write(target, { volumes: all, level })
+    const read = await contentsOf(target)
+    for (const [name, bytes] of Object.entries(all)) t.ok(read[name]?.equals(bytes), name)
+    t.same(await buffer((await openRun(target, { key })).state()), Buffer.from(state))
+    t.match(await verifyRun(target, { key }), { sizeBytes, volumes: Object.keys(all) })
+    const seen = [...target.objects].map(([name, bytes]) => name + bytes.toString('latin1', 0, 5_000)).join()
+    t.notMatch(seen, /plain |the-(rows|uploads|node|service)/)
+    t.match([...target.objects.keys()].at(-1), new RegExp(`/manifest-${objects}$`), 'the manifest comes last')
+  })
+
+t.test('volumes are compressed from level 7 on, and both formats share a target', async (t) => {
   const target = memoryTarget()
-  const all = { ...volumes, empty: Buffer.alloc(0), exact: large.subarray(0, objectBytes), large }
-  const { sizeBytes } = await write(target, { volumes: all })
-  const read = await contentsOf(target)
-  for (const [name, bytes] of Object.entries(all)) t.ok(read[name]?.equals(bytes), name)
-  t.same(await buffer((await openRun(target, { key })).state()), Buffer.from(state))
-  t.match(await verifyRun(target, { key }), { sizeBytes, volumes: Object.keys(all) })
-  const seen = [...target.objects].map(([name, bytes]) => name + bytes.toString('latin1', 0, 5_000)).join()
-  t.notMatch(seen, /plain |the-(rows|uploads|node|service)/)
-  t.match([...target.objects.keys()].at(-1), /\/manifest-8$/, 'the manifest comes last')
+  const table = Buffer.alloc(3_000_000, 'a row of the table; ')
+  for (const [level, format] of [
+    [6, 1],
+    [7, 2],
+  ] as const) {
+    const { manifest, sizeBytes } = await write(target, { volumes: { table }, level })
+    t.match(String(target.objects.get(`runs/${manifest.run}/head`)), `skein run ${format} `)
+    t.equal(sizeBytes < table.length / 10, format === 2)
+  }
+  for (const { name } of await listRuns(target)) t.ok((await contentsOf(target, name)).table?.equals(table))
 })
 
 t.test('any object that is missing, changed, cut, swapped or foreign is named, and no older run stands in', async (t) => {
@@ -86,7 +104,7 @@ t.test('a wrong key is no damage, and a newer format or level is refused by name
   const line = String(target.objects.get(name))
   const ofLaterLevel = headLine({ ...(headIn(line, '') as RunHead), level: 99, release: '9.0.0' })
   for (const [head, words] of [
-    [line.replace('run 1', 'run 2'), /a newer release wrote/],
+    [line.replace('run 2', 'run 3'), /a newer release wrote/],
     [ofLaterLevel, /skein 9\.0\.0 wrote/],
   ] as const) {
     target.objects.set(name, Buffer.from(head))
@@ -142,6 +160,8 @@ t.test('a run that fails leaves the target as it was', async (t) => {
   const faults: readonly (readonly [RegExp, (name: string) => unknown])[] = [
     [/it is full/, (name) => name.endsWith('03') && Promise.reject(targetFault('memory:', 'it is full'))],
     [/it is full/, (name) => name.includes('manifest') && Promise.reject(targetFault('memory:', 'it is full'))],
+    [/00000002 has 1 bytes, but \d+ were uploaded/, (name) => name.endsWith('02') && target.objects.set(name, Buffer.of(1))],
+    [/manifest-3 has 1 bytes/, (name) => name.includes('manifest') && target.objects.set(name, Buffer.of(1))],
     [/00000001 has vanished/, (name) => name.endsWith('03') && target.objects.delete(name.replace(/3$/, '1'))],
   ]
   for (const [expected, fault] of faults) {
@@ -166,7 +186,7 @@ t.test('a slow target holds the reading back', async (t) => {
     running--
     await target.put(name, parts)
   }
-  await write({ ...target, put }, { volumes: Object.fromEntries([...'abcdefgh'].map((name) => [name, rows])) })
+  await write({ ...target, put }, { level: 6, volumes: Object.fromEntries([...'abcdefgh'].map((name) => [name, rows])) })
   t.equal(most, 2)
 })
 

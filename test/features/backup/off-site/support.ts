@@ -39,11 +39,12 @@ export function leaderIsLost(): SkeinError {
 
 let wallMs = Date.UTC(2030, 0, 1)
 
-interface Story extends Partial<Pick<RunWorld, 'key' | 'signal'>> {
+interface Story extends Partial<Pick<RunWorld, 'key' | 'signal' | 'clock' | 'onRetry'>> {
   /** By volume, its bytes or what the manager sends at each attempt. */
   readonly volumes?: Readonly<Record<string, Uint8Array | (() => Iterable<GroupItem>)>>
   /** The volumes of the first plan, if they differ. */
   readonly before?: readonly string[]
+  readonly level?: number
   readonly cluster?: string
   readonly origin?: string
 }
@@ -51,10 +52,10 @@ interface Story extends Partial<Pick<RunWorld, 'key' | 'signal'>> {
 /** Writes a run without any pause between attempts. */
 export function write(
   target: Target,
-  { volumes = {}, before, cluster = 'aaaaaaaaaaaa', origin = cluster, ...world }: Story = {},
+  { volumes = {}, before, level = 7, cluster = 'aaaaaaaaaaaa', origin = cluster, ...world }: Story = {},
 ) {
   const plans = [before ?? Object.keys(volumes), Object.keys(volumes)]
-  const rest = { level: 6, withoutData: [], warnings: [], pauses: [], leftOut: [] }
+  const rest = { level, withoutData: [], warnings: [], pauses: [], leftOut: [] }
   const caller = {
     call: async (): Promise<RunPlan> => ({
       cluster,

@@ -52,6 +52,8 @@ t.test('a bad target is refused without being repeated', async (t) => {
 t.test("a bucket is in the host name only on Amazon's servers, and only if their certificate covers it", async (t) => {
   t.equal(bucketUrl('shop', 'eu-west-1', undefined), 'https://shop.s3.eu-west-1.amazonaws.com')
   t.equal(bucketUrl('shop.example', 'cn-north-1', undefined), 'https://s3.cn-north-1.amazonaws.com.cn/shop.example')
+  t.equal(bucketUrl('shop', 'auto', 'https://oss-cn-hongkong.aliyuncs.com/'), 'https://shop.oss-cn-hongkong.aliyuncs.com')
+  t.equal(bucketUrl('shop-1', 'auto', 'https://cos.ap-tokyo.myqcloud.com'), 'https://shop-1.cos.ap-tokyo.myqcloud.com')
   t.equal(bucketUrl('shop', 'auto', 'http://127.0.0.1:9000/s3/'), 'http://127.0.0.1:9000/s3/shop')
 })
 

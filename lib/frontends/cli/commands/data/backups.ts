@@ -18,6 +18,7 @@ interface ScheduleFlags {
   readonly keepLast?: number
   readonly keepDaily?: number
   readonly keepWeekly?: number
+  readonly prune?: boolean
 }
 
 export const targetWords = 's3://bucket/prefix, with the AWS_* variables, or file:///path'
@@ -33,6 +34,8 @@ export function addOffSiteCommands(program: Command, act: Act): void {
     .option('--keep-last <count>', `the newest runs that stay (default ${keep.last})`, count)
     .option('--keep-daily <count>', `the days of which one run stays (default ${keep.daily})`, count)
     .option('--keep-weekly <count>', `the weeks of which one run stays (default ${keep.weekly})`, count)
+    .option('--prune', 'delete the backups that the --keep rules do not keep (the default)')
+    .option('--no-prune', 'never delete a backup, for credentials that may not delete')
     .action(act(schedule))
   add('resume', 'start the schedule of a restored cluster').action(act(resume))
   add('unschedule', 'remove the schedule and its credentials; the runs stay').action(act(unschedule))
@@ -54,6 +57,7 @@ export async function backUpTo(session: Session, url: string): Promise<ExitCode>
   let named: readonly string[] = []
   const run = await (await session.cluster()).backups.run(target, {
     signal,
+    onRetry: ({ message }) => output.say(`warning: retrying for up to 15 minutes: ${message}`),
     onProgress(event) {
       if (event.type === 'saved') return output.say(`saved ${event.volume ?? "the cluster's state"}: ${memory(event.sizeBytes)}`)
       named = planLines(event)
@@ -66,9 +70,9 @@ export async function backUpTo(session: Session, url: string): Promise<ExitCode>
 }
 
 async function schedule(session: Session, url: string | undefined, flags: ScheduleFlags): Promise<ExitCode> {
-  const { cron, timezone, keepLast: last, keepDaily: daily, keepWeekly: weekly } = flags
+  const { cron, timezone, prune, keepLast: last, keepDaily: daily, keepWeekly: weekly } = flags
   if (url === undefined) {
-    if ((cron ?? timezone ?? last ?? daily ?? weekly) === undefined) return await show(session)
+    if ((cron ?? timezone ?? prune ?? last ?? daily ?? weekly) === undefined) return await show(session)
     throw invalidOption(
       'url',
       'url: a change of the schedule also stores the credentials and the passphrase, so give its URL too',
@@ -76,7 +80,7 @@ async function schedule(session: Session, url: string | undefined, flags: Schedu
     )
   }
   const target = { ...targetAt(session.world, url), passphrase: await passphraseOf(session) }
-  const spec = { ...target, cron, timezone, keep: { last, daily, weekly } }
+  const spec = { ...target, cron, timezone, prune, keep: { last, daily, weekly } }
   const { warnings } = await (await session.cluster()).backups.schedule(spec, session.call)
   for (const text of warnings) session.output.say(`warning: ${text}`)
   return await show(session)
@@ -92,10 +96,11 @@ async function show(session: Session): Promise<ExitCode> {
   const status = await backups.status(session.call)
   if (status.stale) session.output.sayStale()
   else if (status.schedule?.url !== undefined) session.output.say(planLines(await backups.plan(session.call)))
-  const { url, cron, timezone, keep, failure, verifiedAt } = status.schedule ?? {}
+  const { url, cron, timezone, keep, prune, failure, verifiedAt } = status.schedule ?? {}
+  const kept = prune === false ? 'every backup' : keep && `${keep.last} last, ${keep.daily} daily, ${keep.weekly} weekly`
   const rows = [
     url && `target   ${url}`,
-    keep && `runs     at ${cron} (${timezone}); keeps ${keep.last} last, ${keep.daily} daily, ${keep.weekly} weekly`,
+    kept && `runs     at ${cron} (${timezone}); keeps ${kept}`,
     ...backupLines(status, session.world.clock.wallMs()),
     verifiedAt && `verified ${verifiedAt.toISOString()}`,
     failure && `failure  ${failure}`,

@@ -8,10 +8,14 @@ import { isRehearsal } from '../cluster/rebuild.js'
 import { historyFields, scheduleFields } from './rows.js'
 
 export const backupOps = {
-  'backups.schedule': operation({ level: 6, fields: { schedule: object(scheduleFields) } }, (draft, { schedule }) => {
-    // An app may set its schedule at each start. In a rehearsal, that would write old data as the newest run.
-    draft.write({ kind: 'backupSchedule', key, record: { id: key, ...schedule, isPaused: isRehearsal(draft.tables) } })
-  }),
+  'backups.schedule': operation(
+    { level: 6, fields: { schedule: object(scheduleFields) } },
+    (draft, { schedule }) => {
+      // An app may set its schedule at each start. In a rehearsal, that would write old data as the newest run.
+      draft.write({ kind: 'backupSchedule', key, record: { id: key, ...schedule, isPaused: isRehearsal(draft.tables) } })
+    },
+    ({ schedule }) => (schedule.prune === undefined ? undefined : { what: 'a backup schedule without retention', level: 7 }),
+  ),
   'backups.unschedule': operation({ level: 6, fields: {} }, (draft) => {
     if (draft.tables.backupSchedule() === undefined) throw noSchedule()
     const { good, saved } = draft.tables.backupHistory()

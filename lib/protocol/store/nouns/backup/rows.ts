@@ -13,6 +13,7 @@ export const scheduleFields = {
   cron: string,
   timezone: string,
   keep: object({ last: natural, daily: natural, weekly: natural }),
+  prune: optional(boolean),
   sinceMs: number,
   updatedAtMs: number,
 }

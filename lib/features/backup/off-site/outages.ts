@@ -1,0 +1,37 @@
+/** Lets a backup wait for a target that is down, because starting over repeats every pause and upload. */
+import type { Clock } from '../../../base/clock.js'
+import { SkeinError } from '../../../base/errors.js'
+import { pause } from '../../../base/pause.js'
+import { retry } from '../../../base/retry.js'
+import { type Target, targetFault, throwIfAborted } from './target.js'
+
+/** For each request. It is well below the hour after which an unfinished backup counts as abandoned. */
+const outageMaxMs = 15 * 60_000
+const retryAfterMs = 10_000
+
+const outages = new WeakSet<SkeinError>()
+
+/** A failure that may pass without anybody's help, unlike wrong credentials or a full disk. */
+export function targetOutage(place: string, why: string, cause?: unknown): SkeinError {
+  const error = targetFault(place, why, cause)
+  outages.add(error)
+  return error
+}
+
+/** Writes and listings are retried during an outage. Deletions are not, since a backup can do without them. */
+export function outlastingOutages(target: Target, clock: Clock, onRetry?: (error: SkeinError) => void): Target {
+  function retried<T>(request: () => Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+    const endMs = clock.now() + outageMaxMs
+    return retry(request, async (error, retries) => {
+      if (!(error instanceof SkeinError && outages.has(error)) || clock.now() >= endMs) throw error
+      if (retries === 0) onRetry?.(error)
+      await pause(clock, retryAfterMs, signal)
+      throwIfAborted(signal)
+    })
+  }
+  return {
+    ...target,
+    put: (key, parts, signal) => retried(() => target.put(key, parts, signal), signal),
+    list: (prefix, signal) => retried(() => target.list(prefix, signal), signal),
+  }
+}
