@@ -34,6 +34,8 @@ export interface Hooks {
   /** The requests of a service's canary; known on the leader. */
   readonly trafficOf: TrafficOf
   routeCertificates(): readonly RouteCertificate[]
+  /** True while an off-site backup waits for its turn to read the binding. */
+  readonly isAwaitedByBackup: (name: string) => boolean
   /** What `task why` adds to `reason` about the task's data. */
   dataNote(task: Task, reason: string): string
   /** The operations with which a deploy of these specs would bind their data. */

@@ -89,6 +89,7 @@ export class LeaderTerm {
       time: store.time,
       onChange: (listener) => this.#onPlannedChange(listener),
       traffic: features().offers.trafficOf,
+      isAwaitedByBackup: features().offers.isAwaitedByBackup,
       submit: (ops) => store.submit(ops, { by: 'leader' }),
       clock,
       silence: Object.assign((node: string) => this.dispatcher.silentMs(node), {

@@ -41,6 +41,8 @@ export interface ReconcilerDeps {
   readonly silence?: Silence
   /** The requests of canaries. `onChange` must also report a change of these counts. */
   readonly traffic?: TrafficOf
+  /** True for a binding whose next scheduled snapshot has to wait for an off-site backup. */
+  readonly isAwaitedByBackup?: (name: string) => boolean
   /**
    * Resolves when the tables include everything that this or an earlier leader decided before the call. Planning waits for that.
    * Called again after it rejects, and after a command with an unknown outcome.
@@ -179,7 +181,7 @@ export class Reconciler {
     const stages: readonly (() => Iterable<PlanStep>)[] = [
       () => planEnforcement(view()),
       () => planJobRuns(view(), { nowMs: time.now(), wallMs: this.#deps.clock.wallMs() }),
-      () => planCopies(view(), { nowMs: time.now(), wallMs: this.#deps.clock.wallMs() }),
+      () => planCopies(view(), { nowMs: time.now(), wallMs: this.#deps.clock.wallMs() }, this.#deps.isAwaitedByBackup),
       () => planTransfers(view(), time.now(), silence.reports),
       () => planServices(view(), time.now(), silence, this.#deps.traffic),
       () => (waitMs > 0 ? [] : reporting(placementSteps(view(), time.now()), reports)),

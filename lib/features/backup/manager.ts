@@ -16,5 +16,6 @@ export function backupManager(world: FeatureWorld & { readonly bulk: Bulk }) {
     handlers: { ...ofFile, ...offSiteHandlers(world, data) },
     keepers: [data.keeper, () => scheduleKeeper(world)],
     problems: backupProblems,
+    offers: { isAwaitedByBackup: data.waiting.has },
   })
 }

@@ -18,10 +18,13 @@ import { absenceOf } from './targets.js'
 
 /** A copy waits this long for a starting task in which `before` can run. A longer wait would make the copy overdue. */
 const taskWaitMs = 25_000
+/** No table changes when a backup stops waiting, so the planner checks again after this time. */
+const backupWaitMs = 1_000
 
 export function* planCopies(
   view: View,
   { nowMs, wallMs }: { readonly nowMs: number; readonly wallMs: number },
+  isAwaitedByBackup: (name: string) => boolean = () => false,
 ): Generator<PlanStep, void> {
   const begun = new Set<string>()
   const attempts = [...view.transfers()]
@@ -44,6 +47,10 @@ export function* planCopies(
     const beginMs = dueMs <= wallMs && awaitsTask(view, schedule) ? dueMs + taskWaitMs : dueMs
     if (beginMs > wallMs) {
       yield { ops: [], wakeAtMs: Number.isFinite(beginMs) ? nowMs + beginMs - wallMs : undefined }
+      continue
+    }
+    if (names.some(isAwaitedByBackup)) {
+      yield { ops: [], wakeAtMs: nowMs + backupWaitMs }
       continue
     }
     for (const name of names) begun.add(name)

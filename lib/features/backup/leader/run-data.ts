@@ -21,12 +21,14 @@ import { refusal, senderOf } from '../../volumes/transfers/begin.js'
 import { exportFrames } from '../../volumes/transfers/export.js'
 import { throwIfAborted } from '../off-site/target.js'
 import { describeBindings, isSaved, writersOf } from './plan.js'
+import { WaitingBackups } from './waiting-backups.js'
 
 const pollMs = 100
 /** A move or a restore that makes no progress for this long fails the volume. A move may wait for weeks behind a canary. */
 const stuckMs = 600_000
 
 export class RunData {
+  readonly waiting: WaitingBackups
   readonly #world: FeatureWorld & { readonly bulk: Bulk }
   /** The ids of the copies that have a reader. */
   readonly #held = new Set<string>()
@@ -34,6 +36,7 @@ export class RunData {
 
   constructor(world: FeatureWorld & { readonly bulk: Bulk }) {
     this.#world = world
+    this.waiting = new WaitingBackups(world.clock)
   }
 
   /** Discards the copies without a reader. The readers of an earlier leader's copies have all ended. */
@@ -103,6 +106,7 @@ export class RunData {
       const names = groupOf(view, [name], node?.id ?? '').filter((each) => isSaved(view, each))
       const other = node?.state === 'ready' ? activeTransferOf(view, names) : undefined
       if (other === undefined) return names
+      this.waiting.claim(names)
       const progress = `${other.id} ${other.phase} ${other.copiedBytes}`
       if (progress !== last.progress || other.kind === 'copy') last = { progress, atMs: clock.now() }
       if (clock.now() - last.atMs > stuckMs) throw refusal(`its ${other.kind} makes no progress: ${other.reason}`)

@@ -2,6 +2,7 @@
 import t from 'tap'
 import { planCopies } from '../../../../lib/control/orchestrator/volumes/plan-copies.js'
 import { keepOf, overdueCopies, tasksToPrepare } from '../../../../lib/control/orchestrator/volumes/schedules.js'
+import { WaitingBackups } from '../../../../lib/features/backup/leader/waiting-backups.js'
 import { foundOps, goneSpares, missingNotes, strayNotes } from '../../../../lib/features/volumes/disks/copies.js'
 import { copyVolumeOf, noteLabel, noteVolumeOf } from '../../../../lib/model/data/copy-volume.js'
 import type { Spare } from '../../../../lib/model/data/transfer.js'
@@ -52,6 +53,21 @@ function site(level = 6) {
     holders: (name: string) => copiesOf(tables, name).map(({ nodeName }) => nodeName),
   }
 }
+
+t.test('a snapshot that is due lets a waiting backup go first, and begins if that backup is gone', async (t) => {
+  const { cluster, tables, minutes } = site()
+  cluster.service('db', scheduled(1, ['rows', 'wal'], 3))
+  minutes(1)
+  cluster.nowMs += 60_000
+  const waiting = new WaitingBackups({ now: () => cluster.nowMs })
+  const steps = () => [...planCopies(tables, { nowMs: cluster.nowMs, wallMs: cluster.nowMs }, waiting.has)]
+  waiting.claim(['other'])
+  t.match(steps(), [{ ops: [{ op: 'transfer.begin' }] }])
+  waiting.claim(['wal'])
+  t.same(steps(), [{ ops: [], wakeAtMs: cluster.nowMs + 1_000 }])
+  cluster.nowMs += 5_000
+  t.match(steps(), [{ ops: [{ op: 'transfer.begin' }] }])
+})
 
 t.test('every slot of a stopped service keeps its schedule and its retention', async (t) => {
   for (const level of [5, 6]) {
