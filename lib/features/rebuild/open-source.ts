@@ -9,10 +9,10 @@ import { openTarget } from '../backup/off-site/open-target.js'
 import { type OpenRun, openRun } from '../backup/off-site/read-run.js'
 
 /** @param call The public name, for messages. @throws {SkeinError} as `openRun` */
-export async function openSource(call: string, source: RunSource, clock: Clock): Promise<OpenRun> {
+export async function openSource(call: string, source: RunSource, clock: Clock, open = openRun): Promise<OpenRun> {
   refuseUnknown(call, source, ['url', 's3', 'passphrase', 'run', 'signal'] satisfies (keyof RunSource)[])
   const { url, s3, ...rest } = source
-  return await openRun(openTarget({ url, ...(s3 && { s3 }) }, clock), rest)
+  return await open(openTarget({ url, ...(s3 && { s3 }) }, clock), rest)
 }
 
 /** The name that `volumes.import` takes in the volume's namespace. What a removed namespace has left keeps its full name. */

@@ -7,7 +7,8 @@ import { listOf } from '../../model/nodes/host-measures.js'
 import { defaultNamespace, namespaceOf } from '../../model/tenants/namespace.js'
 import type { RunSource } from '../../protocol/contract/data/off-site.js'
 import type { ImportCall, VolumeTransfer } from '../../protocol/contract/data/transfers.js'
-import type { Manifest, RunVolume } from '../backup/off-site/manifest.js'
+import { labelOf, type Manifest, type RunVolume } from '../backup/off-site/manifest.js'
+import { openNewestWith } from './newest-with-volume.js'
 import { importedAs, openSource, passedOverWords } from './open-source.js'
 
 export async function restoreVolume(
@@ -17,10 +18,18 @@ export async function restoreVolume(
   o: ImportCall = {},
 ): Promise<VolumeTransfer> {
   const signal = o.signal ?? source.signal
-  const run = await openSource('rebuild.restoreVolume', { ...source, signal }, clock)
   const namespace = named ?? (await call('access.self', {}, { signal })).key?.namespace ?? defaultNamespace
+  const wanted = {
+    cluster: (await call('status', {}, { signal })).cluster,
+    holdsVolume: ({ volumes }: Manifest) => volumes.some((each) => namespaceOf(each) === namespace && isNamed(each, name)),
+  }
+  const run = await openSource('rebuild.restoreVolume', { ...source, signal }, clock, (target, opener) =>
+    openNewestWith(target, opener, wanted),
+  )
   const [volume, holder] = findVolume(run.manifest, namespace, name)
   for (const text of [...passedOverWords(run), ...holder.omissions]) o.onWarning?.(text)
+  const lacking = run.manifest.missing.map(labelOf)
+  if (lacking.length > 0) o.onWarning?.(`${name} is restored from the backup ${run.name}, which lacks ${listOf(lacking)}`)
   // The tasks made these links themselves.
   return await cluster.volumes.import(importedAs(volume), run.volume(holder, signal), { ...o, signal, outsideLinks: true })
 }
@@ -32,7 +41,7 @@ function findVolume(
   name: string,
 ): readonly [RunVolume, RunVolume] {
   const own = volumes.filter((each) => namespaceOf(each) === namespace)
-  const [volume, ...others] = own.filter((each) => importedAs(each) === name || isCalled(each.binding, name))
+  const [volume, ...others] = own.filter((each) => isNamed(each, name))
   if (volume === undefined) {
     const held = listOf(own.map((each) => each.name)) || 'none'
     const words = `the run ${run} has no volume ${name} in namespace ${namespace}; it has ${held}. \`skein backups ls\` lists the other runs`
@@ -47,4 +56,8 @@ function findVolume(
   if (sourceOf(holder.binding) === sourceOf(volume.binding)) return [volume, holder]
   const words = `${name} lies in ${namedSourceOf(holder.name)}, which is restored as a whole; name ${holder.name}`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume', reason: 'not-applicable' })
+}
+
+function isNamed(volume: RunVolume, name: string): boolean {
+  return importedAs(volume) === name || isCalled(volume.binding, name)
 }

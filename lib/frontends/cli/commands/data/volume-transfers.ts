@@ -42,7 +42,7 @@ export function addTransferCommands(add: (usage: string, words: string) => Comma
     .addOption(
       new Option('--from <url>', 'off-site backups; the passphrase is SKEIN_PASSPHRASE, or on stdin').conflicts(['copy', 'all']),
     )
-    .option('--run <name>', 'with --from: the run to take (default: the newest complete one)')
+    .option('--run <name>', 'with --from: the run to take (default: the newest that holds the volume)')
     .option('--copy <id>', 'default: the newest')
     .option('--all', "also restore the copy's other volumes that are intact")
     .option(...to)

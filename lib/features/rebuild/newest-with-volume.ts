@@ -1,0 +1,43 @@
+/** Chooses the backup from which one volume is restored. */
+
+import { isOneOf } from '../../base/errors.js'
+import { damagedName } from '../backup/off-site/layout.js'
+import type { Manifest } from '../backup/off-site/manifest.js'
+import { listRuns, type OpenRun, openRun } from '../backup/off-site/read-run.js'
+import type { Target } from '../backup/off-site/target.js'
+
+interface Wanted {
+  /** The id of the cluster that gets the volume. */
+  readonly cluster: string
+  holdsVolume(manifest: Manifest): boolean
+}
+
+const unreadable = ['ERR_SKEIN_NOT_FOUND', 'ERR_SKEIN_CORRUPT', 'ERR_SKEIN_LOCKED'] as const
+
+/**
+ * Like `openRun`, but prefers a newer incomplete backup that holds the volume. That backup must come from this cluster or from the
+ * complete backup's cluster, because an unrelated cluster on the same target may have a volume of the same name.
+ * @throws {SkeinError} as `openRun`
+ */
+export async function openNewestWith(target: Target, o: Parameters<typeof openRun>[1], wanted: Wanted): Promise<OpenRun> {
+  const usual = openRun(target, o)
+  if (o.run !== undefined) return await usual
+  const complete = await ifReadable(usual)
+  const all = await listRuns(target, o.signal)
+  const isShared = new Set(all.map(({ cluster }) => cluster)).size > 1
+  const runs = all.filter(({ cluster }) => !isShared || cluster === wanted.cluster || cluster === complete?.manifest.cluster)
+  for (const [at, { name, state, objects }] of runs.entries()) {
+    if (state === 'complete' || state === 'damaged') break
+    if (state !== 'incomplete' || objects.has(damagedName)) continue
+    const run = await ifReadable(openRun(target, { ...o, run: name }))
+    if (run !== undefined && wanted.holdsVolume(run.manifest)) return { ...run, passedOver: runs.slice(0, at) }
+  }
+  return await usual
+}
+
+function ifReadable(opening: Promise<OpenRun>): Promise<OpenRun | undefined> {
+  return opening.catch((error: unknown) => {
+    if (!isOneOf(error, unreadable)) throw error
+    return undefined
+  })
+}
