@@ -4,6 +4,7 @@ import type { FeatureWorld } from '../../control/manager/feature-list.js'
 import type { Bulk } from '../../protocol/contract/peers/bulk.js'
 import { backup } from './handlers.js'
 import { offSiteHandlers } from './leader/handlers.js'
+import { imagePathsKeeper } from './leader/image-paths.js'
 import { RunData } from './leader/run-data.js'
 import { scheduleKeeper } from './leader/schedule-keeper.js'
 import { backupProblems } from './leader/status.js'
@@ -14,7 +15,7 @@ export function backupManager(world: FeatureWorld & { readonly bulk: Bulk }) {
   const ofFile: Handlers<'backup'> = { backup: (key, { signal }) => backup(world, key, signal) }
   return managerFeature({
     handlers: { ...ofFile, ...offSiteHandlers(world, data) },
-    keepers: [data.keeper, () => scheduleKeeper(world)],
+    keepers: [data.keeper, () => scheduleKeeper(world), () => imagePathsKeeper(world)],
     problems: backupProblems,
     offers: { isAwaitedByBackup: data.waiting.has },
   })

@@ -28,6 +28,7 @@ import { inNamespace, namespaceOf, sees, type Visibility } from '../../model/ten
 import type { Volume, VolumeCopy, volumeVerbs } from '../../protocol/contract/data/volumes.js'
 import type { Op } from '../../protocol/store/command.js'
 import { findNode } from '../../protocol/store/index.js'
+import { restorePointsOf } from '../../protocol/store/nouns/backup/restore-points.js'
 import { scopedIn } from '../../protocol/store/nouns/namespace/queries.js'
 import { refuseOverQuota } from '../../protocol/store/nouns/namespace/quotas.js'
 import { unboundVolumesIn } from '../../protocol/store/nouns/namespace/volume-count.js'
@@ -54,7 +55,11 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
       const items = (await listVolumes(world)).filter((volume) => sees(context, volume)).map(shown)
       return { items, version: view().version, stale: false }
     },
-    'volumes.get': async ({ name }, context) => shown(await findVolume(world, bindingNamed(view(), context, name))),
+    'volumes.get': async ({ name }, context) => {
+      const volume = await findVolume(world, bindingNamed(view(), context, name))
+      const restorePoints = restorePointsOf(view(), volume.name)
+      return { ...shown(volume), ...(restorePoints.length > 0 && { restorePoints }) }
+    },
     'volumes.remove': ({ name: given, force }, context) =>
       once(context, async () => {
         const volume = await findVolume(world, bindingNamed(view(), context, given))

@@ -5,6 +5,7 @@ import { type Facts, type Found, joined, nodeProblemId } from '../../control/man
 import { overdueCopies, type Schedule, schedulesOf } from '../../control/orchestrator/volumes/schedules.js'
 import { endsOf } from '../../control/orchestrator/volumes/work.js'
 import { isRunCopy } from '../../model/data/copy-volume.js'
+import { snapshotModesAdvice } from '../../model/data/restore-point.js'
 import { ageText, coversNames, isActive, sharesName, type Transfer } from '../../model/data/transfer.js'
 import { dataWords, shellName } from '../../model/data/volume.js'
 import { transferReasonOf } from '../../model/legacy-text/transfer.js'
@@ -14,6 +15,8 @@ import { namespaceOf } from '../../model/tenants/namespace.js'
 import { activeTransferOf, copiesOf, newestGoodCopyOf, nodeOfSpare } from '../../protocol/store/nouns/transfer/queries.js'
 import { homeOf, namespaceOfData } from '../../protocol/store/nouns/volume/queries.js'
 import { endOfFiller, endOfQuota, endOfUnmeasured, findDisks, findEarlierData, findUnmeasured } from './disks/problems.js'
+import { endOfSnapshotCost, findSnapshotCosts } from './snapshot-problems.js'
+import { isTooCostly } from './transfers/snapshot-costs.js'
 
 /** The person who asked for a move or a restore has seen its failure, so it is listed only this long. */
 const failedTransferMs = 600_000
@@ -21,10 +24,12 @@ const failedTransferMs = 600_000
 const heldTransferMs = 5_000
 
 export const volumeProblems = {
-  finders: [findTransfers, findVolumes, findDisks, findUnmeasured, findEarlierData],
+  finders: [findTransfers, findVolumes, findSnapshotCosts, findDisks, findUnmeasured, findEarlierData],
   endings: {
     volume: endOfVolume,
     copies: endOfCopies,
+    snapshotPause: endOfSnapshotCost,
+    snapshotSpace: endOfSnapshotCost,
     disk: endOfFiller,
     volumeBytes: endOfQuota,
     namespace: () => closed('the data was adopted or deleted, or its node was removed'),
@@ -85,8 +90,15 @@ function ofTransfer({ view, nowMs }: Facts, transfer: Transfer, schedules: reado
       id: `copies/${name}`,
       kind: 'copies',
       title: `The scheduled copy of the ${data} has failed`,
-      detail: joined(reason, newestCopyWords(view, name, nowMs)),
-      remedy: `mend that, then run skein volume copy ${shellName(name)}`,
+      detail: joined(
+        reason,
+        Boolean(transfer.shortage?.deleted) && 'the oldest scheduled snapshots were deleted to make space',
+        newestCopyWords(view, name, nowMs),
+      ),
+      remedy: joined(
+        `mend that, then run skein volume copy ${shellName(name)}`,
+        isTooCostly(transfer) && `or ${snapshotModesAdvice}`,
+      ),
       service: service.id,
     }
   }

@@ -42,12 +42,26 @@ export interface ScheduleRecord {
   readonly isPaused: boolean
 }
 
+/** A finished backup that is not known to be deleted or damaged. */
+export interface KnownBackup {
+  readonly run: string
+  readonly target: string
+  readonly atMs: number
+  /** The checksums of the bindings' names. */
+  readonly saved: readonly number[]
+  /** For each entry of `saved`, how long its tasks were paused. */
+  readonly pausesMs?: readonly number[]
+  readonly isIncomplete?: boolean
+}
+
 /** Each field is replaced as a whole. An empty `failure` means success. */
 export interface BackupHistory {
   /** The newest complete run that is not known to be damaged. An empty `run` means that the last one is gone. */
   readonly good?: { readonly run: string; readonly target: string; readonly atMs: number; readonly sizeBytes: number }
   /** The checksums of the bindings' names in the last complete run. */
   readonly saved?: readonly number[]
+  /** From level 7. Read it through `knownBackups`. */
+  readonly known?: readonly KnownBackup[]
   /** The scheduled run that has begun and not ended. Empty if there is none. */
   readonly running?: string
   /** The end of the last scheduled run, and the number of failures in a row. */

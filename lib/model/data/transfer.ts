@@ -69,8 +69,16 @@ export interface TransferPlan {
   readonly warnings?: readonly string[]
 }
 
+/** What it took to make a snapshot. From level 7. */
+export interface SnapshotCosts {
+  /** How long the tasks were paused. If the last pass was repeated, the longest of the pauses. */
+  readonly pausedMs?: number
+  /** The number of older snapshots that were deleted for space, and what a restore on the snapshot's node still lacks. */
+  readonly shortage?: { readonly deleted: number; readonly lackingBytes: number }
+}
+
 /** The replicated record. */
-export interface Transfer extends TransferPlan, InNamespace {
+export interface Transfer extends TransferPlan, InNamespace, SnapshotCosts {
   readonly phase: TransferPhase
   /** Rises with each pass and each phase. A node begins only the current pass, and only the current pass can end the transfer. */
   readonly pass: number
@@ -104,7 +112,7 @@ export interface Transfer extends TransferPlan, InNamespace {
  */
 export type SpareKind = 'copy' | 'upload' | 'source' | 'replaced' | 'partial'
 
-export interface Spare extends NodeRef, InNamespace {
+export interface Spare extends NodeRef, InNamespace, SnapshotCosts {
   /** The id of the transfer that made it. */
   readonly id: string
   readonly kind: SpareKind
@@ -117,6 +125,8 @@ export interface Spare extends NodeRef, InNamespace {
   readonly expiresAtMs?: number
   /** Of a `copy`: the retention under which it was taken. */
   readonly keep?: number
+  /** Of a `copy`: whether a schedule took it. Absent below level 7, and with `isFound`. */
+  readonly isScheduled?: boolean
   /** Of a `copy`: the cluster knows it only from the note on its node. */
   readonly isFound?: boolean
   /** An upload that has not arrived completely. */

@@ -37,6 +37,8 @@ export type FindingReason =
   | { readonly code: 'more-copies-failed'; readonly more: number }
   /** `problem` is an id in the list of problems. */
   | { readonly code: 'schedule-missed'; readonly problem: string; readonly text: string }
+  /** A snapshot or a backup has paused tasks for long, or lacks disk space. */
+  | { readonly code: 'backup-cost'; readonly problem: string; readonly text: string }
 
 /** The findings of `doctor` that only name nodes. */
 export type NodeFindingCode =
@@ -91,6 +93,7 @@ export function describeFindingReason(reason: FindingReason): string {
       return listOf(reason.details)
     case 'managers-partitioned':
     case 'schedule-missed':
+    case 'backup-cost':
       return reason.text
     case 'mixed-releases':
       return reason.releases.map(({ version, nodes }) => `${version} on ${listOf(nodes)}`).join(', ')

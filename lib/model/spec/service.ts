@@ -276,6 +276,8 @@ export interface Service extends InNamespace {
   readonly provenVersion?: number
   /** Tasks up to this spec version may have data in their image's own VOLUME. Needs level 5. */
   readonly imageVolumesVersion?: number
+  /** The VOLUME paths that this image declares. Recorded only with `imageVolumesVersion`. Needs level 7. */
+  readonly imagePaths?: { readonly image: string; readonly paths: readonly string[] }
   /** The latest runs of a job, oldest first. Needs level 5, as do the next two fields. */
   readonly runs?: readonly RunRecord[]
   /** When a run of the job last succeeded. */

@@ -95,6 +95,8 @@ export interface DataCalls {
   ]
   /** Waits up to a second for the end of the pass. */
   readPass: [{ readonly id: string; readonly pass: number }, PassReport]
+  /** Asks the sender for how many milliseconds its last pass has paused containers, or 0. Optional, and from level 7. */
+  readPause: [{ readonly id: string }, number]
   /** Reading the offer gives the inventory, and writing it takes the changes. */
   offerUpload: [Work & { readonly bytesMax?: number | undefined }, DataOffer]
   /** Ends the passes and offers of this id. */

@@ -120,7 +120,7 @@ type Answering<Methods extends EngineMethod> = {
 
 export interface EngineStore {
   /** Without the calls about data, the node's volumes cannot be moved or copied. */
-  readonly data?: () => Promise<Answering<keyof DataCalls>>
+  readonly data?: () => Promise<Answering<Exclude<keyof DataCalls, 'readPause'>> & Partial<Answering<'readPause'>>>
   /** Without these calls, the node's volumes have no sizes, and a restored cluster does not find its copies. */
   readonly disk?: () => Answering<keyof DiskCalls>
   readonly calls: Answering<Exclude<EngineMethod, keyof DataCalls | keyof DiskCalls | 'surveyHost'>> &

@@ -106,6 +106,7 @@ const answers: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCa
     warning: v.exactOptional(sentence),
     failure: v.exactOptional(v.object({ why: sentence, isFinal: v.boolean() })),
   }),
+  readPause: size,
   offerUpload: offerSchema,
   endData: v.null(),
   discardData: v.null(),

@@ -1,3 +1,4 @@
+import { newestBackupOf } from '../../../protocol/store/nouns/backup/restore-points.js'
 import { sizesByName } from '../../../protocol/store/nouns/disk/queries.js'
 import { newestGoodCopies } from '../../../protocol/store/nouns/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
@@ -7,16 +8,18 @@ interface DataFigures {
   readonly sizeBytes?: number
   readonly copiedAt?: Date
   readonly isCopyOverdue?: boolean
+  readonly backedUpAt?: Date
 }
 
 export function figuresOfData(view: View, wallMs: number): (name: string) => DataFigures {
   const [sizes, copies, overdue] = [sizesByName(view), newestGoodCopies(view), overdueCopies(view, wallMs)]
   return (name) => {
-    const [sizeBytes, newest] = [sizes.get(name), copies.get(name)]
+    const [sizeBytes, newest, backup] = [sizes.get(name), copies.get(name), newestBackupOf(view, name)]
     return {
       ...(sizeBytes !== undefined && { sizeBytes }),
       ...(newest && { copiedAt: new Date(newest.atMs) }),
       ...(overdue.has(name) && { isCopyOverdue: true }),
+      ...(backup && { backedUpAt: backup.takenAt }),
     }
   }
 }

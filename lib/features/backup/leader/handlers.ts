@@ -15,6 +15,8 @@ import { listWithinMs } from '../../volumes/handlers.js'
 import { shownRun } from '../off-site/layout.js'
 import { isDirectory } from '../off-site/open-target.js'
 import { listRuns } from '../off-site/read-run.js'
+import { hasImagePaths, recordedImagePaths } from './image-paths.js'
+import { rememberOps } from './known-ops.js'
 import { describeBindings, leftOutMounts, pausedTasks, savedBindings } from './plan.js'
 import type { RunData } from './run-data.js'
 import { scheduleHandlers } from './schedule-handlers.js'
@@ -31,10 +33,13 @@ export function offSiteHandlers(world: FeatureWorld, data: RunData): Handlers<ke
       await atLevel({ ...(signal && { signal }) })
       yield* data.read(name, mustCopy, signal)
     },
-    'backups.report': ({ name: run, saved, ...facts }, context) =>
+    'backups.report': ({ name: run, sizeBytes, ...backup }, context) =>
       once(context, async () => {
-        const isNewest = facts.atMs > (store.view().backupHistory().good?.atMs ?? 0)
-        if (isNewest) await submit([{ op: 'backups.record', history: { good: { run, ...facts }, saved } }], context)
+        const { target, atMs, saved, isIncomplete } = backup
+        const ops = [...rememberOps(store.view(), { run, ...backup })]
+        if (!isIncomplete && atMs > (store.view().backupHistory().good?.atMs ?? 0))
+          ops.push({ op: 'backups.record', history: { good: { run, target, atMs, sizeBytes }, saved } })
+        if (ops.length > 0) await submit(ops, context)
       }),
     ...scheduleHandlers(world, atLevel),
     'backups.list': async (_, context) => {
@@ -60,6 +65,7 @@ async function planRun({ store, engines, clock, cluster }: FeatureWorld): Promis
   const answers = await engines.askAll(asked, 'listSlotVolumes', {}, listWithinMs)
   const view = store.view()
   const imagePaths = (service: Service): readonly string[] => {
+    if (hasImagePaths(service)) return recordedImagePaths(service)
     const paths = answers.flatMap(({ answer }) => answer.flatMap((each) => (each.service === service.id && each.path) || []))
     const isUnasked = ({ node }: Task) => node !== undefined && !answers.some((each) => each.node.id === node)
     return paths.length === 0 && hasSome(service) && [...view.tasksOfService(service.id)].some(isUnasked) ? ['/…'] : paths

@@ -6,6 +6,7 @@ import type { FeatureWorld } from '../../../control/manager/feature-list.js'
 import { type KeeperLoop, keeper } from '../../../control/manager/keepers/keeper.js'
 import { copyPlan, copyTargetFor } from '../../../control/orchestrator/volumes/plan-copies.js'
 import { isRunCopy, runCopyPrefix } from '../../../model/data/copy-volume.js'
+import { modesAdvice } from '../../../model/data/restore-point.js'
 import { isActive, type Spare, sharesName, type Transfer } from '../../../model/data/transfer.js'
 import { transferReasonOf } from '../../../model/legacy-text/transfer.js'
 import type { Node } from '../../../model/nodes/node.js'
@@ -19,6 +20,7 @@ import { homeOf } from '../../../protocol/store/nouns/volume/queries.js'
 import { changesIn } from '../../../runtime/files/mirror/changes.js'
 import { refusal, senderOf } from '../../volumes/transfers/begin.js'
 import { exportFrames } from '../../volumes/transfers/export.js'
+import { isTooCostly } from '../../volumes/transfers/snapshot-costs.js'
 import { throwIfAborted } from '../off-site/target.js'
 import { describeBindings, isSaved, writersOf } from './plan.js'
 import { WaitingBackups } from './waiting-backups.js'
@@ -82,7 +84,7 @@ export class RunData {
         } catch (error) {
           throw isIdle || !(error instanceof SkeinError) ? again(withoutScopes(messageOf(error))) : error
         }
-        yield { type: 'archived', binding, omissions }
+        yield { type: 'archived', binding, omissions, ...(copy?.spare.pausedMs && { pausedMs: copy.spare.pausedMs }) }
       }
       if (isIdle && this.#changersOf(names).some((id) => !before.has(id))) throw again('the data has changed while it was read')
       yield { type: 'end' }
@@ -136,7 +138,7 @@ export class RunData {
       const [transfer, spare] = [store.view().transfer(id), store.view().spare(id)]
       if (spare !== undefined && !spare.isDropped) return { spare, omissions: transfer?.omissions }
       if (transfer?.phase !== 'failed') throw again('its copy was cancelled')
-      reason = transfer.reason
+      reason = isTooCostly(transfer) ? `${transfer.reason}; ${modesAdvice}` : transfer.reason
       if (transferReasonOf(transfer)?.code !== 'disk-full') break
     }
     throw refusal(`its copy has failed: ${reason}`)

@@ -2,13 +2,17 @@
 import { isSkeinError, messageOf } from '../../../base/errors.js'
 import type { FeatureWorld } from '../../../control/manager/feature-list.js'
 import { type KeeperLoop, keeper } from '../../../control/manager/keepers/keeper.js'
+import { knownBackups } from '../../../model/data/known-backups.js'
 import { type BackupHistory, nextRunMs, type ScheduleRecord } from '../../../model/data/off-site.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { contentsOf } from '../off-site/contents.js'
 import type { ListedRun } from '../off-site/layout.js'
 import { completeRun } from '../off-site/manifest.js'
 import { listRuns, verifyRun } from '../off-site/read-run.js'
 import { expiredRuns, removeRun } from '../off-site/retention.js'
 import { type Target, throwIfAborted } from '../off-site/target.js'
-import { checksumOf, writeRun } from '../off-site/write-run.js'
+import { writeRun } from '../off-site/write-run.js'
+import { forgetOps, lostBackups, rememberOps } from './known-ops.js'
 import { guardedTarget, type StoredTarget, unsealTarget } from './stored-target.js'
 
 /** The leader lists the target this often, and so notices a run that was deleted or has failed a verification. */
@@ -86,6 +90,8 @@ class Turn {
         begin,
         onRetry,
       })
+      const backup = { run: manifest.run, target: this.#schedule.target, atMs: manifest.startedAtMs, ...contentsOf(manifest) }
+      await this.#submit(rememberOps(this.#world.store.view(), backup))
       const [{ name: run, leftOut, warnings }, atMs] = [completeRun(manifest, sizeBytes), clock.wallMs()]
       logger.info({ run, sizeBytes }, 'a scheduled backup is complete')
       if (leftOut.length + warnings.length > 0) logger.warn({ run, leftOut, warnings }, 'the backup leaves data out')
@@ -94,7 +100,7 @@ class Turn {
         ended: { atMs, failure: '', failures: 0 },
         succeeded: { run, atMs },
         good: { run, target: this.#schedule.target, atMs: manifest.startedAtMs, sizeBytes },
-        saved: manifest.volumes.map(checksumOf),
+        saved: backup.saved,
       })
       return true
     } catch (error) {
@@ -109,11 +115,13 @@ class Turn {
   async look({ mayPrune }: { readonly mayPrune: boolean }): Promise<void> {
     const { store, clock, cluster } = this.#world
     await this.#verify()
+    const known = knownBackups(this.#history)
     const listed = await listRuns(this.#target, this.#signal).catch(() => undefined) // the next run reports a fault
     if (listed === undefined) return
     const runs = listed.map(
       (run): ListedRun => (run.name === this.#history.verified?.damaged ? { ...run, state: 'damaged' } : run),
     )
+    await this.#submit(forgetOps(store.view(), lostBackups(known, this.#schedule.target, runs)))
     await this.#judge(runs.filter((run) => run.cluster === cluster))
     const isSound = mayPrune && !this.#history.verified?.failure
     // The rules may have changed during the run. If they change during the removals, the next run removes the rest.
@@ -124,7 +132,9 @@ class Turn {
     try {
       for (const { name, state } of expired) {
         if (store.view().backupSchedule() !== rules) return
-        if (isSound || state !== 'complete') await removeRun(this.#target, name, this.#signal)
+        if (!isSound && state === 'complete') continue
+        await removeRun(this.#target, name, this.#signal)
+        await this.#submit(forgetOps(store.view(), [name]))
       }
     } catch (error) {
       failure = this.#failureOf(error)
@@ -172,9 +182,12 @@ class Turn {
   }
 
   async #record(history: BackupHistory): Promise<void> {
+    await this.#submit([{ op: 'backups.record', target: this.#schedule.target, history }])
+  }
+
+  async #submit(ops: readonly Op[]): Promise<void> {
     throwIfAborted(this.#signal)
-    const op = { op: 'backups.record', target: this.#schedule.target, history } as const
-    await this.#world.store.submit([op], { by: 'leader', signal: this.#signal })
+    if (ops.length > 0) await this.#world.store.submit(ops, { by: 'leader', signal: this.#signal })
   }
 
   /** Viewers and the webhook read these words, so they do not name the target. */

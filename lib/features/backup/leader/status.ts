@@ -5,12 +5,17 @@ import { isOverdue, nextRunMs } from '../../../model/data/off-site.js'
 import { ageText } from '../../../model/data/transfer.js'
 import { qualifiedName } from '../../../model/tenants/namespace.js'
 import type { BackupStatus } from '../../../protocol/contract/data/off-site.js'
+import { newestBackupOf } from '../../../protocol/store/nouns/backup/restore-points.js'
 import type { View } from '../../../protocol/store/view.js'
 import { labelOf } from '../off-site/manifest.js'
-import { checksumOf } from '../off-site/write-run.js'
+import { recordedImagePaths } from './image-paths.js'
+import { endOfBackupPause, endOfMissedMounts, findBackupPauses, findMissedMounts } from './mount-problems.js'
 import { describeBindings, leftOutMounts, savedBindings } from './plan.js'
 
-export const backupProblems = { finders: [findProblems], endings: { backup: endOfProblem } }
+export const backupProblems = {
+  finders: [findProblems, findMissedMounts, findBackupPauses],
+  endings: { backup: endOfProblem, unsaved: endOfMissedMounts, backupPause: endOfBackupPause },
+}
 
 /** The part that every viewer may read. */
 export function backupStatus(view: View, wallMs: number): BackupStatus {
@@ -38,17 +43,16 @@ export function backupStatus(view: View, wallMs: number): BackupStatus {
   }
 }
 
-/** Names the data that the last good run lacks. Services can be deployed again, so they alone do not count as data. */
+/** Names the data that no known backup holds. Services can be deployed again, so they alone do not count as data. */
 export function unsavedData(view: View): readonly string[] {
-  const { good, saved } = view.backupHistory()
-  const known = new Set(good?.run ? saved : [])
-  const names = savedBindings(view).filter((binding) => !known.has(checksumOf({ binding })) && !view.volume(binding)?.isUnchanged)
+  const { good } = view.backupHistory()
+  const names = savedBindings(view).filter((binding) => !newestBackupOf(view, binding) && !view.volume(binding)?.isUnchanged)
   const tables = { secrets: view.secrets(), keys: view.keys(''), queues: view.queues.all() }
   const stored = Object.entries(good?.run ? {} : tables).filter(([, rows]) => !rows[Symbol.iterator]().next().done)
   return [
     ...describeBindings(view, names).map(labelOf),
     ...stored.map(([name]) => `the cluster's ${name}`),
-    ...leftOutMounts(view, () => []).map((each) => `${each.mount} of ${qualifiedName(each, each.service)}`),
+    ...leftOutMounts(view, recordedImagePaths).map((each) => `${each.mount} of ${qualifiedName(each, each.service)}`),
   ]
 }
 

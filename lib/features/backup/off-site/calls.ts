@@ -17,10 +17,11 @@ import type {
 } from '../../../protocol/contract/data/off-site.js'
 import type { LongCall } from '../../../protocol/contract/waiting.js'
 import { keyFromPassphrase } from '../../../protocol/security/index.js'
+import { contentsOf } from './contents.js'
 import { completeRun } from './manifest.js'
 import { idOfTarget, openTarget, resolveTarget } from './open-target.js'
 import { earlierKey } from './read-run.js'
-import { checksumOf, writeRun } from './write-run.js'
+import { writeRun } from './write-run.js'
 
 export { shownRun } from './layout.js'
 export { listRuns, verifyRun } from './read-run.js'
@@ -49,12 +50,20 @@ export async function run(world: ClientWorld, given: SealedTarget, options?: Bac
       onRetry,
       emit: (event) => flow.emit(event),
     })
-    const run = completeRun({ ...manifest, warnings: [...warnings, ...manifest.warnings] }, sizeBytes)
-    const report = { name: run.name, target: idOfTarget(place), atMs: manifest.startedAtMs, sizeBytes }
-    return await call('backups.report', { ...report, saved: manifest.volumes.map(checksumOf) }, signalOf(o)).then(
-      () => run,
-      (error) => ({ ...run, warnings: [...run.warnings, `the cluster has not recorded this run: ${messageOf(error)}`] }),
-    )
+    const report = {
+      name: manifest.run,
+      target: idOfTarget(place),
+      atMs: manifest.startedAtMs,
+      sizeBytes,
+      ...contentsOf(manifest),
+    }
+    const all = [...warnings, ...manifest.warnings]
+    // Below feature level 7, a manager takes every report for a complete backup.
+    if (manifest.missing.length === 0 || report.isIncomplete)
+      await call('backups.report', report, signalOf(o)).catch((error) =>
+        all.push(`the cluster has not recorded this run: ${messageOf(error)}`),
+      )
+    return completeRun({ ...manifest, warnings: all }, sizeBytes)
   } catch (cause) {
     if (!late.signal.aborted) throw cause
     const detail = { what: flow.name, timeoutMs: o.deadlineMs ?? 0 }

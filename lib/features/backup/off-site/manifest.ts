@@ -32,6 +32,7 @@ const volume = object({
   archive: optional(stream),
   heldBy: optional(string),
   isUnchanged: optional(boolean),
+  pausedMs: optional(natural),
 })
 export const readManifest = object({
   run: string,

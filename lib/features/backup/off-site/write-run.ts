@@ -1,6 +1,5 @@
 /** Writes one run. A client does this for `backups.run`, and the leader for its schedule. */
 import { randomBytes } from 'node:crypto'
-import { crc32 } from 'node:zlib'
 import { toBytes } from '../../../base/bytes.js'
 import type { Clock } from '../../../base/clock.js'
 import { isOneOf, isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
@@ -107,11 +106,6 @@ export function shownPlan({ bindings, pauses, leftOut }: RunPlan): BackupPlan {
   return { volumes: bindings.map(labelOf), pauses, leftOut }
 }
 
-/** Stands for a binding in the cluster's record of a run. */
-export function checksumOf({ binding }: Pick<RunBinding, 'binding'>): number {
-  return crc32(binding)
-}
-
 function repeated<T>({ clock, signal }: RunWorld, writer: ObjectWriter, read: (attempt: number) => Promise<T>): Promise<T> {
   let attempts = 0
   const attempt = () => {
@@ -178,16 +172,27 @@ async function saveGroup(
   params: { readonly name: string; readonly mustCopy: boolean },
   members: RunBinding[],
 ): Promise<readonly Omit<RunVolume, 'group'>[]> {
-  const archives = new Map<string, Pick<RunVolume, 'archive' | 'sizeBytes' | 'omissions'>>()
+  const archives = new Map<string, Pick<RunVolume, 'archive' | 'sizeBytes' | 'omissions' | 'pausedMs'>>()
   for await (const item of caller.stream('backups.data', params, signal)) {
     if (item.type === 'group') members.splice(0, members.length, ...item.bindings)
     else if (item.type === 'data') await writer.write(item.bytes)
     else if (item.type === 'archived') {
       const archive = await writer.end()
-      archives.set(item.binding, { archive, sizeBytes: archive.sizeBytes, omissions: item.omissions })
+      archives.set(item.binding, {
+        archive,
+        sizeBytes: archive.sizeBytes,
+        omissions: item.omissions,
+        ...(item.pausedMs && { pausedMs: item.pausedMs }),
+      })
     } else {
       const volumes = members.map((each) => ({ ...each, sizeBytes: 0, omissions: [], ...archives.get(each.binding) }))
-      for (const each of volumes) emit?.({ type: 'saved', volume: labelOf(each), sizeBytes: each.sizeBytes })
+      for (const each of volumes)
+        emit?.({
+          type: 'saved',
+          volume: labelOf(each),
+          sizeBytes: each.sizeBytes,
+          ...(each.pausedMs && { pausedMs: each.pausedMs }),
+        })
       return volumes
     }
   }

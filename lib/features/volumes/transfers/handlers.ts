@@ -26,6 +26,7 @@ import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
 import { homeOf as namespaceOfCaller } from '../../../protocol/contract/principal.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { findNode } from '../../../protocol/store/index.js'
+import { restorePointsOf } from '../../../protocol/store/nouns/backup/restore-points.js'
 import { refuseOverQuota } from '../../../protocol/store/nouns/namespace/quotas.js'
 import { undoCopyOf } from '../../../protocol/store/nouns/transfer/legs.js'
 import {
@@ -43,6 +44,7 @@ import { presentSpares } from '../disks/present-spares.js'
 import { bindingNamed } from '../handlers.js'
 import { faultOfData, movePlan, refusal, returnPlan, sameNamespace, senderOf } from './begin.js'
 import { exportFrames } from './export.js'
+import { newerBackupWords } from './homes-note.js'
 import { arrivalOps, placesInPlace } from './in-place.js'
 import { bytesLeftIn, placesOf } from './places.js'
 import { restorePlan } from './restore-plan.js'
@@ -182,15 +184,25 @@ export function transferHandlers(
       if (arrived) await submit(await arrivalOps(world, idFrom(context.requestId), arrived), context)
       return await begin(context, async (id) => {
         await awaitDeletions(name, context)
-        const spare = copyNamed(view(), context, name, copy)
+        const backupAfter = (atMs?: number) =>
+          (copy ?? 'newest') === 'newest' ? newerBackupWords(view(), name, atMs, clock.wallMs()) : undefined
+        const offSite = restorePointsOf(view(), name).some((each) => each.kind === 'snapshot' && !each.isUnreachable)
+          ? undefined
+          : backupAfter()
+        const spare = copyNamed(view(), context, name, copy, offSite)
+        if (offSite !== undefined && (nodeOfSpare(view(), spare)?.state ?? 'down') === 'down')
+          throw refusal(`the copy ${spare.id} cannot be read: ${spare.nodeName} is down or gone; ${offSite}`)
         const target = nodeNamed(to ?? (spare.kind === 'upload' ? spare.node : undefined))
         const plan = await restorePlan(world, id, spare, { name, to: target, force, all }).catch((error) =>
           dropIfFull(spare, error),
         )
         const older = passedOver(world.store, name, copy, spare)
-        if (older === undefined) return plan
-        if (levelOf(view().cluster) < safeguardsLevel) throw refusal(`${older}; name it with --copy`)
-        return { ...plan, warnings: [...(plan.warnings ?? []), `${older}, and is restored instead`] }
+        if (older !== undefined && levelOf(view().cluster) < safeguardsLevel) throw refusal(`${older}; name it with --copy`)
+        const newer = backupAfter(spare.atMs)
+        const warnings = [...(plan.warnings ?? [])]
+        if (older !== undefined) warnings.push(`${older}, and is restored instead`)
+        if (newer !== undefined) warnings.push(`${newer}, with --force once this restore is done`)
+        return warnings.length === 0 ? plan : { ...plan, warnings }
       })
     },
     'volumes.transfer': async ({ id }, context) => {
@@ -276,8 +288,8 @@ export function transferHandlers(
   }
 }
 
-function missing(kind: string, ref: string): never {
-  throw new SkeinError('ERR_SKEIN_NOT_FOUND', `${kind} ${ref}: there is none`, { kind, ref })
+function missing(kind: string, ref: string, advice?: string): never {
+  throw new SkeinError('ERR_SKEIN_NOT_FOUND', `${kind} ${ref}: there is none${advice ? `; ${advice}` : ''}`, { kind, ref })
 }
 
 function spareNamed(view: View, visibility: Visibility, id: string): Spare {
@@ -286,13 +298,13 @@ function spareNamed(view: View, visibility: Visibility, id: string): Spare {
 }
 
 /** The newest copy is the newest whose node is up. */
-function copyNamed(view: View, visibility: Visibility, name: string, id = 'newest'): Spare {
+function copyNamed(view: View, visibility: Visibility, name: string, id = 'newest', advice?: string): Spare {
   const all = id === 'newest' ? copiesOf(view, name) : [spareNamed(view, visibility, id)]
   const spare = all.find((each) => nodeOfSpare(view, each)?.state === 'ready') ?? all[0]
   const isWhole = spare?.kind === 'copy' || (spare?.kind === 'upload' && !spare.isOpen)
   return isWhole && spare.names.includes(name)
     ? spare
-    : missing('copy', `${id === 'newest' ? '' : `${id} `}of the ${dataWords(name)}`)
+    : missing('copy', `${id === 'newest' ? '' : `${id} `}of the ${dataWords(name)}`, advice)
 }
 
 /** Says why the newest copy was asked for, but an older one was found. */
@@ -338,6 +350,7 @@ function shown(view: View, transfer: Transfer): VolumeTransfer {
     to: to.nodeName,
     ...state,
     ...(cause && { cause }),
+    ...(transfer.pausedMs && { pausedMs: transfer.pausedMs }),
     ...(transfer.omissions?.length && { omissions: transfer.omissions }),
     ...(kind === 'restore' && shownOfRestore(view, transfer)),
     ...(transfer.scheduledAtMs !== undefined && { isScheduled: true }),

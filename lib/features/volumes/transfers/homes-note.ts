@@ -5,7 +5,7 @@ import { ageText } from '../../../model/data/transfer.js'
 import { bindCommand, dataWords, shellName, waitsForData } from '../../../model/data/volume.js'
 import { unknownNode } from '../../../model/legacy-text/markers.js'
 import type { Task } from '../../../model/tasks/task.js'
-import { copiesOf, nodeOfSpare } from '../../../protocol/store/nouns/transfer/queries.js'
+import { newestBackupOf, restorePointsOf } from '../../../protocol/store/nouns/backup/restore-points.js'
 import { homesOfTask } from '../../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { homesFor } from '../../../scheduler/index.js'
@@ -33,7 +33,7 @@ export function homesNote(view: View, task: Task, reason: string): string {
   return `${notes.join('')}; ${first}copy the data and run \`${command}\`, with --empty to start without it${archive}`
 }
 
-/** Offers the source of a move, or the newest copy, to a task whose data is out of reach. skein never falls back to a copy by itself. */
+/** Offers the source of a move, or the newest restore points, to a task whose data is out of reach. skein never falls back to a copy by itself. */
 export function copyNote(view: View, task: Task, nowMs: number): string {
   for (const { volume, node } of homesOfTask(view, task)) {
     const isDown = (view.node(node)?.state ?? 'down') === 'down'
@@ -46,11 +46,26 @@ export function copyNote(view: View, task: Task, nowMs: number): string {
     const [undo] = undos.filter(({ names }) => names.includes(volume)).sort((a, b) => b.atMs - a.atMs)
     if (undo !== undefined && !isDown)
       return `; \`skein volume restore ${shellName(volume)} --copy ${undo.id}\` brings back the data of ${ageText(nowMs - undo.atMs)} ago`
-    const copy = copiesOf(view, volume).find((each) => nodeOfSpare(view, each)?.state === 'ready')
-    if (copy === undefined) continue
+    const snapshots = restorePointsOf(view, volume).filter(({ kind }) => kind === 'snapshot')
+    const copy = snapshots.find(({ isUnreachable }) => !isUnreachable)
+    const backup = newerBackupWords(view, volume, copy?.takenAt.getTime(), nowMs)
+    const offSite = backup === undefined ? '' : `; ${backup}`
+    if (copy === undefined) {
+      if (backup === undefined || view.volume(volume)?.isUnchanged) continue
+      return offSite
+    }
     const command = `skein volume restore ${shellName(volume)}`
-    const reach = copy === copiesOf(view, volume)[0] ? '' : ' that can be reached'
-    return `; the newest copy of the ${dataWords(volume)}${reach} is ${ageText(nowMs - copy.atMs)} old, on ${copy.nodeName}: \`${command}\` starts from it, without the later changes`
+    const reach = copy === snapshots[0] ? '' : ' that can be reached'
+    return `; the newest copy of the ${dataWords(volume)}${reach} is ${ageText(nowMs - copy.takenAt.getTime())} old, on ${copy.nodeName}: \`${command}\` starts from it, without the later changes${offSite}`
   }
   return ''
+}
+
+/** Names the volume's newest off-site backup, unless the snapshot is at least as new. Only the cluster's admin may see the URL. */
+export function newerBackupWords(view: View, name: string, snapshotAtMs: number | undefined, nowMs: number): string | undefined {
+  const backup = newestBackupOf(view, name)
+  if (backup === undefined || backup.takenAt.getTime() <= (snapshotAtMs ?? 0)) return undefined
+  const which = `${snapshotAtMs === undefined ? 'an' : 'a newer'} off-site backup of the ${dataWords(name)}`
+  const command = `skein volume restore ${shellName(name)} --from URL --run ${backup.id}`
+  return `${which} is ${ageText(nowMs - backup.takenAt.getTime())} old: \`${command}\` restores it`
 }

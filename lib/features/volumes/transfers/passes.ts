@@ -19,6 +19,7 @@ import { faultOfData } from './begin.js'
 import { bytesLeftIn, originOf, routeOf } from './places.js'
 import { damageOf, lackWithoutUndo } from './safeguards.js'
 import { fetchWithinMs, seenPlaces, sparingUncopied } from './seen-data.js'
+import { leavingSpace, makeSpace, recordPause } from './snapshot-costs.js'
 import { mayBeSame } from './verdict.js'
 
 export type PassWorld = Pick<ControlWorld, 'askTask' | 'clock' | 'engines' | 'store'>
@@ -119,6 +120,9 @@ export async function runPass(
       askWithinMs,
       signal,
     )
+    if (stillness === 'paused' && (failure ?? changedBytes) !== undefined) await recordPause(world, transfer, signal)
+    if (failure?.isFinal && saysDiskIsFull(failure.why) && (await makeSpace(world, transfer, signal)))
+      throw new Error(`${to.nodeName} had too little disk space, and is deleting old snapshots`)
     if (failure?.isFinal && leg === 'save' && phase === 'copying' && saysDiskIsFull(failure.why))
       throw new PermanentError((await lackWithoutUndo(world, transfer, signal)) ?? failure.why)
     if (failure !== undefined) throw new (failure.isFinal ? PermanentError : Error)(failure.why)
@@ -156,11 +160,8 @@ async function warnOf(world: PassWorld, id: string, texts: readonly string[], si
 }
 
 /** Writes the entry that switches the bindings, with what identifies the data on the target. */
-export async function finish(
-  world: PassWorld,
-  { id, kind, parts, to, pass, spare = '' }: Transfer,
-  signal: AbortSignal,
-): Promise<void> {
+export async function finish(world: PassWorld, transfer: Transfer, signal: AbortSignal): Promise<void> {
+  const { id, kind, parts, to, pass, spare = '' } = transfer
   const sources = kind === 'copy' ? [] : parts.map(({ source }) => source)
   const findings = sources.length === 0 ? [] : await world.engines.ask(to.node, 'inspectData', { sources }, askWithinMs, signal)
   const expected = kind === 'return' ? world.store.view().spare(spare)?.marks : undefined
@@ -172,5 +173,6 @@ export async function finish(
       `the ${dataWords(isPath(source) ? `${source}@` : source)} on ${to.nodeName} is gone, or was replaced`,
     )
   })
-  await submitAll(world, [{ op: 'transfer.finish', id, pass, marks: Object.fromEntries(marks) }], signal)
+  const op: Op = { op: 'transfer.finish', id, pass, marks: Object.fromEntries(marks) }
+  await submitAll(world, await leavingSpace(world, transfer, op, signal), signal)
 }

@@ -98,6 +98,7 @@ export function volumeRow(volume: Volume): VolumeRow {
     services: services.map((service) => (service.includes('/') ? service : qualifiedName(volume, service))),
     size: sizeBytes === undefined ? 'unknown' : memory(sizeBytes),
     copiedAtMs: copiedAt?.getTime(),
+    backedUpAtMs: volume.backedUpAt?.getTime(),
     isCopyOverdue,
   }
 }

@@ -300,6 +300,7 @@ export interface VolumeRow {
   readonly services: readonly string[]
   readonly size: string
   readonly copiedAtMs: number | undefined
+  readonly backedUpAtMs: number | undefined
   readonly isCopyOverdue: boolean
 }
 

@@ -78,8 +78,8 @@ export interface BackupRun extends Omit<StoredRun, 'state'>, Omit<BackupPlan, 'p
 /** What `backups.run` reports. The `plan` comes before any task pauses. */
 export type BackupEvent =
   | ({ readonly type: 'plan' } & BackupPlan)
-  /** `volume` is absent for the cluster's state. */
-  | { readonly type: 'saved'; readonly volume?: string; readonly sizeBytes: number }
+  /** `volume` is absent for the cluster's state. `pausedMs` is how long the volume's tasks were paused, if they were. */
+  | { readonly type: 'saved'; readonly volume?: string; readonly sizeBytes: number; readonly pausedMs?: number }
 
 /** The options of `backups.run`. */
 export interface BackupRunOptions extends LongCall<BackupEvent> {
@@ -127,7 +127,7 @@ export interface BackupStatus {
   readonly schedule?: BackupSchedule
   /** The newest complete run, scheduled or not, that is not known to be damaged. */
   readonly lastGood?: Pick<StoredRun, 'name' | 'startedAt' | 'sizeBytes'>
-  /** Names the data that this run lacks. Only the cluster's admin sees it. */
+  /** Names the data that no known backup holds. Only the cluster's admin sees it. */
   readonly unsaved?: readonly string[]
   /** True if the manager that answered has no quorum. */
   readonly stale: boolean
@@ -193,7 +193,7 @@ export interface RunPlan extends Omit<BackupPlan, 'volumes'> {
 export type GroupItem =
   | { readonly type: 'group'; readonly bindings: readonly RunBinding[] }
   | { readonly type: 'data'; readonly bytes: Uint8Array }
-  | { readonly type: 'archived'; readonly binding: string; readonly omissions: readonly string[] }
+  | { readonly type: 'archived'; readonly binding: string; readonly omissions: readonly string[]; readonly pausedMs?: number }
   | { readonly type: 'end' }
 
 /** These messages repeat no value. */
@@ -217,11 +217,19 @@ export const offSiteVerbs = {
     isBulk: true,
     audit: 'always',
   }),
-  /** Records a complete run that a client has written. */
+  /** Records a run that a client has written. */
   'backups.report': verb({
     ...writes,
     target: ['name'],
-    params: v.strictObject({ name: shortText, target: shortText, atMs: count, sizeBytes: count, saved: v.array(count) }),
+    params: v.strictObject({
+      name: shortText,
+      target: shortText,
+      atMs: count,
+      sizeBytes: count,
+      saved: v.array(count),
+      pausesMs: v.exactOptional(v.array(count)),
+      isIncomplete: v.exactOptional(v.boolean()),
+    }),
   }),
   'backups.schedule': verb({
     ...writes,

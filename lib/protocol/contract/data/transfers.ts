@@ -38,6 +38,8 @@ export interface VolumeTransfer {
   readonly failedTask?: string
   /** Set for a copy that a service's `backup` has begun. */
   readonly isScheduled?: boolean
+  /** How long a copy has paused the tasks. Absent if none was paused, and below feature level 7. */
+  readonly pausedMs?: number
   /** What a restore over existing data is copying now. */
   readonly leg?: RestoreLeg
   /** What to know before a restore stops a task, such as that it cannot be undone. */

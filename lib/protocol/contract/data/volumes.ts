@@ -2,6 +2,7 @@
 
 import * as v from 'valibot'
 import { reportedPathsMax } from '../../../model/data/files.js'
+import type { RestorePoint } from '../../../model/data/restore-point.js'
 import type { Admission } from '../../../model/data/volume.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Call } from '../call.js'
@@ -32,6 +33,10 @@ export interface Volume {
   readonly copiedAt?: Date
   /** Set if a scheduled time has passed without such a copy. */
   readonly isCopyOverdue?: boolean
+  /** When the newest off-site backup began that holds the volume. */
+  readonly backedUpAt?: Date
+  /** The snapshots and off-site backups that hold the volume, newest first. Only `get` returns them, and only if there are any. */
+  readonly restorePoints?: readonly RestorePoint[]
 }
 
 /** What one node's engine has under a volume's name. */

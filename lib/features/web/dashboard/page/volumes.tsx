@@ -18,10 +18,11 @@ export function Volumes({ where }: { where: (volume: VolumeRow) => boolean }) {
             <th>Node</th>
             <th>Size</th>
             <th>Newest copy</th>
+            <th>Newest backup</th>
           </tr>
         </thead>
         <tbody>
-          {shown.map(({ name, nodeName, size, copiedAtMs, isCopyOverdue }) => (
+          {shown.map(({ name, nodeName, size, copiedAtMs, backedUpAtMs, isCopyOverdue }) => (
             <tr key={name}>
               <td>{name}</td>
               <td>{nodeName}</td>
@@ -30,6 +31,7 @@ export function Volumes({ where }: { where: (volume: VolumeRow) => boolean }) {
                 {copiedAtMs === undefined ? 'none' : <Time atMs={copiedAtMs} />}{' '}
                 {isCopyOverdue && <Badge tone="warn">overdue</Badge>}
               </td>
+              <td>{backedUpAtMs === undefined ? 'none' : <Time atMs={backedUpAtMs} />}</td>
             </tr>
           ))}
         </tbody>

@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import { memory } from '../../../../base/text/size-text.js'
 import { s3From, scheduleDefaults } from '../../../../model/data/off-site.js'
+import { pauseText } from '../../../../model/data/restore-point.js'
 import { invalidOption } from '../../../../model/options.js'
 import { qualifiedName } from '../../../../model/tenants/namespace.js'
 import type { BackupPlan, BackupRun, BackupTarget, LeftOut, StoredRun } from '../../../../protocol/contract/data/off-site.js'
@@ -59,7 +60,10 @@ export async function backUpTo(session: Session, url: string): Promise<ExitCode>
     signal,
     onRetry: ({ message }) => output.say(`warning: retrying for up to 15 minutes: ${message}`),
     onProgress(event) {
-      if (event.type === 'saved') return output.say(`saved ${event.volume ?? "the cluster's state"}: ${memory(event.sizeBytes)}`)
+      if (event.type === 'saved') {
+        const pause = event.pausedMs ? `; its tasks were paused for ${pauseText(event.pausedMs)}` : ''
+        return output.say(`saved ${event.volume ?? "the cluster's state"}: ${memory(event.sizeBytes)}${pause}`)
+      }
       named = planLines(event)
       output.say(named)
     },

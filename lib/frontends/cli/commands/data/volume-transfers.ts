@@ -6,6 +6,7 @@ import { type Command, Option } from 'commander'
 import { messageOf } from '../../../../base/errors.js'
 import { memory } from '../../../../base/text/size-text.js'
 import { undoWords } from '../../../../model/data/restore.js'
+import { pauseText } from '../../../../model/data/restore-point.js'
 import { ageText } from '../../../../model/data/transfer.js'
 import { bindCommand, isCalled } from '../../../../model/data/volume.js'
 import { invalidOption } from '../../../../model/options.js'
@@ -96,6 +97,8 @@ async function follow(
   const names = transfer.volumes.join(', ')
   const done = `✔ ${names}: ${doneWords[kind]} ${to}${totalBytes > 0 ? `, ${memory(totalBytes)}` : ''}${kind === 'copy' ? `, as ${id}` : ''}`
   session.output.value(transfer, phase === 'done' ? done : `the ${kind} of ${names} to ${to} is ${phase}`, id)
+  if (transfer.pausedMs && !session.output.options.quiet)
+    session.output.say(`its tasks were paused for ${pauseText(transfer.pausedMs)}`)
   if (kind === 'restore') sayOfRestore(session, transfer)
   if (kind !== 'copy' && phase === 'done') {
     const { items } = await volumes.copies(session.call)

@@ -34,6 +34,7 @@ const columnsAt = (wallMs: number): readonly Column<Volume>[] => [
     text: ({ copiedAt, isCopyOverdue }) =>
       [copiedAt && `${ageText(wallMs - copiedAt.getTime())} ago`, isCopyOverdue && 'overdue'].filter(Boolean).join(', ') || '-',
   },
+  { head: 'NEWEST BACKUP', text: ({ backedUpAt }) => (backedUpAt ? `${ageText(wallMs - backedUpAt.getTime())} ago` : '-') },
 ]
 
 async function list(session: Session): Promise<ExitCode> {

@@ -1,11 +1,12 @@
 /** Applies changes of the backup schedule, and the outcomes of runs. Pure. */
 
 import { SkeinError } from '../../../../base/errors.js'
-import { object, optional, string } from '../../../../base/wire/decode.js'
+import { array, object, optional, string } from '../../../../base/wire/decode.js'
+import { knownBackups, withBackup } from '../../../../model/data/known-backups.js'
 import { type BackupHistory, scheduleId as key } from '../../../../model/data/off-site.js'
 import { operation } from '../../operation.js'
 import { isRehearsal } from '../cluster/rebuild.js'
-import { historyFields, scheduleFields } from './rows.js'
+import { historyFields, knownBackup, scheduleFields } from './rows.js'
 
 export const backupOps = {
   'backups.schedule': operation(
@@ -18,9 +19,10 @@ export const backupOps = {
   ),
   'backups.unschedule': operation({ level: 6, fields: {} }, (draft) => {
     if (draft.tables.backupSchedule() === undefined) throw noSchedule()
-    const { good, saved } = draft.tables.backupHistory()
+    const { good, saved, known } = draft.tables.backupHistory()
     draft.write({ kind: 'backupSchedule', key, record: undefined })
-    draft.write({ kind: 'backupHistory', key, record: good && { good, ...(saved && { saved }) } })
+    const last = good && { good, ...(saved && { saved }) }
+    draft.write({ kind: 'backupHistory', key, record: known ? { ...last, known } : last })
   }),
   /** With `target`, it is skipped unless the schedule still has that target. */
   'backups.record': operation(
@@ -32,6 +34,18 @@ export const backupOps = {
     },
     () => ({ what: 'an off-site backup', level: 6 }),
   ),
+  'backups.remember': operation({ level: 7, isAnonymous: true, fields: { backup: knownBackup } }, (draft, { backup }) => {
+    const was = draft.tables.backupHistory()
+    draft.write({ kind: 'backupHistory', key, record: { ...was, known: withBackup(knownBackups(was), backup) } })
+  }),
+  'backups.forget': operation({ level: 7, isAnonymous: true, fields: { runs: array(string) } }, (draft, { runs }) => {
+    const was = draft.tables.backupHistory()
+    draft.write({
+      kind: 'backupHistory',
+      key,
+      record: { ...was, known: knownBackups(was).filter(({ run }) => !runs.includes(run)) },
+    })
+  }),
 }
 
 export function noSchedule(): SkeinError {

@@ -28,6 +28,15 @@ export const historyFields = {
   pruned: optional(object({ atMs: number, failure: string })),
 }
 
+export const knownBackup = object({
+  run: string,
+  target: string,
+  atMs: number,
+  saved: array(natural),
+  pausesMs: optional(array(natural)),
+  isIncomplete: optional(boolean),
+})
+
 export const backups = noun({
   kinds: {
     backupSchedule: kindOfRow({
@@ -40,7 +49,12 @@ export const backups = noun({
         restore: (schedule, restoring) => ({ ...resealed(schedule, restoring), isPaused: true }),
       },
     }),
-    backupHistory: kindOfRow({ code: 41, key: string, form: plain<BackupHistory>(object(historyFields)), backup: 'dropped' }),
+    backupHistory: kindOfRow({
+      code: 41,
+      key: string,
+      form: plain<BackupHistory>(object({ ...historyFields, known: optional(array(knownBackup)) })),
+      backup: 'dropped',
+    }),
   },
   open() {
     const [backupSchedule, backupHistory] = [new SortedTable<ScheduleRecord>(), new SortedTable<BackupHistory>()]

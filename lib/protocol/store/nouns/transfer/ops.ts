@@ -134,6 +134,18 @@ export const transferOps = {
     const was = draft.tables.transfer(id)
     if (was !== undefined) writeTransfer(draft, { ...was, omissions })
   }),
+  'transfer.paused': operation({ level: 7, fields: { id: string, pausedMs: natural } }, (draft, { id, pausedMs }) => {
+    const was = draft.tables.transfer(id)
+    if (was !== undefined) writeTransfer(draft, { ...was, pausedMs: Math.max(pausedMs, was.pausedMs ?? 0) })
+  }),
+  /** Accompanies the `spare.drop` operations that make space for a snapshot. It refuses them if the snapshot has ended. */
+  'transfer.shortage': operation(
+    { level: 7, fields: { id: string, pass: natural, deleted: natural, lackingBytes: natural } },
+    (draft, { id, pass, deleted, lackingBytes }) => {
+      const was = atPass(draft.tables, id, pass)
+      writeTransfer(draft, { ...was, shortage: { deleted: deleted + (was.shortage?.deleted ?? 0), lackingBytes } })
+    },
+  ),
   /** A leg of a restore, other than `write`, is complete. */
   'transfer.endLeg': operation({ level: 6, fields: { id: string, pass: natural, sizeBytes: natural } }, (draft, op) => {
     endLeg(draft, atPass(draft.tables, op.id, op.pass), op.sizeBytes)

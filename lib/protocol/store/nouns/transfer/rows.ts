@@ -1,6 +1,7 @@
 /** The records of transfers and of spare copies, by id. */
 
 import { array, boolean, natural, number, object, oneOf, optional, record, string } from '../../../../base/wire/decode.js'
+import { pauseText } from '../../../../model/data/restore-point.js'
 import {
   isActive,
   liesApart,
@@ -85,7 +86,8 @@ function eventsOf(was: Transfer | undefined, now: Transfer | undefined, note: No
   const { kind, names, from, to, phase, reason } = now
   const [name = ''] = names.map(unscopedData)
   const others = names.length > 1 ? `, with the ${names.slice(1).map(dataWords).join(', ')}` : ''
-  const way = `from ${from.nodeName} to ${to.nodeName}${others}`
+  const pause = now.pausedMs ? `, after a pause of ${pauseText(now.pausedMs)}` : ''
+  const way = `from ${from.nodeName} to ${to.nodeName}${others}${pause}`
   if (phase === 'failed') note('volume', kind === 'copy' ? 'uncopied' : 'failed', name, `${kind} ${way}: ${reason}`)
   else if (phase === 'cancelled') note('volume', 'cancelled', name, `${kind} ${way}`)
   else if (was !== undefined) note('volume', switchActions[kind], name, [way, ...(now.omissions ?? [])].join('; '))

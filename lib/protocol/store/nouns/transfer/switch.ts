@@ -5,6 +5,7 @@ import { isWithin, outermostOf, type Spare, type Transfer } from '../../../../mo
 import { dataWords, sourceOf } from '../../../../model/data/volume.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
+import { recordsRestorePoints } from '../backup/restore-points.js'
 import { knowsDisks } from '../disk/queries.js'
 import { writeBinding } from '../volume/ops.js'
 import { homeOf } from '../volume/queries.js'
@@ -16,11 +17,14 @@ import { awaitedTasks, copiesDisplacedBy, leftBehindBy } from './queries.js'
 const exportKeptMs = 3_600_000
 
 export function keepCopy(draft: Draft, transfer: Transfer): void {
-  const { id, names, parts, to, keep, namespace, totalBytes: sizeBytes } = transfer
+  const { id, names, parts, to, keep, namespace, totalBytes: sizeBytes, pausedMs, shortage } = transfer
   const { atMs } = draft
   for (const old of copiesDisplacedBy(draft.tables, transfer)) writeSpare(draft, { ...old, isDropped: true })
   const rest = {
     ...(keep === undefined ? { expiresAtMs: atMs + exportKeptMs } : knowsDisks(draft.tables) && { keep }),
+    ...(recordsRestorePoints(draft.tables) && { isScheduled: transfer.scheduledAtMs !== undefined }),
+    ...(pausedMs && { pausedMs }),
+    ...(shortage && { shortage }),
     ...inNamespace(namespace),
   }
   writeSpare(draft, { id, kind: 'copy', names, sources: parts.map(({ source }) => source), ...to, sizeBytes, atMs, ...rest })

@@ -1,7 +1,7 @@
 /** Binds volumes and paths to nodes. The command that assigns a task writes the binding, so two nodes never get one volume. Pure. */
 
 import { SkeinError } from '../../../../base/errors.js'
-import { boolean, natural, oneOf, optional, string } from '../../../../base/wire/decode.js'
+import { array, boolean, natural, oneOf, optional, string } from '../../../../base/wire/decode.js'
 import { isPath, type VolumeBinding } from '../../../../model/data/volume.js'
 import type { Node } from '../../../../model/nodes/node.js'
 import type { Service } from '../../../../model/spec/service.js'
@@ -59,6 +59,13 @@ export const volumeOps = {
   }),
   /** Records that a task of this version has a volume for its image's own VOLUME. */
   'service.imageVolumes': operation({ level: 5, fields: { id: string, specVersion: natural } }, noteImageVolumes),
+  'service.imagePaths': operation(
+    { level: 7, fields: { id: string, image: string, paths: array(string) } },
+    (draft, { id, image, paths }) => {
+      const was = draft.tables.service(id)
+      if (was !== undefined) draft.write({ kind: 'service', key: id, record: { ...was, imagePaths: { image, paths } } })
+    },
+  ),
   /** Records what identifies the data. Skipped unless the name is bound to this node. */
   'volume.mark': operation({ level: 5, fields: { name: string, node: string, mark: string } }, (draft, { name, node, mark }) => {
     const was = draft.tables.volume(name)

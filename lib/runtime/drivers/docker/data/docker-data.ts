@@ -46,6 +46,10 @@ export class DockerData {
       if (session instanceof Incoming) return await session.read(pass)
       throw new Error('the peer has restarted')
     },
+    readPause: async ({ id }) => {
+      const session = this.#sessions.get(`${id} out`)
+      return session instanceof Outgoing ? session.pausedMs : 0
+    },
     offerUpload: async (order) => this.#session(`${order.id} up`, () => new Upload(this.#world, order)).offer,
     endData: ({ id }) => this.close(`${id} `),
     discardData: (order, signal) => this.#discard(order, signal),

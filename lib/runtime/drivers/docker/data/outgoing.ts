@@ -15,6 +15,7 @@ export class Outgoing extends Session {
   readonly offer
   /** The leader decides this, because the reader may be a worker. */
   readonly #stillness = new Map<number, Stillness>()
+  #pause: { readonly startMs: number; endMs?: number } | undefined
 
   constructor(world: SessionWorld, places: readonly DataPlace[]) {
     super(world, places, 'read', () => requireVolumes(world.engine, places))
@@ -22,6 +23,11 @@ export class Outgoing extends Session {
       read: (params, signal) => this.#read(params, signal),
       write: (_params, inventory, signal) => this.#learn(inventory, signal),
     })
+  }
+
+  /** The length of the last pause, which may still last. */
+  get pausedMs(): number {
+    return this.#pause === undefined ? 0 : Math.ceil((this.#pause.endMs ?? performance.now()) - this.#pause.startMs)
   }
 
   allow(pass: number, stillness: Stillness): void {
@@ -51,6 +57,7 @@ export class Outgoing extends Session {
     const paused: string[] = []
     const resume = async (): Promise<void> => {
       for (const id of paused.splice(0)) await this.world.setPaused(id, false).catch(() => undefined) // it has ended
+      if (this.#pause !== undefined) this.#pause.endMs ??= performance.now()
     }
     let isOverdue = false
     let timer: NodeJS.Timeout | undefined
@@ -63,6 +70,7 @@ export class Outgoing extends Session {
         void resume()
       }, pausedMaxMs).unref()
       for (const { Id } of stillness === 'paused' ? await this.#ownWriters() : []) {
+        if (paused.length === 0) this.#pause = { startMs: performance.now() }
         paused.push(Id)
         await this.world.setPaused(Id, true).catch(ignoring(404, 409))
       }

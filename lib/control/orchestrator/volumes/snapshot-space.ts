@@ -1,0 +1,45 @@
+/** Decides which old snapshots are deleted when the node that receives a scheduled snapshot is short of disk space. Pure. */
+import { coversNames, type Spare, type Transfer } from '../../../model/data/transfer.js'
+import {
+  copiesDisplacedBy,
+  copiesOf,
+  isInUse,
+  newestGoodCopyOf,
+  nodeOfSpare,
+} from '../../../protocol/store/nouns/transfer/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+
+export interface SpacePlan {
+  readonly deleted: readonly Spare[]
+  /** What is still lacking afterwards. */
+  readonly lackingBytes: number
+}
+
+/**
+ * Chooses the oldest scheduled snapshots of the same data on that node. It chooses none if all of them would not be enough.
+ * @param stage A `complete` snapshot is recorded in the same command as the deletions, so its predecessor may go.
+ */
+export function planSpace(view: View, transfer: Transfer, stage: 'incomplete' | 'complete', wantedBytes: number): SpacePlan {
+  const isThere = (spare: Spare): boolean => nodeOfSpare(view, spare)?.id === transfer.to.node
+  const displaced = stage === 'complete' ? copiesDisplacedBy(view, transfer) : []
+  const leaving = [...view.spares()].filter((spare) => isThere(spare) && (spare.isDropped || displaced.includes(spare)))
+  const lackingBytes = Math.max(0, Math.ceil(leaving.reduce((left, { sizeBytes }) => left - sizeBytes, wantedBytes)))
+  const newest = stage === 'complete' ? [] : transfer.names.map((name) => newestGoodCopyOf(view, name))
+  const candidates = [...new Set(transfer.names.flatMap((name) => copiesOf(view, name)))]
+    .filter((copy) => isThere(copy) && wasScheduled(copy) && coversNames(transfer, copy))
+    .filter((copy) => !leaving.includes(copy) && !newest.includes(copy) && !isInUse(view, copy))
+    .sort((a, b) => a.atMs - b.atMs)
+  const deleted: Spare[] = []
+  let freedBytes = 0
+  for (const copy of candidates) {
+    if (freedBytes >= lackingBytes) break
+    deleted.push(copy)
+    freedBytes += copy.sizeBytes
+  }
+  return freedBytes >= lackingBytes ? { deleted, lackingBytes: 0 } : { deleted: [], lackingBytes }
+}
+
+/** Where the record does not say, the id does: `planCopies` makes hexadecimal ids, and those of requests are in base 36. */
+function wasScheduled({ id, isScheduled }: Spare): boolean {
+  return isScheduled ?? /^[0-9a-f]{12}$/.test(id)
+}

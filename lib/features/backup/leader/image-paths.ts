@@ -1,0 +1,60 @@
+/** Records the VOLUME paths of the services' images, so that the tables alone show which mounts the backups miss. */
+import type { FeatureWorld } from '../../../control/manager/feature-list.js'
+import { type KeeperLoop, keeper } from '../../../control/manager/keepers/keeper.js'
+import type { Service } from '../../../model/spec/service.js'
+import { taskId } from '../../../model/tasks/task.js'
+import { recordsRestorePoints } from '../../../protocol/store/nouns/backup/restore-points.js'
+import type { View } from '../../../protocol/store/view.js'
+
+const askWithinMs = 30_000
+/** The paths come from a tenant's image, and are stored in the log. */
+const pathsMax = 32
+const pathCharsMax = 512
+
+/** After a change of the image, these are the earlier image's paths until a new task runs. */
+export function recordedImagePaths({ imagePaths, spec }: Service): readonly string[] {
+  return spec.task.image === undefined ? [] : (imagePaths?.paths ?? [])
+}
+
+export function hasImagePaths({ imagePaths, spec }: Service): boolean {
+  return imagePaths?.image === spec.task.image
+}
+
+export function imagePathsKeeper(world: FeatureWorld): KeeperLoop {
+  const { store, engines } = world
+  return keeper(world, {
+    name: 'image volumes',
+    wakeOn(change) {
+      if (change.kind !== 'task') return change.kind === 'cluster' || change.kind === 'node' || change.kind === 'service'
+      return change.type === 'set' && isUnrecorded(store.view().service(change.object.service))
+    },
+    gatherMs: 500,
+    retryMs: askWithinMs,
+    round({ view, signal, spawn, submit }) {
+      for (const service of recordsRestorePoints(view) ? view.services() : []) {
+        const user = isUnrecorded(service) ? userOfImage(view, service) : undefined
+        if (user === undefined) continue
+        const [{ node, ...question }, { id }, { image = '' }] = [user, service, service.spec.task]
+        spawn(`${id} ${image}`, async () => {
+          const declared = await engines.ask(node, 'fetchImage', { ...question, withVolumes: true }, askWithinMs, signal)
+          const paths = declared?.slice(0, pathsMax).map((path) => path.slice(0, pathCharsMax).toWellFormed())
+          if (paths !== undefined) await submit([{ op: 'service.imagePaths', id, image, paths }])
+        })
+      }
+    },
+  })
+}
+
+function isUnrecorded(service: Service | undefined): boolean {
+  return service?.imageVolumesVersion !== undefined && service.spec.task.image !== undefined && !hasImagePaths(service)
+}
+
+/** A task whose node has the service's present image already. */
+function userOfImage(view: View, { id, specVersion }: Service) {
+  for (const task of view.tasksOfService(id)) {
+    const [{ node = '', observed }, spec] = [task, view.spec(id, task.specVersion)?.task]
+    if ((observed !== 'running' && observed !== 'complete') || view.node(node)?.state !== 'ready') continue
+    if (spec !== undefined && spec.image === view.spec(id, specVersion)?.task.image) return { node, task: taskId(task), spec }
+  }
+  return undefined
+}

@@ -1,0 +1,24 @@
+/** Keeps the cluster's record of its backups in step with the target. Pure. */
+import { knownBackups } from '../../../model/data/known-backups.js'
+import type { KnownBackup } from '../../../model/data/off-site.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { recordsRestorePoints } from '../../../protocol/store/nouns/backup/restore-points.js'
+import type { View } from '../../../protocol/store/view.js'
+import { damagedName, type ListedRun } from '../off-site/layout.js'
+
+export function rememberOps(view: View, backup: KnownBackup): readonly Op[] {
+  return recordsRestorePoints(view) ? [{ op: 'backups.remember', backup }] : []
+}
+
+export function forgetOps(view: View, names: readonly string[]): readonly Op[] {
+  const runs = names.filter((name) => knownBackups(view.backupHistory()).some(({ run }) => run === name))
+  return recordsRestorePoints(view) && runs.length > 0 ? [{ op: 'backups.forget', runs }] : []
+}
+
+/** @param known As they were before the target was listed, because a client may finish a backup meanwhile. */
+export function lostBackups(known: readonly KnownBackup[], target: string, listed: readonly ListedRun[]): readonly string[] {
+  const usable = listed.filter(
+    ({ state, objects }) => state === 'complete' || (state === 'incomplete' && !objects.has(damagedName)),
+  )
+  return known.flatMap((each) => (each.target === target && !usable.some(({ name }) => name === each.run) ? each.run : []))
+}

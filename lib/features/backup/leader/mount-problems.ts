@@ -1,0 +1,90 @@
+/** Finds the mounts that off-site backups miss, and the volumes whose tasks they pause for long. Pure. */
+import { type Answer, closed, recovered } from '../../../control/manager/problem-answer.js'
+import { type Facts, type Found, joined } from '../../../control/manager/problem-facts.js'
+import { knownBackups } from '../../../model/data/known-backups.js'
+import { longPauseMs, modesAdvice, pauseText } from '../../../model/data/restore-point.js'
+import { dataWords } from '../../../model/data/volume.js'
+import { listOf } from '../../../model/nodes/host-measures.js'
+import { isOneOff } from '../../../model/spec/one-off.js'
+import type { Service } from '../../../model/spec/service.js'
+import { namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
+import type { LeftOut } from '../../../protocol/contract/data/off-site.js'
+import { newestBackupOf, recordsRestorePoints } from '../../../protocol/store/nouns/backup/restore-points.js'
+import { namespaceOfData } from '../../../protocol/store/nouns/volume/queries.js'
+import { recordedImagePaths } from './image-paths.js'
+import { leftOutMounts, pausedTasks } from './plan.js'
+
+/** Without a schedule, backups count as in use for this long after the last one. That covers a weekly cron job. */
+const inUseMs = 8 * 86_400_000
+const notInUse = closed('the cluster no longer takes off-site backups')
+
+export function* findMissedMounts(facts: Facts): Generator<Found> {
+  if (!takesBackups(facts)) return
+  const missed = new Map<Service, readonly LeftOut[]>()
+  for (const each of leftOutMounts(facts.view, recordedImagePaths)) {
+    const service = facts.view.serviceByName(each.service, namespaceOf(each))
+    if (service === undefined || isOneOff(service.spec) || isSocket(service, each.mount)) continue
+    missed.set(service, [...(missed.get(service) ?? []), each])
+  }
+  for (const [service, mounts] of missed)
+    yield {
+      id: `unsaved/${service.id}`,
+      kind: 'backup',
+      severity: 'warning',
+      title: `Backups miss ${listOf(mounts.map(({ mount }) => mount))} of ${qualifiedName(service, service.spec.name)}`,
+      detail: joined(...mounts.map(({ mount, why }) => `${mount}: ${why}`)),
+      remedy: joined(
+        ...new Set(mounts.map(({ cure }) => cure)),
+        'if the data needs no backup, set its path to skip in x-skein-backup.volumes',
+      ),
+      scope: namespaceOf(service),
+      service: service.id,
+    }
+}
+
+export function endOfMissedMounts(facts: Facts, service: string): Answer {
+  if (facts.view.service(service) === undefined) return closed('the service was removed')
+  return takesBackups(facts) ? recovered : notInUse
+}
+
+export function* findBackupPauses(facts: Facts): Generator<Found> {
+  if (!takesBackups(facts)) return
+  const { view } = facts
+  // Volumes that are saved together share one pause.
+  const seen = new Set<string>()
+  for (const { name } of view.volumes()) {
+    const { id, pausedMs = 0 } = newestBackupOf(view, name) ?? {}
+    const tasks = pausedMs >= longPauseMs ? pausedTasks(view, [name]) : []
+    if (tasks.length === 0 || seen.has(tasks.join())) continue
+    seen.add(tasks.join())
+    yield {
+      id: `backupPause/${name}`,
+      kind: 'backup',
+      severity: 'warning',
+      title: `The backup of the ${dataWords(name)} paused its tasks for ${pauseText(pausedMs)}`,
+      detail: `the backup ${id} read every changed file during the pause`,
+      remedy: modesAdvice,
+      scope: namespaceOfData(view, name),
+    }
+  }
+}
+
+export function endOfBackupPause(facts: Facts, name: string): Answer {
+  if (!takesBackups(facts)) return notInUse
+  const backup = newestBackupOf(facts.view, name)
+  if (backup === undefined) return closed('the backup is gone')
+  return (backup.pausedMs ?? 0) < longPauseMs ? recovered : closed('the next backup pauses no task for this volume')
+}
+
+/** False below feature level 7, where no mode can be set to resolve these problems. */
+function takesBackups({ view, wallMs }: Facts): boolean {
+  const isRecent = knownBackups(view.backupHistory()).some(({ atMs }) => wallMs - atMs < inUseMs)
+  return recordsRestorePoints(view) && (view.backupSchedule() !== undefined || isRecent)
+}
+
+/** A mount such as the engine's socket is writable, but holds no data. */
+function isSocket({ spec }: Service, path: string): boolean {
+  return (spec.task.mounts ?? []).some(
+    (mount) => mount.target === path && mount.type === 'bind' && mount.source.endsWith('.sock'),
+  )
+}

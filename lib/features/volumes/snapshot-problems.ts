@@ -1,0 +1,53 @@
+/** Finds scheduled snapshots that pause their tasks for long, or lack disk space. Pure. */
+import { memory } from '../../base/text/size-text.js'
+import { type Answer, closed, recovered } from '../../control/manager/problem-answer.js'
+import { type Facts, type Found, joined } from '../../control/manager/problem-facts.js'
+import { keepOf, schedulesOf } from '../../control/orchestrator/volumes/schedules.js'
+import { longPauseMs, pauseText, snapshotModesAdvice } from '../../model/data/restore-point.js'
+import { dataWords } from '../../model/data/volume.js'
+import { namespaceOf } from '../../model/tenants/namespace.js'
+import { copiesOf } from '../../protocol/store/nouns/transfer/queries.js'
+
+export function* findSnapshotCosts({ view }: Facts): Generator<Found> {
+  const seen = new Set<string>()
+  for (const { names, service } of schedulesOf(view)) {
+    const name = names.find((each) => !seen.has(each))
+    if (name === undefined) continue
+    for (const each of names) seen.add(each)
+    const copies = copiesOf(view, name)
+    const common = { kind: 'copies', severity: 'warning', scope: namespaceOf(service), service: service.id } as const
+    const { id, pausedMs = 0 } = copies[0] ?? {}
+    if (pausedMs >= longPauseMs)
+      yield {
+        ...common,
+        id: `snapshotPause/${name}`,
+        title: `The snapshot of the ${dataWords(name)} paused its tasks for ${pauseText(pausedMs)}`,
+        detail: `the snapshot ${id} read every changed file during the pause`,
+        remedy: snapshotModesAdvice,
+      }
+    // Snapshots may alternate between nodes, so the newest scheduled snapshot of each node counts.
+    const newestOn = (node: string) => copies.find((each) => each.isScheduled && each.node === node)
+    const { shortage, nodeName } = copies.find((each) => each.shortage && each === newestOn(each.node)) ?? {}
+    if (shortage === undefined) continue
+    const keep = keepOf(view, names)
+    const detail = joined(
+      shortage.deleted > 0 &&
+        copies.length < keep &&
+        `the oldest scheduled snapshots were deleted, which leaves ${copies.length} of ${keep}`,
+      shortage.lackingBytes > 0 && `restoring the newest snapshot there needs ${memory(shortage.lackingBytes)} more`,
+    )
+    if (detail !== '')
+      yield {
+        ...common,
+        id: `snapshotSpace/${name}`,
+        title: `Too little disk space on ${nodeName} for the snapshots of the ${dataWords(name)}`,
+        detail,
+        remedy: `free some space or lower keep; or ${snapshotModesAdvice}`,
+      }
+  }
+}
+
+export function endOfSnapshotCost({ view }: Facts, name: string): Answer {
+  if (!schedulesOf(view).some(({ names }) => names.includes(name))) return closed('the data no longer has a schedule')
+  return copiesOf(view, name).length > 0 ? recovered : closed('its snapshots were removed')
+}

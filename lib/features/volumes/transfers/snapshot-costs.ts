@@ -1,0 +1,82 @@
+/** Measures the pause of a snapshot, and makes disk space for scheduled snapshots. */
+import { pause } from '../../../base/pause.js'
+import type { ControlWorld } from '../../../control/manager/api/world.js'
+import { planSpace, type SpacePlan } from '../../../control/orchestrator/volumes/snapshot-space.js'
+import { longPauseMs } from '../../../model/data/restore-point.js'
+import type { Transfer } from '../../../model/data/transfer.js'
+import { sourceOf } from '../../../model/data/volume.js'
+import { transferReasonOf } from '../../../model/legacy-text/transfer.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { recordsRestorePoints } from '../../../protocol/store/nouns/backup/restore-points.js'
+import { sizesByName } from '../../../protocol/store/nouns/disk/queries.js'
+import { copiesOf } from '../../../protocol/store/nouns/transfer/queries.js'
+import { lookWithinMs } from './begin.js'
+import { routeOf } from './places.js'
+
+type World = Pick<ControlWorld, 'clock' | 'engines' | 'store'>
+
+const askWithinMs = 10_000
+/** A receiver checks for space ahead of its writes, and its container takes a little. */
+const marginBytes = 4 * 1024 * 1024
+const deletionWaitMs = 600_000
+
+/** True if a failed snapshot lacked space or paused its tasks for long. The backup modes avoid both. */
+export function isTooCostly(transfer: Transfer): boolean {
+  return transferReasonOf(transfer)?.code === 'disk-full' || (transfer.pausedMs ?? 0) >= longPauseMs
+}
+
+export async function recordPause({ store, engines }: World, { id, from }: Transfer, signal: AbortSignal): Promise<void> {
+  if (!recordsRestorePoints(store.view())) return
+  // Older nodes and other drivers do not measure pauses, and the snapshot is good without the figure.
+  const pausedMs = await engines.ask(from.node, 'readPause', { id }, askWithinMs, signal).catch(() => 0)
+  if (pausedMs > 0) await store.submit([{ op: 'transfer.paused', id, pausedMs }], { by: 'leader', signal })
+}
+
+/** Adds to the operation that completes a snapshot those that leave enough space to restore it and start its tasks. */
+export async function leavingSpace(world: World, transfer: Transfer, finish: Op, signal: AbortSignal): Promise<readonly Op[]> {
+  const disk = await surveyTarget(world, transfer, signal)
+  if (disk === undefined) return [finish]
+  const plan = planSpace(world.store.view(), transfer, 'complete', disk.usedBytes + disk.startBytes - disk.freeBytes)
+  return plan.deleted.length === 0 && plan.lackingBytes === 0 ? [finish] : [shortageOp(transfer, plan), finish, ...dropOps(plan)]
+}
+
+/** Called after a pass has found the disk full. Resolves with true if space was freed for another attempt. */
+export async function makeSpace(world: World, transfer: Transfer, signal: AbortSignal): Promise<boolean> {
+  const { store, clock } = world
+  const disk = await surveyTarget(world, transfer, signal)
+  if (disk === undefined) return false
+  const plan = planSpace(store.view(), transfer, 'incomplete', expectedBytes(world, transfer) - disk.usedBytes - disk.freeBytes)
+  if (plan.deleted.length > 0) await store.submit([shortageOp(transfer, plan), ...dropOps(plan)], { by: 'leader', signal })
+  const isDeleting = () => [...store.view().spares()].some(({ node, isDropped }) => isDropped && node === transfer.to.node)
+  if (plan.deleted.length === 0) return plan.lackingBytes === 0 && isDeleting()
+  const endMs = clock.now() + deletionWaitMs
+  while (plan.deleted.some(({ id }) => store.view().spare(id)) && !signal.aborted && clock.now() < endMs)
+    await pause(clock, 200, signal)
+  return true
+}
+
+/** A receiver that refuses at once reports no size, so the last measurement and the last snapshot count too. */
+function expectedBytes({ store }: World, { id, names, parts }: Transfer): number {
+  const [view, sizes] = [store.view(), sizesByName(store.view())]
+  const bySource = new Map(names.map((name) => [sourceOf(name), sizes.get(name) ?? 0]))
+  const measured = parts.reduce((sum, { source }) => sum + (bySource.get(source) ?? 0), 0)
+  return Math.max(view.transfer(id)?.totalBytes ?? 0, measured || (copiesOf(view, names[0] ?? '')[0]?.sizeBytes ?? 0))
+}
+
+/** Undefined unless the transfer is a scheduled snapshot. Also if the node does not respond, so that nothing is deleted on a guess. */
+async function surveyTarget({ store, engines }: World, transfer: Transfer, signal: AbortSignal) {
+  if (transfer.scheduledAtMs === undefined || !recordsRestorePoints(store.view())) return undefined
+  const places = routeOf(transfer).received
+  const survey = await engines.ask(transfer.to.node, 'surveyData', { places }, lookWithinMs, signal).catch(() => undefined)
+  if (survey === undefined) return undefined
+  const usedBytes = survey.places.reduce((sum, place) => sum + (place?.usedBytes ?? 0), 0)
+  return { usedBytes, freeBytes: survey.engineDisk.freeBytes - marginBytes, startBytes: Math.max(0, survey.startBytes ?? 0) }
+}
+
+function shortageOp({ id, pass }: Transfer, { deleted, lackingBytes }: SpacePlan): Op {
+  return { op: 'transfer.shortage', id, pass, deleted: deleted.length, lackingBytes }
+}
+
+function dropOps({ deleted }: SpacePlan): readonly Op[] {
+  return deleted.map(({ id, kind }) => ({ op: 'spare.drop', id, kind }))
+}

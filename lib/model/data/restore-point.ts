@@ -1,0 +1,33 @@
+/** The states from which a volume can be restored, and what it cost to save them. Pure. */
+
+/** A snapshot or an off-site backup that holds a volume's data. */
+export interface RestorePoint {
+  /** A `snapshot` is on a node of the cluster, and a `backup` is off site. */
+  readonly kind: 'snapshot' | 'backup'
+  /** The snapshot's id for `--copy`, or the backup's name for `--run`. */
+  readonly id: string
+  /** When the snapshot was taken, or when the backup began. */
+  readonly takenAt: Date
+  /** The name of the node that has the snapshot. */
+  readonly nodeName?: string
+  /** Set for a snapshot whose node is not ready. */
+  readonly isUnreachable?: boolean
+  /** How long the tasks were paused for it. Absent if none was paused, or if an earlier release took it. */
+  readonly pausedMs?: number
+}
+
+/** From this feature level on, the cluster records its backups, pauses, shortages of space, and the VOLUME paths of images. */
+export const restorePointsLevel = 7
+
+/** A pause of this length is a problem, because clients and health checks begin to time out. */
+export const longPauseMs = 5_000
+
+export const modesAdvice =
+  'set a backup mode in x-skein-backup.volumes: command for a database, live for plain files, or skip; these need no pause and no scratch copy'
+
+/** Modes apply only to off-site backups. */
+export const snapshotModesAdvice = `replace the snapshots with off-site backups, and ${modesAdvice}`
+
+export function pauseText(pausedMs: number): string {
+  return pausedMs < 1_000 ? `${pausedMs} ms` : `${(pausedMs / 1_000).toFixed(1)} s`
+}

@@ -1,0 +1,41 @@
+/** The one list of a volume's restore points. Pure. */
+
+import { checksumOf, knownBackups } from '../../../../model/data/known-backups.js'
+import { type RestorePoint, restorePointsLevel } from '../../../../model/data/restore-point.js'
+import { levelOf } from '../../../../model/level.js'
+import type { View } from '../../view.js'
+import { copiesOf, nodeOfSpare } from '../transfer/queries.js'
+
+export function recordsRestorePoints(view: View): boolean {
+  return levelOf(view.cluster) >= restorePointsLevel
+}
+
+/** Newest first. */
+export function restorePointsOf(view: View, binding: string): readonly RestorePoint[] {
+  const snapshots = copiesOf(view, binding).map(
+    (copy): RestorePoint => ({
+      kind: 'snapshot',
+      id: copy.id,
+      takenAt: new Date(copy.atMs),
+      nodeName: copy.nodeName,
+      ...(nodeOfSpare(view, copy)?.state !== 'ready' && { isUnreachable: true }),
+      ...(copy.pausedMs && { pausedMs: copy.pausedMs }),
+    }),
+  )
+  return [...snapshots, ...backupsOf(view, binding)].sort((a, b) => b.takenAt.getTime() - a.takenAt.getTime())
+}
+
+/** The first backup in that list, without the cost of building it. */
+export function newestBackupOf(view: View, binding: string): RestorePoint | undefined {
+  const [newest] = backupsOf(view, binding)
+  return newest
+}
+
+function* backupsOf(view: View, binding: string): Generator<RestorePoint> {
+  const checksum = checksumOf({ binding })
+  for (const { run, atMs, saved, pausesMs } of knownBackups(view.backupHistory())) {
+    const at = saved.indexOf(checksum)
+    const pausedMs = pausesMs?.[at]
+    if (at >= 0) yield { kind: 'backup', id: run, takenAt: new Date(atMs), ...(pausedMs && { pausedMs }) }
+  }
+}
