@@ -19,6 +19,7 @@ export {
 export { writeBackup } from './features/backup/backup-file.js'
 export { listBackups, verifyBackup } from './features/backup/stored-runs.js'
 export type { DashboardOptions } from './model/dashboard-options.js'
+export type { BackupMode, MountBackup } from './model/data/backup-mode.js'
 export type { LocalImage } from './model/data/image.js'
 export type { BuildSettings } from './model/data/image-build.js'
 export type { BindMount, FilesMount, Mount, TmpfsMount, VolumeMount } from './model/data/mount.js'

@@ -113,6 +113,7 @@ const spec: FieldMapping<Omit<ServiceSpec, 'task'>> = {
     'Kubernetes starts everything at once; a program must retry, or exit and be restarted, until its dependencies answer',
   preDeploy: { command: true, env: true, timeoutMs: true },
   backup: 'no copies are made; use VolumeSnapshots or a backup operator',
+  backupModes: 'no backups are made; use the hooks of a backup operator',
   placement: {
     constraints: true,
     spread: true,

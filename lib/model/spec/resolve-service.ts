@@ -12,6 +12,7 @@ import { check, invalid, optional, plainData } from '../validate.js'
 import { leastAwake } from './autoscale.js'
 import { checkAutoscale } from './checks/check-autoscale.js'
 import { checkBackup } from './checks/check-backup.js'
+import { checkBackupModes } from './checks/check-backup-modes.js'
 import { checkContainerTask } from './checks/check-container.js'
 import { checkFiles } from './checks/check-files.js'
 import { checkHealth } from './checks/check-health.js'
@@ -66,6 +67,7 @@ export function resolveServiceSpec(
   checkScopedMounts(resolved.task)
   checkHealth(spec, resolved.task.ports ?? [])
   checkBackup(spec, resolved)
+  checkBackupModes(spec, resolved)
   checkAutoscale(spec, resolved)
   parseConstraints(resolved.placement.constraints)
   parseSpread(resolved.placement.spread)

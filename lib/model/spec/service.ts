@@ -1,6 +1,7 @@
 /** The desired state of a service: its spec and its record. `resolveServiceSpec` fills in the defaults. */
 
 import { isDeepStrictEqual } from 'node:util'
+import type { MountBackup } from '../data/backup-mode.js'
 import type { LocalImage } from '../data/image.js'
 import type { Mount } from '../data/mount.js'
 import type { FileAccess, PayloadRef } from '../data/payload.js'
@@ -168,6 +169,8 @@ export interface ServiceSpec {
   readonly preDeploy?: PreDeploy
   /** Keeps recent copies of the tasks' bound data on another node. */
   readonly backup?: VolumeBackup
+  /** How off-site backups read each mount. A mount without an entry uses the mode `pause`. A change replaces no task. */
+  readonly backupModes?: readonly MountBackup[]
   /** Which nodes may run the tasks, and how the tasks spread over them. */
   readonly placement?: Placement
   /** When a task that has ended is replaced. */

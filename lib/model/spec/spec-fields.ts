@@ -6,6 +6,7 @@
  */
 
 import { defaultTimezone } from '../apps/cron.js'
+import { backupModes, defaultCommandTimeoutMs, type MountBackup } from '../data/backup-mode.js'
 import { blobDigestForm, blobDigestWords } from '../data/blob.js'
 import { copyForm } from '../data/files.js'
 import { type BindMount, type FilesMount, type Mount, type TmpfsMount, type VolumeMount, volumeWords } from '../data/mount.js'
@@ -511,6 +512,15 @@ const backup = {
   timeoutMs: { level: 5, change: 'keep', tenant: true, schema: someMilliseconds, default: backupDefaults.timeoutMs },
 } as const satisfies Table<VolumeBackup>
 
+const mountBackup = {
+  target: { level: 7, change: 'keep', tenant: true, isRequired: true, schema: absolutePath },
+  mode: { level: 7, change: 'keep', tenant: true, isRequired: true, schema: oneOf(backupModes) },
+  command: { level: 7, change: 'keep', tenant: true, schema: commandWords },
+  path: { level: 7, change: 'keep', tenant: true, schema: filePath },
+  file: { level: 7, change: 'keep', tenant: true, schema: filePath },
+  timeoutMs: { level: 7, change: 'keep', tenant: true, schema: someMilliseconds, default: defaultCommandTimeoutMs },
+} as const satisfies Table<MountBackup>
+
 const canary = {
   replicas: {
     level: 5,
@@ -637,6 +647,13 @@ export const specFields = {
   autoscale: { level: 5, change: 'keep', tenant: true, fields: autoscale },
   preDeploy: { level: 3, change: 'keep', tenant: true, fields: preDeploy },
   backup: { level: 5, change: 'keep', tenant: true, fields: backup },
+  backupModes: {
+    level: 7,
+    change: 'keep',
+    tenant: true,
+    schema: (each: Schema) => listOf(each, 100, 'modes'),
+    fields: mountBackup,
+  },
   placement: { level: 1, change: 'version', tenant: true, fields: placement },
   update: { level: 3, change: 'keep', tenant: true, fields: update },
   rollback: { level: 3, change: 'keep', tenant: true, fields: rollback },

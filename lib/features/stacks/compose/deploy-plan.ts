@@ -74,6 +74,7 @@ function meaningOf(spec: ServiceSpec): readonly unknown[] {
     preDeploy,
     priority,
     spec.backup,
+    spec.backupModes,
     spec.autoscale,
   ]
 }

@@ -1,0 +1,75 @@
+/** Finds the backup mode of bound data, which several services may mount. Pure. */
+import { type BackupMode, type MountBackup, mountBackupAt } from '../../../model/data/backup-mode.js'
+import { dataOf, isPath, shownSourceOf, sourceOf } from '../../../model/data/volume.js'
+import type { Service } from '../../../model/spec/service.js'
+import { namespaceOf } from '../../../model/tenants/namespace.js'
+import { closureOf } from '../../../protocol/store/nouns/transfer/queries.js'
+import { homeOf, namespaceOfData, type SlotRef, slotsInUse } from '../../../protocol/store/nouns/volume/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+
+export interface DataMode {
+  readonly mode: BackupMode
+  /** The service that chose the mode, and the binding as that service names it. Absent for the default. */
+  readonly by?: { readonly service: Service; readonly binding: string; readonly setting: MountBackup }
+  /** Says why a service does not get the mode that it asks for. */
+  readonly conflict?: string
+}
+
+type Choice = NonNullable<DataMode['by']>
+
+/** If services disagree, the mode that risks the least wins. */
+const precedence: readonly BackupMode[] = ['command', 'pause', 'live', 'skip']
+
+/** Returns a lookup by binding name. A service that names no mode accepts the choice of another. */
+export function backupModesOf(view: View): (binding: string) => DataMode {
+  const rank = ({ setting }: Choice): number => precedence.indexOf(setting.mode)
+  const all = [...view.services()].flatMap((service) => choicesOf(view, service)).sort((a, b) => rank(a) - rank(b))
+  return (name) => {
+    if (all.length === 0) return { mode: 'pause' }
+    // Directories that overlap share one archive, and therefore one mode.
+    const names = isPath(name) ? closureOf(view, [name], homeOf(view, name)?.node ?? '') : [name]
+    const choices = all.filter(({ binding }) => names.includes(binding))
+    const [by] = choices
+    if (by === undefined) return { mode: 'pause' }
+    const { mode } = by.setting
+    const isSameData = (a: string, b: string) =>
+      sourceOf(a) === sourceOf(b) && namespaceOfData(view, a) === namespaceOfData(view, b)
+    // A command's output stands only for its own mount.
+    const agreeing = mode === 'command' ? [by] : choices
+    const other = names.find((each) => !agreeing.some(({ binding }) => isSameData(binding, each)))
+    const data = shownSourceOf(by.binding)
+    if (other !== undefined && mode !== 'pause')
+      return { mode: 'pause', conflict: `${data} uses the backup mode pause, because it overlaps ${shownSourceOf(other)}` }
+    const loser = choices.find(({ setting }) => setting.mode !== mode)
+    if (loser === undefined) return { mode, by }
+    const overruled = `${loser.service.spec.name} asks for ${loser.setting.mode}`
+    return { mode, by, conflict: `${data} uses the backup mode ${mode} of ${by.service.spec.name}, although ${overruled}` }
+  }
+}
+
+/** The bindings of a slot for which its service names a mode. A tenant has no say over the data of another namespace. */
+export function choicesOfSlot(view: View, service: Service, { specVersion, slot }: Omit<SlotRef, 'service'>): readonly Choice[] {
+  const spec = view.spec(service.id, specVersion)
+  return (spec?.task.mounts ?? []).flatMap((mount) => {
+    const setting = mountBackupAt(service.spec, mount.target)
+    if (spec === undefined || setting === undefined) return []
+    return dataOf({ ...spec, task: { ...spec.task, mounts: [mount] } }, service.id, slot)
+      .filter(({ name }) => view.volume(name) !== undefined && namespaceOfData(view, name) === namespaceOf(service))
+      .map(({ name: binding }) => ({ service, binding, setting }))
+  })
+}
+
+function choicesOf(view: View, service: Service): readonly Choice[] {
+  if (service.spec.backupModes === undefined) return []
+  const found = new Map<string, Choice>()
+  const add = (slot: number): boolean => {
+    const { size } = found
+    for (const each of choicesOfSlot(view, service, { specVersion: service.specVersion, slot }))
+      found.set(`${each.binding}\n${each.setting.target}`, each)
+    return found.size > size
+  }
+  // A service that was scaled down has no record of its former slots, but their bindings remain.
+  for (let slot = 1; add(slot); slot++);
+  for (const slot of slotsInUse(view, service)) add(slot)
+  return [...found.values()]
+}

@@ -1,0 +1,32 @@
+/** How off-site backups read each mount of a service. Pure. */
+import { posix } from 'node:path'
+
+/** How off-site backups read a volume. See docs/guides/backup-modes.md. */
+export type BackupMode = 'pause' | 'live' | 'skip' | 'command'
+
+/** The backup mode of one mount. It applies to off-site backups; snapshots always pause the tasks. */
+export interface MountBackup {
+  /** The mount's path in the container. With `skip`, it may also be a VOLUME of the image. */
+  readonly target: string
+  /**
+   * `pause` copies the files while the tasks are paused. `live` reads them while the tasks run, which is unsafe for databases.
+   * `skip` leaves the volume out, and a rebuild starts with it empty. `command` stores the output of `command`.
+   */
+  readonly mode: BackupMode
+  /** Runs in the task, and prints an uncompressed tar archive of the volume. Required with the mode `command`. */
+  readonly command?: readonly string[]
+  /** The subdirectory of the volume into which the command's archive is restored. Default: the top of the volume. */
+  readonly path?: string
+  /** The command prints one file instead of an archive. It is restored at this path, relative to the volume. */
+  readonly file?: string
+  /** Milliseconds that the command may take, without the time that it waits for the backup target. Default 3,600,000. */
+  readonly timeoutMs?: number
+}
+
+export const backupModes = ['pause', 'live', 'skip', 'command'] as const
+export const defaultCommandTimeoutMs = 3_600_000
+
+/** What a service's spec says about a mount or an image's VOLUME. Undefined means the default, which is `pause`. */
+export function mountBackupAt(spec: { readonly backupModes?: readonly MountBackup[] }, target: string): MountBackup | undefined {
+  return spec.backupModes?.find((each) => posix.resolve('/', each.target) === posix.resolve('/', target))
+}

@@ -1,0 +1,49 @@
+/** Validates `backupModes`. */
+import { posix } from 'node:path'
+import { type MountBackup, mountBackupAt } from '../../data/backup-mode.js'
+import { dataOf, mountAround } from '../../data/volume.js'
+import { driverOf, runsOnHost } from '../../nodes/driver-abilities.js'
+import { invalid } from '../../validate.js'
+import type { ResolvedServiceSpec, ServiceSpec } from '../service.js'
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
+export function checkBackupModes(spec: ServiceSpec, resolved: ResolvedServiceSpec): void {
+  for (const [index, setting] of (spec.backupModes ?? []).entries()) {
+    const isRepeated = mountBackupAt(spec, setting.target) !== setting
+    const fault = isRepeated ? 'it has two backup modes; keep one' : (faultOfFields(setting) ?? faultOfMount(setting, resolved))
+    if (fault !== undefined) throw invalid(`backupModes[${index}]`, `${setting.target}: ${fault}`, undefined)
+  }
+}
+
+function faultOfFields(setting: MountBackup): string | undefined {
+  const { mode, command, path, file } = setting
+  if (mode !== 'command') {
+    const extra = (['command', 'path', 'file', 'timeoutMs'] as const).find((key) => setting[key] !== undefined)
+    return extra && `${extra} applies only to the mode command; remove it`
+  }
+  if (!command?.[0]?.trim()) return 'expected a command that prints the backup, like ["tar", "-cC", "/data", "."]'
+  if (path !== undefined && file !== undefined) return 'give path for an archive or file for a single file, but not both'
+  return (path ?? file)?.startsWith('/') ? `${path ?? file} must be relative to the volume` : undefined
+}
+
+function faultOfMount({ target, mode }: MountBackup, resolved: ResolvedServiceSpec): string | undefined {
+  const { task } = resolved
+  if (runsOnHost(driverOf(task))) return `the ${driverOf(task)} driver has no volumes to back up; remove the backup mode`
+  const mount = task.mounts?.find((each) => posix.resolve(each.target) === posix.resolve(target))
+  if (mount === undefined) {
+    const around = mountAround(posix.resolve(target), task.mounts)
+    if (around !== undefined) return `it is backed up as a part of ${around.target}; mount a separate volume there`
+    // Only the nodes know the image's VOLUME paths.
+    return mode === 'skip' ? undefined : 'nothing is mounted there; mount a named volume'
+  }
+  if (mount.type === 'files' && mount.subpath !== undefined)
+    return 'it is a part of an uploaded folder; set the mode of that folder'
+  if (mode === 'skip') return undefined
+  // The client names the copy of uploaded files only when it sends them.
+  const named = mount.type === 'files' && !mount.readOnly ? { copy: 'new', ...mount } : mount
+  if (!dataOf({ ...resolved, task: { ...task, mounts: [named] } }, 'new', 1).some(({ binds }) => binds))
+    return 'backups hold only data that is bound to a node; mount a named volume in a replicated service, or use the mode skip'
+  return mode === 'command' && resolved.mode.job !== undefined
+    ? 'a backup command needs a task that keeps running, and this service is a job; choose another mode'
+    : undefined
+}
