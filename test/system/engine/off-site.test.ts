@@ -89,7 +89,7 @@ t.test('a run holds every bound volume, and those of a service from one moment',
 
   const { code, text } = await skein(['backup', '--to', target.url])
   t.equal(code, 0, text)
-  t.match(text, /^these tasks pause briefly for their copies: db\.1, team\/blog\.1\n/)
+  t.match(text, /^these tasks pause for their copies: db\.1, team\/blog\.1\n/)
   for (const { text: said } of [{ text }, await skein(['backups', 'verify', target.url])]) {
     t.match(said, /left out: \/spool of agent, because a global service/)
     t.match(said, /left out: \/host of files, because .* is a path of the host; mount a named volume/)
@@ -97,6 +97,12 @@ t.test('a run holds every bound volume, and those of a service from one moment',
   }
   const [rows = 0, wal = 0] = [await fileIn('rows', 'n'), await fileIn('wal', 'n')].map((lines) => lines.split('\n').length)
   t.ok(wal > 1 && (rows === wal || rows === wal + 1), `${rows} rows, and ${wal} in the log`)
+  t.match(text, /saved rows: .*; its tasks were paused for [\d.]+ m?s\n/)
+  t.match(await peer.volumes.get('rows'), { backedUpAt: Date, restorePoints: [{ kind: 'backup', pausedMs: Number }] })
+  await t.rejects(peer.volumes.restore('rows'), {
+    code: 'ERR_SKEIN_NOT_FOUND',
+    message: /an off-site backup .* --from URL --run /,
+  })
   t.equal(await fileIn('wal', 'dump'), 'dumped')
   t.equal(await fileIn('posts', 'f'), 'posts')
   t.equal(await fileIn(`${host}/outer@files.1`, 'inner/f'), 'inner')
@@ -112,6 +118,8 @@ t.test('a run whose hook fails names the volumes that it lacks, and is not the l
   t.match(await listBackups(target), [{ state: 'incomplete' }, { state: 'complete', name: lastGood?.name }])
   t.equal((await verifyBackup(target)).name, lastGood?.name)
   t.same((await peer.backups.status()).lastGood, lastGood)
+  t.equal((await peer.volumes.get('rows')).restorePoints?.length, 1)
+  t.equal((await peer.namespace('team').volumes.get('posts')).restorePoints?.length, 2, 'it counts for the volumes that it holds')
   await hasNoCopies()
 })
 

@@ -22,6 +22,8 @@ export function hasImagePaths({ imagePaths, spec }: Service): boolean {
 
 export function imagePathsKeeper(world: FeatureWorld): KeeperLoop {
   const { store, engines } = world
+  /** The nodes whose release or driver reports no paths. The next leader asks them again. */
+  const unable = new Set<string>()
   return keeper(world, {
     name: 'image volumes',
     wakeOn(change) {
@@ -33,12 +35,13 @@ export function imagePathsKeeper(world: FeatureWorld): KeeperLoop {
     round({ view, signal, spawn, submit }) {
       for (const service of recordsRestorePoints(view) ? view.services() : []) {
         const user = isUnrecorded(service) ? userOfImage(view, service) : undefined
-        if (user === undefined) continue
+        if (user === undefined || unable.has(user.node)) continue
         const [{ node, ...question }, { id }, { image = '' }] = [user, service, service.spec.task]
         spawn(`${id} ${image}`, async () => {
           const declared = await engines.ask(node, 'fetchImage', { ...question, withVolumes: true }, askWithinMs, signal)
           const paths = declared?.slice(0, pathsMax).map((path) => path.slice(0, pathCharsMax).toWellFormed())
-          if (paths !== undefined) await submit([{ op: 'service.imagePaths', id, image, paths }])
+          if (paths === undefined) unable.add(node)
+          else await submit([{ op: 'service.imagePaths', id, image, paths }])
         })
       }
     },

@@ -1,6 +1,7 @@
 /** Finds the mounts that off-site backups miss, and the volumes whose tasks they pause for long. Pure. */
 import { type Answer, closed, recovered } from '../../../control/manager/problem-answer.js'
 import { type Facts, type Found, joined } from '../../../control/manager/problem-facts.js'
+import { backupModesOf } from '../../../control/orchestrator/volumes/backup-modes.js'
 import { knownBackups } from '../../../model/data/known-backups.js'
 import { longPauseMs, modesAdvice, pauseText } from '../../../model/data/restore-point.js'
 import { dataWords } from '../../../model/data/volume.js'
@@ -12,7 +13,7 @@ import type { LeftOut } from '../../../protocol/contract/data/off-site.js'
 import { newestBackupOf, recordsRestorePoints } from '../../../protocol/store/nouns/backup/restore-points.js'
 import { namespaceOfData } from '../../../protocol/store/nouns/volume/queries.js'
 import { recordedImagePaths } from './image-paths.js'
-import { leftOutMounts, pausedTasks } from './plan.js'
+import { leftOutMounts } from './plan.js'
 
 /** Without a schedule, backups count as in use for this long after the last one. That covers a weekly cron job. */
 const inUseMs = 8 * 86_400_000
@@ -54,9 +55,9 @@ export function* findBackupPauses(facts: Facts): Generator<Found> {
   const seen = new Set<string>()
   for (const { name } of view.volumes()) {
     const { id, pausedMs = 0 } = newestBackupOf(view, name) ?? {}
-    const tasks = pausedMs >= longPauseMs ? pausedTasks(view, [name]) : []
-    if (tasks.length === 0 || seen.has(tasks.join())) continue
-    seen.add(tasks.join())
+    const pause = `${id} ${pausedMs}`
+    if (pausedMs < longPauseMs || seen.has(pause) || backupModesOf(view)(name).mode !== 'pause') continue
+    seen.add(pause)
     yield {
       id: `backupPause/${name}`,
       kind: 'backup',
@@ -73,7 +74,7 @@ export function endOfBackupPause(facts: Facts, name: string): Answer {
   if (!takesBackups(facts)) return notInUse
   const backup = newestBackupOf(facts.view, name)
   if (backup === undefined) return closed('the backup is gone')
-  return (backup.pausedMs ?? 0) < longPauseMs ? recovered : closed('the next backup pauses no task for this volume')
+  return (backup.pausedMs ?? 0) < longPauseMs ? recovered : closed('the volume has another backup mode, or was removed')
 }
 
 /** False below feature level 7, where no mode can be set to resolve these problems. */

@@ -1,7 +1,6 @@
 /** Names the stored images and files that lack copies, and the scheduled copies that failed. These are warnings, because the restart of a peer may be the cure. */
 
 import { isOneOf, isSkeinError, messageOf } from '../../../base/errors.js'
-import type { Topic } from '../../../control/manager/problem-facts.js'
 import { qualifiedName } from '../../../model/tenants/namespace.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
@@ -41,11 +40,10 @@ export function findMissedSchedules(cluster: Pick<Cluster, 'problems'>, call: Ca
   return checked(async () => {
     const { items } = await cluster.problems(call)
     const overdue = items.filter(({ kind, id }) => kind === 'copies' && id.endsWith('/overdue')).slice(0, failuresMax)
-    const about = (...topics: readonly Topic[]) => items.filter(({ id }) => topics.some((topic) => id.startsWith(`${topic}/`)))
+    const about = (...topics: readonly string[]) => items.filter(({ id }) => topics.some((topic) => id.startsWith(`${topic}/`)))
     const costs = about('backupPause', 'snapshotPause', 'snapshotSpace').slice(0, failuresMax)
     // `findUnsaved` names the mounts that backups miss.
-    const backups = items.filter((each) => each.kind === 'backup' && !about('unsaved', 'backupPause').includes(each))
-    return [...overdue, ...backups, ...costs].map((problem) => {
+    return [...overdue, ...about('backup'), ...costs].map((problem) => {
       const { id, kind, title, detail, remedy } = problem
       const code = costs.includes(problem) ? 'backup-cost' : 'schedule-missed'
       const text = `${title.charAt(0).toLowerCase()}${title.slice(1)}: ${detail}`

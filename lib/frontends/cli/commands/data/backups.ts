@@ -155,7 +155,7 @@ export function targetAt({ env }: Session['world'], url: string): BackupTarget {
 }
 
 function planLines({ pauses, leftOut }: BackupPlan): readonly string[] {
-  const paused = pauses.length === 0 ? 'no task pauses' : `these tasks pause briefly for their copies: ${pauses.join(', ')}`
+  const paused = pauses.length === 0 ? 'no task pauses' : `these tasks pause for their copies: ${pauses.join(', ')}`
   return [paused, ...leftOut.map(leftOutLine)]
 }
 
