@@ -2,6 +2,7 @@
  * Brings a new version into a copy that tasks may write. What a task has changed, added or deleted is data, and stays as it is.
  * Everything else follows the new version. Pure.
  */
+import { databaseFile, databaseMark } from './mirror/databases.js'
 import { parentOf, rootName } from './sent-archive.js'
 
 export interface Shape {
@@ -38,9 +39,6 @@ export interface Merge {
   readonly base: Listing
 }
 
-/** These files mark the directories of PostgreSQL, MySQL, MongoDB, LevelDB, RocksDB and Redis. */
-const databaseMark = /\/(?:PG_VERSION|ibdata1|WiredTiger|MANIFEST-\d+|[^/]*\.aof\.manifest)$/
-const databaseFile = /\.(?:db|sqlite3?)$/
 /** SQLite keeps recent writes beside its file. */
 const sidecar = /-(?:wal|shm|journal)$/
 

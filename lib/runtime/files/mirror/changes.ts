@@ -41,8 +41,8 @@ export interface Destination {
 export type Change =
   /** Precedes the inventory of an upload. */
   | ({ readonly type: 'destination' } & Destination)
-  /** Says what the pass leaves out. */
-  | { readonly type: 'warning'; readonly text: string }
+  /** Says what the pass leaves out, or that it reads a database while tasks may write it. */
+  | { readonly type: 'warning'; readonly text: string; readonly isOfDatabase?: true }
   /** Begins an inventory. The digests that follow depend on the key. An import ends with the key of the inventory that it read. */
   | { readonly type: 'key'; readonly key: string }
   | { readonly type: 'digests'; readonly blocks: readonly (readonly [index: number, digest: string])[] }

@@ -1,15 +1,19 @@
 /** One pass over the sender's files. */
+
 import { type BigIntStats, existsSync, statfsSync } from 'node:fs'
 import type { Attributes } from './attributes.js'
-import { type Change, type Extent, isZero, Refusal } from './changes.js'
+import { type Change, type Extent, isZero, Refusal, shownPath } from './changes.js'
+import { isOfDatabase } from './databases.js'
 import type { RemoteIndex } from './remote-index.js'
-import { type Found, type Grafts, syncFileSystem, walk } from './walk.js'
+import { type Grafts, type Reading, syncFileSystem, walk } from './walk.js'
 
 export interface SendOptions {
   /** Another pass may follow, so this pass prepares to skip what does not change. */
   readonly isEarly?: boolean
   /** A sparse file's entry lists its extents, which an archive needs before the data. */
   readonly withExtents?: boolean
+  /** Tasks may write during this pass, and no other follows. The first file of a database gets a warning. */
+  readonly isLive?: boolean
 }
 
 interface Source {
@@ -30,7 +34,14 @@ export function* send(roots: readonly string[], remote: RemoteIndex, options: Se
   let totalBytes = 0
   const obsolete = new Set(isEarly ? remote.paths() : [])
   const cuts: Change[] = []
-  for (const { entry, usedBytes } of isEarly || withExtents ? walk(roots, grafts) : []) {
+  let seeksDatabase = options.isLive
+  for (const found of isEarly || withExtents ? walk(roots, grafts) : []) {
+    const { entry, usedBytes } = found
+    if (seeksDatabase && isOfDatabase(found)) {
+      seeksDatabase = false
+      const text = `${shownPath(entry.path)} belongs to a database, and a live copy of a database may be corrupt`
+      yield { type: 'warning', text, isOfDatabase: true }
+    }
     totalBytes += usedBytes
     obsolete.delete(entry.path)
     cuts.push(...remote.shorten(entry))
@@ -52,17 +63,20 @@ export function* send(roots: readonly string[], remote: RemoteIndex, options: Se
   for (const found of walk(roots, grafts)) {
     const { stats, usedBytes } = found
     const mask = attributes?.masks.get(found.entry.path)
-    const entry = mask === undefined ? found.entry : { ...found.entry, mode: found.entry.mode & mask }
     yield* progress(0)
-    const signature = entry.type === 'file' ? signatureOf(stats) : undefined
-    if (!remote.isUnchanged(entry, signature)) {
-      const extents = withExtents && entry.isSparse ? { extents: extentsOf(found) } : undefined
+    const signature = found.entry.type === 'file' ? signatureOf(stats) : undefined
+    // A later entry replaces an earlier one of the same path, for a receiver and for tar alike.
+    for (const reading of remote.isUnchanged(found.entry, signature) ? [] : found.readings()) {
+      const entry = mask === undefined ? reading.entry : { ...reading.entry, mode: reading.entry.mode & mask }
+      const extents = withExtents && entry.isSparse ? { extents: extentsOf(reading) } : undefined
       const isSettled = isTruthful && Number(stats.ctimeMs) < settledBeforeMs
       for (const change of remote.enter(entry, isSettled ? signature : undefined)) yield { ...change, ...extents }
-      for (const [at, bytes] of found.blocks()) {
+      for (const [at, bytes] of reading.blocks()) {
         yield* remote.block(at, bytes)
         yield* progress((usedBytes * at) / entry.sizeBytes)
       }
+      // The next pass corrects a file that was truncated.
+      if (isEarly) break
     }
     doneBytes += usedBytes
   }
@@ -75,7 +89,7 @@ function signatureOf({ ino, size, ctimeNs }: BigIntStats): string {
   return `${ino} ${size} ${ctimeNs}`
 }
 
-function extentsOf({ blocks }: Found): readonly Extent[] {
+function extentsOf({ blocks }: Reading): readonly Extent[] {
   const extents: [number, number][] = []
   for (const [at, bytes] of blocks()) {
     if (isZero(bytes)) continue

@@ -13,19 +13,28 @@ import {
 } from 'node:fs'
 import { type Entry, mirrorBlockBytes, parentOf, Refusal, shownPath } from './changes.js'
 
-export interface Found {
+export interface Reading {
   readonly entry: Entry
+  /** The blocks of a file, in one buffer that is reused. Valid until the walk goes on. Bytes that have vanished count as zeros. */
+  blocks(): Iterable<readonly [at: number, bytes: Buffer]>
+}
+
+export interface Found extends Reading {
   readonly stats: BigIntStats
   /** The space that the content takes. */
   readonly usedBytes: number
-  /** The blocks of a file, in one buffer that is reused. Valid until the walk goes on. */
-  blocks(): Iterable<readonly [at: number, bytes: Buffer]>
+  /**
+   * Opens a file before it describes it, so that a removal or a rename no longer affects the content. Yields nothing if the file
+   * has vanished, and another reading whenever it was truncated during the last one. @throws {Refusal} if that never ends
+   */
+  readings(): Iterable<Reading>
 }
 
 /** By path, the directories that stand in for a part of a tree, as a volume does that is mounted inside another. */
 export type Grafts = ReadonlyMap<string, string>
 
 const { O_RDONLY, O_NOFOLLOW, O_DIRECTORY, O_NONBLOCK } = constants
+const readingsMax = 10
 const buffer = Buffer.allocUnsafe(mirrorBlockBytes)
 
 export function bytesOf(path: string): Buffer {
@@ -46,7 +55,7 @@ interface Tree {
   readonly grafts: Grafts
   readonly device: bigint
   /** The first path of each inode that has several. */
-  readonly linked: Map<bigint, string>
+  readonly linked: Map<string, string>
 }
 
 function* visit(at: Buffer, path: string, tree: Tree): Generator<Found> {
@@ -59,7 +68,9 @@ function* visit(at: Buffer, path: string, tree: Tree): Generator<Found> {
   const entry = unlessGone(() => entryOf(at, path, stats, tree))
   if (entry === undefined) return
   const usedBytes = Math.min(entry.sizeBytes, Number(stats.blocks) * 512)
-  yield { entry, stats, usedBytes, blocks: () => blocksOf(at, entry.sizeBytes) }
+  const blocks = () => blocksAt(at, entry.sizeBytes)
+  const readings = () => (entry.type === 'file' ? readingsOf(at, path, stats, tree) : [{ entry, blocks }])
+  yield { entry, stats, usedBytes, blocks, readings }
   const fd = entry.type === 'directory' ? unlessGone(() => openSync(at, O_RDONLY | O_NOFOLLOW | O_DIRECTORY)) : undefined
   if (fd === undefined) return
   try {
@@ -91,27 +102,64 @@ function entryOf(at: Buffer, path: string, stats: BigIntStats, { linked }: Tree)
   if (stats.isDirectory()) return { ...common, type: 'directory' }
   if (stats.isSymbolicLink()) return { ...common, type: 'link', link: readlinkSync(at, 'latin1') }
   if (stats.isFIFO()) return { ...common, type: 'pipe' }
-  const first = linked.get(stats.ino)
-  if (first !== undefined && stats.nlink > 1n) return { ...common, type: 'hard-link', link: first }
-  if (stats.nlink > 1n) linked.set(stats.ino, path)
+  const first = linked.get(inodeOf(stats))
+  if (first !== undefined && first !== path && stats.nlink > 1n) return { ...common, type: 'hard-link', link: first }
+  if (stats.nlink > 1n) linked.set(inodeOf(stats), path)
   return { ...common, type: 'file', sizeBytes: Number(stats.size), isSparse: stats.blocks * 512n < stats.size }
 }
 
-/** What has vanished since the size was read counts as zeros. The next pass corrects that. */
-function* blocksOf(file: Buffer, sizeBytes: number): Generator<readonly [number, Buffer]> {
-  const fd = sizeBytes === 0 ? undefined : unlessGone(() => openSync(file, O_RDONLY | O_NOFOLLOW | O_NONBLOCK))
+/** A new file may get the number of one that was removed during the walk. */
+function inodeOf({ dev, ino, birthtimeNs }: BigIntStats): string {
+  return `${dev} ${ino} ${birthtimeNs}`
+}
+
+function* readingsOf(at: Buffer, path: string, listed: BigIntStats, tree: Tree): Generator<Reading> {
+  // No hard link may refer to this path unless it still has the inode.
+  tree.linked.delete(inodeOf(listed))
+  const fd = openFile(at)
+  if (fd === undefined) return
   try {
-    const isFile = fd !== undefined && fstatSync(fd).isFile()
-    for (let at = 0; at < sizeBytes; at += mirrorBlockBytes) {
-      const bytes = buffer.subarray(0, sizeBytes - at)
-      let filled = 0
-      for (let count = 1; isFile && count > 0 && filled < bytes.length; filled += count)
-        count = readSync(fd, bytes, filled, bytes.length - filled, at + filled)
-      yield [at, bytes.fill(0, filled)]
+    for (let count = 0; count < readingsMax; count++) {
+      const [entry, outcome] = [entryOf(at, path, fstatSync(fd, { bigint: true }), tree), { isShort: false }]
+      yield { entry, blocks: () => blocksOf(fd, entry.sizeBytes, outcome) }
+      if (!outcome.isShort) return
     }
+    throw new Refusal(`${shownPath(path)} was truncated each time that it was read; pause or stop the program that writes it`)
+  } finally {
+    closeSync(fd)
+  }
+}
+
+function* blocksAt(file: Buffer, sizeBytes: number): Generator<readonly [number, Buffer]> {
+  const fd = sizeBytes === 0 ? undefined : openFile(file)
+  try {
+    yield* blocksOf(fd, sizeBytes)
   } finally {
     if (fd !== undefined) closeSync(fd)
   }
+}
+
+function* blocksOf(
+  fd: number | undefined,
+  sizeBytes: number,
+  outcome = { isShort: false },
+): Generator<readonly [number, Buffer]> {
+  for (let at = 0; at < sizeBytes; at += mirrorBlockBytes) {
+    const bytes = buffer.subarray(0, sizeBytes - at)
+    let filled = 0
+    for (let count = 1; fd !== undefined && count > 0 && filled < bytes.length; filled += count)
+      count = readSync(fd, bytes, filled, bytes.length - filled, at + filled)
+    outcome.isShort ||= filled < bytes.length
+    yield [at, bytes.fill(0, filled)]
+  }
+}
+
+/** Undefined unless the path is still a regular file. */
+function openFile(at: Buffer): number | undefined {
+  const fd = unlessGone(() => openSync(at, O_RDONLY | O_NOFOLLOW | O_NONBLOCK))
+  if (fd === undefined || fstatSync(fd).isFile()) return fd
+  closeSync(fd)
+  return undefined
 }
 
 /** Undefined if the file was removed, or replaced by one of another type. */

@@ -75,8 +75,16 @@ export class Outgoing extends Session {
         await this.world.setPaused(Id, true).catch(ignoring(404, 409))
       }
       await this.#checkStill(stillness)
+      // Only the places of a snapshot have a `part`, and nothing writes those.
+      const isLive = isExport && stillness === 'running' && this.places.some(({ part }) => part === undefined)
       const frames = this.run(
-        { type: 'send', node: this.world.nodeName(), isEarly: stillness === 'running' && !isExport, withExtents: isExport },
+        {
+          type: 'send',
+          node: this.world.nodeName(),
+          isEarly: stillness === 'running' && !isExport,
+          withExtents: isExport,
+          isLive,
+        },
         signal,
       )
       yield* isExport ? framesOf(tarOf(this.#stillToTheEnd(frames, stillness), have)) : frames

@@ -1,0 +1,60 @@
+import { execFileSync } from 'node:child_process'
+import * as fs from 'node:fs'
+import t, { type Test } from 'tap'
+import { type Change, mirrorBlockBytes } from '../../../lib/runtime/files/mirror/changes.js'
+import { RemoteIndex } from '../../../lib/runtime/files/mirror/remote-index.js'
+import { send } from '../../../lib/runtime/files/mirror/send.js'
+import { walk } from '../../../lib/runtime/files/mirror/walk.js'
+import { tarOf } from '../../../lib/runtime/files/mirror-to-tar.js'
+import { imported, stateOf } from './trees.js'
+
+const long = 'x'.repeat(3 * mirrorBlockBytes)
+const live = (root: string) => send([root], new RemoteIndex(), { withExtents: true, isLive: true })
+const filesIn = (root: string) =>
+  Object.fromEntries(stateOf(root).flatMap(({ path, content }) => (path === '0' ? [] : [[path.slice(2), content]])))
+
+/** Edits the files whenever the header of `a` has been sent. */
+async function exportedDuring(t: Test, edit: (a: string, b: string) => void) {
+  const dir = t.testdir({ from: { a: long, b: 'b' }, tar: {} })
+  function* changes(): Generator<Change> {
+    for (const change of live(`${dir}/from`)) {
+      yield change
+      if (change.type === 'entry' && change.entry.path === '0/a') edit(`${dir}/from/a`, `${dir}/from/b`)
+    }
+  }
+  const pieces: Buffer[] = []
+  for await (const change of tarOf(changes(), new Uint8Array())) if (change.type === 'data') pieces.push(change.bytes)
+  await imported(`${dir}/to`, Buffer.concat(pieces))
+  execFileSync('tar', ['-xC', `${dir}/tar`], { input: Buffer.concat(pieces) })
+  t.strictSame(filesIn(`${dir}/tar`), filesIn(`${dir}/to`), 'tar and an import agree')
+  return filesIn(`${dir}/to`)
+}
+
+t.test('a file that is removed, replaced or truncated during an export never returns as zeros', async (t) => {
+  t.strictSame(await exportedDuring(t, (a) => fs.rmSync(a)), { a: long, b: 'b' })
+  t.strictSame(await exportedDuring(t, (a, b) => fs.renameSync(b, a)), { a: long })
+  t.strictSame(await exportedDuring(t, (a) => fs.writeFileSync(a, 'short')), { a: 'short', b: 'b' })
+  t.strictSame(await exportedDuring(t, (a) => fs.truncateSync(a)), { a: '', b: 'b' })
+  await t.rejects(
+    exportedDuring(t, (a) => fs.truncateSync(a, fs.statSync(a).size - 1)),
+    /was truncated each time/,
+  )
+})
+
+t.test('a file that vanishes before it is opened is left out, and its hard link gets the content', async (t) => {
+  const dir = t.testdir({ a: 'rows' })
+  fs.linkSync(`${dir}/a`, `${dir}/b`)
+  fs.linkSync(`${dir}/a`, `${dir}/c`)
+  const read = Array.from(walk([dir]), (found) => {
+    if (found.entry.path === '0/a') fs.rmSync(`${dir}/a`)
+    return Array.from(found.readings(), ({ entry }) => `${entry.path} ${entry.link || entry.type}`)
+  })
+  t.strictSame(read.flat(), ['0 directory', '0/b file', '0/c 0/b'])
+})
+
+t.test('a live read names a database before it sends any file', async (t) => {
+  const first = (name: string, content = '') => [...live(t.testdir({ a: '', deep: { [name]: content } }))][0]
+  for (const name of ['PG_VERSION', 'ibdata1', 'app.db']) t.match(first(name), { isOfDatabase: true, text: name })
+  t.match(first('store', 'SQLite format 3\0'.padEnd(4096)), { isOfDatabase: true })
+  for (const name of ['Thumbs.db', 'dump.sql']) t.equal(first(name, long)?.type, 'progress')
+})
