@@ -3,6 +3,7 @@
 import type { Clock } from '../../base/clock.js'
 import { refuseUnknown } from '../../protocol/contract/call-options.js'
 import type { RunSource } from '../../protocol/contract/data/off-site.js'
+import { restoredArchive } from '../backup/command-archive.js'
 import type { RunFacts } from '../backup/founded-tables.js'
 import type { RunVolume } from '../backup/off-site/manifest.js'
 import { openTarget } from '../backup/off-site/open-target.js'
@@ -13,6 +14,11 @@ export async function openSource(call: string, source: RunSource, clock: Clock, 
   refuseUnknown(call, source, ['url', 's3', 'passphrase', 'run', 'signal'] satisfies (keyof RunSource)[])
   const { url, s3, ...rest } = source
   return await open(openTarget({ url, ...(s3 && { s3 }) }, clock), rest)
+}
+
+/** The tar archive that `volumes.import` takes. */
+export function archiveOf(run: OpenRun, volume: RunVolume, signal: AbortSignal | undefined): AsyncIterable<Uint8Array> {
+  return restoredArchive(run.volume(volume, signal), volume.sizeBytes)
 }
 
 /** The name that `volumes.import` takes in the volume's namespace. What a removed namespace has left keeps its full name. */
@@ -26,11 +32,12 @@ export function passedOverWords({ name, passedOver }: OpenRun): readonly string[
 
 /** What an operator should know before the run founds a cluster. */
 export function warningsOf(run: OpenRun): readonly string[] {
-  const { missing, leftOut } = run.manifest
+  const { missing, leftOut, skipped = [] } = run.manifest
   return [
     ...passedOverWords(run),
     ...missing.map(({ name, why }) => `the run lacks ${name}, so its tasks will wait: ${why}`),
     ...leftOut.map(({ service, mount }) => `the run does not hold ${mount} of ${service}`),
+    ...skipped.map((name) => `${name} has the backup mode skip, so it starts empty`),
   ]
 }
 

@@ -9,7 +9,7 @@ import type { RunSource } from '../../protocol/contract/data/off-site.js'
 import type { ImportCall, VolumeTransfer } from '../../protocol/contract/data/transfers.js'
 import { labelOf, type Manifest, type RunVolume } from '../backup/off-site/manifest.js'
 import { openNewestWith } from './newest-with-volume.js'
-import { importedAs, openSource, passedOverWords } from './open-source.js'
+import { archiveOf, importedAs, openSource, passedOverWords } from './open-source.js'
 
 export async function restoreVolume(
   { cluster, call, clock, namespace: named }: ClientWorld & { readonly namespace?: string | undefined },
@@ -31,7 +31,7 @@ export async function restoreVolume(
   const lacking = run.manifest.missing.map(labelOf)
   if (lacking.length > 0) o.onWarning?.(`${name} is restored from the backup ${run.name}, which lacks ${listOf(lacking)}`)
   // The tasks made these links themselves.
-  return await cluster.volumes.import(importedAs(volume), run.volume(holder, signal), { ...o, signal, outsideLinks: true })
+  return await cluster.volumes.import(importedAs(volume), archiveOf(run, holder, signal), { ...o, signal, outsideLinks: true })
 }
 
 /** The named entry, and the entry whose archive holds its data. Pure. */

@@ -9,7 +9,7 @@ import { invalidOption } from '../../model/options.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import type { RebuildEvent, RestoreVolumesOptions, VolumePlacement } from '../../protocol/contract/data/rebuild.js'
 import type { OpenRun } from '../backup/off-site/read-run.js'
-import { importedAs, openSource } from './open-source.js'
+import { archiveOf, importedAs, openSource } from './open-source.js'
 
 /** Each plan starts a container on every node, so the pause grows while nothing changes. A new node waits this long at most. */
 const pauseMs = { first: 500, most: 10_000 }
@@ -86,7 +86,7 @@ async function importVolume(flow: Workflow<RebuildEvent>, run: OpenRun, volume: 
     const onBytes = (doneBytes: number) => flow.emit({ type: 'bytes', volume, doneBytes, totalBytes: entry.sizeBytes })
     if (isShared) await volumes.remove(name, { force: true, signal })
     // Without `force`, data that has returned meanwhile is refused.
-    else await volumes.import(name, run.volume(entry, signal), { to, signal, onBytes, wait: false, outsideLinks: true })
+    else await volumes.import(name, archiveOf(run, entry, signal), { to, signal, onBytes, wait: false, outsideLinks: true })
     return undefined
   } catch (error) {
     return error as Error

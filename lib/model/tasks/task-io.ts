@@ -15,6 +15,11 @@ export interface ExecOptions {
   /** The command is a health probe, which must not outlive an abort. */
   readonly isProbe?: boolean | undefined
   /**
+   * The command prints a backup. All its output must arrive, however slowly it is read. It must not outlive an abort, nor run
+   * beside an earlier command with the same key.
+   */
+  readonly backupKey?: string | undefined
+  /**
    * Takes what keeps the command from its task, and undefined once the command has reached it. A probe that fails or times out
    * in between has no result.
    */

@@ -48,7 +48,7 @@ export class TaskAccess {
     request: Extract<TaskRequest, { type: 'exec' }>,
     caller: AbortSignal,
   ): AsyncGenerator<TaskAnswer, void> {
-    const { command, terminal, hasInput, env, workingDir, user } = request
+    const { command, terminal, hasInput, env, workingDir, user, backupKey } = request
     const unit = this.#unitWith('exec', task)
     const [namespace, id] = [this.#namespaceOf(task), this.#keyOf(task, request.id)]
     const own = [...this.#commands.values()].filter((each) => each.namespace === namespace).length
@@ -72,7 +72,8 @@ export class TaskAccess {
     }
     try {
       output.write({ type: 'started', task })
-      unit.exec(command, { signal: over, onOutput, terminal, env, workingDir, user, input: hasInput ? input : undefined }).then(
+      const settings = { terminal, env, workingDir, user, ...(backupKey && { backupKey }) }
+      unit.exec(command, { ...settings, signal: over, onOutput, input: hasInput ? input : undefined }).then(
         (code) => output.end({ type: 'exit', code }),
         (error: Error) => output.destroy(error),
       )

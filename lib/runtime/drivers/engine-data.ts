@@ -8,7 +8,7 @@ import type { RootLook } from '../files/mirror/commands.js'
 export interface DataPlace {
   readonly source: string
   readonly part?: number
-  /** Only this folder of the volume is meant. */
+  /** Only this folder of the volume is meant. From level 7 it also applies to a path. */
   readonly folder?: string
   readonly inner?: readonly InnerVolume[]
   /** For a volume that has to be created. */

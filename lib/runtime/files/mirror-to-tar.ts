@@ -16,7 +16,11 @@ export function pieceDigestOf(piece: Uint8Array): Buffer {
  * The archive as `data` at its positions, with `progress`, and an `end` that has its size.
  * @param have The digests of the pieces that the reader has already. Those pieces are left out.
  */
-export async function* tarOf(changes: AsyncIterable<Change> | Iterable<Change>, have: Uint8Array): AsyncGenerator<Change> {
+export async function* tarOf(
+  changes: AsyncIterable<Change> | Iterable<Change>,
+  have: Uint8Array,
+  { withChecksum = true } = {},
+): AsyncGenerator<Change> {
   const piece = Buffer.allocUnsafe(exportPieceBytes)
   let [at, filled, changedBytes] = [0, 0, 0]
   function* flush(): Generator<Change> {
@@ -37,19 +41,22 @@ export async function* tarOf(changes: AsyncIterable<Change> | Iterable<Change>, 
       if (filled === exportPieceBytes) yield* flush()
     }
   }
-  const checksum = newChecksum()
-  for await (const part of partsOf(changes)) {
+  const checksum = withChecksum ? newChecksum() : undefined
+  for await (const part of partsOf(changes, checksum && checksumComment)) {
     if (Buffer.isBuffer(part)) {
-      checksum.update(part)
+      checksum?.update(part)
       yield* write(part)
     } else yield part
   }
-  yield* write(checksumBlockOf(checksum))
+  if (checksum !== undefined) yield* write(checksumBlockOf(checksum))
   if (filled > 0) yield* flush()
   yield { type: 'end', totalBytes: at, changedBytes }
 }
 
-async function* partsOf(changes: AsyncIterable<Change> | Iterable<Change>): AsyncGenerator<Buffer | Change> {
+async function* partsOf(
+  changes: AsyncIterable<Change> | Iterable<Change>,
+  comment: string | undefined,
+): AsyncGenerator<Buffer | Change> {
   let content: Content | undefined
   for await (const change of changes) {
     if (change.type === 'progress' || change.type === 'warning') yield change
@@ -58,13 +65,13 @@ async function* partsOf(changes: AsyncIterable<Change> | Iterable<Change>): Asyn
     yield* content?.end() ?? []
     const { entry, extents } = change
     content = new Content(extents ?? [[0, entry.sizeBytes]])
-    yield headOf(entry, extents)
+    yield headOf(entry, extents, comment)
   }
   yield* content?.end() ?? []
   yield archiveEnd
 }
 
-function headOf(entry: Entry, extents: readonly Extent[] | undefined): Buffer {
+function headOf(entry: Entry, extents: readonly Extent[] | undefined, comment: string | undefined): Buffer {
   const { type, modifiedUs, sizeBytes } = entry
   const isTop = !entry.path.includes('/')
   if (isTop && type !== 'directory') throw new Refusal('the path is a single file, which needs no archive; copy it')
@@ -72,7 +79,7 @@ function headOf(entry: Entry, extents: readonly Extent[] | undefined): Buffer {
   const path = relative(entry.path) + (type === 'directory' ? '/' : '')
   const link = type === 'hard-link' ? relative(entry.link) : entry.link
   const time = modifiedUs % 1e6 === 0 && modifiedUs >= 0 ? {} : { mtime: (modifiedUs / 1e6).toFixed(6) }
-  const more = { ...time, ...(isTop && { comment: checksumComment }) }
+  const more = { ...time, ...(isTop && comment !== undefined && { comment }) }
   const plain = { ...entry, path, link, modifiedMs: modifiedUs / 1000, more }
   if (extents === undefined) return headerOf(plain)
   const map = Buffer.from(`${[extents.length + 1, ...extents.flat(), sizeBytes, 0].join('\n')}\n`)

@@ -1,6 +1,6 @@
 /** Reads a tar archive as one pass of a mirror, and refuses what leads outside the archive's directory. */
 import { laidOut, seenPathOf } from './import-layout.js'
-import { attributesWarning } from './mirror/attributes.js'
+import { attributesWarning, namedMax } from './mirror/attributes.js'
 import {
   type Change,
   type Destination,
@@ -32,7 +32,7 @@ const unlisted = { mode: 0o755, uid: 0, gid: 0 }
 /** @throws {Refusal}, and what `readTar` throws */
 export async function* changesOfTar(
   archive: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
-  remote: RemoteIndex,
+  remote: Pick<RemoteIndex, 'key' | 'enter' | 'block'> & { end(totalBytes: number): Iterable<Change> },
   { allowsOutsideLinks, destination = { isSent: false }, onWarning }: ImportRules,
 ): AsyncGenerator<Change> {
   const seenPath = seenPathOf(destination)
@@ -48,10 +48,10 @@ export async function* changesOfTar(
     yield* remote.enter({ ...of, path, type: 'directory', mode, uid, gid, sizeBytes: 0, link: '', isSparse: false })
   }
   const withAttributes: string[] = []
-  let [totalBytes, hasFiles] = [0, false]
+  let [totalBytes, hasFiles, attributed] = [0, false, 0]
   for await (const { entry, read } of laidOut(itemsOf(archive), destination)) {
     const { path, type, link } = entry
-    if (read.mask !== undefined) withAttributes.push(path)
+    if (read.mask !== undefined && attributed++ < namedMax) withAttributes.push(path)
     hasFiles ||= isAtOrBelow(path, seenPath) && (path !== seenPath || type === 'file')
     yield* parents(parentOf(path), entry)
     if (type !== 'directory' && (path === '0' || directories.has(path)))
@@ -74,7 +74,7 @@ export async function* changesOfTar(
     const [path, link] = [shownPath(outside[0]), shownPath(outside[1])]
     throw new Refusal(`the link ${path} leads outside its directory, to ${link}; remove it, or accept it with --outside-links`)
   }
-  const warning = attributesWarning(withAttributes)
+  const warning = attributesWarning(withAttributes, attributed)
   if (warning !== undefined) onWarning?.(warning)
   yield { type: 'key', key: remote.key }
   yield* remote.end(totalBytes)

@@ -88,7 +88,14 @@ const answers: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCa
   ),
   listSlotVolumes: v.array(v.object({ name: words, service: words, slot: v.number(), path: v.exactOptional(words) })),
   removeVolume: v.null(),
-  lookAtData: v.array(v.object({ state: v.picklist(['missing', 'empty', 'data']), identity: words, top: v.exactOptional(top) })),
+  lookAtData: v.array(
+    v.object({
+      state: v.picklist(['missing', 'empty', 'data']),
+      identity: words,
+      top: v.exactOptional(top),
+      diskBytes: v.exactOptional(v.pipe(v.number(), v.minValue(0))),
+    }),
+  ),
   fetchImage: v.nullable(v.array(words)),
   surveyData: v.object({
     places: v.array(v.nullable(v.object({ usedBytes: size, disk: room }))),

@@ -1,28 +1,35 @@
 /** Finds the backup mode of bound data, which several services may mount. Pure. */
+
 import { type BackupMode, type MountBackup, mountBackupAt } from '../../../model/data/backup-mode.js'
 import { dataOf, isPath, shownSourceOf, sourceOf } from '../../../model/data/volume.js'
 import type { Service } from '../../../model/spec/service.js'
+import type { Task } from '../../../model/tasks/task.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
 import { closureOf } from '../../../protocol/store/nouns/transfer/queries.js'
 import { homeOf, namespaceOfData, type SlotRef, slotsInUse } from '../../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 
+/** A service's choice of a mode, and the binding as that service names it. */
+export interface ModeChoice {
+  readonly service: Service
+  readonly binding: string
+  readonly setting: MountBackup
+}
+
 export interface DataMode {
   readonly mode: BackupMode
-  /** The service that chose the mode, and the binding as that service names it. Absent for the default. */
-  readonly by?: { readonly service: Service; readonly binding: string; readonly setting: MountBackup }
+  /** Absent for the default. */
+  readonly by?: ModeChoice
   /** Says why a service does not get the mode that it asks for. */
   readonly conflict?: string
 }
-
-type Choice = NonNullable<DataMode['by']>
 
 /** If services disagree, the mode that risks the least wins. */
 const precedence: readonly BackupMode[] = ['command', 'pause', 'live', 'skip']
 
 /** Returns a lookup by binding name. A service that names no mode accepts the choice of another. */
 export function backupModesOf(view: View): (binding: string) => DataMode {
-  const rank = ({ setting }: Choice): number => precedence.indexOf(setting.mode)
+  const rank = ({ setting }: ModeChoice): number => precedence.indexOf(setting.mode)
   const all = [...view.services()].flatMap((service) => choicesOf(view, service)).sort((a, b) => rank(a) - rank(b))
   return (name) => {
     if (all.length === 0) return { mode: 'pause' }
@@ -47,8 +54,15 @@ export function backupModesOf(view: View): (binding: string) => DataMode {
   }
 }
 
+/** The tasks in which a backup command runs or will run, including a failed one that has not been replaced. */
+export function commandTasksOf(view: View, { service, binding }: ModeChoice): readonly Task[] {
+  return [...view.tasksOfService(service.id)].filter(
+    (task) => task.desired !== 'remove' && choicesOfSlot(view, service, task).some((each) => each.binding === binding),
+  )
+}
+
 /** The bindings of a slot for which its service names a mode. A tenant has no say over the data of another namespace. */
-export function choicesOfSlot(view: View, service: Service, { specVersion, slot }: Omit<SlotRef, 'service'>): readonly Choice[] {
+function choicesOfSlot(view: View, service: Service, { specVersion, slot }: Omit<SlotRef, 'service'>): readonly ModeChoice[] {
   const spec = view.spec(service.id, specVersion)
   return (spec?.task.mounts ?? []).flatMap((mount) => {
     const setting = mountBackupAt(service.spec, mount.target)
@@ -59,9 +73,9 @@ export function choicesOfSlot(view: View, service: Service, { specVersion, slot 
   })
 }
 
-function choicesOf(view: View, service: Service): readonly Choice[] {
+export function choicesOf(view: View, service: Service): readonly ModeChoice[] {
   if (service.spec.backupModes === undefined) return []
-  const found = new Map<string, Choice>()
+  const found = new Map<string, ModeChoice>()
   const add = (slot: number): boolean => {
     const { size } = found
     for (const each of choicesOfSlot(view, service, { specVersion: service.specVersion, slot }))

@@ -30,11 +30,6 @@ export function schedulesOf(view: View): readonly Schedule[] {
   return all.sort((a, b) => b.names.length - a.names.length)
 }
 
-/** The schedules that a copy of these bindings fulfils. */
-function schedulesWithin(view: View, names: readonly string[]): readonly Schedule[] {
-  return schedulesOf(view).filter((schedule) => coversNames({ names }, schedule))
-}
-
 function ofService(view: View, service: Service, backup: VolumeBackup): readonly Schedule[] {
   const { id, specVersion, parked = [] } = service
   const found = new Map<string, Schedule>()
@@ -71,9 +66,17 @@ export function servingTaskOf(view: View, schedule: Schedule): Task | undefined 
   )
 }
 
-/** The ids of the tasks whose `before` precedes a copy: one of each service that schedules the data and runs now. */
-export function tasksToPrepare(view: View, { names, task = '' }: Pick<Transfer, 'names' | 'task'>): readonly string[] {
-  const tasks = [view.taskById(task), ...schedulesWithin(view, names).map((schedule) => servingTaskOf(view, schedule))]
+/**
+ * The ids of the tasks whose `before` precedes a copy: one of each service that schedules the data and runs now.
+ * @param share How much of a schedule's data the copy must hold. An off-site backup reads volumes of different modes separately.
+ */
+export function tasksToPrepare(
+  view: View,
+  { names, task = '' }: Pick<Transfer, 'names' | 'task'>,
+  share: 'all' | 'any' = 'all',
+): readonly string[] {
+  const schedules = schedulesOf(view).filter((schedule) => (share === 'all' ? coversNames : sharesName)({ names }, schedule))
+  const tasks = [view.taskById(task), ...schedules.map((schedule) => servingTaskOf(view, schedule))]
   return [...new Map(tasks.flatMap((each) => (each && isServing(each) ? [[each.service, taskId(each)] as const] : []))).values()]
 }
 

@@ -17,7 +17,7 @@ import { isDirectory } from '../off-site/open-target.js'
 import { listRuns } from '../off-site/read-run.js'
 import { hasImagePaths, recordedImagePaths } from './image-paths.js'
 import { rememberOps } from './known-ops.js'
-import { describeBindings, leftOutMounts, pausedTasks, savedBindings } from './plan.js'
+import { describeBindings, leftOutMounts, modeWarnings, pausedTasks, savedBindings, skippedData } from './plan.js'
 import type { RunData } from './run-data.js'
 import { scheduleHandlers } from './schedule-handlers.js'
 import { backupStatus, unsavedData } from './status.js'
@@ -71,6 +71,7 @@ async function planRun({ store, engines, clock, cluster }: FeatureWorld): Promis
     return paths.length === 0 && hasSome(service) && [...view.tasksOfService(service.id)].some(isUnasked) ? ['/…'] : paths
   }
   const names = savedBindings(view)
+  const skipped = skippedData(view)
   const lost = [...blobUses(view)].filter(({ blob }) => blob.holders.length === 0)
   return {
     cluster,
@@ -83,7 +84,9 @@ async function planRun({ store, engines, clock, cluster }: FeatureWorld): Promis
     warnings: [
       ...wordsOfUses(lost).map((words) => `no node holds ${words}, so the run lacks it; deploy or push it again`),
       ...Array.from(leftOverData(view), (name) => `only the old cluster's runs hold ${name}, which a removed slot has left`),
+      ...modeWarnings(view, names),
     ],
+    ...(skipped.length > 0 && { skipped }),
     pauses: pausedTasks(view, names),
     leftOut: leftOutMounts(view, imagePaths),
   }

@@ -1,5 +1,13 @@
 /** Finds what a run saves, pauses and leaves out. Pure. */
+import {
+  backupModesOf,
+  choicesOf,
+  commandTasksOf,
+  type DataMode,
+  type ModeChoice,
+} from '../../../control/orchestrator/volumes/backup-modes.js'
 import { leftOverData } from '../../../control/orchestrator/volumes/left-over.js'
+import { mountBackupAt } from '../../../model/data/backup-mode.js'
 import { isCopyPath } from '../../../model/data/files.js'
 import type { Mount } from '../../../model/data/mount.js'
 import { isWithin } from '../../../model/data/transfer.js'
@@ -13,7 +21,8 @@ import { boundVolumesOfTask, dataOfTask, homeOf, namespaceOfData } from '../../.
 import type { View } from '../../../protocol/store/view.js'
 
 /** A sent folder that no task has changed is lost with its node at no cost, because the state holds its files. */
-export function isSaved(view: View, name: string): boolean {
+export function isSaved(view: View, name: string, modeOf = backupModesOf(view)): boolean {
+  if (modeOf(name).mode === 'skip') return false
   // Data that a restore has yet to bring is missed. Otherwise a run without it would push out the runs that have it.
   if (view.volume(name)?.awaits === 'restore') return true
   const home = homeOf(view, name)
@@ -22,8 +31,49 @@ export function isSaved(view: View, name: string): boolean {
 }
 
 export function savedBindings(view: View): readonly string[] {
-  const leftOver = leftOverData(view)
-  return Array.from(view.volumes(), ({ name }) => name).filter((name) => isSaved(view, name) && !leftOver.has(name))
+  const [leftOver, modeOf] = [leftOverData(view), backupModesOf(view)]
+  return Array.from(view.volumes(), ({ name }) => name).filter((name) => isSaved(view, name, modeOf) && !leftOver.has(name))
+}
+
+/**
+ * The choice by which the data is read without a pause now, if any. A slot that sleeps or was scaled away has no task for its
+ * command, and would fail every backup. So its files are read instead, unless the command may dump data that lies elsewhere.
+ */
+function unpausedBy(view: View, { mode, by }: DataMode): ModeChoice | undefined {
+  if (by === undefined || mode !== 'command') return mode === 'live' ? by : undefined
+  const mayBeDump = by.setting.file !== undefined || by.service.spec.backupModes?.some((each) => each.mode === 'skip')
+  const isAtRest =
+    commandTasksOf(view, by).length === 0 && writersOf(view, [by.binding]).every(({ observed }) => isTerminal(observed))
+  return isAtRest && !mayBeDump ? undefined : by
+}
+
+/** The bindings of a group that are read together with `name`. Without a `choice`, they come from one moment. */
+export function readingOf(view: View, name: string, group: readonly string[]) {
+  const modeOf = backupModesOf(view)
+  const choice = unpausedBy(view, modeOf(name))
+  return { choice, names: group.filter((each) => unpausedBy(view, modeOf(each)) === choice) }
+}
+
+/** The bindings and mounts that have the mode `skip`. */
+export function skippedData(view: View): readonly string[] {
+  const modeOf = backupModesOf(view)
+  const names = Array.from(view.volumes(), ({ name }) => name).filter((name) => modeOf(name).mode === 'skip')
+  const unbound = [...view.services()].flatMap((service) =>
+    (service.spec.backupModes ?? [])
+      .filter((setting) => setting.mode === 'skip' && !choicesOf(view, service).some((each) => each.setting === setting))
+      .map(({ target }) => `${target} of ${qualifiedName(service, service.spec.name)}`),
+  )
+  return [...describeBindings(view, names).map((each) => qualifiedName(each, each.name)), ...unbound]
+}
+
+/** Names the data that is not read in the mode that a service asks for. */
+export function modeWarnings(view: View, names: readonly string[]): readonly string[] {
+  const warnings = names.map(backupModesOf(view)).flatMap((found) => {
+    const { mode, by, conflict = [] } = found
+    if (mode !== 'command' || by === undefined || unpausedBy(view, found)) return conflict
+    return `no task uses ${unscopedData(by.binding)}, so its files are backed up instead of the output of its backup command`
+  })
+  return [...new Set(warnings)]
 }
 
 export function describeBindings(view: View, names: readonly string[]): readonly RunBinding[] {
@@ -58,7 +108,9 @@ export function writersOf(view: View, names: readonly string[]): readonly Task[]
 }
 
 export function pausedTasks(view: View, names: readonly string[]): readonly string[] {
-  const tasks = writersOf(view, names).filter(({ observed }) => !isTerminal(observed))
+  const modeOf = backupModesOf(view)
+  const paused = names.filter((name) => modeOf(name).mode === 'pause')
+  const tasks = writersOf(view, paused).filter(({ observed }) => !isTerminal(observed))
   const nameOf = ({ service: id, slot }: Task, service = view.service(id)) =>
     service ? `${qualifiedName(service, service.spec.name)}.${slot}` : []
   return [...new Set(tasks.flatMap((task) => nameOf(task)))].sort()
@@ -76,6 +128,7 @@ export function leftOutMounts(view: View, imagePaths: (service: Service) => read
     for (const path of imagePathsOf(imagePaths(service), task.mounts))
       if (mountAround(path, task.mounts) === undefined && !found.has(path))
         found.set(path, { why: "the image's own VOLUME is not bound", cure: mountNamed })
+    for (const path of found.keys()) if (mountBackupAt(service.spec, path)?.mode === 'skip') found.delete(path)
     return [...found].map(([mount, reason]) => ({ ...inNamespace(service.namespace), service: name, mount, ...reason }))
   })
 }

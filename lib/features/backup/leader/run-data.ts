@@ -1,4 +1,5 @@
 /** Streams one state of a group of volumes. The leader holds the temporary copy, so the copy goes even if its reader is killed. */
+
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { makeId } from '../../../base/ids.js'
 import { pause } from '../../../base/pause.js'
@@ -22,7 +23,9 @@ import { refusal, senderOf } from '../../volumes/transfers/begin.js'
 import { exportFrames } from '../../volumes/transfers/export.js'
 import { isTooCostly } from '../../volumes/transfers/snapshot-costs.js'
 import { throwIfAborted } from '../off-site/target.js'
-import { describeBindings, isSaved, writersOf } from './plan.js'
+import { again } from './command-output.js'
+import { describeBindings, isSaved, readingOf, writersOf } from './plan.js'
+import { UnpausedData } from './unpaused-data.js'
 import { WaitingBackups } from './waiting-backups.js'
 
 const pollMs = 100
@@ -34,11 +37,13 @@ export class RunData {
   readonly #world: FeatureWorld & { readonly bulk: Bulk }
   /** The ids of the copies that have a reader. */
   readonly #held = new Set<string>()
+  readonly #unpaused: UnpausedData
   #loop: KeeperLoop | undefined
 
   constructor(world: FeatureWorld & { readonly bulk: Bulk }) {
     this.#world = world
     this.waiting = new WaitingBackups(world.clock)
+    this.#unpaused = new UnpausedData(world)
   }
 
   /** Discards the copies without a reader. The readers of an earlier leader's copies have all ended. */
@@ -66,10 +71,15 @@ export class RunData {
     if (!leading()) throw notLeader()
     const [signal, ids] = [AbortSignal.any([term(), stop ?? []].flat()), [] as string[]]
     try {
-      const names = await this.#settledGroup(name, signal)
+      const group = await this.#settledGroup(name, signal)
+      const { names, choice } = readingOf(store.view(), name, group)
       const bindings = describeBindings(store.view(), names)
       yield { type: 'group', bindings }
       if (names.some((each) => store.view().volume(each)?.awaits === 'restore')) throw refusal('its restore is not complete')
+      if (choice !== undefined) {
+        for (const { binding, heldBy } of bindings) if (heldBy === undefined) yield* this.#unpaused.read(binding, choice, signal)
+        return yield { type: 'end' }
+      }
       const from = senderOf(store.view(), name)
       const isIdle = !mustCopy && writersOf(store.view(), names).every(({ observed }) => isTerminal(observed))
       const before = new Set(this.#changersOf(names))
@@ -143,8 +153,4 @@ export class RunData {
     }
     throw refusal(`its copy has failed: ${reason}`)
   }
-}
-
-function again(why: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_BUSY', why, { limit: 'backup' })
 }

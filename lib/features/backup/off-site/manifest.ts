@@ -46,6 +46,7 @@ export const readManifest = object({
   withoutData: array(string),
   missing: array(object({ ...named, binding: string, why: string })),
   leftOut: array(object({ namespace: optional(string), service: string, mount: string, why: string, cure: string })),
+  skipped: optional(array(string)),
   warnings: array(string),
 })
 
@@ -94,10 +95,19 @@ export function labelOf(data: InNamespace & { readonly name: string }): string {
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the run lacks a volume */
 export function completeRun(manifest: Manifest, sizeBytes: number): BackupRun {
-  const { run: name, cluster, startedAtMs, volumes, missing, leftOut } = manifest
+  const { run: name, cluster, startedAtMs, volumes, missing, leftOut, skipped } = manifest
   const warnings = [...new Set([...manifest.warnings, ...volumes.flatMap(({ omissions }) => omissions)])]
   if (missing.length === 0)
-    return { name, cluster, startedAt: new Date(startedAtMs), sizeBytes, volumes: volumes.map(labelOf), leftOut, warnings }
+    return {
+      name,
+      cluster,
+      startedAt: new Date(startedAtMs),
+      sizeBytes,
+      volumes: volumes.map(labelOf),
+      leftOut,
+      ...(skipped && { skipped }),
+      warnings,
+    }
   const lacks = missing.map((each) => `${labelOf(each)} (${each.why})`).join(', ')
   const words = `the run ${name} is incomplete: it lacks ${lacks}; mend that, and back up again`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'incomplete run', reason: 'backup-incomplete' })

@@ -102,8 +102,8 @@ export function planOf({ caller, signal }: Pick<RunWorld, 'caller' | 'signal'>):
   return caller.call('backups.plan', {}, headOf('backups.run', { signal, deadlineMs: 60_000 }))
 }
 
-export function shownPlan({ bindings, pauses, leftOut }: RunPlan): BackupPlan {
-  return { volumes: bindings.map(labelOf), pauses, leftOut }
+export function shownPlan({ bindings, pauses, leftOut, skipped }: RunPlan): BackupPlan {
+  return { volumes: bindings.map(labelOf), pauses, leftOut, ...(skipped && { skipped }) }
 }
 
 function repeated<T>({ clock, signal }: RunWorld, writer: ObjectWriter, read: (attempt: number) => Promise<T>): Promise<T> {
@@ -129,7 +129,7 @@ async function saveState({ caller, key, signal }: RunWorld, writer: ObjectWriter
 
 async function saveVolumes(world: RunWorld, writer: ObjectWriter, first: RunPlan) {
   // The state was read between the two plans, so together they name its bindings.
-  const { bindings, withoutData: empty, leftOut, warnings: lost } = await repeated(world, writer, () => planOf(world))
+  const { bindings, withoutData: empty, leftOut, skipped, warnings: lost } = await repeated(world, writer, () => planOf(world))
   const [saved, missing] = [new Map<string, RunVolume>(), new Map<string, Manifest['missing'][number]>()]
   const [withoutData, warnings] = [new Set([...first.withoutData, ...empty]), [...lost]]
   const all = new Map([...first.bindings, ...bindings].map((each) => [each.binding, each]))
@@ -161,6 +161,7 @@ async function saveVolumes(world: RunWorld, writer: ObjectWriter, first: RunPlan
     withoutData: [...withoutData].filter((binding) => !saved.has(binding) && !missing.has(binding)),
     missing: [...missing.values()].filter(({ binding }) => !saved.has(binding)),
     leftOut,
+    ...(skipped && { skipped }),
     warnings,
   }
 }

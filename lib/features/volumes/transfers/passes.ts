@@ -39,7 +39,8 @@ export async function submitAll({ store }: PassWorld, ops: readonly Op[], signal
 export async function prepare(world: PassWorld, transfer: Transfer, signal: AbortSignal): Promise<void> {
   const { id, kind, names, to } = transfer
   const view = world.store.view()
-  for (const task of kind === 'copy' ? tasksToPrepare(view, transfer) : []) await runBefore(world, { ...transfer, task }, signal)
+  for (const task of kind === 'copy' ? tasksToPrepare(view, transfer, isRunCopy(transfer) ? 'any' : 'all') : [])
+    await runBefore(world, { ...transfer, task }, signal)
   const spare = kind === 'restore' ? view.spare(transfer.spare ?? '') : undefined
   const damage = spare && (await damageOf(world, spare, originOf(transfer), signal))
   if (damage !== undefined)
@@ -55,9 +56,9 @@ export async function prepare(world: PassWorld, transfer: Transfer, signal: Abor
   await submitAll(world, [{ op: 'transfer.step', id, from: 'preparing', to: 'copying' }], signal)
 }
 
-async function runBefore(
+export async function runBefore(
   { store, engines, askTask }: PassWorld,
-  { task = '', from }: Transfer,
+  { task = '', from }: Pick<Transfer, 'task' | 'from'>,
   signal: AbortSignal,
 ): Promise<void> {
   const { before: command, timeoutMs = backupDefaults.timeoutMs } =

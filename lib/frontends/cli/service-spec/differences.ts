@@ -24,6 +24,7 @@ const unflagged: readonly Setting[] = [
     'stdin-open': 'task.container.openStdin',
     pid: 'task.container.pidMode',
     ipc: 'task.container.ipcMode',
+    'backup-modes': 'backupModes',
   }).map(([name, path]) => value(name, path, '', { parse: String, show: (given) => JSON.stringify(given) })),
   map('pre-deploy-env', 'preDeploy.env', '', { show: ofPair.nameOf }),
 ]

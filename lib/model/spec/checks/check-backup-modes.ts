@@ -6,6 +6,9 @@ import { driverOf, runsOnHost } from '../../nodes/driver-abilities.js'
 import { invalid } from '../../validate.js'
 import type { ResolvedServiceSpec, ServiceSpec } from '../service.js'
 
+/** Where the official images of PostgreSQL, MySQL, MariaDB and MongoDB keep their data. A backup recognises others by their files. */
+const databaseTarget = /^\/(?:var\/lib\/(?:postgresql(?:\/data|\/\d+\/docker)?|mysql)|data\/db)$/
+
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function checkBackupModes(spec: ServiceSpec, resolved: ResolvedServiceSpec): void {
   for (const [index, setting] of (spec.backupModes ?? []).entries()) {
@@ -16,7 +19,9 @@ export function checkBackupModes(spec: ServiceSpec, resolved: ResolvedServiceSpe
 }
 
 function faultOfFields(setting: MountBackup): string | undefined {
-  const { mode, command, path, file } = setting
+  const { target, mode, command, path, file } = setting
+  if (mode === 'live' && databaseTarget.test(posix.resolve(target)))
+    return 'a live backup of a database may be corrupt; use the mode command or pause'
   if (mode !== 'command') {
     const extra = (['command', 'path', 'file', 'timeoutMs'] as const).find((key) => setting[key] !== undefined)
     return extra && `${extra} applies only to the mode command; remove it`

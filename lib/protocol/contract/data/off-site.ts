@@ -67,6 +67,8 @@ export interface BackupPlan {
   readonly pauses: readonly string[]
   /** The writable mounts that it does not save. */
   readonly leftOut: readonly LeftOut[]
+  /** The volumes and mounts with the backup mode `skip`. Absent if there are none. */
+  readonly skipped?: readonly string[]
 }
 
 /** What a complete run holds. */

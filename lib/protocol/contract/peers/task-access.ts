@@ -27,10 +27,21 @@ const settings = {
   user: v.exactOptional(v.pipe(text, v.nonEmpty(), v.maxLength(255))),
 }
 
+/** From level 7. See `ExecOptions`. */
+const backupKey = v.exactOptional(v.pipe(id, v.hexadecimal()))
+
 const amount = v.pipe(v.number(), v.finite())
 
 export const taskRequestSchema = v.variant('type', [
-  v.object({ type: v.literal('exec'), id, command, terminal: v.exactOptional(size), hasInput: v.boolean(), ...settings }),
+  v.object({
+    type: v.literal('exec'),
+    id,
+    command,
+    terminal: v.exactOptional(size),
+    hasInput: v.boolean(),
+    backupKey,
+    ...settings,
+  }),
   // Null ends the input.
   v.object({ type: v.literal('input'), id, item: v.nullable(v.union([piece, size])) }),
   v.object({ type: v.literal('stats') }),

@@ -12,6 +12,7 @@ import type { ExecOptions, LogOptions, UnitLogLine, UnitStats } from '../../../m
 import type { Assigned, Unit, UnitEnd, UnitUsage } from '../driver.js'
 import type { LogStore } from '../log-store.js'
 import { blamed } from '../probe-failure.js'
+import { execBackup } from './backup-exec.js'
 import { ContainerLog } from './container-log.js'
 import { containerUsage } from './container-usage.js'
 import { type Engine, ignoring } from './engine.js'
@@ -147,6 +148,8 @@ export class ContainerUnit implements Unit {
 
   exec(command: readonly string[], options: ExecOptions): Promise<number> {
     const { engine, id } = this.#parts
+    if (options.backupKey !== undefined)
+      return execBackup((...call) => execIn(engine, id, ...call), options.backupKey, command, options)
     return execIn(engine, id, command, options).catch((cause: unknown) => Promise.reject(blamed(cause, engine.socket, options)))
   }
 

@@ -13,7 +13,7 @@ export interface Attributes {
 const listing = ['-cvvvf', '/dev/null', '--absolute-names', '--acls', '--xattrs', '--hard-dereference', '--one-file-system']
 const plainWords = ['--numeric-owner', '--quoting-style=c']
 const escapes: Readonly<Record<string, string>> = { a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v' }
-const namedMax = 3
+export const namedMax = 3
 
 /** @param tops Each path of the mirror that begins a tree, with its place on the disk. */
 export async function findAttributes(tops: Iterable<readonly [path: string, real: string]>): Promise<Attributes> {
@@ -32,10 +32,10 @@ export async function findAttributes(tops: Iterable<readonly [path: string, real
   return { masks, warning: attributesWarning([...masks.keys()]) }
 }
 
-export function attributesWarning(paths: readonly string[]): string | undefined {
+export function attributesWarning(paths: readonly string[], count = paths.length): string | undefined {
   if (paths.length === 0) return undefined
   const named = paths.slice(0, namedMax).map(shownPath).join(', ')
-  const more = paths.length > namedMax ? ` and ${paths.length - namedMax} more` : ''
+  const more = count > namedMax ? ` and ${count - namedMax} more` : ''
   return `the ACLs or extended attributes of ${named}${more} are not kept; set them again where the data is used`
 }
 

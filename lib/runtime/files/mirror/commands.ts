@@ -25,6 +25,8 @@ export interface RootLook {
   /** Equal on two nodes that see the same directory. */
   readonly identity: string
   readonly top?: Top
+  /** The size of a directory's file system. From level 7. */
+  readonly diskBytes?: number
 }
 
 /** A command is one line of JSON, padded to this length. */

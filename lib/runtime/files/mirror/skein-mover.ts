@@ -3,7 +3,7 @@
  * connection carries one command, then its input, and gets frames in return.
  */
 import { once } from 'node:events'
-import { chmodSync, lstatSync, readdirSync } from 'node:fs'
+import { chmodSync, lstatSync, readdirSync, statfsSync } from 'node:fs'
 import { createServer, type Socket } from 'node:net'
 import { pipeline } from 'node:stream/promises'
 import { type Attributes, findAttributes } from './attributes.js'
@@ -88,5 +88,11 @@ function lookAt(root: string): RootLook {
   const isEmpty = stats.isDirectory() && readdirSync(root).every((name) => placeholders.has(name))
   const holds = isEmpty ? 'nothing' : stats.isDirectory() ? 'files' : 'one-file'
   const top = { holds, mode: Number(stats.mode) & 0o7777, uid: Number(stats.uid), gid: Number(stats.gid) } as const
-  return { state: isEmpty ? 'empty' : 'data', identity: `${stats.ino} ${stats.ctimeNs}`, top }
+  const disk = stats.isDirectory() ? statfsSync(root) : undefined
+  return {
+    state: isEmpty ? 'empty' : 'data',
+    identity: `${stats.ino} ${stats.ctimeNs}`,
+    top,
+    ...(disk && { diskBytes: disk.blocks * disk.bsize }),
+  }
 }

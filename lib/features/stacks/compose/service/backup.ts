@@ -1,22 +1,75 @@
 /** Reads `x-skein-backup`. */
+import type { MountBackup } from '../../../../model/data/backup-mode.js'
+import type { Mount } from '../../../../model/data/mount.js'
 import type { VolumeBackup } from '../../../../model/data/volume-backup.js'
-import { type Field, readCount, readDuration, readText } from '../fields.js'
+import { type Field, readCount, readDuration, readText, wrong } from '../fields.js'
 import { type Findings, refuse } from '../notes.js'
-import { defined, mapOf } from '../readers.js'
+import { defined, mapOf, recordOf, unlessEmpty } from '../readers.js'
 import { readCommand } from './command.js'
+import type { StackVolumes } from './volumes.js'
 
-const readKeys = mapOf({ cron: readText, timezone: readText, keep: readCount, before: readBefore, timeout: readDuration })
-
-/** A cron expression, or a map. */
-export function readBackup(field: Field, findings: Findings): VolumeBackup | undefined {
-  if (field.source.kind === 'scalar') return { cron: field.source.text }
-  const { cron, timeout, ...rest } = readKeys(field, findings)
-  if (cron === undefined) return refuse(field, 'missing `cron`, as "0 3 * * *"', findings)
-  return { cron, ...rest, ...defined({ timeoutMs: timeout }) }
+interface FileMode extends Omit<MountBackup, 'target'> {
+  readonly field: Field
 }
 
-/** A text goes to a shell, as that of a health check does. A dump is usually redirected into the volume. */
-function readBefore(field: Field, findings: Findings): readonly string[] | undefined {
+export interface FileBackup {
+  readonly snapshots?: VolumeBackup
+  /** By a volume's name in the file, or by a path in the container. */
+  readonly modes?: Readonly<Record<string, FileMode>> | undefined
+  readonly timeoutMs?: number | undefined
+}
+
+const readCommandKeys = mapOf({ command: readScript, path: readText, file: readText, timeout: readDuration })
+const readKeys = mapOf({
+  cron: readText,
+  timezone: readText,
+  keep: readCount,
+  before: readScript,
+  timeout: readDuration,
+  volumes: recordOf(readMode),
+})
+
+/** A cron expression, or a map. */
+export function readBackup(field: Field, findings: Findings): FileBackup | undefined {
+  if (field.source.kind === 'scalar') return { snapshots: { cron: field.source.text } }
+  const { cron, timeout: timeoutMs, volumes: modes, ...rest } = readKeys(field, findings)
+  if (cron !== undefined) return { snapshots: { cron, ...rest, ...defined({ timeoutMs }) }, modes, timeoutMs }
+  if (modes !== undefined && unlessEmpty(rest) === undefined) return { modes, timeoutMs }
+  return refuse(field, 'missing `cron`, as "0 3 * * *"', findings)
+}
+
+/** Sorted, so that another order in the file is no change. */
+export function mountBackupsOf(
+  { modes = {}, timeoutMs }: FileBackup,
+  mounts: readonly Mount[],
+  volumes: StackVolumes,
+  findings: Findings,
+): readonly MountBackup[] | undefined {
+  const all = Object.entries(modes).flatMap(([key, { field, ...setting }]) => {
+    const source = volumes.get(key)?.source
+    const target = key.startsWith('/')
+      ? key
+      : source && mounts.find((each) => each.type === 'volume' && each.source === source)?.target
+    if (target) return { target, ...(setting.mode === 'command' && defined({ timeoutMs })), ...setting }
+    return (
+      refuse(field, `the service mounts no volume ${key}; name one of its volumes, or a path in the container`, findings) ?? []
+    )
+  })
+  return unlessEmpty(all.sort((a, b) => (a.target < b.target ? -1 : 1)))
+}
+
+function readMode(field: Field, findings: Findings): FileMode | undefined {
+  const { source } = field
+  if (source.kind === 'map') {
+    const { timeout, ...rest } = readCommandKeys(field, findings)
+    return { field, mode: 'command', ...defined({ ...rest, timeoutMs: timeout }) }
+  }
+  const mode = (['pause', 'live', 'skip'] as const).find((each) => source.kind === 'scalar' && source.text === each)
+  return mode ? { field, mode } : wrong(field, 'pause, live, skip, or a map with `command`', findings)
+}
+
+/** A text goes to a shell, as that of a health check does. */
+function readScript(field: Field, findings: Findings): readonly string[] | undefined {
   const { source } = field
   return source.kind === 'scalar' && source.text.trim() !== '' ? ['/bin/sh', '-c', source.text] : readCommand(field, findings)
 }

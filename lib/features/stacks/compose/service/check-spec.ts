@@ -68,6 +68,7 @@ const keyOfSpecPath: readonly (readonly [string, string])[] = [
   ['availability', 'deploy.x-skein-min-running'],
   ['dependsOn', 'depends_on'],
   ['preDeploy', 'x-skein-pre-deploy'],
+  ['backupModes', 'x-skein-backup.volumes'],
   ['backup', 'x-skein-backup'],
   ['autoscale', 'x-skein-autoscale'],
   ['labels', 'deploy.labels'],
@@ -146,6 +147,7 @@ export function keyPathOf(specPath: string): string {
   const [prefix, keyPath] = keyOfSpecPath.find(([beginning]) => specPath.startsWith(beginning)) ?? [specPath, '']
   const rest = specPath.slice(prefix.length)
   if (prefix === 'task.env' || prefix === 'labels') return keyPath + rest // the user chose these keys
+  if (prefix === 'backupModes') return keyPath // a list in the spec, but a map in the file
   // `startPeriodMs` is `start_period`.
   return keyPath + rest.replace(/Ms$/, '').replace(/(?<=[a-z])[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)
 }

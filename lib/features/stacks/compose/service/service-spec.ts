@@ -12,6 +12,7 @@ import { defined, fieldAt, unlessEmpty } from '../readers.js'
 import { entryOf } from '../source/source.js'
 import { traefikRoutes } from '../traefik/traefik.js'
 import type { Middlewares } from '../traefik/traefik-middlewares.js'
+import { mountBackupsOf } from './backup.js'
 import { readCommand } from './command.js'
 import { containerSettings } from './container.js'
 import { modeOf } from './deploy-section.js'
@@ -82,7 +83,8 @@ export function specOf(
       availability: minRunning === undefined ? undefined : { minRunning },
       dependsOn: unlessEmpty(service.dependsOn),
       preDeploy: given['x-skein-pre-deploy'],
-      backup: given['x-skein-backup'],
+      backup: given['x-skein-backup']?.snapshots,
+      backupModes: mountBackupsOf(given['x-skein-backup'] ?? {}, task.mounts ?? [], context.volumes, findings),
     }),
   }
 }

@@ -154,13 +154,17 @@ export function targetAt({ env }: Session['world'], url: string): BackupTarget {
   return { url, s3: s3From(env) }
 }
 
-function planLines({ pauses, leftOut }: BackupPlan): readonly string[] {
+function planLines({ pauses, leftOut, skipped = [] }: BackupPlan): readonly string[] {
   const paused = pauses.length === 0 ? 'no task pauses' : `these tasks pause for their copies: ${pauses.join(', ')}`
-  return [paused, ...leftOut.map(leftOutLine)]
+  return [paused, ...leftOut.map(leftOutLine), ...skipped.map(skippedLine)]
 }
 
-function lackLines({ leftOut, warnings }: BackupRun): readonly string[] {
-  return [...leftOut.map(leftOutLine), ...warnings.map((text) => `warning: ${text}`)]
+function lackLines({ leftOut, skipped = [], warnings }: BackupRun): readonly string[] {
+  return [...leftOut.map(leftOutLine), ...skipped.map(skippedLine), ...warnings.map((text) => `warning: ${text}`)]
+}
+
+function skippedLine(name: string): string {
+  return `skipped: ${name}, which has the backup mode skip`
 }
 
 function leftOutLine(each: LeftOut): string {

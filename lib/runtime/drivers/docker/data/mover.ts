@@ -137,7 +137,7 @@ async function bodyOf(
   const paths = sources.filter((source) => volumeAt(source) === undefined)
   const roots = places.map(
     ({ source, part, folder }) =>
-      `${targetOf(source)}/${paths.includes(source) ? posix.basename(source) : (part ?? folder ?? '')}`,
+      `${targetOf(source)}/${paths.includes(source) ? posix.join(posix.basename(source), folder ?? '') : (part ?? folder ?? '')}`,
   )
   // A mount inside a volume would follow the links that tasks have made there.
   const grafts = [...inner].map(([path, source]) => [path, targetOf(source)])

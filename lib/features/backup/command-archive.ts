@@ -1,0 +1,101 @@
+/** Turns the output of a backup command into what a backup stores, and that into an archive for a restore. No I/O. */
+import { posix } from 'node:path'
+import { natural, object, string } from '../../base/wire/decode.js'
+import { type Change, type Entry, Refusal, type Top } from '../../runtime/files/mirror/changes.js'
+import { tarOf } from '../../runtime/files/mirror-to-tar.js'
+import { archiveEnd, headerOf, paddingOf } from '../../runtime/files/tar.js'
+import { changesOfTar } from '../../runtime/files/tar-to-mirror.js'
+
+type Bytes = AsyncIterable<Uint8Array>
+
+/** A directory of the volume, as it is on the node. The path of the top is empty. */
+export interface Directory extends Top {
+  readonly path: string
+}
+
+/** The check of an archive keeps the names of its directories and links in the leader's memory. */
+const namesBytesMax = 128 * 1024 * 1024
+const bytesPerName = 64
+
+/** No stored archive begins like this, because its first entry is the top directory. */
+const filePrefix = 'skein file '
+const readFileHead = object({ file: string, mode: natural, uid: natural, gid: natural, modifiedMs: natural })
+
+/** The top of a volume, and each directory down to `path`. */
+export function directoriesTo(path: string | undefined): readonly string[] {
+  const names = path?.split('/') ?? []
+  return ['', ...names.map((_, at) => names.slice(0, at + 1).join('/'))]
+}
+
+/**
+ * Reads the archive as a restore will, so that a bad one fails now, and moves its entries into the last of `directories`. These
+ * keep their real owners and modes: pg_basebackup lists no top directory, and other commands list a temporary one.
+ * @throws {Refusal}, or ERR_SKEIN_BAD_MESSAGE for a damaged archive
+ */
+export async function* storedArchive(
+  output: Bytes,
+  directories: readonly Directory[],
+  wallMs: number,
+  onWarning: (text: string) => void,
+): AsyncGenerator<Uint8Array> {
+  const top = directories.at(-1)
+  const moved = (path: string): string => posix.join('0', top?.path ?? '', path.slice(2))
+  const common = { type: 'directory', modifiedUs: Math.floor(wallMs) * 1000, sizeBytes: 0, link: '', isSparse: false } as const
+  let namesBytes = 0
+  const enter = (entry: Entry): readonly Change[] => {
+    const { type, path, link } = entry
+    if (type === 'directory' || type === 'link') namesBytes += bytesPerName + path.length + link.length
+    if (namesBytes > namesBytesMax) throw new Refusal('the archive has too many directories and links')
+    if (path === '0') return []
+    return [{ type: 'entry', entry: { ...entry, path: moved(path), link: type === 'hard-link' ? moved(link) : link } }]
+  }
+  async function* changes(): AsyncGenerator<Change> {
+    for (const { path, mode, uid, gid } of directories)
+      yield { type: 'entry', entry: { ...common, path: posix.join('0', path), mode, uid, gid } }
+    yield* changesOfTar(
+      output,
+      { key: '', enter, block: (at, bytes) => [{ type: 'data', at, bytes }], end: () => [] },
+      { allowsOutsideLinks: true, destination: { isSent: false, top }, onWarning },
+    )
+  }
+  // The backup's encryption authenticates every byte, so a checksum would only cost the leader CPU time.
+  for await (const change of tarOf(changes(), new Uint8Array(), { withChecksum: false }))
+    if (change.type === 'data') yield change.bytes
+}
+
+/** A tar header needs the file's size, which is known only at the end. So one line of JSON precedes the content instead. */
+export async function* storedFile(
+  output: Bytes,
+  file: string,
+  { mode, uid, gid }: Top,
+  wallMs: number,
+): AsyncGenerator<Uint8Array> {
+  yield Buffer.from(`${filePrefix}${JSON.stringify({ file, mode, uid, gid, modifiedMs: Math.floor(wallMs) })}\n`)
+  yield* output
+}
+
+/** A stored volume as a tar archive. @param storedBytes The length of `stored`. */
+export async function* restoredArchive(stored: Bytes, storedBytes: number): AsyncGenerator<Uint8Array> {
+  let start: Buffer | undefined = Buffer.alloc(0)
+  let end: readonly Buffer[] = []
+  for await (const chunk of stored) {
+    if (start === undefined) {
+      yield chunk
+      continue
+    }
+    start = Buffer.concat([start, chunk])
+    if (filePrefix.startsWith(start.toString('latin1', 0, filePrefix.length))) {
+      const lineBytes = start.indexOf('\n') + 1
+      if (lineBytes === 0) continue
+      const { file, ...top } = readFileHead(JSON.parse(start.toString('latin1', filePrefix.length, lineBytes)), 'file')
+      const sizeBytes = storedBytes - lineBytes
+      for (const path of directoriesTo(file).slice(0, -1))
+        yield headerOf({ ...top, path: `./${path}`, type: 'directory', sizeBytes: 0 })
+      yield headerOf({ ...top, path: `./${file}`, type: 'file', mode: top.mode & 0o644, sizeBytes })
+      yield start.subarray(lineBytes)
+      end = [paddingOf(sizeBytes), archiveEnd]
+    } else yield start
+    start = undefined
+  }
+  yield* end
+}

@@ -1,0 +1,72 @@
+/** Follows a running backup command, and fails unless it succeeds within its limits. */
+import { abortable } from '../../../base/async/abort.js'
+import type { Clock } from '../../../base/clock.js'
+import { messageOf, SkeinError } from '../../../base/errors.js'
+import type { TaskAnswer } from '../../../protocol/contract/peers/task-access.js'
+import { refusal } from '../../volumes/transfers/begin.js'
+
+/** The end of stderr goes into the manifest and the list of problems. */
+const stderrCharsMax = 300
+
+/** An error after which the backup reads the volume again. */
+export function again(why: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_BUSY', why, { limit: 'backup' })
+}
+
+/**
+ * Yields the command's stdout. Only the waits for the command count towards `timeoutMs`, so a stalled target never looks like a
+ * hanging command.
+ * @param start Its signal aborts when the command is no longer read.
+ */
+export async function* commandOutput(
+  clock: Clock,
+  timeoutMs: number,
+  start: (over: AbortSignal) => AsyncIterable<TaskAnswer>,
+): AsyncGenerator<Uint8Array> {
+  const over = new AbortController()
+  const answers = start(over.signal)[Symbol.asyncIterator]()
+  let [leftMs, stderr, isEmpty] = [timeoutMs, '', true]
+  const failure = (how: string): SkeinError => {
+    const said = stderr.replace(/[\s\p{Cc}]+/gu, ' ').trim()
+    return refusal(`its backup command ${how}${said && `: ${said}`}`)
+  }
+  const next = async (): Promise<TaskAnswer> => {
+    const [sinceMs, cancel] = [clock.now(), clock.after(Math.max(0, leftMs), () => over.abort())]
+    if (leftMs <= 0) over.abort()
+    try {
+      const result = await abortable(answers.next(), over.signal, 'backup')
+      if (result.done) throw new Error('it has no exit code')
+      return result.value
+    } catch (error) {
+      if (over.signal.aborted) throw failure(`did not finish within its timeout of ${timeoutMs / 1000} s`)
+      throw again(`its backup command could not run to its end: ${messageOf(error)}`)
+    } finally {
+      cancel()
+      leftMs -= clock.now() - sinceMs
+    }
+  }
+  try {
+    let answer = await next()
+    for (; answer.type !== 'exit'; answer = await next()) {
+      if (answer.type !== 'output' || answer.data.length === 0) continue
+      isEmpty &&= answer.stream === 'stderr'
+      if (answer.stream === 'stdout') yield answer.data
+      else stderr = (stderr + Buffer.from(answer.data).toString()).slice(-stderrCharsMax)
+    }
+    if (answer.code !== 0) throw failure(`exited with code ${answer.code}`)
+    if (isEmpty) throw failure('printed nothing')
+  } finally {
+    over.abort()
+    answers.return?.().catch(() => undefined) // it reports the abort
+  }
+}
+
+/** Keeps a command that never stops printing from filling the target. @param what Names the limit. */
+export async function* atMost(bytesMax: number, what: string, chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  let sizeBytes = 0
+  for await (const chunk of chunks) {
+    sizeBytes += chunk.length
+    if (sizeBytes > bytesMax) throw refusal(`the output of its backup command exceeds ${what}`)
+    yield chunk
+  }
+}

@@ -1,0 +1,137 @@
+/** Reads a volume in the modes `live` and `command`, which need no pause and no temporary snapshot. */
+import { createHash, randomUUID } from 'node:crypto'
+import { posix } from 'node:path'
+import { isSkeinError, messageOf } from '../../../base/errors.js'
+import { pause } from '../../../base/pause.js'
+import type { FeatureWorld } from '../../../control/manager/feature-list.js'
+import { commandTasksOf, type ModeChoice } from '../../../control/orchestrator/volumes/backup-modes.js'
+import { refOf } from '../../../control/orchestrator/volumes/plan-copies.js'
+import { tasksToPrepare } from '../../../control/orchestrator/volumes/schedules.js'
+import { defaultCommandTimeoutMs } from '../../../model/data/backup-mode.js'
+import { isCopyPath } from '../../../model/data/files.js'
+import { sourceOf } from '../../../model/data/volume.js'
+import { nodeLevelOf } from '../../../model/level.js'
+import type { Node } from '../../../model/nodes/node.js'
+import { taskId } from '../../../model/tasks/task.js'
+import { withoutScopes } from '../../../model/tenants/scope.js'
+import type { GroupItem } from '../../../protocol/contract/data/off-site.js'
+import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
+import { quotaOf } from '../../../protocol/store/nouns/namespace/quotas.js'
+import { changesIn, Refusal } from '../../../runtime/files/mirror/changes.js'
+import { rootName } from '../../../runtime/files/sent-archive.js'
+import { faultOfData, lookWithinMs, refusal, senderOf } from '../../volumes/transfers/begin.js'
+import { exportFrames } from '../../volumes/transfers/export.js'
+import { PermanentError, runBefore } from '../../volumes/transfers/passes.js'
+import { type Directory, directoriesTo, storedArchive, storedFile } from '../command-archive.js'
+import { throwIfAborted } from '../off-site/target.js'
+import { again, atMost, commandOutput } from './command-output.js'
+
+/** An older node archives a vanishing file as zeros, recognises no database, and cannot kill a command. */
+const modesLevel = 7
+const pollMs = 500
+
+export class UnpausedData {
+  readonly #world: FeatureWorld & { readonly bulk: Bulk }
+  /** The bindings whose command runs. Two at once would share their temporary files. */
+  readonly #running = new Set<string>()
+
+  constructor(world: FeatureWorld & { readonly bulk: Bulk }) {
+    this.#world = world
+  }
+
+  /** One archive, closed by its `archived`. @throws {SkeinError} ERR_SKEIN_BUSY if another attempt may succeed */
+  async *read(binding: string, choice: ModeChoice, signal: AbortSignal): AsyncGenerator<GroupItem> {
+    const [node, { mode }, omissions] = [senderOf(this.#world.store.view(), binding), choice.setting, [] as string[]]
+    if (nodeLevelOf(node) < modesLevel)
+      throw refusal(`the backup mode ${mode} needs a newer release on ${node.name}; upgrade that node`)
+    const chunks = mode === 'live' ? this.#live(binding, node, omissions, signal) : this.#inTurn(choice, node, omissions, signal)
+    for await (const bytes of chunks) yield { type: 'data', bytes }
+    yield { type: 'archived', binding, omissions }
+  }
+
+  async *#live(name: string, node: Node, omissions: string[], signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    try {
+      for (const task of tasksToPrepare(this.#world.store.view(), { names: [name] }, 'any'))
+        await runBefore(this.#world, { task, from: refOf(node) }, signal)
+      for await (const change of changesIn(exportFrames(this.#world, { name, spare: undefined, live: true }, signal))) {
+        if (change.type === 'data') yield change.bytes
+        if (change.type !== 'warning') continue
+        if (change.isOfDatabase) throw new PermanentError(`${change.text}; use the backup mode command or pause`)
+        omissions.push(change.text)
+      }
+    } catch (error) {
+      throw (error instanceof PermanentError ? refusal : again)(withoutScopes(messageOf(error)))
+    }
+  }
+
+  async *#inTurn(choice: ModeChoice, node: Node, omissions: string[], signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    const [{ clock }, { binding, setting }] = [this.#world, choice]
+    const untilMs = clock.now() + (setting.timeoutMs ?? defaultCommandTimeoutMs)
+    while (this.#running.has(binding)) {
+      if (clock.now() > untilMs) throw refusal('its backup command is still running for another backup')
+      await pause(clock, pollMs, signal)
+      throwIfAborted(signal)
+    }
+    this.#running.add(binding)
+    try {
+      yield* this.#command(choice, node, omissions, signal)
+    } finally {
+      this.#running.delete(binding)
+    }
+  }
+
+  async *#command(choice: ModeChoice, node: Node, omissions: string[], signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    const [{ store, clock, askTask }, { binding, service, setting }] = [this.#world, choice]
+    const { command = [], file, timeoutMs = defaultCommandTimeoutMs } = setting
+    const running = (): readonly string[] =>
+      commandTasksOf(store.view(), choice)
+        .filter((each) => each.node === node.id && each.observed === 'running' && each.desired === 'running')
+        .map(taskId)
+    const [task] = running()
+    if (task === undefined || askTask === undefined)
+      throw again(`${service.spec.name} has no running task for its backup command`)
+    const { directories, diskBytes } = await this.#look(choice, node, signal)
+    // A dump can be larger than the data, and a base backup includes its log.
+    const quotaBytes = 2 * (quotaOf(store.view(), service.namespace, 'volumeBytes') ?? Number.POSITIVE_INFINITY)
+    const limit = quotaBytes < diskBytes ? "twice the namespace's quota volumeBytes" : "the size of the volume's disk"
+    const limited = (chunks: AsyncIterable<Uint8Array>) => atMost(Math.min(quotaBytes, diskBytes), limit, chunks)
+    const backupKey = createHash('sha256').update(binding).digest('hex').slice(0, 16)
+    const request = { type: 'exec', id: randomUUID(), command, hasInput: false, backupKey } as const
+    const output = limited(
+      commandOutput(clock, timeoutMs, (over) => askTask(node.id, task, request, AbortSignal.any([signal, over]))),
+    )
+    try {
+      if (file !== undefined) yield* storedFile(output, file, directories[0] as Directory, clock.wallMs())
+      // The holes of a sparse file are stored as zeros, so the result needs the limit too.
+      else yield* limited(storedArchive(output, directories, clock.wallMs(), (text) => omissions.push(text)))
+    } catch (error) {
+      if (!running().includes(task)) throw again('the task was stopped during its backup command')
+      if (!(error instanceof Refusal) && !isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE')) throw error
+      throw refusal(
+        `the output of its backup command cannot be restored: ${error.message}; print an uncompressed tar archive, or set file`,
+      )
+    }
+  }
+
+  async #look({ binding, setting }: ModeChoice, node: Node, signal: AbortSignal) {
+    const paths = directoriesTo(setting.path)
+    const places = paths.map((path) => ({
+      source: sourceOf(binding),
+      folder: isCopyPath(binding) ? posix.join(rootName, path) : path,
+    }))
+    const [fault, looks] = await Promise.all([
+      faultOfData(this.#world, [binding], node.id, false),
+      this.#world.engines.ask(node.id, 'lookAtData', { places }, lookWithinMs, signal),
+    ]).catch((error: unknown) => Promise.reject(again(withoutScopes(messageOf(error)))))
+    if (fault !== undefined) throw refusal(fault)
+    const directories = paths.map((path, at): Directory => {
+      const top = looks[at]?.top
+      if (top !== undefined && top.holds !== 'one-file') return { ...top, path }
+      throw refusal(
+        `${posix.join(setting.target, path)} is not a directory, so the output of its backup command cannot be restored there`,
+      )
+    })
+    // Some network file systems report a size of 0.
+    return { directories, diskBytes: looks[0]?.diskBytes || Number.POSITIVE_INFINITY }
+  }
+}

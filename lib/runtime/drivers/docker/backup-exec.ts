@@ -1,0 +1,73 @@
+/** Runs a backup command in a container, so that none of its output is lost and none of its processes stays behind. */
+import { randomUUID } from 'node:crypto'
+import { deferred } from '../../../base/async/deferred.js'
+import type { ExecOptions } from '../../../model/tasks/task-io.js'
+
+type Exec = (command: readonly string[], options: ExecOptions) => Promise<number>
+
+/** The command's processes inherit this variable, by which they are found. */
+const variable = 'SKEIN_BACKUP'
+const killWithinMs = 30_000
+
+/**
+ * Two seconds after a command has exited, the engine discards the output that a slow reader has not taken yet, and reports no
+ * error. So a shell prints an end marker, and exits only when the reader has seen it and closed the input.
+ */
+const runAndWait = `"$@" </dev/null; code=$?; printf '\\001%s' "$${variable}"; read -r _; exit $code`
+
+/**
+ * The engine has no request that kills a command. Children are killed before their parents, because an orphan passes to the
+ * container's first process, and PostgreSQL restarts all its sessions when an unknown child dies from a signal.
+ */
+const killMarked = `cd /proc
+leaves() {
+  set -- $1 $(cat $1/task/*/children)
+  if [ $# = 1 ]; then kill -9 $1; else shift; for child; do leaves $child; done; fi
+}
+round=0
+while found=$(grep -ls "$1" [0-9]*/environ); [ -n "$found" ]; do
+  round=$((round + 1))
+  [ $round -le 25 ] || exit 1
+  for file in $found; do if [ $round -le 20 ]; then leaves \${file%/*}; else kill -9 \${file%/*}; fi; done
+  sleep 0.1
+done`
+
+/** @param key The same for all backups of a volume. What an earlier one has left, as after a crash of the peer, is killed first. */
+export async function execBackup(exec: Exec, key: string, command: readonly string[], options: ExecOptions): Promise<number> {
+  const kill = (value: string): Promise<number> =>
+    exec(['/bin/sh', '-c', killMarked, 'sh', `${variable}=${value}`], { signal: AbortSignal.timeout(killWithinMs) })
+  const cleared = await kill(`${key}-`)
+  if (cleared === 1) throw new Error('an earlier backup command still runs and cannot be killed; restart the task')
+  if (cleared !== 0) throw new Error(`a backup command needs /bin/sh in the container, which exited with code ${cleared}`)
+
+  const value = `${key}-${randomUUID()}`
+  const [marker, over] = [Buffer.from(`\x01${value}`), deferred()]
+  let [held, isComplete] = [Buffer.alloc(0), false]
+  const onOutput: ExecOptions['onOutput'] = (stream, data) => {
+    if (stream === 'stderr') return options.onOutput?.(stream, data)
+    if (isComplete) return undefined
+    const bytes = Buffer.concat([held, data])
+    const at = bytes.indexOf(marker)
+    isComplete = at >= 0
+    if (isComplete) over.resolve()
+    // The marker may arrive in two parts.
+    const end = isComplete ? at : Math.max(0, bytes.length - marker.length)
+    held = bytes.subarray(end)
+    return options.onOutput?.(stream, bytes.subarray(0, end))
+  }
+  async function* input(): AsyncGenerator<Uint8Array> {
+    await over.promise
+    yield Buffer.from('\n')
+  }
+  try {
+    const env = { ...options.env, [variable]: value }
+    const code = await exec(['/bin/sh', '-c', runAndWait, 'sh', ...command], { ...options, env, onOutput, input: input() })
+    if (code === 0 && !isComplete) throw new Error('the engine has cut off the output of the backup command')
+    return code
+  } catch (error) {
+    await kill(value).catch(() => undefined) // the container has stopped, or else the next backup kills the command
+    throw error
+  } finally {
+    over.resolve()
+  }
+}

@@ -1,0 +1,77 @@
+import { Readable } from 'node:stream'
+import { buffer, text } from 'node:stream/consumers'
+import t from 'tap'
+import { type Directory, restoredArchive, storedArchive, storedFile } from '../../../lib/features/backup/command-archive.js'
+import { atMost, commandOutput } from '../../../lib/features/backup/leader/command-output.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
+import type { TaskAnswer } from '../../../lib/protocol/contract/peers/task-access.js'
+import { archiveEnd, headerOf, paddingOf } from '../../../lib/runtime/files/tar.js'
+import { readTar } from '../../../lib/runtime/files/tar-reader.js'
+
+const top: Directory = { path: '', holds: 'files', mode: 0o750, uid: 70, gid: 70 }
+const plain = { mode: 0o600, sizeBytes: 0, modifiedMs: 0 }
+const file = (path: string) => [headerOf({ ...plain, path, type: 'file', sizeBytes: 4 }), Buffer.from('rows'), paddingOf(4)]
+const ownTop = headerOf({ ...plain, path: './', type: 'directory' })
+const stored = (parts: readonly Buffer[], directories = [top]) =>
+  buffer(storedArchive(Readable.from(parts), directories, 0, () => {}))
+const output = (stream: 'stdout' | 'stderr', words: string): TaskAnswer => ({ type: 'output', stream, data: Buffer.from(words) })
+const exit = (code: number): TaskAnswer => ({ type: 'exit', code })
+
+async function restored(bytes: Buffer): Promise<readonly string[]> {
+  const [lines, chunks] = [[] as string[], Readable.from([bytes.subarray(0, 3), bytes.subarray(3, 20), bytes.subarray(20)])]
+  for await (const { path, uid, mode, link, content } of readTar(restoredArchive(chunks, bytes.length)))
+    lines.push(`${path} ${uid} ${mode.toString(8)} ${link}${await text(content)}`.trim())
+  return lines
+}
+
+t.test("an archive or a file returns below the volume's own directories", async (t) => {
+  for (const start of [[], [ownTop]])
+    t.same(await restored(await stored([...start, ...file('a'), archiveEnd])), ['. 70 750', './a 0 600 rows'])
+  const parts = [...file('a'), headerOf({ ...plain, path: 'b', type: 'hard-link', link: 'a' }), archiveEnd]
+  t.same(await restored(await stored(parts, [top, { ...top, path: 'pg', uid: 71 }])), [
+    '. 70 750',
+    './pg 71 750',
+    './pg/a 0 600 rows',
+    './pg/b 0 600 ./pg/a',
+  ])
+  const dump = await buffer(storedFile(Readable.from([Buffer.from('one\ntwo')]), 'in/dump.sql', top, 0))
+  t.same(await restored(dump), ['. 70 750', './in 70 750', './in/dump.sql 70 640 one\ntwo'])
+})
+
+t.test('an archive that a restore would refuse fails the backup', async (t) => {
+  await t.rejects(stored(file('a')), /ends too early/)
+  await t.rejects(stored([Buffer.alloc(2_000, 'insert into')]), /damaged/)
+  await t.rejects(stored([...file('../a'), archiveEnd]), /outside/)
+  await t.rejects(stored([...file('a'), archiveEnd, ...file('b'), archiveEnd]), /goes on after/)
+  await t.rejects(stored([ownTop, archiveEnd]), /empty/)
+  t.same(await restored(await stored([ownTop, archiveEnd], [{ ...top, holds: 'nothing' }])), ['. 70 750'])
+})
+
+t.test('a command must print something, stay within its size, and exit with 0', async (t) => {
+  const run = (...answers: TaskAnswer[]) =>
+    text(
+      atMost(
+        5,
+        'five bytes',
+        commandOutput(new ManualClock(), 1_000, () => Readable.from(answers)),
+      ),
+    )
+  t.equal(await run(output('stderr', 'note'), output('stdout', 'rows'), exit(0)), 'rows')
+  await t.rejects(run(output('stdout', 'rows'), output('stderr', 'no\naccess\n'), exit(2)), /exited with code 2: no access$/)
+  await t.rejects(run(output('stdout', ''), output('stderr', 'note'), exit(0)), /printed nothing/)
+  await t.rejects(run(output('stdout', 'many rows'), exit(0)), /exceeds five bytes/)
+  await t.rejects(run(output('stdout', 'rows')), { code: 'ERR_SKEIN_BUSY' })
+})
+
+t.test("a stalled target uses none of the timeout, and the command's own waits add up", async (t) => {
+  const [clock, signals] = [new ManualClock(), [] as AbortSignal[]]
+  const chunks = commandOutput(clock, 1_000, async function* (over) {
+    for (signals.push(over); ; clock.advance(400)) yield output('stdout', 'rows')
+  })
+  for (let count = 0; count < 3; count++) {
+    t.equal((await chunks.next()).done, false)
+    clock.advance(600_000)
+  }
+  await t.rejects(chunks.next(), { code: 'ERR_SKEIN_PRECONDITION', message: /within its timeout of 1 s/ })
+  t.same([signals[0]?.aborted, clock.pending], [true, 0])
+})

@@ -1,0 +1,134 @@
+import t from 'tap'
+import { backupModesOf } from '../../../../lib/control/orchestrator/volumes/backup-modes.js'
+import {
+  leftOutMounts,
+  modeWarnings,
+  pausedTasks,
+  readingOf,
+  savedBindings,
+  skippedData,
+} from '../../../../lib/features/backup/leader/plan.js'
+import { parseStack } from '../../../../lib/features/stacks/compose/index.js'
+import type { BackupMode, MountBackup } from '../../../../lib/model/data/backup-mode.js'
+import { resolveServiceSpec } from '../../../../lib/model/spec/resolve-service.js'
+import { newestFieldOf } from '../../../../lib/model/spec/spec-level.js'
+import { clusterOfThree, mounting } from '../../../scheduler/data-cluster.js'
+
+const modesOf = (modes: readonly BackupMode[]) =>
+  modes.map((mode, at): MountBackup => ({ target: `/${at}`, mode, ...(mode === 'command' && { command: ['dump'] }) }))
+
+function clusterWith(...services: readonly (readonly [sources: readonly string[], modes: readonly BackupMode[]])[]) {
+  const { cluster } = clusterOfThree(7)
+  for (const [at, [sources, modes]] of services.entries()) {
+    cluster.service(`s${at}`, { ...mounting(1, sources), backupModes: modesOf(modes) })
+    cluster.settle()
+  }
+  return cluster
+}
+
+const read = (backup: string) =>
+  parseStack(
+    `services: {db: {image: db, volumes: ["data:/data", "./up:/up", /anonymous], x-skein-backup: ${backup}}}\nvolumes: {data: }`,
+    { stack: 's', dir: '/srv', env: {} },
+  )
+
+t.test('a stack file names a mount by its volume or its path, and needs no cron', async (t) => {
+  const [spec] = read('{timeout: 2h, volumes: {/up: live, /own: skip, data: {command: dump, path: pg}}}').services
+  t.strictSame(spec?.backupModes, [
+    { target: '/data', mode: 'command', command: ['/bin/sh', '-c', 'dump'], path: 'pg', timeoutMs: 7_200_000 },
+    { target: '/own', mode: 'skip' },
+    { target: '/up', mode: 'live' },
+  ])
+  t.equal(spec?.backup, undefined)
+  t.same(spec && newestFieldOf(spec), { path: 'backupModes', level: 7 })
+  t.match(read('{cron: "@daily", volumes: {data: skip}}').services, [
+    { backup: { cron: '@daily' }, backupModes: [{ mode: 'skip' }] },
+  ])
+})
+
+t.test('a mode that cannot work is refused before the deploy', async (t) => {
+  const cases = {
+    'dat: live': /mounts no volume dat/,
+    'data: command': /a map with `command`/,
+    'data: {path: pg}': /expected a command/,
+    'data: {command: a, path: b, file: c}': /not both/,
+    'data: {command: a, path: /b}': /relative/,
+    'data: {command: a, file: ../b}': /without \. or \.\./,
+    'data: live, /data/: skip': /two backup modes/,
+    '/data/inner: skip': /part of \/data/,
+    '/other: live': /nothing is mounted/,
+    '/anonymous: live': /bound to a node/,
+    '/var/lib/mysql: live': /x-skein-backup.volumes.*database may be corrupt/,
+  }
+  const problemsOf = (backup: string) => read(backup).findings.problems.map(({ path, why }) => `${path}: ${why}`)
+  for (const [volumes, message] of Object.entries(cases)) t.match(problemsOf(`{volumes: {${volumes}}}`), [message], volumes)
+  t.match(problemsOf('{keep: 3, volumes: {data: live}}'), [/missing `cron`/])
+  t.throws(
+    () => resolveServiceSpec({ name: 'a', task: { command: ['a'] }, backupModes: modesOf(['skip']) }),
+    /process driver has no volumes/,
+  )
+})
+
+t.test('only the paused volumes are read together, and what is skipped is named', async (t) => {
+  const { tables } = clusterWith(
+    [
+      ['aa', 'bb', 'cc', 'dd', 'ee'],
+      ['live', 'command', 'skip', 'pause'],
+    ],
+    [['ff'], ['live', 'skip']],
+  )
+  const names = savedBindings(tables)
+  t.same(
+    names.map((name) => readingOf(tables, name, names).names.join()),
+    ['aa', 'bb', 'dd,ee', 'dd,ee', 'ff'],
+  )
+  t.same(pausedTasks(tables, names), ['s0.1'])
+  t.same(skippedData(tables), ['cc', '/1 of s1'])
+  t.same(
+    leftOutMounts(tables, () => ['/1']),
+    [],
+  )
+})
+
+t.test('shared and nested data gets the safer mode, with a warning', async (t) => {
+  const outcome = (...services: Parameters<typeof clusterWith>) => {
+    const { tables } = clusterWith(...services)
+    const names = Array.from(tables.volumes(), ({ name }) => name)
+    return [...names.map((name) => backupModesOf(tables)(name).mode), modeWarnings(tables, names).length]
+  }
+  t.same(outcome([['aa'], []], [['aa'], ['live']]), ['live', 0])
+  t.same(outcome([['aa'], ['skip']], [['aa'], ['pause']]), ['pause', 1])
+  t.same(outcome([['/a', '/a/b'], ['skip']]), ['pause', 'pause', 1])
+  t.same(
+    outcome([
+      ['/a', '/a/b'],
+      ['live', 'command'],
+    ]),
+    ['pause', 'pause', 1],
+  )
+  t.same(
+    outcome([
+      ['/a', '/a/b'],
+      ['live', 'live'],
+    ]),
+    ['live', 'live', 0],
+  )
+})
+
+t.test('the files of a stopped service stand in for its command, unless that may dump other data', async (t) => {
+  const cluster = clusterWith(
+    [['aa'], ['command']],
+    [
+      ['bb', 'cc'],
+      ['command', 'skip'],
+    ],
+  )
+  for (const { id, spec } of [...cluster.tables.services()])
+    cluster.apply({ op: 'service.update', id, spec: { ...spec, mode: { replicas: 0 } } })
+  cluster.settle()
+  t.same(
+    ['aa', 'bb'].map((name) => readingOf(cluster.tables, name, [name]).choice?.setting.mode),
+    [undefined, 'command'],
+  )
+  t.match(modeWarnings(cluster.tables, ['bb', 'aa']), [/no task uses aa/])
+})

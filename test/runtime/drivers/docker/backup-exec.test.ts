@@ -1,0 +1,26 @@
+import t from 'tap'
+import { execBackup } from '../../../../lib/runtime/drivers/docker/backup-exec.js'
+
+/** @param lostBytes The engine drops this much of the output's end. */
+async function outputOf(chunkBytes: number, lostBytes = 0, killCode = 0): Promise<string> {
+  const chunks: Uint8Array[] = []
+  const exec: Parameters<typeof execBackup>[0] = async (_command, { env, onOutput }) => {
+    if (env === undefined) return killCode
+    const all = Buffer.from(`the \x01dump\x01${env.SKEIN_BACKUP}`)
+    const sent = all.subarray(0, all.length - lostBytes)
+    for (let at = 0; at < sent.length; at += chunkBytes) await onOutput?.('stdout', sent.subarray(at, at + chunkBytes))
+    return 0
+  }
+  await execBackup(exec, 'abc', ['dump'], { signal: new AbortController().signal, onOutput: (_, data) => chunks.push(data) })
+  return Buffer.concat(chunks).toString()
+}
+
+t.test('the end marker is removed wherever the output is split', async (t) => {
+  for (const chunkBytes of [1, 7, 10, 45, 100]) t.equal(await outputOf(chunkBytes), 'the \x01dump')
+})
+
+t.test('output that was cut off, a surviving command and a missing shell are errors', async (t) => {
+  await t.rejects(outputOf(7, 1), /cut off/)
+  await t.rejects(outputOf(7, 0, 1), /still runs/)
+  await t.rejects(outputOf(7, 0, 126), /needs \/bin\/sh/)
+})
