@@ -69,6 +69,10 @@ export class PeerLinks implements Socket<Far> {
         to === this.node
           ? await self.askEngine(request, signal)
           : await this.#to(to).call((peer) => peer.askEngine(request, signal), { deadlineMs, signal }),
+      askTask: (to, task, request, signal) =>
+        to === this.node
+          ? self.askTask(task, request, signal)
+          : this.#to(to).stream((peer, over) => peer.askTask(task, request, over), signal),
       dial: async (address) => {
         const finding = this.#network.dial(this.host, address.replace(/:.*/, ''))
         await pause(this.clock, finding === 'silent' ? 1_000 : 2)

@@ -117,6 +117,11 @@ export class Peer {
     return await callEngine([this.#driver], request, signal)
   }
 
+  askTask(...call: Parameters<Agent['access']['ask']>) {
+    if (this.#agent === undefined) throw new SkeinError('ERR_SKEIN_UNREACHABLE', 'the agent is away', { address: 'agent' })
+    return this.#agent.access.ask(...call)
+  }
+
   async #start(): Promise<void> {
     const [{ time, network, pace, figures }, host, clock] = [this.#world, this.#host, this.#clock]
     const { files, storage } = this.#directory.open(clock, host.writeMs, () => host.isFull)

@@ -51,9 +51,10 @@ export function dataCallsOf(world: Site, host: Host, { node, cluster, clock, con
     fetchImage,
     lookAtData: async ({ places }) =>
       places.map(({ source }) => {
+        const top = { holds: 'files', mode: 0o755, uid: 0, gid: 0 } as const
         const data = engine.data.get(source)
         if (data === undefined) return { state: 'missing', identity: '' }
-        return { state: isPath(source) && data.isEmpty ? 'empty' : 'data', identity: String(data.id) }
+        return { state: isPath(source) && data.isEmpty ? 'empty' : 'data', identity: String(data.id), top }
       }),
     surveyData: async ({ places }) => {
       const disk = { sizeBytes: 1e9, freeBytes: host.isFull ? 0 : 1e8 }

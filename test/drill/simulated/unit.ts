@@ -5,10 +5,12 @@ import type { Clock } from '../../../lib/base/clock.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { pause } from '../../../lib/base/pause.js'
 import { containerWaitMs } from '../../../lib/model/tasks/outliving.js'
+import type { ExecOptions } from '../../../lib/model/tasks/task-io.js'
 import { pauseOrThrow } from '../../../lib/runtime/agent/waits.js'
 import type { Unit, UnitEnd } from '../../../lib/runtime/drivers/driver.js'
 import { blamed } from '../../../lib/runtime/drivers/probe-failure.js'
 import type { Container, Engine } from './engine.js'
+import { archiveOf } from './uploads.js'
 
 export interface UnitParts {
   awaitPredecessors(signal: AbortSignal): Promise<void>
@@ -35,6 +37,14 @@ export function unitOf(engine: Engine, container: Container, clock: Clock, parts
     engine.stop(container)
     await ended.promise
   }
+  const printBackup = async ({ signal, onOutput }: ExecOptions): Promise<number> => {
+    for (const part of archiveOf(engine.data.get(container.source ?? '')?.content ?? 0)) {
+      await pauseOrThrow(clock, 500, signal)
+      if (container.state === 'exited') return 137
+      await onOutput?.('stdout', part)
+    }
+    return 0
+  }
   return {
     async start(signal) {
       await parts.awaitPredecessors(signal)
@@ -50,6 +60,7 @@ export function unitOf(engine: Engine, container: Container, clock: Clock, parts
     async exec([command], options) {
       if (!engine.isUp) throw away()
       if (container.isUnreached) throw blamed(new Error('error dialing backend'), engine.host, options)
+      if (options.backupKey !== undefined) return await printBackup(options)
       return container.state === 'healthy' && !(command === 'ready' && container.isUnready) ? 0 : 1
     },
   }

@@ -1,18 +1,32 @@
-/** An off-site run, which copies the volume and reads that copy. */
+/** An off-site backup in each mode. */
+
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { completeRun } from '../../../lib/features/backup/off-site/manifest.js'
 import { writeRun } from '../../../lib/features/backup/off-site/write-run.js'
+import type { MountBackup } from '../../../lib/model/data/backup-mode.js'
 import { isRunCopy } from '../../../lib/model/data/copy-volume.js'
 import { key, memoryTarget } from '../../features/backup/off-site/support.js'
 import { names } from '../world/shapes.js'
 import type { Operation } from './operation.js'
 
 export const backups = {
-  backup: {
+  backup: backUp(),
+  'backup-live': backUp({ mode: 'live' }),
+  'backup-skip': backUp({ mode: 'skip' }),
+  'backup-command': backUp({ mode: 'command', command: ['dump'] }),
+} satisfies Record<string, Operation>
+
+/** Without a setting, the volume keeps its mode, which is `pause` at first. */
+function backUp(setting?: Omit<MountBackup, 'target'>): Operation {
+  return {
     verbs: [],
     shape: 'named-volume',
     async play(world, meanwhile) {
       const { operator, cluster, terminal, time } = world
+      if (setting !== undefined)
+        await operator.set(`choose the backup mode ${setting.mode}`, { backupModes: [{ target: '/data', ...setting }] })
+      const modeNow = () => world.ledger.settings.backupModes?.[0]?.mode
+      const firstMode = modeNow()
       const saved = deferred()
       const over = {
         caller: terminal.caller,
@@ -26,10 +40,14 @@ export const backups = {
         async write() {
           const run = writeRun({ ...over, emit: ({ type }) => type === 'saved' && saved.resolve() })
           await Promise.race([saved.promise, run])
-          return { run: run.then(({ manifest, sizeBytes }) => completeRun({ ...manifest, run: 'R' }, sizeBytes).volumes) }
+          return { run: run.then(({ manifest, sizeBytes }) => completeRun({ ...manifest, run: 'R' }, sizeBytes)) }
         },
         async wait({ run }) {
-          if (!(await run).includes(names.volume))
+          const { volumes, skipped = [] } = await run
+          const skips = [firstMode, modeNow()].map((mode) => mode === 'skip')
+          if (skips.every(Boolean) && volumes.includes(names.volume) && skipped.includes(names.volume))
+            world.judge.finds({ promise: 'evidence', text: 'a backup holds a volume that it reports as skipped' })
+          if (!volumes.includes(names.volume) && !skips.some(Boolean) && !skipped.includes(names.volume))
             world.judge.finds({ promise: 'evidence', text: 'a complete run lacks the volume' })
         },
       })
@@ -41,5 +59,5 @@ export const backups = {
       const hasNoCopy = async () => !(await operator.insist(() => cluster.volumes.copies())).items.some(isRunCopy)
       if (!(await world.within(20_000, hasNoCopy))) world.judge.finds({ promise: 'settling', text: 'the copy of a run stays' })
     },
-  },
-} satisfies Record<string, Operation>
+  }
+}

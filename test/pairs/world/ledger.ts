@@ -4,7 +4,7 @@ import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import type { CanaryPolicy } from '../../../lib/model/tasks/canary.js'
 import type { Container } from '../../drill/simulated/engine.js'
 
-export type Settings = Partial<Pick<ServiceSpec, 'routes' | 'ports' | 'backup' | 'mode' | 'autoscale'>>
+export type Settings = Partial<Pick<ServiceSpec, 'routes' | 'ports' | 'backup' | 'backupModes' | 'mode' | 'autoscale'>>
 
 export class Ledger {
   /** The acknowledged settings. Each change makes a new object. */
