@@ -47,6 +47,7 @@ const named = {
     'system/server-upgrade/',
     'system/servers/long-',
     'system/platforms/',
+    'system/rebuild/databases',
     'system/rebuild/faults',
     'system/rebuild/servers',
     'system/engine/off-site',

@@ -6,10 +6,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { S3Access } from '../../lib/index.js'
 
-const program = '/usr/local/lib/skein-test-rclone/bin/rclone'
+export const rcloneProgram = '/usr/local/lib/skein-test-rclone/bin/rclone'
 
 /** The reason to skip a test, or false. */
-export const withoutRclone = !existsSync(program) && `needs ${program}`
+export const withoutRclone = !existsSync(rcloneProgram) && `needs ${rcloneProgram}`
 
 export interface Rclone {
   /** `s3://vault`, an empty bucket. */
@@ -32,7 +32,7 @@ export async function startRclone(
   const [root, accessKeyId, secretAccessKey] = [mkdtempSync(join(tmpdir(), 'skein-s3-')), 'test', 'test-secret']
   mkdirSync(join(root, 'vault'))
   const flags = ['--addr', `${host}:0`, '--auth-key', `${accessKeyId},${secretAccessKey}`, '--config', '/dev/null']
-  const child = spawn(program, ['serve', 's3', root, ...flags, ...more], { stdio: ['ignore', 'ignore', 'pipe'] })
+  const child = spawn(rcloneProgram, ['serve', 's3', root, ...flags, ...more], { stdio: ['ignore', 'ignore', 'pipe'] })
   const ended = once(child, 'exit')
   t.teardown(async () => {
     child.kill('SIGKILL')
