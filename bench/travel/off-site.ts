@@ -1,33 +1,20 @@
 /** A volume goes to an S3 server and comes back: with skein, and with restic. */
 import { execFile, execFileSync } from 'node:child_process'
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { rmSync } from 'node:fs'
 import { promisify } from 'node:util'
-import { connect } from '../../lib/index.js'
-import { eventually, type Lab, type TestEngine } from '../../test/support/engine.js'
+import type { Lab, TestEngine } from '../../test/support/engine.js'
 import { labAddress } from '../../test/support/lab.js'
-import { cliFile, upInLab } from '../../test/support/lab-peer.js'
 import { startRclone, withoutRclone } from '../../test/support/rclone.js'
-import { killContainers, passphrase, startUp } from '../../test/system/rebuild/support.js'
+import { passphrase, startUp } from '../../test/system/rebuild/support.js'
 import { atMost, median, type Row, skipped, timesRival, toTell } from '../report.js'
-
-interface Cost {
-  readonly seconds: number
-  /** Of all processes in the lab, including the server and the engine. */
-  readonly processorSeconds: number
-}
+import { type Cost, costOf, measureBackup, onDisk, residentMb, startManagers, wipe } from './off-site-lab.js'
 
 type Trip = Awaited<ReturnType<typeof travel>>
 
 /** The times are taken at `megabytes`, and the memory at five times that beside half of it. */
 export async function offSiteRows(lab: Lab, megabytes: number, runs: number): Promise<readonly Row[]> {
   if (withoutRclone) return [skipped('off-site backups', '≤ 1.5× rival', withoutRclone)]
-  // The lab's directories lie in memory, where gigabytes do not fit and syncs cost nothing.
-  const disk = mkdtempSync(join(tmpdir(), 'skein-bench-'))
-  execFileSync('mount', ['--bind', disk, '/run/lab'])
-  const engine = await lab.addMachine().startEngine()
-  try {
+  return await onDisk(lab, async (engine) => {
     await engine.importBusybox()
     const trips: Trip[] = []
     for (let run = 0; run < runs; run++) trips.push(await travel(lab, engine, megabytes, true))
@@ -56,11 +43,7 @@ export async function offSiteRows(lab: Lab, megabytes: number, runs: number): Pr
         '',
       ),
     ]
-  } finally {
-    await engine.kill('SIGTERM')
-    execFileSync('umount', ['--lazy', '/run/lab'])
-    rmSync(disk, { recursive: true, force: true })
-  }
+  })
 }
 
 /** Three managers are backed up while a task has the volume, and one is rebuilt. */
@@ -72,19 +55,11 @@ async function travel(lab: Lab, engine: TestEngine, megabytes: number, withResti
     const s3 = await startRclone(scope, labAddress, [])
     const url = `${s3.url}/skein`
     const env = { ...process.env, ...s3.env, SKEIN_PASSPHRASE: passphrase, RESTIC_PASSWORD: passphrase }
-    const first = await upInLab(engine, 'old')
-    const peers = [first]
-    scope.teardown(() => Promise.all(peers.map((peer) => peer.end('SIGKILL'))))
-    for (const name of ['b', 'c']) {
-      const [dir, joining] = [lab.dir(), ['--join', first.invite?.manager ?? '']]
-      peers.push(await upInLab({ machine: lab.addMachine(), dir, socket: `${dir}/no-engine` }, name, joining))
-    }
-    const cluster = await connect(first.invite?.manager ?? '')
-    scope.teardown(() => cluster.stop())
+    const managers = await startManagers(scope, lab, engine)
+    const { peers, cluster } = managers
     const mounts = [{ type: 'volume', source: 'files', target: '/data' } as const]
     const task = { image: 'busybox', command: ['sleep', '9999'], stopGraceMs: 0, mounts }
     await cluster.services.create({ name: 'files', task, update: { monitorMs: 0 } }, { wait: true })
-    await eventually('three managers vote', async () => (await cluster.clusterStatus()).quorum.voters === 3)
     const sh = (script: string) => promisify(execFile)('sh', ['-ec', script], { env, cwd: volume })
     await sh(`for n in 1 2 3 4 5 6 7 8; do head -c ${megabytes * 125_000} /dev/urandom > $n; done; sync`)
     const digest = (await sh('cksum *')).stdout
@@ -101,16 +76,7 @@ async function travel(lab: Lab, engine: TestEngine, megabytes: number, withResti
     }
     const restic = withRestic ? await measureRestic() : undefined
 
-    const { term } = await cluster.clusterStatus()
-    const idleMb = peers.map(({ pid }) => residentMb(pid, 'VmRSS'))
-    const command = promisify(execFile)(process.execPath, [cliFile, 'backup', '--dir', `${engine.dir}/old`, '--to', url], { env })
-    let commandMb = 0
-    const watch = setInterval(() => {
-      commandMb = Math.max(commandMb, residentMb(command.child.pid ?? 0, 'VmHWM'))
-    }, 50)
-    const backup = await costOf(() => command).finally(() => clearInterval(watch))
-    const backupMb = peers.reduce((sum, { pid }, at) => sum + residentMb(pid, 'VmHWM') - (idleMb[at] ?? 0), commandMb)
-    const elections = (await cluster.clusterStatus()).term - term
+    const { cost: backup, addedMb: backupMb, elections, idleMb } = await measureBackup(managers, url, env)
 
     await Promise.all(peers.map((peer) => peer.end('SIGKILL')))
     await wipe(engine)
@@ -123,44 +89,5 @@ async function travel(lab: Lab, engine: TestEngine, megabytes: number, withResti
   } finally {
     for (const end of ends.reverse()) await end()
     await wipe(engine)
-  }
-}
-
-async function wipe(engine: TestEngine): Promise<void> {
-  await killContainers(engine)
-  for (const { Id } of await engine.docker.listContainers({ all: true }))
-    await engine.docker.getContainer(Id).remove({ force: true })
-  for (const { Name } of (await engine.docker.listVolumes()).Volumes ?? []) await engine.docker.getVolume(Name).remove()
-  for (const name of ['old', 'new']) rmSync(join(engine.dir, name), { recursive: true, force: true })
-}
-
-async function costOf(act: () => Promise<unknown>): Promise<Cost> {
-  const [startMs, before] = [performance.now(), processorSeconds()]
-  await act()
-  return { seconds: (performance.now() - startMs) / 1000, processorSeconds: processorSeconds() - before }
-}
-
-/** The lab has a process namespace of its own. A process that has ended counts with its parent. */
-function processorSeconds(): number {
-  const ticks = readdirSync('/proc').flatMap((pid) =>
-    /^\d+$/.test(pid)
-      ? readProc(pid, 'stat')
-          .replace(/^.*\) /s, '')
-          .split(' ')
-          .slice(11, 15)
-      : [],
-  )
-  return ticks.reduce((sum, each) => sum + Number(each), 0) / 100
-}
-
-function residentMb(pid: number, field: 'VmRSS' | 'VmHWM'): number {
-  return Number(new RegExp(`${field}:\\s*(\\d+)`).exec(readProc(pid, 'status'))?.[1] ?? 0) / 1024
-}
-
-function readProc(pid: number | string, file: string): string {
-  try {
-    return readFileSync(`/proc/${pid}/${file}`, 'utf8')
-  } catch {
-    return '' // the process has ended
   }
 }
