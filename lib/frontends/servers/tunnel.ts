@@ -138,9 +138,13 @@ function forward(target: string, place: string, ssh: SshOptions): { stream: Dupl
   const child = spawn('ssh', sshArguments(target, ssh, ['-W', place, ...settings]), { detached })
   const kill = (): void => {
     if (child.pid === undefined || child.exitCode !== null || child.signalCode !== null) return
-    // The group includes the ssh of a jump host.
-    if (detached) process.kill(-child.pid)
-    else child.kill()
+    try {
+      // The group includes the ssh of a jump host.
+      if (detached) process.kill(-child.pid)
+      else child.kill()
+    } catch {
+      // ssh has exited, but is not reaped yet. macOS reports EPERM for a group that holds only zombies.
+    }
   }
   let said = ''
   child.stderr.setEncoding('utf8').on('data', (text) => (said = (said + text).slice(-8_192)))

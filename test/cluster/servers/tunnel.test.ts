@@ -83,6 +83,20 @@ t.test("each server's failure is named", async (t) => {
   for (const [targets, error] of cases) await t.rejects(connectThroughSsh({ connect, targets, sshConfig }), error, `${targets}`)
 })
 
+t.test('failover survives the EPERM with which macOS refuses to signal a group of zombies', async (t) => {
+  const kill = process.kill.bind(process)
+  let refusals = 0
+  t.capture(process, 'kill', (pid: number, signal?: string | number) => {
+    kill(pid, signal)
+    if (pid > 0) return true
+    refusals++
+    throw Object.assign(new Error('kill EPERM'), { code: 'EPERM' })
+  })
+  await using client = await connectThroughSsh({ connect, targets: ['silent', 'h1'], sshConfig })
+  await eventually('the unresponsive ssh is signalled', async () => refusals > 0)
+  t.match(await client.clusterStatus(), { name: 'm' })
+})
+
 t.test('a pipeline stores such a context, and commands use it', async (t) => {
   const ran = async (line: string) => {
     const world = fakeWorld({ cwd: dir, env: { HOME: dir }, readStdin: async () => Buffer.from(connect) })

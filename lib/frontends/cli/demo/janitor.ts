@@ -16,5 +16,11 @@ for await (const line of createInterface({ input: process.stdin })) {
   const found = readProcess(Number(line))
   if (found !== undefined) peers.push(found)
 }
-for (const peer of peers.filter(isRunning)) process.kill(peer.pid, 'SIGKILL')
+for (const peer of peers.filter(isRunning)) {
+  try {
+    process.kill(peer.pid, 'SIGKILL')
+  } catch {
+    // It has exited since the check.
+  }
+}
 if (dir !== undefined && keep !== 'keep') await rm(dir, { recursive: true, force: true, maxRetries: 10, retryDelay: 100 })
