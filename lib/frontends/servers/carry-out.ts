@@ -1,13 +1,15 @@
 /** Carries out one server's part of a plan. */
-import { access, constants } from 'node:fs/promises'
+import { createHash } from 'node:crypto'
+import { createReadStream } from 'node:fs'
 import { messageOf } from '../../base/errors.js'
+import { systemClock } from '../../base/system.js'
 import { refuseOnWindows } from '../../base/windows.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Situation } from './draft.js'
 import type { ChangeOptions } from './fleet.js'
 import type { Server } from './inspect.js'
 import { adopt, installDocker, prepareDirectory, restart, switchTo, upload, uploadAcme, writeFiles } from './install.js'
-import type { NodeOptions } from './node-source.js'
+import { type NodeOptions, skeinIn } from './node-source.js'
 import { type Build, packSkein } from './parcel.js'
 import type { Work } from './plan.js'
 import { checkSettings, type ServerSettings } from './settings.js'
@@ -37,12 +39,22 @@ export async function prepare(o: InstallOptions, chosen: Situation['chosen']) {
       'an address, or address:port',
     )
   }
-  if (node !== undefined)
-    await access(node, constants.R_OK).catch((error) => Promise.reject(invalidOption('node', `node: ${messageOf(error)}`, node)))
+  const fileSha256 = node === undefined ? undefined : await checksumOf(node)
   refuseOnWindows('installing a server')
   const build = packSkein()
   const names = { skein: build.skein.name, acme: build.acme?.name, acmeCommand: build.acmeCommand }
-  return { build, situation: { build: names, settings, chosen, node, nodeMirror, nodeSha256 } }
+  const nodeOptions = { node, nodeMirror, nodeSha256: nodeSha256 ?? fileSha256 }
+  return { build, situation: { build: names, settings, chosen, wallMs: systemClock.wallMs(), ...nodeOptions } }
+}
+
+async function checksumOf(node: string): Promise<string> {
+  const hash = createHash('sha256')
+  try {
+    for await (const chunk of createReadStream(node)) hash.update(chunk)
+  } catch (error) {
+    throw invalidOption('node', `node: ${messageOf(error)}`, node)
+  }
+  return hash.digest('hex')
 }
 
 /** Brings Docker, Node and skein. No peer is affected yet. */
@@ -53,7 +65,7 @@ export async function bringSoftware(server: Server, work: Work, build: Build, o:
     await installDocker(server)
   }
   if (work.adoptAs !== undefined) await adopt(server, work.adoptAs)
-  if (work.folder === build.skein.name) await upload(server, build, o)
+  if (skeinIn(work.folder) === build.skein.name) await upload(server, build, work)
   if (work.needsAcme && build.acme !== undefined) await uploadAcme(server, build.acme)
   if (work.folder !== server.facts.current) o.onProgress?.(`${target}: has skein ${work.folder}`)
 }

@@ -4,7 +4,7 @@ import { hasNodeReason } from '../../model/nodes/node-status.js'
 import type { Node } from '../../protocol/contract/nodes.js'
 import type { Facts } from './inspect.js'
 import { setupOf } from './install.js'
-import type { NodeOptions } from './node-source.js'
+import { folderOf, type NodeOptions, type NodeSource, nodeSource } from './node-source.js'
 import { changeFlags, checkFlags, flagValue, inherited, type ServerSettings, usesAcme, webPorts } from './settings.js'
 import { changeEnv, expand, literal, paths, readEnv, unitFiles } from './unit.js'
 
@@ -20,6 +20,7 @@ export interface Situation extends NodeOptions {
   /** By target, the node's name and its address for other servers. */
   readonly chosen: Readonly<Record<string, { readonly name?: string | undefined; readonly address?: string | undefined }>>
   readonly firewall: boolean
+  readonly wallMs: number
   /** For `server install`, which also moves a member to this version. */
   readonly switchesVersion?: boolean
 }
@@ -43,6 +44,8 @@ export interface Draft extends Place {
   readonly adoptAs: string | undefined
   /** The version that the peer will run. */
   readonly folder: string
+  /** Where Node comes from, if that folder is new. */
+  readonly source: NodeSource
   /** The files that differ. */
   readonly files: Readonly<Record<string, string>>
   /** Where the directory of a removed node goes. */
@@ -89,7 +92,7 @@ function draft(facts: Facts, place: Place, situation: Situation, model: Facts | 
   )
   const adoptAs = isInstalled && current === undefined ? `${unit.manual?.version}-adopted` : undefined
   const present = adoptAs ?? current ?? ''
-  const folder = isInstalled && !situation.switchesVersion ? present : build.skein
+  const folder = isInstalled && !situation.switchesVersion ? present : folderOf(build.skein, facts, situation)
   const wanted = { [paths.env]: envText, ...unitFiles({ ...setupOf(facts, folder), flags }) }
   // An adopted installation that orders certificates has brought its own acme-client.
   const lacksAcme = facts.acme === undefined && !(folder.endsWith('-adopted') && usesAcme(unit?.expanded.flags ?? []))
@@ -108,6 +111,7 @@ function draft(facts: Facts, place: Place, situation: Situation, model: Facts | 
     needsAcme: lacksAcme && (usesAcme(expanded) || (isNew && build.acme !== undefined)),
     adoptAs,
     folder,
+    source: nodeSource(facts, situation),
     files: Object.fromEntries(Object.entries(wanted).filter(([path, text]) => text !== facts.files[path])),
     asideAs: isNew && identity?.cluster ? `${facts.dir}.removed-${identity.node}` : undefined,
     start: startOf(),

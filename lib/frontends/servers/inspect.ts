@@ -22,7 +22,7 @@ export interface Facts {
   readonly isDebian: boolean
   readonly hasSystemd: boolean
   readonly hasGlibc: boolean
-  /** `foreign`: the engine's socket is not open to the group `docker`, as with a snap. */
+  /** `foreign`: an engine that the unit cannot use or start, such as a snap. */
   readonly docker: 'running' | 'stopped' | 'missing' | 'foreign'
   /** The address at which ssh has arrived, and the sources of the default routes. The best for other servers is the first. */
   readonly addresses: readonly string[]
@@ -80,7 +80,9 @@ const hostQuestions = {
   os: '. /etc/os-release; echo $ID $ID_LIKE',
   systemd: '[ -d /run/systemd/system ] && echo yes',
   glibc: 'getconf GNU_LIBC_VERSION',
-  docker: 'stat -Lc %G /var/run/docker.sock; command -v dockerd',
+  dockerGroup: 'stat -Lc %G /var/run/docker.sock',
+  dockerd: 'command -v dockerd',
+  dockerSnap: 'ls /snap/bin/docker',
   dockerState: 'systemctl is-active docker',
   routes: 'ip route get 192.0.2.1; ip route get 2001:db8::1',
   // The kernel's tables need no further package. `ss` only adds the programs' names.
@@ -135,7 +137,7 @@ export async function inspect(shell: Shell): Promise<Facts> {
     isDebian: /\b(?:debian|ubuntu)\b/.test(host.os),
     hasSystemd: host.systemd !== '',
     hasGlibc: host.glibc !== '',
-    docker: dockerState(host.docker, host.dockerState.trim()),
+    docker: dockerState(host),
     addresses: [...new Set([...arrival, ...routed])],
     routedAddress: routed[0],
     listeners: [...host.listeners.matchAll(/^(tcp|udp)6?: *\d+: \w+:(\w+)/gm)].map(([, protocol, hex]) => {
@@ -194,12 +196,14 @@ function manualQuestion(program: readonly string[], path: string | undefined): s
     "$2" -p 'require(process.argv[1]).version + "\\n" + process.execPath' "$root/package.json"`
 }
 
-/** `found` has the group of the engine's socket, and the path of the engine. Either may be missing. */
-function dockerState(found: string, state: string) {
-  if (found === '') return 'missing'
-  if (found.startsWith('/')) return 'stopped'
-  if (!found.startsWith('docker\n')) return 'foreign'
-  return state === 'active' ? 'running' : 'stopped'
+/** Only a host without any trace of an engine gets one, because a second engine would take over the socket's path. */
+export function dockerState(host: Record<'dockerGroup' | 'dockerd' | 'dockerSnap' | 'dockerState', string>): Facts['docker'] {
+  const group = host.dockerGroup.trim()
+  if (group !== '' && group !== 'docker') return 'foreign'
+  if (group !== '' && host.dockerState.trim() === 'active') return 'running'
+  if (host.dockerSnap !== '') return 'foreign'
+  if (host.dockerd !== '') return 'stopped'
+  return group === '' ? 'missing' : 'foreign'
 }
 
 function readIdentity(target: string, dir: string, text: string): Facts['identity'] {

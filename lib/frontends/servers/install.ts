@@ -3,7 +3,7 @@ import { createReadStream } from 'node:fs'
 import { commandText } from '../../base/text/command-text.js'
 import { clusterLabel } from '../../model/data/volume.js'
 import type { Facts, Server } from './inspect.js'
-import { type NodeOptions, nodeSource, oldestNode } from './node-source.js'
+import { archOf, type NodeSource, oldestNode } from './node-source.js'
 import type { Build, Parcel } from './parcel.js'
 import { type Shell, serverError } from './ssh.js'
 import { paths, type UnitSetup, unitFiles } from './unit.js'
@@ -15,7 +15,31 @@ const locked = 'exec 9>/run/skein.lock; flock 9'
 const inPart = `${locked}; mkdir -p ${part}; cd ${part}`
 const finishPart = `chmod -R u=rwX,go=rX .; sync -f .; cd /; [ -e "$1" ] || mv ${part} "$1"; rm -rf ${part}; sync -f "$1"`
 
-export async function installDocker({ shell }: Server): Promise<void> {
+const dockerConfig = '/etc/docker/daemon.json'
+
+/** Docker's config with `live-restore`. Undefined if the file already decides that, or is not a JSON object. */
+export function withLiveRestore(text: string): string | undefined {
+  try {
+    const config = JSON.parse(text.trim() || '{}')
+    if (Array.isArray(config) || 'live-restore' in config) return undefined
+    return `${JSON.stringify({ ...config, 'live-restore': true }, undefined, 2)}\n`
+  } catch {
+    return undefined // Docker reports the syntax error when it starts
+  }
+}
+
+/** Runs before the package is installed, because the package starts the engine. An existing file keeps its mode. */
+async function enableLiveRestore(shell: Shell): Promise<void> {
+  const input = withLiveRestore(await shell.run('[ ! -e "$1" ] || cat "$1"', { args: [dockerConfig] }))
+  if (input === undefined) return
+  const script = `${locked}; mkdir -p "\${1%/*}"; [ ! -e "$1" ] || cp -p "$1" "$1.new"
+    cat >"$1.new"; [ "$(wc -c <"$1.new")" = "$2" ]; sync "$1.new"; mv -T "$1.new" "$1"`
+  await shell.run(script, { args: [dockerConfig, String(Buffer.byteLength(input))], input })
+}
+
+/** Installs Docker if it is missing, and starts it. An existing engine keeps its settings. */
+export async function installDocker({ shell, facts }: Server): Promise<void> {
+  if (facts.docker === 'missing') await enableLiveRestore(shell)
   await shell.run(`${locked}; export DEBIAN_FRONTEND=noninteractive NEEDRESTART_MODE=l
     # Output goes to a file, so that a lost connection does not stop dpkg halfway.
     trap '[ $? = 0 ] || { echo "Docker could not be installed:"; tail -n 8 /var/log/skein-docker.log; } >&2' EXIT
@@ -30,9 +54,13 @@ export async function installDocker({ shell }: Server): Promise<void> {
 }
 
 /** Puts this skein and a Node beside the other versions, unless they are there. The peer is not affected. */
-export async function upload({ shell, facts }: Server, { skein }: Build, o: NodeOptions): Promise<void> {
-  if (facts.folders.includes(skein.name)) return
-  const { type, from, sha256 } = nodeSource(facts, o)
+export async function upload(
+  { shell, facts }: Server,
+  { skein }: Build,
+  { folder, source }: { readonly folder: string; readonly source: NodeSource },
+): Promise<void> {
+  if (facts.folders.includes(folder)) return
+  const { type, from, sha256 } = source
   const fetch = {
     file: 'cat >node.file',
     copy: 'cp "$1" node.file',
@@ -44,13 +72,15 @@ export async function upload({ shell, facts }: Server, { skein }: Build, o: Node
     ${fetch}
     [ -z "$2" ] || echo "$2  node.file" | sha256sum -c --status || fail "does not have the SHA-256 $2"
     if [ "$(head -c 4 node.file | tail -c 3)" = ELF ]; then mv node.file bin/node
-    else tar -xOf node.file --wildcards '*bin/node' >bin/node || fail 'is neither the program nor an archive with bin/node'; fi
+    else tar -xOf node.file --wildcards '*bin/node' >bin/node || fail 'is damaged, or is neither the program nor an archive with bin/node'; fi
     rm -f node.file; chmod 755 bin/node
-    version=$(bin/node -p process.versions.node) || fail "does not run on $(uname -sm)"
+    version=$(bin/node -p process.versions.node) || fail "does not run on $(uname -sm); it is damaged, or built for another system"
+    # With binfmt_misc, a program for another architecture runs in an emulator.
+    [ "$(bin/node -p process.arch)" = "$3" ] || fail "is not a Node for $3"
     printf '%s\\n' ${oldestNode} "$version" | sort -CV || fail "is $version, and skein needs ${oldestNode}"`
-  await shell.run(script, { args: [from, sha256], input: type === 'file' ? createReadStream(from) : '' })
+  await shell.run(script, { args: [from, sha256, archOf(facts) ?? ''], input: type === 'file' ? createReadStream(from) : '' })
   const check = `bin/node --input-type=module -e "await import('classic-level'); await import('./dist/npm/index.js')"`
-  await unpack(shell, skein, `${paths.versions}/${skein.name}`, check)
+  await unpack(shell, skein, `${paths.versions}/${folder}`, check)
 }
 
 /** Every version finds the package there, so an upgrade from a laptop without it cannot lose it. */
@@ -86,6 +116,11 @@ export async function adopt({ shell, facts }: Server, folder: string): Promise<v
 /** The unit that the server has, for the version in this folder. */
 export function setupOf({ unit, dir }: Facts, folder: string): UnitSetup {
   return { name: unit?.name ?? 'skein.service', dir, flags: unit?.flags ?? [], adopted: unit?.isOwn ? undefined : unit, folder }
+}
+
+/** The paths of the unit files that differ from what this release writes. */
+export function outdatedFiles(facts: Facts, folder: string): string[] {
+  return Object.entries(unitFiles(setupOf(facts, folder))).flatMap(([path, text]) => (text === facts.files[path] ? [] : path))
 }
 
 /** Makes an uploaded version the one that the next start runs, and fits the unit to it. */

@@ -3,6 +3,7 @@ import { messageOf } from '../../base/errors.js'
 import type { Node } from '../../protocol/contract/nodes.js'
 import { connectTo, guessNode, openServers, type ServerContext } from './fleet.js'
 import type { Server } from './inspect.js'
+import { installedNode, skeinIn } from './node-source.js'
 import type { SshOptions } from './ssh.js'
 
 /** One server. What could not be found out is undefined, and `why` says so. */
@@ -19,6 +20,8 @@ export interface ListedServer {
   readonly unit: 'running' | 'starting' | 'stopped' | 'missing' | undefined
   /** The installed version, or else the one that the node has reported. */
   readonly version: string | undefined
+  /** The version of the Node.js that skein has installed for the peer and its proxy. */
+  readonly nodeVersion: string | undefined
   /** Where other servers dial it. */
   readonly address: string | undefined
   /** Empty if all is well. */
@@ -54,7 +57,8 @@ export async function listServers(o: SshOptions & { readonly context: ServerCont
     role: node?.role ?? facts?.identity?.role,
     state: node?.state ?? 'unknown',
     unit: facts && (facts.unit?.isActive ? 'running' : facts.unit?.isStarting ? 'starting' : facts.unit ? 'stopped' : 'missing'),
-    version: facts?.current ?? node?.description?.software?.version,
+    version: facts?.current === undefined ? node?.description?.software?.version : skeinIn(facts.current),
+    nodeVersion: facts && installedNode(facts)?.version,
     address: node?.address ?? facts?.identity?.address,
     why: why || trouble || (node === undefined ? 'it is no node of the cluster' : node.state === 'ready' ? '' : node.why),
   })

@@ -1,5 +1,7 @@
 /** Chooses the Node that a version of skein gets for itself. Pure. */
+import { passedEndOfLife } from '../../model/nodes/node-releases.js'
 import type { Facts } from './inspect.js'
+import { paths } from './unit.js'
 
 /** Where servers get Node. By default a server's own is copied if it is new enough, and otherwise the official archive is downloaded. */
 export interface NodeOptions {
@@ -11,14 +13,26 @@ export interface NodeOptions {
   readonly nodeSha256?: string | undefined
 }
 
-export type NodeSource = { readonly type: 'file' | 'copy' | 'download'; readonly from: string; readonly sha256: string }
+export interface NodeSource {
+  readonly type: 'file' | 'copy' | 'download'
+  readonly from: string
+  readonly sha256: string
+  /** Undefined for the user's own archive, until it is unpacked. */
+  readonly version: string | undefined
+  /** Identifies this Node in a folder's name: its version, or the start of the checksum of the user's own archive. */
+  readonly label: string
+}
+
+type Host = Pick<Facts, 'platform' | 'nodes' | 'current'>
 
 /** The sums are those of the release's SHASUMS256.txt. */
-const official = {
-  version: '24.22.0',
-  x64: '28ea0a438de9a13bd7891fd758eee6c7819ee8af5442dfd8d45bd65e56d4228c',
-  arm64: 'b7e7991d5407815adfa74a2a9cd4db683552c8ce32ff4a295c22e972849c3f5d',
+export const pinnedNode = {
+  version: '24.22.3',
+  x64: '061ec3e3062115705b56b51fa9cc330ab50d34b6969387d4e4b1a50c6809acc2',
+  arm64: '261af2af250dfd7e9f25cf151d1b2713a0adf8f10a9ad116c4947f68627affe8',
 }
+const officialMirror = 'https://nodejs.org/dist'
+const separator = '-node-'
 /** `engines` of package.json. */
 export const oldestNode = '20.19.0'
 
@@ -30,17 +44,67 @@ export function compareVersions(a: string, b: string): number {
   return a.localeCompare(b, 'en', { numeric: true })
 }
 
-export function nodeSource(facts: Pick<Facts, 'platform' | 'nodes'>, { node, nodeMirror, nodeSha256 }: NodeOptions): NodeSource {
-  if (node !== undefined) return { type: 'file', from: node, sha256: nodeSha256 ?? '' }
+/** With `node`, the options must have its checksum, as `prepare` returns them. */
+export function nodeSource(host: Host, { node, nodeMirror, nodeSha256 }: NodeOptions): NodeSource {
+  const custom = { sha256: nodeSha256 ?? '', version: undefined, label: nodeSha256?.slice(0, 10) ?? '' }
+  if (node !== undefined) return { type: 'file', from: node, ...custom }
+  const copy = nodeMirror === undefined ? copySource(host) : undefined
+  if (copy !== undefined) return copy
+  const [{ version }, arch] = [pinnedNode, archOf(host) ?? 'x64']
+  const from = `${(nodeMirror ?? officialMirror).replace(/\/$/, '')}/v${version}/node-v${version}-linux-${arch}.tar.gz`
+  return {
+    type: 'download',
+    from,
+    ...(nodeSha256 === undefined ? { sha256: pinnedNode[arch], version, label: version } : custom),
+  }
+}
+
+/** The newest Node on the server. The installed one wins a tie, so that a run without flags does not undo `--node`. */
+function copySource(host: Host): NodeSource | undefined {
+  const installed = installedNode(host)
+  const usable = host.nodes.filter(({ version }) => compareVersions(version, oldestNode) >= 0)
+  const [newest] = usable.sort(
+    (a, b) => compareVersions(b.version, a.version) || Number(b === installed) - Number(a === installed),
+  )
+  if (newest === undefined) return undefined
+  const { version, path } = newest
+  const label = (newest === installed && host.current?.split(separator)[1]) || version
   // An earlier download is replaced when a release of skein pins a later one.
-  const isOutdated = ({ version, path }: Facts['nodes'][number]) =>
-    path.startsWith('/opt/skein/') &&
-    version.startsWith(official.version.slice(0, 3)) &&
-    compareVersions(version, official.version) < 0
-  const usable = facts.nodes.filter((each) => compareVersions(each.version, oldestNode) >= 0 && !isOutdated(each))
-  const [newest] = usable.sort((a, b) => compareVersions(b.version, a.version))
-  if (newest !== undefined && nodeMirror === undefined) return { type: 'copy', from: newest.path, sha256: '' }
-  const [release, arch] = [`v${official.version}`, archOf(facts) ?? 'x64']
-  const from = `${(nodeMirror ?? 'https://nodejs.org/dist').replace(/\/$/, '')}/${release}/node-${release}-linux-${arch}.tar.gz`
-  return { type: 'download', from, sha256: nodeSha256 ?? official[arch] }
+  const isDownload =
+    label === version && usable.every((each) => each.version !== version || each.path.startsWith(`${paths.versions}/`))
+  return isDownload && isBehindPin(version) ? undefined : { type: 'copy', from: path, sha256: '', version, label }
+}
+
+function isBehindPin(version: string): boolean {
+  return version.split('.')[0] === pinnedNode.version.split('.')[0] && compareVersions(version, pinnedNode.version) < 0
+}
+
+/** The private Node of the current version. */
+export function installedNode({ nodes, current }: Host): Facts['nodes'][number] | undefined {
+  return nodes.find(({ path }) => path.endsWith(`/${current}/bin/node`))
+}
+
+/** The folder of a skein build and its Node. Folders never change, so a new Node is switched to, and back, like a new skein. */
+export function folderOf(skein: string, host: Host, o: NodeOptions): string {
+  return `${skein}${separator}${nodeSource(host, o).label}`
+}
+
+/** The skein build in a folder. Release 0.6.0 names folders after the build alone. */
+export function skeinIn(folder: string): string {
+  return folder.split(separator)[0] ?? folder
+}
+
+export function describeNodeSource({ version, from }: NodeSource): string {
+  return `Node ${version === undefined ? '' : `${version} `}from ${from}`
+}
+
+/** A warning if this Node lacks security fixes. */
+export function nodeWarnings(version: string | undefined, wallMs: number): string[] {
+  if (version === undefined) return []
+  const date = passedEndOfLife(version, wallMs)
+  const remedy = passedEndOfLife(pinnedNode.version, wallMs)
+    ? 'skein server upgrade --node FILE installs another'
+    : `skein server upgrade --node-mirror ${officialMirror} installs ${pinnedNode.version}`
+  if (date !== undefined) return [`Node ${version} reached its end of life on ${date}; ${remedy}`]
+  return isBehindPin(version) ? [`Node ${version} is out of date; ${remedy}`] : []
 }

@@ -4,7 +4,7 @@ import { commandText } from '../../base/text/command-text.js'
 import { memory } from '../../base/text/size-text.js'
 import { type Draft, draftServers, type KnownNode, realNodes, type Situation } from './draft.js'
 import { missingRules } from './firewall.js'
-import { archOf, nodeSource, oldestNode } from './node-source.js'
+import { archOf, describeNodeSource, nodeWarnings, oldestNode, skeinIn } from './node-source.js'
 import { changeFlags, flagValue, inherited, letsEncrypt, webPorts } from './settings.js'
 import { serverError } from './ssh.js'
 import { expand, paths } from './unit.js'
@@ -30,7 +30,7 @@ export function planServers(situation: Situation) {
       isPromoted: promoted.includes(each),
     }),
   )
-  const servers = works.map((work) => ({ target: work.facts.target, steps: [...stepsOf(work, situation)] }))
+  const servers = works.map((work) => ({ target: work.facts.target, steps: [...stepsOf(work)] }))
   const others = nodes.filter(({ id }) => !situation.servers.some(({ identity }) => identity?.node === id))
   return {
     works,
@@ -83,12 +83,13 @@ function rulesOf(own: Draft, drafts: readonly Draft[], nodes: readonly KnownNode
   return own.facts.ufw === undefined ? [] : missingRules(own.facts.ufw, own.webPorts, own.address?.port ?? 0, sources)
 }
 
-function* stepsOf(work: Work, situation: Situation): Generator<string> {
+function* stepsOf(work: Work): Generator<string> {
   const { facts, folder, start, name, address, adoptAs } = work
   const { unit } = facts
-  if (work.needsDocker) yield facts.docker === 'missing' ? 'install Docker from the distribution (docker.io)' : 'start Docker'
+  if (work.needsDocker)
+    yield facts.docker === 'missing' ? 'install Docker from the distribution (docker.io), with live-restore' : 'start Docker'
   if (adoptAs) yield `adopt ${unit?.name} with skein ${unit?.manual?.version}, its flags and ${facts.dir}`
-  if (folder !== (adoptAs ?? facts.current)) yield `install skein ${folder}, with Node from ${nodeSource(facts, situation).from}`
+  if (folder !== (adoptAs ?? facts.current)) yield `install skein ${skeinIn(folder)}, with ${describeNodeSource(work.source)}`
   if (work.needsAcme) yield 'install acme-client'
   if (work.asideAs) yield `move the directory of the removed node to ${work.asideAs}`
   if (Object.keys(work.files).length > 0) yield `write ${Object.keys(work.files).join(', ')}`
@@ -101,7 +102,10 @@ function* stepsOf(work: Work, situation: Situation): Generator<string> {
   if (work.isPromoted) yield 'become a manager'
 }
 
-function* notesOf(work: Work, { build, cluster, chosen }: Situation): Generator<string> {
+function* notesOf(
+  work: Work,
+  { build, cluster, chosen, wallMs, node, nodeMirror, switchesVersion }: Situation,
+): Generator<string> {
   const { facts, flags, folder, start, address } = work
   const before = facts.unit?.expanded.flags ?? []
   const shown = (words: readonly string[]) => commandText(expand(changeFlags([], inherited(words, {}).flags ?? {}), '', {}))
@@ -109,7 +113,11 @@ function* notesOf(work: Work, { build, cluster, chosen }: Situation): Generator<
   const directory = flagValue(flags, 'acme-directory')
   const authority = directory === letsEncrypt ? "Let's Encrypt (https://letsencrypt.org/repository/)" : directory
   if (directory && directory !== flagValue(before, 'acme-directory')) yield `you accept the terms of ${authority}`
-  if (folder !== build.skein) yield `installed servers keep their version; skein server upgrade brings them to ${build.skein}`
+  if (folder !== (work.adoptAs ?? facts.current)) yield* nodeWarnings(work.source.version, wallMs)
+  else if ((node ?? nodeMirror) !== undefined && !switchesVersion)
+    yield 'installed servers keep their Node; skein server upgrade changes it'
+  if (skeinIn(folder) !== build.skein)
+    yield `installed servers keep their version; skein server upgrade brings them to ${build.skein}`
   const managers = cluster?.nodes?.filter(({ role }) => role === 'manager').length ?? 1
   if (start === 'restart' && isManager(work) && managers < 3)
     yield 'with fewer than three managers, writes pause while one restarts'
@@ -134,7 +142,10 @@ function* problemsOf(work: Work, { cluster, build }: Situation) {
       `it is not Linux on x64 or arm64 with systemd and glibc; install Node ${oldestNode} and skein there, and run skein up`,
     )
   if (needsDocker && docker === 'foreign')
-    yield problem('engine', "Docker's socket is not open to the group docker; install Docker from the distribution's packages")
+    yield problem(
+      'engine',
+      "its Docker is a snap, or /var/run/docker.sock has no dockerd or is closed to the group docker; remove that engine and its socket, and install Docker from the distribution's packages",
+    )
   if (needsDocker && docker === 'missing' && !facts.isDebian)
     yield problem('engine', 'it is neither Debian nor Ubuntu; install Docker 20.10 or later there, and run this command again')
   if (work.adoptAs !== undefined && unit?.manual === undefined)
@@ -158,7 +169,7 @@ function* shortagesOf(work: Work, { build }: Situation) {
     const { program } = facts.listeners.find((each) => each.port === port && (each.isTcp || port === address?.port)) ?? {}
     if (program) yield serverError(target, 'port', `port ${port} is taken by ${program}; stop it, or choose a port with ${flag}`)
   }
-  const isThere = folder === build.skein ? facts.folders.includes(folder) : work.adoptAs === undefined
+  const isThere = skeinIn(folder) === build.skein ? facts.folders.includes(folder) : work.adoptAs === undefined
   const disks = [
     [paths.versions, freeBytes.versions, isThere ? 0 : needed.versions],
     [

@@ -39,6 +39,8 @@ export async function runningOn({ shell, facts }: Server): Promise<Running> {
 
 export async function beginSwitch(server: Server, from: string, to: string): Promise<void> {
   await server.shell.run(`[ -L ${previousLink} ] || ln -s "$1" ${previousLink}; sync -f ${paths.versions}`, { args: [from] })
+  // If only the unit changes, nothing else tells a later run that the restart is still due.
+  if (from === to) await writeFiles(server.shell, { [paths.dueRestart]: '' })
   await switchTo(server, to)
   await restart(server)
 }
@@ -57,7 +59,7 @@ export async function switchBack(server: Server, awaitReturn: () => Promise<unkn
     if (format > Number(/^0\.(\d+)\./.exec(previous)?.[1] ?? format))
       return `${target} is not switched back, because the level has risen and ${previous} cannot open ${dir} any more`
     // The unit comes first. Under a newer unit, a release before 0.6.0 would never count as started.
-    await writeFiles(server.shell, unitFiles(setupOf(server.facts, previous)))
+    await writeFiles(server.shell, filesBefore(server, previous))
     await switchTo(server, previous, {})
     await restart(server)
     await endSwitch(server)
@@ -67,6 +69,19 @@ export async function switchBack(server: Server, awaitReturn: () => Promise<unkn
     const remedy = `If the new release has damaged ${dir}, use skein server rm and skein server add; without a quorum, restore the backup`
     return `switching back has failed too: ${messageOf(error)}\nRun skein server upgrade again once ${target} answers. ${remedy}`
   }
+}
+
+/** The unit itself may be what has failed, so the files that this run has found return as they were. */
+function filesBefore({ facts }: Server, previous: string): Record<string, string> {
+  const found = facts.current === previous ? facts.files : {}
+  return Object.fromEntries(
+    Object.entries(unitFiles(setupOf(facts, previous))).map(([path, text]) => [path, found[path] || text]),
+  )
+}
+
+/** The version of the Node in an uploaded folder. */
+export async function nodeVersionIn({ shell }: Server, folder: string): Promise<string> {
+  return (await shell.run('"$1/bin/node" -p process.versions.node', { args: [`${paths.versions}/${folder}`] })).trim()
 }
 
 /** Deletes the other versions, except those that a process runs, names or has mounted. Returns those. */

@@ -1,4 +1,4 @@
-/** `server upgrade`: switches one server at a time to this skein. */
+/** `server upgrade`: switches one server at a time to this skein, its Node and its unit. */
 import { randomBytes } from 'node:crypto'
 import { mkdir } from 'node:fs/promises'
 import { dirname } from 'node:path'
@@ -18,11 +18,19 @@ import { prepare } from './carry-out.js'
 import { undialled } from './firewall.js'
 import { type ChangeOptions, claim, connectTo, openServers, refuse, type ServerChange, type ServerContext } from './fleet.js'
 import type { Server } from './inspect.js'
-import { upload, uploadAcme } from './install.js'
-import type { NodeOptions } from './node-source.js'
+import { outdatedFiles, upload, uploadAcme } from './install.js'
+import {
+  describeNodeSource,
+  folderOf,
+  installedNode,
+  type NodeOptions,
+  type NodeSource,
+  nodeSource,
+  nodeWarnings,
+} from './node-source.js'
 import { serverError } from './ssh.js'
 import { gateObstacles, holderOf, isVoter, ownHold, restartedTasks, turnOf, weakened } from './upgrade-plan.js'
-import { beginSwitch, endSwitch, type Running, removeOldVersions, runningOn, switchBack } from './upgrade-steps.js'
+import { beginSwitch, endSwitch, nodeVersionIn, type Running, removeOldVersions, runningOn, switchBack } from './upgrade-steps.js'
 
 /** The options of `upgradeServers`. */
 export interface UpgradeOptions extends ChangeOptions, NodeOptions {
@@ -34,7 +42,13 @@ export interface UpgradeOptions extends ChangeOptions, NodeOptions {
   readonly passphrase?: string | undefined
 }
 
-type Job = Server & { readonly node: Node; readonly running: Running }
+interface Job extends Server {
+  readonly node: Node
+  readonly running: Running
+  /** The folder that the server is to run, and where its Node comes from. */
+  readonly folder: string
+  readonly source: NodeSource
+}
 
 /** After a restart, `doctor` may need a minute to compare the clocks, and replaced tasks may need as long to start. */
 const gateMs = 150_000
@@ -48,14 +62,15 @@ const versionBytes = 300 * 2 ** 20
 /**
  * Backs up, holds the level, and switches the context's servers to this skein, one at a time and the leader last. A server that
  * does not return is switched back, and the call rejects. A second call goes on after an interruption.
+ * A server that has this skein is still switched if its Node changes, or if its systemd unit is outdated.
  * @throws ERR_SKEIN_SERVER (reasons `gate`, `switched-back`, `downgrade` and others), ERR_SKEIN_UNREACHABLE
  */
 export async function upgradeServers(o: UpgradeOptions): Promise<ServerChange> {
   if (!o.context?.targets.length)
     throw invalidOption('context', 'context: it names no servers; adopt them with skein server add user@host', undefined)
   if (!o.backup) throw invalidOption('backup', 'backup: expected the path of a file', o.backup)
-  const { build } = await prepare(o, {})
-  const folder = build.skein.name
+  const { build, situation } = await prepare(o, {})
+  const skein = build.skein.name
   await using opened = await openServers(o.context.targets, o)
   refuse([...opened.failures.values()])
   const distinct = [...new Map(opened.servers.map((server) => [server.facts.machine, server])).values()]
@@ -69,35 +84,50 @@ export async function upgradeServers(o: UpgradeOptions): Promise<ServerChange> {
   if (client === undefined) return await undoSwitch(begun[0] as Server, o)
 
   const [{ cluster, level = 1 }, { items: nodes }] = await Promise.all([client.clusterStatus(), client.nodes.list()])
-  const jobs = servers.map((server) => ({ ...server, node: nodes.find(({ id }) => id === server.facts.identity?.node) as Node }))
-  refuse(jobs.flatMap((job) => obstacleOf(job, folder, level) ?? []))
-  const due = jobs.filter(({ facts, running }) => facts.current !== folder || running.folder !== folder || running.previous)
+  const jobs = servers.map((server) => ({
+    ...server,
+    node: nodes.find(({ id }) => id === server.facts.identity?.node) as Node,
+    folder: folderOf(skein, server.facts, situation),
+    source: nodeSource(server.facts, situation),
+  }))
+  refuse(jobs.flatMap((job) => obstacleOf(job, level) ?? []))
+  const due = jobs.filter((job) => needsRestart(job) || job.running.previous)
   const skipped = nodes
     .filter((node) => !jobs.some((job) => job.node === node))
     .map(({ name }) => `node ${name} is not in the context, so it keeps its release; skein server add user@host includes it`)
   const described = await describe(client, due, nodes, o)
-  const summary = `upgrade the cluster ${cluster} to skein ${folder}`
-  const plan = { summary, servers: described.servers, notes: [...described.notes, ...skipped] }
+  const summary = `upgrade the cluster ${cluster} to skein ${skein}`
+  const oldNodes = new Set(jobs.flatMap(({ source }) => nodeWarnings(source.version, situation.wallMs)))
+  const plan = { summary, servers: described.servers, notes: [...described.notes, ...oldNodes, ...skipped] }
   if ((await o.confirm?.(plan)) === false) return { plan, isApplied: false, warnings: [] }
 
   if (due.length > 0) {
     await backUp(client, o)
     const uploads = due.map(async (job) => {
-      await upload(job, build, o)
+      await upload(job, build, job)
       if (build.acme !== undefined && job.facts.acme !== undefined && job.facts.acme !== build.acme.name)
         await uploadAcme(job, build.acme)
     })
     refuse((await Promise.allSettled(uploads)).flatMap((outcome) => (outcome.status === 'rejected' ? outcome.reason : [])))
-    o.onProgress?.(`every server has skein ${folder}`)
+    o.onProgress?.(`every server has skein ${skein}`)
     for (const node of nodes.filter((each) => each.role === 'manager' && holderOf(each) === undefined))
       await client.nodes.label(node.id, { [holdLabel]: ownHold(level) })
     o.onProgress?.(`level ${level} is held`)
-    await switchAll(client, due, jobs, folder, o)
+    await switchAll(client, due, jobs, o)
   }
-  return { plan, isApplied: true, warnings: [...skipped, ...(await finish(client, jobs, o))] }
+  // The plan could not know the version in the user's own archive.
+  const unpacked = await Promise.all(
+    jobs.flatMap((job) => (job.source.version === undefined ? nodeVersionIn(job, job.folder) : [])),
+  )
+  const oldArchives = new Set(unpacked.flatMap((version) => nodeWarnings(version, situation.wallMs)))
+  return { plan, isApplied: true, warnings: [...skipped, ...oldArchives, ...(await finish(client, jobs, o))] }
 }
 
-function obstacleOf({ facts, node }: Job, folder: string, level: number): Error | undefined {
+function needsRestart({ facts, running, folder }: Job): boolean {
+  return facts.current !== folder || running.folder !== folder || facts.isRestartDue || outdatedFiles(facts, folder).length > 0
+}
+
+function obstacleOf({ facts, node, folder }: Job, level: number): Error | undefined {
   const obstacle = (reason: string, words: string) => serverError(facts.target, reason, words)
   if (level > releaseLevel)
     return obstacle('downgrade', `the cluster is at level ${level}, which skein ${releaseVersion} cannot run; use a newer skein`)
@@ -121,11 +151,18 @@ async function undoSwitch(server: Server, o: UpgradeOptions): Promise<ServerChan
 async function describe(client: Client, due: readonly Job[], nodes: readonly Node[], o: UpgradeOptions) {
   const all = client.namespace(allNamespaces)
   const [{ items: tasks }, { items: services }] = await Promise.all([all.tasks.list(), all.services.list()])
-  const servers = inTurn(due, nodes).map(({ facts: { target, current, unit }, node, running }) => {
+  const servers = inTurn(due, nodes).map(({ facts, node, running, folder, source }) => {
+    const { target, current, unit } = facts
+    const [installed, files] = [installedNode(facts), outdatedFiles(facts, folder)]
+    const keepsNode = folder === current || source.from === installed?.path
+    const changes = [
+      ...(keepsNode ? [] : [`replace Node ${installed?.version ?? '?'} with ${describeNodeSource(source)}`]),
+      ...(files.length === 0 ? [] : [`rewrite ${files.join(', ')}; the peer's flags stay`]),
+    ]
     const keepsTasks = unit?.expanded.flags.includes('--keep-tasks') === true
     const gap = keepsTasks && running.killMode === 'process' ? [] : ['its ports and routes close while the peer restarts']
     const step = `switch the ${node.leader ? 'leader' : node.role} ${node.name} from ${running.previous ?? current}, and restart its peer`
-    return { target, steps: [step, ...gap, ...restartedTasks(node.id, keepsTasks, tasks, services)] }
+    return { target, steps: [step, ...changes, ...gap, ...restartedTasks(node.id, keepsTasks, tasks, services)] }
   })
   const voters = nodes.filter(isVoter).length
   const notes = [
@@ -154,19 +191,18 @@ async function backUp(client: Client, { backup, passphrase: given, signal, onPro
   onProgress?.(`the backup is in ${backup}`)
 }
 
-async function switchAll(client: Client, due: readonly Job[], jobs: readonly Job[], folder: string, o: UpgradeOptions) {
+async function switchAll(client: Client, due: readonly Job[], jobs: readonly Job[], o: UpgradeOptions) {
   const services = async () => (await client.namespace(allNamespaces).services.list()).items
   for (let left = due; left.length > 0; ) {
     // The leader may have changed since the plan.
     const [job, ...rest] = inTurn(left, (await client.nodes.list()).items) as [Job, ...Job[]]
-    const { facts, running } = job
-    const needsRestart = running.folder !== folder || facts.current !== folder
-    if (needsRestart && running.pid !== undefined)
+    const { facts, running, folder } = job
+    if (needsRestart(job) && running.pid !== undefined)
       await waitFor(job, 'gate', 'it cannot be spared', gateMs, o, () => checkGate(client, job, jobs))
     const before = await services()
     o.onProgress?.(`${facts.target}: switching`)
     try {
-      if (needsRestart) await beginSwitch(job, running.folder ?? facts.current ?? '', folder)
+      if (needsRestart(job)) await beginSwitch(job, running.folder ?? facts.current ?? '', folder)
       await awaitReturn(client, job, o)
     } catch (error) {
       o.signal?.throwIfAborted()

@@ -65,5 +65,5 @@ export function situationOf(servers: readonly Facts[], more: Partial<Situation> 
       : [],
   )
   const cluster = nodes.length === 0 ? undefined : { id: 'c1', nodes }
-  return { servers, cluster, build, settings: {}, chosen: {}, firewall: true, ...more }
+  return { servers, cluster, build, settings: {}, chosen: {}, firewall: true, wallMs: Date.UTC(2026, 11, 1), ...more }
 }

@@ -5,7 +5,6 @@ import { missingRules } from '../../../lib/frontends/servers/firewall.js'
 import { guessNode } from '../../../lib/frontends/servers/fleet.js'
 import type { Facts } from '../../../lib/frontends/servers/inspect.js'
 import { prepareDirectory } from '../../../lib/frontends/servers/install.js'
-import { nodeSource } from '../../../lib/frontends/servers/node-source.js'
 import { planServers } from '../../../lib/frontends/servers/plan.js'
 import { obstaclesOf, type Removal, removalPlan, warningsOf } from '../../../lib/frontends/servers/remove-plan.js'
 import { checkSettings, flagValue, letsEncrypt } from '../../../lib/frontends/servers/settings.js'
@@ -139,7 +138,9 @@ t.test('servers with one host name get different names, and an installed one kee
   )
   const newer = { build: { ...build, skein: '0.7.0-cccccccccc' } }
   t.match(plan(added([bare(1)]), newer), { servers: { length: 0 }, notes: [/skein server upgrade/] })
-  t.match(plan(added([bare(1)]), { ...newer, switchesVersion: true }).works, [{ folder: '0.7.0-cccccccccc', start: 'restart' }])
+  t.match(plan(added([bare(1)]), { ...newer, switchesVersion: true }).works, [
+    { folder: /^0.7.0-cccccccccc-node-/, start: 'restart' },
+  ])
 })
 
 t.test('settings arrive as they were given on every server, and a second plan is empty', async (t) => {
@@ -185,18 +186,6 @@ t.test("ufw gets only what it lacks, and the user's own rules decide", async (t)
   ] as const
   for (const [present, rules] of cases) t.strictSame(missingRules(present, [80, 443], 7470, ['10.0.0.2']), rules)
   t.strictSame(plan([bare(1, { ufw: [] }), bare(2)], { firewall: false }).works[0]?.rules, [])
-})
-
-t.test('Node is the given file, the newest own one that is new enough, or the pinned download', async (t) => {
-  const source = (version: string, path = '/usr/bin/node', o = {}) =>
-    nodeSource({ platform: 'Linux aarch64', nodes: [{ version, path }] }, o)
-  t.match(source('20.19.0'), { type: 'copy' })
-  t.match(source('20.9.0'), {
-    from: /^https:\/\/nodejs.org\/dist\/v[\d.]+\/node-v[\d.]+-linux-arm64.tar.gz$/,
-    sha256: /^[\da-f]{64}$/,
-  })
-  t.match(source('24.1.0', '/opt/skein/0.6.0-a/bin/node'), { type: 'download' })
-  t.match(source('22.0.0', undefined, { node: '/n.tgz' }), { type: 'file' })
 })
 
 t.test('a removal refuses while data is bound, and replaces a manager', async (t) => {

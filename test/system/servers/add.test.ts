@@ -63,7 +63,10 @@ t.test('two servers', { skip, timeout }, async (t) => {
       /top "secret|SKN-/,
     )
     t.equal(await on(2, 'stat -c %a /etc/skein.*'), '600', 'the join string is gone, and only root reads the rest')
-    t.match(await on(2, `readlink ${peer}/exe; cat ${peer}/cmdline`), /^(\/opt\/skein\/[\d.]+-\w{10})\/bin\/node\n.*\1\/dist/)
+    t.match(
+      await on(2, `readlink ${peer}/exe; cat ${peer}/cmdline`),
+      /^(\/opt\/skein\/[\d.]+-\w{10}-node-[\d.]+)\/bin\/node\n.*\1\/dist/,
+    )
     t.match(await on(2, 'runuser -u admin sudo skein node ls'), /h1 +manager.*\n.*h2 +worker/)
   })
 

@@ -1,6 +1,7 @@
 /** Servers that lack Docker and Node, and servers that the manual of 0.5.0 has installed. */
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
+import { pinnedNode } from '../../../lib/frontends/servers/node-source.js'
 import { lacksRelease, releaseArchive } from '../../support/earlier-releases.js'
 import { eventually } from '../../support/engine.js'
 import { outcomeOf, serversObstacle } from '../../support/servers.js'
@@ -12,7 +13,7 @@ const [skip, timeout] = [serversObstacle() ?? false, 840_000]
 t.setTimeout(timeout)
 
 /** Packs Docker and Node again, serves them on loopback, and removes them. Prints the sum of Node's archive. */
-const strip = `set -e; exec 3>&1 >&2; mkdir -p /srv/www/v24.22.0 /srv/deb/DEBIAN /srv/node/bin; cd /srv
+const strip = `set -e; exec 3>&1 >&2; mkdir -p /srv/www/v${pinnedNode.version} /srv/deb/DEBIAN /srv/node/bin; cd /srv
   dpkg -L docker.io | grep -vxE '/(lib|bin|sbin)' | tar -c --no-recursion --ignore-failed-read -T - 2>/dev/null | tar -x -C deb
   for part in postinst conffiles; do cp /var/lib/dpkg/info/docker.io.$part deb/DEBIAN/$part; done
   dpkg -s docker.io | grep -E '^(Package|Version|Architecture|Maintainer|Description|Depends):' >deb/DEBIAN/control
@@ -20,14 +21,17 @@ const strip = `set -e; exec 3>&1 >&2; mkdir -p /srv/www/v24.22.0 /srv/deb/DEBIAN
   { cat deb/DEBIAN/control; echo Filename: docker.deb; echo Size: $(stat -c %s www/docker.deb); echo SHA256: $(sha256sum <www/docker.deb | cut -c -64); } >www/Packages
   systemctl stop docker.socket docker; dpkg --purge docker.io; rm -f /run/docker.sock; groupdel docker
   rm -f /etc/apt/sources.list /etc/apt/sources.list.d/*; echo 'deb [trusted=yes] http://127.0.0.1:8000/ ./' >/etc/apt/sources.list
-  mv /usr/bin/node node/bin; archive=www/v24.22.0/node-v24.22.0-linux-x64.tar.gz; tar -c node | gzip -1 >$archive
+  mv /usr/bin/node node/bin; archive=www/v${pinnedNode.version}/node-v${pinnedNode.version}-linux-x64.tar.gz; tar -c node | gzip -1 >$archive
   systemd-run busybox httpd -fp 127.0.0.1:8000 -h /srv/www; sha256sum <$archive | cut -c -64 >&3`
 
 t.test('Docker comes from the distribution, and Node from an archive with the right sum', { skip, timeout }, async (t) => {
   const { server, on } = await open(t, 2)
   const sum = await on(1, strip)
   const add = 'add admin@h1 -y --node-mirror http://127.0.0.1:8000'
-  t.match(await server(add), { code: 1, stderr: /install Docker from the distribution[\s\S]*does not have the SHA-256 28ea0a43/ })
+  t.match(await server(add), {
+    code: 1,
+    stderr: new RegExp(`install Docker from the distribution.*does not have the SHA-256 ${pinnedNode.x64}`, 's'),
+  })
   t.equal(await on(1, 'systemctl is-active docker; ls -A /opt/skein'), 'active', 'no part of the wrong archive stays')
   t.match(await server(`${add}/nothing`), { code: 1, stderr: /cannot be downloaded; bring one with --node FILE/ })
   await on(1, 'rm /usr/bin/curl')
@@ -35,6 +39,12 @@ t.test('Docker comes from the distribution, and Node from an archive with the ri
   await on(2, 'rm /usr/bin/node')
   t.match(await server('add h2 -y --node /etc/passwd'), { code: 1, stderr: /neither the program nor an archive/ })
   t.match(await server(`add h2 -y --node ${process.execPath}`), { code: 0 })
+  const liveRestore = (n: number) => on(n, "docker info -f '{{.LiveRestoreEnabled}}'")
+  t.strictSame(
+    [await liveRestore(1), await liveRestore(2)],
+    ['true', 'false'],
+    'only the engine that skein installs is configured',
+  )
   t.match((await server('ls')).stdout, /h1 +manager +ready.*\n.*h2 +worker +ready/)
 })
 

@@ -9,7 +9,9 @@ import { remote, report, type ServerFlags, serverOptions, withNode, withPlan } f
 
 export function addUpgradeCommand(program: Command, act: Act): void {
   const server = program.commands.find((command) => command.name() === 'server') as Command
-  withNode(withPlan(remote(server, 'upgrade', 'back up, and switch one server at a time to this version of skein')))
+  withNode(
+    withPlan(remote(server, 'upgrade', 'back up, and switch one server at a time to this version of skein, or to a new Node')),
+  )
     .option('--backup <file>', 'where the backup goes (default: beside the contexts); SKEIN_PASSPHRASE seals it, or a random one')
     .action(act(upgrade))
 }

@@ -266,8 +266,11 @@ async function list(session: Session, flags: ServerFlags): Promise<ExitCode> {
   if (context === undefined)
     throw invalidOption('context', 'context: none is in use; skein server add user@host makes one', undefined)
   const items = await (await servers()).listServers({ ...options, context })
-  const columns = (['target', 'name', 'role', 'state', 'unit', 'version', 'address', 'why'] as const).map(
-    (field): Column<ListedServer> => ({ head: field.toUpperCase(), text: (server) => server[field] ?? '?' }),
+  const columns = (['target', 'name', 'role', 'state', 'unit', 'version', 'nodeVersion', 'address', 'why'] as const).map(
+    (field): Column<ListedServer> => ({
+      head: field === 'nodeVersion' ? 'NODE.JS' : field.toUpperCase(),
+      text: (server) => server[field] ?? '?',
+    }),
   )
   session.output.list({ items, version: 0, stale: false }, columns, ({ target, name }) => target ?? name ?? '')
   return exitCodes.done
