@@ -20,11 +20,23 @@ export interface GateFacts {
   readonly dials: readonly Dial[]
 }
 
-/** Why the node must not restart now. A check that `doctor` could not make is an obstacle, unless `dials` replace it. */
+/** What a restarted peer needs in order to return, and the managers to carry on meanwhile. Containers and backups are not affected. */
+const restartChecks: readonly Finding['check'][] = ['quorum', 'nodes', 'addresses', 'certificates', 'clocks', 'log', 'disks']
+
+/**
+ * Why the node must not restart now. A check that `doctor` could not make on this node or on a manager is an obstacle, unless
+ * `dials` replace it.
+ */
 export function gateObstacles({ next, nodes, status: { quorum, stale }, findings, dials }: GateFacts): string[] {
   const isPauseAgreed = quorum.voters < 3 && quorum.reachable === quorum.voters && !stale
-  const counts = ({ check, state, unknown }: Finding) =>
-    state === 'stop' ? !(check === 'quorum' && isPauseAgreed) : unknown && check !== 'quorum' && check !== 'addresses'
+  const isBystander = (name: string) => name !== next.name && nodes.some((node) => node.name === name && node.role === 'worker')
+  const counts = ({ check, state, unknown, reasons }: Finding): boolean => {
+    // A slow log endangers only an election between several voters.
+    if (!restartChecks.includes(check) || (check === 'log' && (!isVoter(next) || quorum.voters === 1))) return false
+    if (state === 'stop') return !(check === 'quorum' && isPauseAgreed)
+    if (!unknown || check === 'quorum' || check === 'addresses') return false
+    return !reasons?.every((reason) => 'nodes' in reason && reason.nodes.every(isBystander))
+  }
   const found = findings.filter(counts).map(({ check, text, remedy }) => `${check}: ${text}: ${remedy}`)
   if (!isVoter(next) || quorum.voters < 3) return found
   const nameOf = (id: string) => nodes.find((node) => node.id === id)?.name

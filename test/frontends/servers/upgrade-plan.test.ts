@@ -29,12 +29,20 @@ const older = [finding('quorum', 'watch', true), finding('addresses', 'watch', t
 
 t.test('the gate never takes unknown for good', async (t) => {
   const usual = { next: a, nodes: [a, b, c, w], status: quorum(3, 3), findings: [], dials: [dial('b', 'c')] }
+  const uncompared: Finding = { ...finding('clocks', 'watch', true), reasons: [{ code: 'clocks-uncompared', nodes: ['w'] }] }
   const alone = { nodes: [a], status: quorum(1, 1), findings: [finding('quorum', 'stop')] }
   const cases: readonly (readonly [string, Partial<GateFacts>, RegExp])[] = [
     ['all is fine', {}, /^$/],
     ['a warning', { findings: [finding('releases', 'watch')] }, /^$/],
     ['a stop', { findings: [finding('disks', 'stop')] }, /^disks/],
     ['an unknown clock', { findings: [finding('clocks', 'watch', true)] }, /^clocks/],
+    ['containers cannot be probed', { findings: [finding('firewall', 'watch', true), finding('names', 'watch', true)] }, /^$/],
+    ['backups cannot be checked', { findings: [finding('backups', 'watch', true), finding('copies', 'watch', true)] }, /^$/],
+    ["another worker's clock is unknown", { findings: [uncompared] }, /^$/],
+    ['its own clock is unknown', { next: w, findings: [uncompared] }, /^clocks/],
+    ['a slow log before an election', { findings: [finding('log', 'stop')] }, /^log/],
+    ['a slow log, and a worker restarts', { next: w, findings: [finding('log', 'stop')] }, /^$/],
+    ['a slow log on the only manager', { ...alone, findings: [finding('log', 'stop')] }, /^$/],
     ['an older manager, and a dial', { findings: older }, /^$/],
     ['an older manager, and no dial', { findings: older, dials: [] }, /between b and c/],
     ['both dials fail', { findings: older, dials: [dial('b', 'c', 'x'), dial('c', 'b', 'x')] }, /between b and c/],

@@ -12,7 +12,7 @@ t.test('a version that was switched to survives a power cut, and the next run fi
   t.teardown(() => servers.stop())
   const skein = (line: string) => servers.skein(line.split(' '))
   t.match(await skein(`server add admin@h1 --yes --ssh-config ${servers.sshConfig}`), { code: 0 })
-  // An emulated engine answers the probes of `doctor` too late, and the upgrade does not go on while those are unknown.
+  // An emulated engine answers the probes of `doctor` very slowly, and the gate waits for its result.
   const withoutEngine = "sed -i '/^ExecStart=./s/$/ --no-docker/' /etc/systemd/system/skein.service"
   await servers.on(1, `${withoutEngine} && sync && systemctl daemon-reload && systemctl restart skein`)
   t.match(await skein('kv put colour blue'), { code: 0 })
