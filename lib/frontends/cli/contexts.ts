@@ -18,8 +18,14 @@ export interface Context {
   /** An access key or a join string. */
   readonly connect: string
   readonly namespace?: string | undefined
-  /** The servers through which commands connect, and the absolute path of ssh's config if it is not the default. */
-  readonly ssh?: { readonly targets: readonly string[]; readonly config?: string | undefined } | undefined
+  /** The servers through which commands connect, their node ids, and the absolute path of ssh's config if it is not the default. */
+  readonly ssh?:
+    | {
+        readonly targets: readonly string[]
+        readonly nodes?: Readonly<Record<string, string>> | undefined
+        readonly config?: string | undefined
+      }
+    | undefined
 }
 
 export interface Contexts {
@@ -42,7 +48,13 @@ const fileSchema = v.looseObject({
       name: v.string(),
       connect: v.string(),
       namespace: v.optional(v.pipe(v.string(), v.regex(namespaceForm))),
-      ssh: v.optional(v.looseObject({ targets: v.array(v.string()), config: v.optional(v.string()) })),
+      ssh: v.optional(
+        v.looseObject({
+          targets: v.array(v.string()),
+          nodes: v.optional(v.record(v.string(), v.string())),
+          config: v.optional(v.string()),
+        }),
+      ),
     }),
   ),
 })

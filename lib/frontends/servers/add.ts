@@ -8,7 +8,7 @@ import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Client } from '../../protocol/contract/cluster.js'
 import { bringSoftware, configure, type InstallOptions, prepare } from './carry-out.js'
 import { isMember, type Situation } from './draft.js'
-import { addRules, checkVisitors, undialled } from './firewall.js'
+import { addRules, checkVisitors, deleteRules, otherFirewalls, undialled } from './firewall.js'
 import {
   changeRole,
   claim,
@@ -17,12 +17,14 @@ import {
   refuse,
   type ServerChange,
   type ServerContext,
+  type ServerPlan,
   until,
   withManagers,
 } from './fleet.js'
-import type { Server } from './inspect.js'
+import { inspect, type Server } from './inspect.js'
 import type { Build } from './parcel.js'
 import { isManager, planServers, type Work } from './plan.js'
+import { withTargets } from './records.js'
 import { type Founding, openFounding, type RestoreServersOptions } from './restore.js'
 import { serverError } from './ssh.js'
 
@@ -41,6 +43,7 @@ export interface AddOptions extends InstallOptions {
 }
 
 type Job = Server & { readonly work: Work }
+type Prepared = Awaited<ReturnType<typeof prepare>>
 
 /**
  * Installs skein on the targets, and makes them nodes of one cluster. A second call changes nothing, or goes on after an
@@ -55,12 +58,12 @@ type Job = Server & { readonly work: Work }
 export async function addServers(given: AddOptions): Promise<ServerChange & { readonly context: ServerContext | undefined }> {
   // The context of a lost cluster leads nowhere, even if its servers have kept their addresses.
   const o = given.restore === undefined ? given : { ...given, context: undefined }
-  const { targets, advertise = {}, firewall = true } = o
+  const { targets, advertise = {} } = o
   if (targets.length === 0 && !o.context?.targets.length)
     throw invalidOption('targets', 'targets: expected at least one server', targets)
   const stray = Object.keys(advertise).find((target) => !targets.includes(target))
   if (stray !== undefined) throw invalidOption('advertise', `advertise: ${stray} is not among the targets`, stray)
-  const { build, situation } = await prepare(
+  const prepared = await prepare(
     o,
     Object.fromEntries(Object.entries(advertise).map(([target, address]) => [target, { address }])),
   )
@@ -71,7 +74,59 @@ export async function addServers(given: AddOptions): Promise<ServerChange & { re
   )
   await claim(distinct)
   const founding = o.restore && (await openFounding(o.restore, distinct, o.signal))
-  const cluster = await findCluster(distinct, o)
+  // A server that responds under a new target replaces its old one.
+  const hasMoved = (target: string) =>
+    distinct.some(({ facts }) => facts.identity && facts.identity.node === o.context?.nodes?.[target])
+  const run = { ...prepared, founding, failures: new Map([...opened.failures].filter(([target]) => !hasMoved(target))) }
+  const { cluster, outage } = await findCluster(distinct, o)
+  if (outage === undefined) return await addTo(cluster, distinct, run, o)
+
+  const members = distinct.filter(({ facts }) => facts.unit !== undefined && facts.identity?.cluster === cluster?.id)
+  const repair = await repairFirewalls(members, { ...prepared.situation, cluster }, outage, o)
+  if (!repair.isApplied) return { ...repair, context: o.context }
+  const repaired = await Promise.all(distinct.map(async ({ shell }) => ({ shell, facts: await inspect(shell) })))
+  const recovered = await until(repair.plan.servers[0]?.target ?? '', 'the cluster has a quorum', o, async () => {
+    const found = await findCluster(repaired, o)
+    return found.outage === undefined && found.cluster?.nodes !== undefined && found.cluster
+  })
+  const confirm = (plan: ServerPlan) => (plan.servers.length === 0 && o.context !== undefined) || (o.confirm?.(plan) ?? true)
+  const rest = await addTo(recovered, repaired, run, { ...o, confirm })
+  return { ...rest, plan: { ...rest.plan, servers: [...repair.plan.servers, ...rest.plan.servers] } }
+}
+
+/** Lets the members reach each other again. Roles and settings wait for the quorum, because only a leader knows the nodes. */
+async function repairFirewalls(
+  members: readonly Server[],
+  situation: Omit<Situation, 'servers' | 'firewall'>,
+  outage: Error,
+  o: AddOptions,
+): Promise<ServerChange> {
+  const { works } = planServers({
+    ...situation,
+    settings: {},
+    servers: members.map(({ facts }) => facts),
+    firewall: o.firewall ?? true,
+  })
+  const jobs = members.map((server, at) => ({ ...server, work: works[at] as Work })).filter(({ work }) => work.rules.length > 0)
+  const hint = `\nif the managers run, check that ${otherFirewalls} let them reach each other; skein doctor shows which dials fail`
+  if (jobs.length === 0) refuse([Object.assign(outage, { message: outage.message + hint })])
+  const plan = {
+    summary: `repair the firewall rules of the cluster ${situation.cluster?.id}, which has no quorum`,
+    servers: jobs.map(({ facts, work }) => ({ target: facts.target, steps: work.rules.map((rule) => `ufw ${rule}`) })),
+    notes: ['other changes are planned once the quorum is back'],
+  }
+  const isApplied = (await o.confirm?.(plan)) !== false
+  if (isApplied) await onEach(jobs, (job) => addRules(job.shell, job.work.rules))
+  return { plan, isApplied, warnings: [] }
+}
+
+async function addTo(
+  cluster: Situation['cluster'],
+  distinct: readonly Server[],
+  run: Prepared & { readonly founding: Founding | undefined; readonly failures: ReadonlyMap<string, unknown> },
+  o: AddOptions,
+) {
+  const [{ build, situation, founding, failures }, { targets, firewall = true }] = [run, o]
   // A server of the context that was emptied or removed is only added when it is named.
   const isListed = ({ facts }: Server) => facts.identity?.cluster === cluster?.id && isMember(facts, cluster)
   const servers = distinct.filter((server) => targets.includes(server.facts.target) || isListed(server))
@@ -82,7 +137,7 @@ export async function addServers(given: AddOptions): Promise<ServerChange & { re
     firewall,
   })
   const jobs = servers.map((server, at) => ({ ...server, work: works[at] as Work }))
-  const absent = [...opened.failures.values()]
+  const absent = [...failures.values()]
   if (works.some(({ start }) => start === 'restart')) refuse(absent) // they would keep the old settings
   refuse(problems)
   refuse(await dialEachOther(jobs, ({ rules }) => rules.length === 0))
@@ -93,32 +148,39 @@ export async function addServers(given: AddOptions): Promise<ServerChange & { re
     notes: [...(founding?.notes ?? []), ...shown.notes, ...absent.map(messageOf), ...skipped],
   }
   if ((await o.confirm?.(plan)) === false) return { plan, isApplied: false, warnings: [], context: o.context }
-  const kept = (target: string) => opened.failures.has(target) || servers.some(({ facts }) => facts.target === target)
+  const kept = (target: string) => failures.has(target) || servers.some(({ facts }) => facts.target === target)
   const known = [...new Set([...(o.context?.targets ?? []), ...targets])].filter(kept)
   const { context, warnings } = await carryOut(jobs, known, build, o, founding)
   return { plan, isApplied: true, context, warnings: [...skipped, ...warnings] }
 }
 
-/** The cluster that the servers join, or undefined if they found one. */
-async function findCluster(servers: readonly Server[], o: AddOptions): Promise<Situation['cluster']> {
+/** The cluster that the servers join, or undefined if they found one. `outage` is set if its managers run, but have no leader. */
+async function findCluster(
+  servers: readonly Server[],
+  o: AddOptions,
+): Promise<{ cluster?: Situation['cluster']; outage?: Error }> {
   const members = servers.filter(({ facts }) => facts.identity?.cluster && (o.context?.targets.includes(facts.target) ?? true))
   const managers = members.filter(({ facts }) => facts.identity?.role === 'manager')
   const running = managers.find(({ facts }) => facts.unit?.isActive)
   const { identity, target = '', dir } = (running ?? managers[0] ?? members[0])?.facts ?? {}
-  if (o.context === undefined && identity === undefined) return undefined
+  if (o.context === undefined && identity === undefined) return {}
   const words = `${dir} belongs to a worker of the cluster ${identity?.cluster}. To adopt that cluster, also name a manager. To leave it, run skein server rm --purge`
   if (o.context === undefined && managers.length === 0) refuse([serverError(target, 'other-cluster', words)])
   // Stopped managers are started by the plan.
-  if (running === undefined && managers.length > 0) return { id: identity?.cluster, nodes: undefined }
+  if (running === undefined && managers.length > 0) return { cluster: { id: identity?.cluster, nodes: undefined } }
   await using client = await connectTo(o.context ?? (await borrowKey(running as Server, o)), o).catch((error: Error) => {
     const hint = "\nif the context's cluster is gone, or these servers are for another, add --new-context NAME"
     throw Object.assign(error, { message: error.message + (managers.length === 0 ? hint : '') })
   })
   const [{ cluster: id }, { items, stale }] = await Promise.all([client.clusterStatus(), client.nodes.list()])
-  await client.invite('worker', { deadlineMs: 10_000 }).catch((error: unknown) => {
-    if (isSkeinError(error, 'ERR_SKEIN_FORBIDDEN') || managers.every(({ facts }) => facts.unit?.isActive)) refuse([error])
-  })
-  return { id, nodes: stale ? undefined : items }
+  try {
+    await client.invite('worker', { deadlineMs: 10_000 })
+  } catch (error) {
+    o.signal?.throwIfAborted()
+    if (isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')) refuse([error])
+    if (managers.every(({ facts }) => facts.unit?.isActive)) return { cluster: { id, nodes: undefined }, outage: error as Error }
+  }
+  return { cluster: { id, nodes: stale ? undefined : items } }
 }
 
 /** The short-lived key with which commands on a manager reach its peer. */
@@ -135,7 +197,7 @@ async function dialEachOther(jobs: readonly Job[], isDue: (work: Work) => boolea
   const dial = async ({ shell, work: from }: Job) => {
     const isNeeded = (to: Work) => to.isNew || (from.isNew && isManager(to))
     const addresses = jobs.flatMap(({ work }) => (work !== from && isDue(work) && isNeeded(work) && work.address) || [])
-    const remedy = 'open that port for TCP and UDP in the firewalls, or name another address with --advertise'
+    const remedy = `open that port for TCP and UDP in ${otherFirewalls}, or name another address with --advertise`
     return (await undialled(shell, addresses)).map((address) =>
       serverError(shell.target, 'firewall', `it cannot dial ${address}; ${remedy}`),
     )
@@ -153,6 +215,7 @@ async function carryOut(
   const starting = (...starts: Work['start'][]) => jobs.filter(({ work }) => starts.includes(work.start))
   const say = ({ facts }: Job, text: string) => o.onProgress?.(`${facts.target}: ${text}`)
   await onEach(jobs, (job) => addRules(job.shell, job.work.rules))
+  await onEach(jobs, (job) => deleteRules(job.shell, job.facts.ufw ?? [], job.work.staleSources))
   const [blocked] = await dialEachOther(jobs, ({ rules }) => rules.length > 0)
   if (blocked !== undefined) throw blocked
   await onEach(jobs, (job) => bringSoftware(job, job.work, build, o))
@@ -163,7 +226,7 @@ async function carryOut(
     if (start !== undefined) say(job, start === 'found' ? 'has founded the cluster' : 'its peer runs')
   })
   const manager = jobs.find(({ work }) => isManager(work))
-  let context = { connect: o.context?.connect ?? (await createKey(manager as Job, o)), targets }
+  let context = withTargets(o.context ?? { connect: await createKey(manager as Job, o) }, targets, jobs)
   await o.onContext?.(context)
   await using client = await connectTo(o.context?.targets.length === 0 ? o.context : context, o)
   const isReady = async ({ work }: Job) =>
@@ -192,7 +255,10 @@ async function carryOut(
   // An interrupted run may have left a promotion in progress.
   for (const { name } of items.filter(({ becoming }) => becoming === 'manager'))
     await changeRole(client, name, name, 'promote', o)
-  context = { connect: withManagers(context.connect, items), targets }
+  const ids = jobs.flatMap(({ facts, work }) =>
+    items.filter(({ name }) => name === work.name).map(({ id }) => [facts.target, id]),
+  )
+  context = { connect: withManagers(context.connect, items), targets, nodes: { ...context.nodes, ...Object.fromEntries(ids) } }
   await o.onContext?.(context)
   await founding?.finish(client)
   return { context, warnings: await warningsOf(jobs, client, o) }

@@ -29,6 +29,14 @@ export function missingRules(
   ]
 }
 
+/** The addresses that skein's own rules admit to the peer's port. */
+export function admittedSources(present: readonly string[]): string[] {
+  return present.flatMap((rule) => /^ufw allow from (\S+) to any port \d+ comment 'skein'$/.exec(rule)?.[1] ?? [])
+}
+
+/** Oracle Cloud's images admit only ssh through that file, whatever the provider's firewall allows. */
+export const otherFirewalls = "the provider's firewall and the host's own (ufw, nftables or /etc/iptables/rules.v4)"
+
 export async function addRules(shell: Shell, rules: readonly string[]): Promise<void> {
   if (rules.length > 0) await shell.run('set -f; for rule; do ufw $rule comment skein; done', { args: rules })
 }
@@ -64,7 +72,5 @@ export async function checkVisitors(target: string, ports: readonly number[], o:
       socket.on('error', ({ code }: NodeJS.ErrnoException) => end(code === 'ECONNREFUSED'))
     })
   const closed = (await Promise.all(ports.filter((port) => port !== 0).map(dial))).flat().join(' and ')
-  return closed === ''
-    ? []
-    : [`${target}: port ${closed} cannot be dialled from here; open it in the firewall of the host and of its provider`]
+  return closed === '' ? [] : [`${target}: port ${closed} cannot be dialled from here; open it in ${otherFirewalls}`]
 }

@@ -1,7 +1,6 @@
 /** Reaches the servers of a cluster, and the cluster through them. */
 import { limited } from '../../base/async/limited.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
-import { parseHostPort } from '../../base/host-port.js'
 import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
 import { systemClock } from '../../base/system.js'
@@ -21,6 +20,8 @@ export interface ServerContext {
   readonly connect: string
   /** The servers, as `user@host`. Without any, the cluster is dialled directly. */
   readonly targets: readonly string[]
+  /** By target, the id of its node. It identifies a server that no longer responds. Absent in contexts from release 0.6.0. */
+  readonly nodes?: Readonly<Record<string, string>> | undefined
 }
 
 /** What a call will change. */
@@ -57,6 +58,8 @@ export interface ServerChange {
 const targetsMax = 200
 /** For a node to join, vote or leave. A manager's first snapshot may be large. */
 const patienceMs = 180_000
+/** A longer wait is announced with its reason. */
+const quietMs = 10_000
 
 /** Logs in to each target and inspects it. A target that fails is in `failures`. */
 export async function openServers(targets: readonly string[], o: SshOptions) {
@@ -126,29 +129,14 @@ export function withManagers(url: string, nodes: readonly Node[]): string {
   return isAccessString(url) && addresses.length > 0 ? formatAccessString({ ...parseAccessString(url), addresses }) : url
 }
 
-/** The target's host, and the first label of a domain name. */
-export function hostsOf(target: string): string[] {
-  const { host } = parseTarget(target)
-  return [host, ...(/^[a-z][\w-]*(?=\.)/i.exec(host) ?? [])]
-}
-
-/** The node of a server that cannot name it: by the node's name, its host's name or its address. `addresses` are the server's. */
-export function guessNode(target: string, nodes: readonly Node[], addresses: readonly string[] = []): Node | undefined {
-  const hosts = [...hostsOf(target), ...addresses]
-  const found = nodes.filter(({ description, address }) =>
-    hosts.some((host) => host === description?.hostname || host === parseHostPort(address)?.host),
-  )
-  return nodes.find(({ name }) => name === hosts[0]) ?? (found.length === 1 ? found[0] : undefined)
-}
-
 /** Repeats the check until it gives a value, also across an election. @throws {SkeinError} ERR_SKEIN_SERVER */
 export async function until<T>(
   target: string,
   what: string,
-  o: SshOptions,
+  o: ChangeOptions,
   check: () => Promise<T | false | undefined>,
 ): Promise<T> {
-  let why = ''
+  let [why, said] = ['', '']
   for (const endMs = systemClock.now() + patienceMs; systemClock.now() < endMs; await pause(systemClock, 200, o.signal)) {
     o.signal?.throwIfAborted()
     const value = await check().catch((error: unknown) => {
@@ -156,6 +144,10 @@ export async function until<T>(
       why = ` (${messageOf(error)})`
     })
     if (value) return value
+    const text = `${target}: waiting until ${what}${why}`
+    if (text === said || systemClock.now() < endMs - patienceMs + quietMs) continue
+    o.onProgress?.(text)
+    said = text
   }
   throw serverError(
     target,
@@ -170,7 +162,7 @@ export async function changeRole(
   target: string,
   node: string,
   verb: 'promote' | 'demote',
-  o: SshOptions,
+  o: ChangeOptions,
 ): Promise<void> {
   await until(target, `the cluster accepts to ${verb} it`, o, () => nodes[verb](node))
   await until(target, `its role has changed`, o, async () => {

@@ -26,6 +26,8 @@ export interface Facts {
   readonly docker: 'running' | 'stopped' | 'missing' | 'foreign'
   /** The address at which ssh has arrived, and the sources of the default routes. The best for other servers is the first. */
   readonly addresses: readonly string[]
+  /** The addresses of all its network interfaces. */
+  readonly interfaces: readonly string[]
   /** The source of the default route, which a peer advertises by itself. */
   readonly routedAddress: string | undefined
   readonly listeners: readonly { readonly isTcp: boolean; readonly port: number; readonly program: string }[]
@@ -85,6 +87,7 @@ const hostQuestions = {
   dockerSnap: 'ls /snap/bin/docker',
   dockerState: 'systemctl is-active docker',
   routes: 'ip route get 192.0.2.1; ip route get 2001:db8::1',
+  interfaces: 'ip -o addr',
   // The kernel's tables need no further package. `ss` only adds the programs' names.
   listeners: `cd /proc/net; grep -H ':0000 0A ' tcp tcp6; grep -H ':0000 07 ' udp udp6`,
   programs: 'ss -Hlntup',
@@ -139,6 +142,7 @@ export async function inspect(shell: Shell): Promise<Facts> {
     hasGlibc: host.glibc !== '',
     docker: dockerState(host),
     addresses: [...new Set([...arrival, ...routed])],
+    interfaces: [...host.interfaces.matchAll(/ inet6? ([^\s/]+)/g)].map(([, address = '']) => address),
     routedAddress: routed[0],
     listeners: [...host.listeners.matchAll(/^(tcp|udp)6?: *\d+: \w+:(\w+)/gm)].map(([, protocol, hex]) => {
       const port = Number(`0x${hex}`)

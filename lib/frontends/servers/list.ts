@@ -1,9 +1,10 @@
 /** `server ls`: the servers of a context, beside the nodes of its cluster. */
 import { messageOf } from '../../base/errors.js'
 import type { Node } from '../../protocol/contract/nodes.js'
-import { connectTo, guessNode, openServers, type ServerContext } from './fleet.js'
+import { connectTo, openServers, type ServerContext } from './fleet.js'
 import type { Server } from './inspect.js'
 import { installedNode, skeinIn } from './node-source.js'
+import { recordsOf } from './records.js'
 import type { SshOptions } from './ssh.js'
 
 /** One server. What could not be found out is undefined, and `why` says so. */
@@ -60,20 +61,21 @@ export async function listServers(o: SshOptions & { readonly context: ServerCont
     version: facts?.current === undefined ? node?.description?.software?.version : skeinIn(facts.current),
     nodeVersion: facts && installedNode(facts)?.version,
     address: node?.address ?? facts?.identity?.address,
-    why: why || trouble || (node === undefined ? 'it is no node of the cluster' : node.state === 'ready' ? '' : node.why),
+    why: why || trouble || remarkOn(node, facts),
   })
-  const rows = o.context.targets.map((target) => {
-    const facts = opened.servers.find((each) => each.facts.target === target)?.facts
-    if (facts === undefined) return row(target, guessNode(target, nodes), undefined, messageOf(opened.failures.get(target)))
-    const lost = facts.identity === undefined ? guessNode(target, nodes, facts.addresses) : undefined
-    if (lost?.state === 'down') return row(target, lost, facts, 'its directory is empty; run skein server rm, and then add')
-    return row(
-      target,
-      nodes.find(({ id }) => id === facts.identity?.node),
-      facts,
-      '',
-    )
-  })
+  const rows = recordsOf(o.context, opened.servers, nodes).map(({ target, node, facts }) =>
+    row(target, node, facts, facts === undefined ? messageOf(opened.failures.get(target)) : ''),
+  )
   const others = nodes.filter((node) => !rows.some(({ name }) => name === node.name))
   return [...rows, ...others.map((node) => row(undefined, node, undefined, ''))]
+}
+
+function remarkOn(node: Node | undefined, facts: Server['facts'] | undefined): string {
+  if (node === undefined) return 'it is no node of the cluster'
+  if (facts && facts.identity === undefined) return 'its directory is empty; run skein server rm, and then add'
+  if (node.state === 'down' && facts?.unit?.isActive)
+    return `${node.why}; its peer runs, so check the firewalls: skein server add updates ufw`
+  if (node.state !== 'ready') return node.why
+  if (node.availability === 'active') return ''
+  return `it is ${node.availability === 'drain' ? 'drained' : 'paused'}; skein node activate ${node.name} lets it take tasks`
 }

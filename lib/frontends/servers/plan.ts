@@ -3,7 +3,7 @@ import { formatHostPort, parseHostPort } from '../../base/host-port.js'
 import { commandText } from '../../base/text/command-text.js'
 import { memory } from '../../base/text/size-text.js'
 import { type Draft, draftServers, type KnownNode, realNodes, type Situation } from './draft.js'
-import { missingRules } from './firewall.js'
+import { admittedSources, missingRules } from './firewall.js'
 import { archOf, describeNodeSource, nodeWarnings, oldestNode, skeinIn } from './node-source.js'
 import { changeFlags, flagValue, inherited, letsEncrypt, webPorts } from './settings.js'
 import { serverError } from './ssh.js'
@@ -11,6 +11,8 @@ import { expand, paths } from './unit.js'
 
 export interface Work extends Draft {
   readonly rules: readonly string[]
+  /** Addresses that skein's ufw rules admit, but that no server has any more. */
+  readonly staleSources: readonly string[]
   readonly isPromoted: boolean
 }
 
@@ -23,15 +25,19 @@ export function planServers(situation: Situation) {
   const nodes = realNodes(situation)
   const drafts = draftServers(situation)
   const promoted = toPromote(drafts, nodes)
+  const others = nodes.filter(({ id }) => !situation.servers.some(({ identity }) => identity?.node === id))
+  const seesAll = situation.cluster?.nodes !== undefined && others.length === 0
+  const inUse = drafts.flatMap((each) => [...hostsOf(each), ...each.facts.interfaces])
   const works = drafts.map(
     (each): Work => ({
       ...each,
-      rules: situation.firewall ? rulesOf(each, drafts, nodes) : [],
+      rules: situation.firewall ? rulesOf(each, drafts, others) : [],
+      staleSources:
+        situation.firewall && seesAll ? admittedSources(each.facts.ufw ?? []).filter((source) => !inUse.includes(source)) : [],
       isPromoted: promoted.includes(each),
     }),
   )
   const servers = works.map((work) => ({ target: work.facts.target, steps: [...stepsOf(work)] }))
-  const others = nodes.filter(({ id }) => !situation.servers.some(({ identity }) => identity?.node === id))
   return {
     works,
     servers: servers.filter(({ steps }) => steps.length > 0),
@@ -75,8 +81,15 @@ function toPromote(drafts: readonly Draft[], nodes: readonly KnownNode[]): reado
   return managers > 0 && managers + workers.length >= 3 ? workers.slice(0, Math.max(0, 3 - managers)) : []
 }
 
+/** A peer without `--advertise` follows its host's address, so the address that it has stored may be an old one. */
+function hostsOf({ facts, address, flags }: Draft): string[] {
+  const isCurrent =
+    address && (flagValue(flags, 'advertise') !== undefined || !facts.unit?.isOwn || facts.interfaces.includes(address.host))
+  return [...(isCurrent ? [address.host] : []), ...facts.addresses]
+}
+
+/** @param nodes Those that none of the drafts runs. */
 function rulesOf(own: Draft, drafts: readonly Draft[], nodes: readonly KnownNode[]): string[] {
-  const hostsOf = ({ facts, address }: Draft) => [...(address ? [address.host] : []), ...facts.addresses]
   const all = new Set([...drafts.flatMap(hostsOf), ...nodes.flatMap(({ address }) => parseHostPort(address)?.host ?? [])])
   const family = own.address?.host.includes(':') ? /:/ : /^[\d.]+$/
   const sources = [...all].filter((host) => family.test(host) && !hostsOf(own).includes(host))
@@ -94,6 +107,7 @@ function* stepsOf(work: Work): Generator<string> {
   if (work.asideAs) yield `move the directory of the removed node to ${work.asideAs}`
   if (Object.keys(work.files).length > 0) yield `write ${Object.keys(work.files).join(', ')}`
   for (const rule of work.rules) yield `ufw ${rule}`
+  for (const source of work.staleSources) yield `delete the ufw rule for ${source}, which no server has any more`
   if (work.isNew) yield `${start === 'found' ? 'found the cluster' : 'join'} as ${name} at ${address && formatHostPort(address)}`
   if (start === 'resume') yield `start the peer ${name}`
   if (start === 'restart')

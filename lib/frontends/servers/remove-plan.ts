@@ -7,14 +7,12 @@ import type { Volume } from '../../protocol/contract/data/volumes.js'
 import type { Node } from '../../protocol/contract/nodes.js'
 import type { ServerPlan } from './fleet.js'
 import type { Facts } from './inspect.js'
+import type { ServerRecord } from './records.js'
 import { serverError } from './ssh.js'
 
 /** A server that does not answer has a `failure` in place of `facts`. One that is not in the cluster has no `node`. */
-export interface Leaver {
-  readonly target: string
-  readonly facts: Facts | undefined
+export interface Leaver extends ServerRecord {
   readonly failure: unknown
-  readonly node: Node | undefined
   /** Whether the context names it. */
   readonly isKnown: boolean
 }
@@ -74,7 +72,7 @@ function boundTo(node: Node | undefined, volumes: Removal['volumes']): Removal['
   return volumes.filter((volume) => node !== undefined && volume.node === node.id && !volume.isUnchanged)
 }
 
-/** A dead server under an alias of ssh cannot be matched with its node, which then keeps its vote. */
+/** In a context that lacks its node's id, a dead server under an ssh alias cannot be matched. Its node then keeps its vote. */
 export function warningsOf({ leavers, staying }: Removal): string[] {
   const unmatched = leavers.filter(({ node, facts }) => node === undefined && facts?.identity === undefined)
   const targets = unmatched.map(({ target }) => target).join(' or ')
@@ -93,7 +91,8 @@ export function successorsOf({ leavers, staying }: Removal): readonly Node[] {
   return leavers.some(({ node }) => node?.role === 'manager') ? workers.slice(0, Math.max(0, wanted - managers)) : []
 }
 
-export function removalPlan(removal: Removal): ServerPlan {
+/** @param notes What the cluster's own checks have found. */
+export function removalPlan(removal: Removal, notes: readonly string[] = []): ServerPlan {
   const { leavers, cluster, staying, copies } = removal
   const successors = successorsOf(removal).map(({ name }) => ({ target: name, steps: ['become a manager'] }))
   const managers = staying.filter(({ role }) => role === 'manager').length + successors.length
@@ -105,6 +104,7 @@ export function removalPlan(removal: Removal): ServerPlan {
     summary: staying.length > 0 ? `leave the cluster ${cluster}` : ending,
     servers: [...successors, ...leavers.map((leaver) => ({ target: leaver.target, steps: [...stepsOf(leaver, removal)] }))],
     notes: [
+      ...notes,
       ...(managers === 2 ? ['two managers are left, and writes need both; add a server, or demote one'] : []),
       ...[...new Set(copied)].map((name) => `the cluster loses a spare copy of ${name}; skein volume copy takes another`),
     ],

@@ -1,6 +1,6 @@
 /** `server rm`: takes servers out of their cluster, and uninstalls skein. */
 import { parseHostPort } from '../../base/host-port.js'
-import { allNamespaces } from '../../model/tenants/namespace.js'
+import { allNamespaces, qualifiedName } from '../../model/tenants/namespace.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Client } from '../../protocol/contract/cluster.js'
 import type { Node } from '../../protocol/contract/nodes.js'
@@ -10,8 +10,6 @@ import {
   changeRole,
   claim,
   connectTo,
-  guessNode,
-  hostsOf,
   openServers,
   refuse,
   type ServerChange,
@@ -21,8 +19,11 @@ import {
 } from './fleet.js'
 import type { Facts, Server } from './inspect.js'
 import { removeContainers, stop, uninstall } from './install.js'
+import { findRecord, isSameServer, recordsOf, withTargets } from './records.js'
+import { checkDrain, checkRemoval } from './remove-checks.js'
 import { type Leaver, obstaclesOf, type Removal, removalPlan, successorsOf, warningsOf } from './remove-plan.js'
-import { parseTarget, serverError } from './ssh.js'
+import { serverError } from './ssh.js'
+import { weakened } from './upgrade-plan.js'
 
 /** The options of `removeServers`. */
 export interface RemoveOptions extends ChangeOptions {
@@ -32,26 +33,33 @@ export interface RemoveOptions extends ChangeOptions {
   readonly context?: ServerContext | undefined
   /** Also deletes the peer's directory, its settings, and the cluster's volumes on the server. */
   readonly purge?: boolean | undefined
-  /** Forgets a server that does not answer. Also allows bound data on a node that is down, or when no node is left. */
+  /**
+   * Forgets a server that does not answer. Also allows bound data on a node that is down, or when no node is left, and stops
+   * tasks that no other server can run. It never gives up the quorum.
+   */
   readonly force?: boolean | undefined
 }
 
 /**
  * Moves the servers' tasks away, removes their nodes, and uninstalls skein. Docker stays, and so does the data without `purge`.
- * @throws ERR_SKEIN_SERVER (reason `data` while data is bound to a server), ERR_SKEIN_UNREACHABLE
+ * @throws ERR_SKEIN_SERVER (reasons `data`, `stranded`, `quorum` and others), ERR_SKEIN_PRECONDITION, ERR_SKEIN_UNREACHABLE
  */
 export async function removeServers(o: RemoveOptions): Promise<ServerChange> {
   const { context, purge = false, force = false } = o
   if (o.targets.length === 0) throw invalidOption('targets', 'targets: expected at least one server', o.targets)
   const stored = context?.targets ?? []
   await using known = await openServers(stored, o)
-  const named = [...new Set(o.targets.map((ref) => targetOf(ref, known.servers, stored)))]
+  const lookedUp = await lookUpNodes(known.servers, o)
+  const stock = recordsOf({ ...context, targets: stored }, known.servers, lookedUp)
+  const named = [...new Set(o.targets.map((ref) => findRecord(ref, stock)?.target ?? ref))]
   const unstored = named.filter((target) => !stored.includes(target))
   await using further = await openServers(unstored, o)
-  await claim([...known.servers, ...further.servers])
-  const serverOf = (target: string) => [...known.servers, ...further.servers].find(({ facts }) => facts.target === target)
-  const machineOf = (target: string) => serverOf(target)?.facts.machine ?? target
-  const rest = stored.filter((target) => !named.map(machineOf).includes(machineOf(target)))
+  const servers = [...known.servers, ...further.servers]
+  await claim(servers)
+  const serverOf = (target: string) => servers.find(({ facts }) => facts.target === target)
+  const recordsFor = (targets: readonly string[], nodes: readonly Node[]) => recordsOf({ ...context, targets }, servers, nodes)
+  const leaving = recordsFor(named, lookedUp)
+  const rest = stock.filter((each) => !leaving.some((other) => isSameServer(each, other))).map(({ target }) => target)
   const stayers = rest.flatMap((target) => serverOf(target) ?? [])
   // An interrupted removal of the last servers has left no cluster to ask. But the context may lack the other managers.
   const mayBeOver = stored.length > 0 && rest.length === 0 && !hasQuorum(stored.map((target) => serverOf(target)?.facts))
@@ -60,11 +68,12 @@ export async function removeServers(o: RemoveOptions): Promise<ServerChange> {
   const client = mayBeOver && !(await isLed(connected)) ? undefined : connected
   const nodes = (await client?.nodes.list())?.items ?? []
   const unclaimed = nodes.filter(({ id }) => !known.servers.some(({ facts }) => facts.identity?.node === id))
-  const leavers = named.map((target): Leaver => {
-    const [facts, failure] = [serverOf(target)?.facts, known.failures.get(target) ?? further.failures.get(target)]
-    const node = facts?.identity ? nodes.find(({ id }) => id === facts.identity?.node) : lostNode(target, facts, unclaimed)
-    return { target, facts, failure, node, isKnown: stored.includes(target) }
-  })
+  const leavers = recordsFor(named, nodes)
+    .filter((each, at, all) => all.findIndex((other) => isSameServer(each, other)) === at)
+    .map((record): Leaver => {
+      const { target } = record
+      return { ...record, failure: known.failures.get(target) ?? further.failures.get(target), isKnown: stored.includes(target) }
+    })
   const twin = unclaimed.find((node) => o.targets.includes(node.name) && !leavers.some((each) => each.node === node))
   if (twin !== undefined)
     refuse([
@@ -73,7 +82,9 @@ export async function removeServers(o: RemoveOptions): Promise<ServerChange> {
   const staying = nodes.filter((node) => !leavers.some((each) => each.node === node))
   const removal = { leavers, staying, cluster: (await client?.clusterStatus())?.cluster, ...(await dataOf(client)), purge, force }
   refuse(obstaclesOf(removal))
-  const plan = removalPlan(removal)
+  const { obstacles, notes } = await checkRemoval(client, removal)
+  refuse(obstacles)
+  const plan = removalPlan(removal, notes)
   if ((await o.confirm?.(plan)) === false) return { plan, isApplied: false, warnings: [] }
   if (client !== undefined && staying.length > 0) await leaveCluster(client, removal, serverOf, o)
 
@@ -82,15 +93,24 @@ export async function removeServers(o: RemoveOptions): Promise<ServerChange> {
     await cleanUp(leaver, serverOf(leaver.target), stayers, purge)
     o.onProgress?.(`${leaver.target}: ${leaver.facts === undefined ? 'is forgotten' : 'skein is uninstalled'}`)
   }
-  if (context !== undefined) await o.onContext?.({ connect, targets: rest })
-  return { plan, isApplied: true, warnings: warningsOf(removal) }
+  if (context !== undefined) await o.onContext?.(withTargets({ ...context, connect }, rest, servers))
+  const unmatched = recordsFor(rest, nodes).filter(({ facts, node }) => facts === undefined && node === undefined)
+  const leftOver = unmatched.map(
+    ({ target }) => `${target} does not respond, and stays in the context; skein server rm ${target} --force forgets it`,
+  )
+  return { plan, isApplied: true, warnings: [...warningsOf(removal), ...leftOver] }
 }
 
-function targetOf(ref: string, servers: readonly Server[], stored: readonly string[]): string {
-  const byName = servers.find(({ facts }) => facts.identity?.name === ref)?.facts.target
-  const exact = stored.find((target) => target === ref || parseTarget(target).host === ref)
-  const [short, ...more] = stored.filter((target) => hostsOf(target).includes(ref))
-  return byName ?? exact ?? (more.length === 0 ? short : undefined) ?? ref
+/** Only the cluster can name the node of a server that is dead or was emptied. Empty if there is no such server. */
+async function lookUpNodes(servers: readonly Server[], o: RemoveOptions): Promise<readonly Node[]> {
+  const targets = servers.flatMap(({ facts }) => (facts.identity ? facts.target : []))
+  if (o.context === undefined || targets.length === 0 || targets.length === o.context.targets.length) return []
+  try {
+    await using client = await connectTo({ ...o.context, targets }, o)
+    return (await client.nodes.list()).items
+  } catch {
+    return [] // the caller connects next, and reports the error if it needs the cluster
+  }
 }
 
 async function isLed(client: Client | undefined): Promise<boolean> {
@@ -102,11 +122,6 @@ async function isLed(client: Client | undefined): Promise<boolean> {
 function hasQuorum(all: readonly (Facts | undefined)[]): boolean {
   const managers = all.filter((facts) => facts?.identity?.role !== 'worker')
   return managers.filter((facts) => facts?.unit?.isActive).length * 2 > managers.length
-}
-
-/** The node of a server that cannot name it. A server that answers was emptied, so its node is down. */
-function lostNode(target: string, facts: Facts | undefined, unclaimed: readonly Node[]): Node | undefined {
-  return guessNode(target, facts === undefined ? unclaimed : unclaimed.filter(({ state }) => state === 'down'), facts?.addresses)
 }
 
 async function dataOf(client: Client | undefined): Promise<Pick<Removal, 'volumes' | 'copies'>> {
@@ -125,21 +140,44 @@ async function leaveCluster(
     // No task may move to a server that leaves next. Data may have been bound while the plan was on the screen.
     for (const id of active) await client.nodes.pause(id)
     refuse(obstaclesOf({ ...removal, ...(await dataOf(client)) }))
+    // Now the cluster's plans count on none of these servers.
+    for (const leaver of removal.leavers) refuse((await checkDrain(client, leaver, removal)).obstacles)
+    // All tasks move before any node is removed, so that a failure leaves every server in the cluster.
+    for (const leaver of removal.leavers) await moveTasks(client, leaver, removal, o)
     for (const { id, name } of successorsOf(removal)) await changeRole(client, name, id, 'promote', o)
     // A dead manager leaves first, because it counts against the quorum.
     const isDown = ({ node }: Leaver) => Number(node?.state === 'down')
     for (const { target, node } of removal.leavers.toSorted((a, b) => isDown(b) - isDown(a)))
       if (node !== undefined) await leave(client, target, node, serverOf(target), o)
   } catch (error) {
-    await Promise.allSettled(active.map((id) => client.nodes.activate(id, { deadlineMs: 5_000 })))
+    const restored = removal.leavers.map(async ({ node }) => {
+      if (node !== undefined && node.availability !== 'drain')
+        await client.nodes[node.availability === 'active' ? 'activate' : 'pause'](node.id, { deadlineMs: 5_000 })
+    })
+    await Promise.allSettled(restored)
     throw error
+  }
+}
+
+/** Drains the node. A plan assumes that tasks start, so this also waits until they have. */
+async function moveTasks(client: Client, leaver: Leaver, removal: Removal, o: RemoveOptions): Promise<void> {
+  const { target, node } = leaver
+  if (node === undefined || node.state === 'down') return
+  // The tasks of the server before may have used up the capacity.
+  const { obstacles, services } = await checkDrain(client, leaver, removal)
+  if (obstacles.length > 0) throw obstacles[0]
+  const list = async () => (await client.namespace(allNamespaces).services.list()).items
+  const before = await list()
+  const { drain } = await client.nodes.drain(node.id, { wait: true, signal: o.signal })
+  for (const task of drain?.stopped ?? []) o.onProgress?.(`${target}: ${task} was stopped before a replacement ran`)
+  for (const name of removal.force ? [] : services) {
+    const own = before.filter((each) => qualifiedName(each, each.name) === name)
+    await until(target, `service ${name} runs on the other servers`, o, async () => weakened(own, await list()).length === 0)
   }
 }
 
 async function leave(client: Client, target: string, node: Node, server: Server | undefined, o: RemoveOptions): Promise<void> {
   if (node.state !== 'down') {
-    const { drain } = await client.nodes.drain(node.id, { wait: true, signal: o.signal })
-    for (const task of drain?.stopped ?? []) o.onProgress?.(`${target}: ${task} was stopped, because no other node takes it`)
     // The server that has left before may have held the second copy of an image or of sent files.
     await until(target, 'each stored image and file has a second copy', o, async () => {
       const { findings } = await client.doctor({ node: node.id })

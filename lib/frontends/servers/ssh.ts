@@ -72,8 +72,11 @@ export function sshArguments(target: string, o: SshOptions, more: readonly strin
   ]
 }
 
-/** Names the reason why ssh or sudo has failed, from its stderr. The code is ERR_SKEIN_UNREACHABLE if the server may merely be down. */
-export function sshFailure(target: string, stderr: string): SkeinError {
+/**
+ * Names the reason why ssh or sudo has failed, from its stderr. The code is ERR_SKEIN_UNREACHABLE if the server may merely be down.
+ * @param stdout Where a forced command explains itself, such as cloud-init's "Please login as the user…".
+ */
+export function sshFailure(target: string, stderr: string, stdout = ''): SkeinError {
   const said = stderr.trim().split(/\r?\n/).at(-1) ?? ''
   const removal = /ssh-keygen -f .*/.exec(stderr)?.[0].trim() ?? 'ssh-keygen -R'
   const reasons = [
@@ -91,7 +94,9 @@ export function sshFailure(target: string, stderr: string): SkeinError {
   ] as const
   const [, reason, words] = reasons.find(([sign]) => sign.test(stderr)) ?? []
   if (reason !== undefined) return serverError(target, reason, words)
-  return new SkeinError('ERR_SKEIN_UNREACHABLE', `${target} cannot be reached: ${said || 'ssh has ended'}`, { address: target })
+  const printed = stdout.trim().split(/\r?\n/).at(-1)?.slice(0, 300)
+  const why = [said, printed && `the server says: ${printed}`].filter(Boolean).join('; ')
+  return new SkeinError('ERR_SKEIN_UNREACHABLE', `${target} cannot be reached: ${why || 'ssh has ended'}`, { address: target })
 }
 
 export function serverError(target: string, reason: string, words: string | undefined): SkeinError<'ERR_SKEIN_SERVER'> {
@@ -126,7 +131,8 @@ export async function openShell(target: string, o: SshOptions): Promise<Shell & 
   if (greeting !== undefined) return { ...shellOf(target, start, o), arrival, pid, [Symbol.asyncDispose]: close }
   await close()
   o.signal?.throwIfAborted()
-  throw sshFailure(target, (await ended).stderr)
+  const { stderr, stdout } = await ended
+  throw sshFailure(target, stderr, stdout)
 }
 
 /** A process outside this one's group removes the folder when its stdin ends, so even a killed command leaves nothing. */
@@ -160,7 +166,8 @@ function shellOf(target: string, start: () => ChildProcessWithoutNullStreams, { 
     signal?.throwIfAborted()
     if (source.errored) throw source.errored
     const at = stdout.indexOf(begun)
-    if (at < 0 || code === 255) throw sshFailure(target, at < 0 ? stderr : 'the connection was lost')
+    if (at < 0) throw sshFailure(target, stderr, stdout)
+    if (code === 255) throw sshFailure(target, 'the connection was lost')
     if (code === 0) return stdout.slice(at + begun.length)
     throw serverError(target, 'script', stderr.trim().split('\n').slice(-15).join('\n') || `a command has exited with ${code}`)
   }

@@ -28,6 +28,7 @@ import {
   nodeSource,
   nodeWarnings,
 } from './node-source.js'
+import { withTargets } from './records.js'
 import { serverError } from './ssh.js'
 import { gateObstacles, holderOf, isVoter, ownHold, restartedTasks, turnOf, weakened } from './upgrade-plan.js'
 import { beginSwitch, endSwitch, nodeVersionIn, type Running, removeOldVersions, runningOn, switchBack } from './upgrade-steps.js'
@@ -101,6 +102,7 @@ export async function upgradeServers(o: UpgradeOptions): Promise<ServerChange> {
   const plan = { summary, servers: described.servers, notes: [...described.notes, ...oldNodes, ...skipped] }
   if ((await o.confirm?.(plan)) === false) return { plan, isApplied: false, warnings: [] }
 
+  await o.onContext?.(withTargets(o.context, o.context.targets, opened.servers))
   if (due.length > 0) {
     await backUp(client, o)
     const uploads = due.map(async (job) => {

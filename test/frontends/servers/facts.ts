@@ -18,6 +18,7 @@ export function bare(n: number, more: Partial<Facts> = {}): Facts {
     hasGlibc: true,
     docker: 'running',
     addresses: [`10.0.0.${n}`],
+    interfaces: [],
     routedAddress: `10.0.0.${n}`,
     listeners: [],
     freeBytes: { versions: 2 ** 33, dir: 2 ** 33 },

@@ -2,10 +2,10 @@ import fc from 'fast-check'
 import t from 'tap'
 import type { Situation } from '../../../lib/frontends/servers/draft.js'
 import { missingRules } from '../../../lib/frontends/servers/firewall.js'
-import { guessNode } from '../../../lib/frontends/servers/fleet.js'
 import type { Facts } from '../../../lib/frontends/servers/inspect.js'
 import { prepareDirectory } from '../../../lib/frontends/servers/install.js'
 import { planServers } from '../../../lib/frontends/servers/plan.js'
+import { findRecord, guessNode, recordsOf, withTargets } from '../../../lib/frontends/servers/records.js'
 import { obstaclesOf, type Removal, removalPlan, warningsOf } from '../../../lib/frontends/servers/remove-plan.js'
 import { checkSettings, flagValue, letsEncrypt } from '../../../lib/frontends/servers/settings.js'
 import { paths } from '../../../lib/frontends/servers/unit.js'
@@ -129,6 +129,30 @@ t.test('the node of a lost server is found by its short name or its address, unl
     ['n0', undefined, 'n2', undefined, 'n1', undefined],
   )
   t.equal(guessNode('alias', nodes, ['10.0.0.1'])?.name, 'n1')
+})
+
+t.test('a dead server is one record, by its target or by its node', async (t) => {
+  const servers = added([bare(1), bare(2, { target: 'admin@10.0.0.2' }), bare(3, { target: 'prod' })]).map((facts) => ({ facts }))
+  const nodes = situationOf(servers.map(({ facts }) => facts)).cluster?.nodes as Node[]
+  const context = withTargets({ connect: '' }, ['admin@h1', 'admin@10.0.0.2', 'prod'], servers)
+  const records = recordsOf(context, servers.slice(0, 1), nodes)
+  for (const ref of ['h3', 'prod']) t.match(findRecord(ref, records), { target: 'prod', node: { name: 'h3' } })
+  const old = recordsOf({ targets: context.targets }, servers.slice(0, 1), nodes)
+  t.strictSame([findRecord('h2', old)?.target, findRecord('h3', old)], ['admin@10.0.0.2', undefined], 'a context of 0.6.0')
+  const moved = servers.slice(2).map(({ facts }) => ({ facts: { ...facts, target: 'new' } }))
+  t.equal(recordsOf(context, moved, nodes)[2]?.node, undefined, 'a stale target does not stand for a node that runs elsewhere')
+  t.strictSame(withTargets(context, ['prod'], []).nodes, { prod: 'id-h3' })
+})
+
+t.test('the ufw rule for an old address goes, once every server is seen', async (t) => {
+  const before = added([bare(1, { ufw: ['ufw allow from 10.9.9.9 to any port 7470'] }), bare(2), bare(3)])
+  const [h1, h2, h3] = before as [Facts, Facts, Facts]
+  const moved = { ...h3, addresses: ['10.0.0.33'], identity: h3.identity && { ...h3.identity, address: '10.0.0.33:7470' } }
+  const workOf = (...servers: Facts[]) => planServers({ ...situationOf(before), servers }).works[0]
+  t.strictSame(workOf(h1, h2, moved)?.rules, ['allow from 10.0.0.33 to any port 7470'])
+  t.strictSame(workOf(h1, h2, moved)?.staleSources, ['10.0.0.3'])
+  t.strictSame(workOf(h1, moved)?.staleSources, [])
+  t.strictSame(workOf(h1, h2, { ...moved, interfaces: ['10.0.0.3'] })?.staleSources, [])
 })
 
 t.test('servers with one host name get different names, and an installed one keeps its version', async (t) => {

@@ -40,6 +40,10 @@ t.test("ssh's failures have names", async (t) => {
     ENOENT: 'no-ssh',
   }
   for (const [stderr, reason] of Object.entries(cases)) t.match(sshFailure('h', stderr).detail, { reason })
+  t.match(
+    sshFailure('h', '', 'Please login as the user "ubuntu".\n\n').message,
+    'the server says: Please login as the user "ubuntu".',
+  )
   t.equal(sshFailure('h', 'ssh: connect to host h port 22: Connection timed out').code, 'ERR_SKEIN_UNREACHABLE')
 })
 

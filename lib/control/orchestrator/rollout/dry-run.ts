@@ -25,6 +25,7 @@ import { blobKey } from '../../../protocol/store/nouns/blob/rows.js'
 import { foundIn } from '../../../protocol/store/nouns/release/queries.js'
 import { decide } from '../../../protocol/store/nouns/service/decide.js'
 import { portWaitOf } from '../../../protocol/store/nouns/service/port-wait.js'
+import { boundVolumesOfTask } from '../../../protocol/store/nouns/volume/queries.js'
 import type { Row } from '../../../protocol/store/rows.js'
 import { refusalOf } from '../../../protocol/store/store.js'
 import { Tables } from '../../../protocol/store/tables.js'
@@ -213,6 +214,12 @@ class Stage {
     const plans: DrainedService[] = []
     for (const { id, spec, specVersion, namespace } of [...ids].flatMap((id) => tables.service(id) ?? [])) {
       const log = new StepLog(tables, id)
+      const copies = [...tables.tasksOfNode(node.id)]
+        .flatMap((task) => (task.service === id ? boundVolumesOfTask(tables, task) : []))
+        .filter((name) => tables.volume(name)?.isUnchanged && tables.volume(name)?.node === node.id)
+      if (copies.length > 0) yield* this.#playOut(id, log, specVersion)
+      // Once its tasks have stopped, a drained node releases the uploaded files that they have not changed.
+      for (const key of new Set(copies)) tables.write({ kind: 'volume', key, record: undefined })
       const unplaced = unplacedOf(tables, id, yield* this.#playOut(id, log, specVersion))
       const plan = { name: spec.name, ...inNamespace(namespace), ...log.summary(), ...(unplaced && { unplaced }) }
       if (plan.steps.length > 0 || unplaced) plans.push(plan)

@@ -41,7 +41,10 @@ export function addServerCommands(program: Command, act: Act): void {
   remote(server, 'ls', 'list the servers with their nodes').option('-q, --quiet', 'print only targets').action(act(list))
   withPlan(remote(server, 'rm <server...>', 'take servers out of the cluster, and uninstall skein; their data stays'))
     .option('--purge', "also delete the peer's directory, its settings, and the cluster's volumes there")
-    .option('--force', 'forget a server that does not answer; allow bound data on it, or on the last servers')
+    .option(
+      '--force',
+      'forget a server that does not answer; allow bound data on it, or on the last servers; allow stranding a service',
+    )
     .action(act(remove))
   server
     .command('found-from-run', { hidden: true })
@@ -150,9 +153,14 @@ export function serverOptions(
   )
   const name = stored?.name ?? newName ?? free ?? ''
   const connect = stored?.connect ?? direct
-  const store = async ({ connect, targets }: ServerContext): Promise<void> => {
+  const store = async ({ connect, targets, nodes }: ServerContext): Promise<void> => {
     const before = readContexts(world).contexts.find((each) => each.name === name)
-    const after: Context = { ...before, name, connect, ssh: targets.length === 0 ? undefined : { targets, config: sshConfig } }
+    const after: Context = {
+      ...before,
+      name,
+      connect,
+      ssh: targets.length === 0 ? undefined : { targets, nodes, config: sshConfig },
+    }
     if (JSON.stringify(before) === JSON.stringify(after)) return
     await changeContexts(world, (all) => {
       const others = all.contexts.filter((each) => each.name !== name)
@@ -165,7 +173,7 @@ export function serverOptions(
   const isCreated = isAdding && connect === undefined
   const where = isCreated ? `, and put the new context ${name} in use` : stored ? ` (context ${name})` : ''
   return {
-    context: connect === undefined ? undefined : { connect, targets: stored?.ssh?.targets ?? [] },
+    context: connect === undefined ? undefined : { connect, targets: stored?.ssh?.targets ?? [], nodes: stored?.ssh?.nodes },
     sshConfig,
     mayPrompt: world.isTyped,
     signal,

@@ -1,5 +1,6 @@
 /** A slot follows its copy of sent files only once a task has changed the copy. */
 import t from 'tap'
+import { dryRunDrain } from '../../../../lib/control/orchestrator/index.js'
 import { planTransfers } from '../../../../lib/control/orchestrator/volumes/plan-transfers.js'
 import { checkedOps, releasedCopy } from '../../../../lib/features/volumes/transfers/sent-files.js'
 import { dataSwitchWarnings } from '../../../../lib/model/data/data-switch.js'
@@ -41,6 +42,20 @@ t.test('a slot leaves a lost node if the last check found its copy unchanged', a
     t.same(plan(), [])
     loseNode()
     t.same(plan(), checks.at(-1) === false ? [{ op: 'volume.release', name }] : [], `after ${checks}`)
+  }
+})
+
+t.test("a drain's plan finds another node for a slot whose copy is unchanged", async (t) => {
+  for (const isData of [false, true]) {
+    const { tables, node, check } = running()
+    check(isData)
+    const work = dryRunDrain(tables.rows(), node, { version: tables.version, nowMs: 0, missing: 'refuse' })
+    let next = work.next()
+    while (!next.done) next = work.next()
+    t.strictSame(
+      next.value.map(({ unplaced }) => unplaced?.count),
+      [isData ? 1 : undefined],
+    )
   }
 })
 

@@ -1,0 +1,102 @@
+/** Asks the cluster whether it can do without the servers that `server rm` names. Changes nothing. */
+import { isSkeinError } from '../../base/errors.js'
+import { describeFindingReason } from '../../model/reasons/finding.js'
+import type { DrainedService } from '../../model/tasks/service-plan.js'
+import { qualifiedName } from '../../model/tenants/namespace.js'
+import type { Client } from '../../protocol/contract/cluster.js'
+import type { Node } from '../../protocol/contract/nodes.js'
+import type { Status } from '../../protocol/contract/status.js'
+import { type Leaver, type Removal, successorsOf } from './remove-plan.js'
+import { serverError } from './ssh.js'
+import { isVoter } from './upgrade-plan.js'
+
+interface Verdict {
+  readonly obstacles: readonly unknown[]
+  readonly notes: readonly string[]
+}
+
+/** Removing all servers ends the cluster, so nothing is checked then. */
+export async function checkRemoval(client: Client | undefined, removal: Removal): Promise<Verdict> {
+  if (client === undefined || removal.staying.length === 0) return { obstacles: [], notes: [] }
+  const drains = await Promise.all(removal.leavers.map((leaver) => checkDrain(client, leaver, removal)))
+  const quorum = quorumObstacles(removal, (await client.clusterStatus()).quorum)
+  const links = quorum.length > 0 ? [] : await Promise.all(removal.leavers.map((leaver) => checkLinks(client, leaver, removal)))
+  return {
+    obstacles: [...quorum, ...links.flat(), ...drains.flatMap(({ obstacles }) => obstacles)],
+    notes: drains.flatMap(({ notes }) => notes),
+  }
+}
+
+/** Judges the cluster's own plan for the node's drain. `services` are the qualified names of those that have tasks there. */
+export async function checkDrain(client: Client, { target, node }: Leaver, { leavers, force }: Removal) {
+  const verdict = { obstacles: [] as unknown[], notes: [] as string[], services: [] as string[] }
+  if (node === undefined || node.state === 'down') return verdict
+  const plans = await client.nodes.planDrain(node.id).catch((error: unknown): readonly DrainedService[] => {
+    if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION')) verdict.obstacles.push(error)
+    else if (isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD'))
+      verdict.notes.push(`the leader's release cannot check whether the tasks of ${node.name} fit elsewhere`)
+    else throw error
+    return []
+  })
+  for (const plan of plans) {
+    const [name, { unplaced, steps }] = [qualifiedName(plan, plan.name), plan]
+    verdict.services.push(name)
+    if (unplaced !== undefined) {
+      const words = `no other server can run ${unplaced.count === 1 ? 'a task' : `${unplaced.count} tasks`} of service ${name}: ${unplaced.why}`
+      if (force) verdict.notes.push(`STRAND: ${words}`)
+      else
+        verdict.obstacles.push(
+          serverError(
+            target,
+            'stranded',
+            `${words}. Change the service or add a server that fits it; --force stops the tasks anyway`,
+          ),
+        )
+    } else if (!force && steps.some(({ to }) => to !== undefined && leavers.some((each) => each.node?.name === to)))
+      verdict.notes.push(`service ${name} would move to a server that also leaves; it is checked again before any task moves`)
+  }
+  return verdict
+}
+
+/**
+ * The rule by which the leader refuses a demotion, applied to the end state: a majority of the remaining voters must respond.
+ * `doctor` judges a stop instead, after which the manager still counts as a voter.
+ */
+function quorumObstacles(removal: Removal, { voters, reachable }: Status['quorum']): unknown[] {
+  const leaving = removal.leavers.filter(({ node }) => node !== undefined && isVoter(node))
+  if (leaving[0] === undefined) return []
+  const isUp = (node: Node | undefined) => node?.state === 'ready'
+  const staying = removal.staying.filter(isVoter)
+  // Raft misses a manager some seconds before its node is marked as down.
+  const absentLeavers = leaving.filter(({ node, facts }) => !isUp(node) || !facts?.unit?.isActive)
+  const away = staying.filter(({ state }) => state === 'down').map(({ name }) => name)
+  const missing = Math.max(away.length, voters - reachable - absentLeavers.length)
+  const spares = removal.staying.filter((node) => node.raft === 'learner' && isUp(node))
+  const left = staying.length + spares.length + successorsOf(removal).length
+  if (left - missing > left / 2) return []
+  const remedy =
+    away.length > 0
+      ? `bring back ${away.join(' and ')}, or remove ${away.length === 1 ? 'it' : 'them'} first with --force`
+      : 'see skein doctor'
+  const why =
+    left === 0
+      ? 'no remaining server can become a manager'
+      : `only ${Math.max(0, left - missing)} of the ${left} remaining managers would respond`
+  return [serverError(leaving[0].target, 'quorum', `removing it would lose the quorum: ${why}; ${remedy}`)]
+}
+
+/** Remaining nodes that reach the others only through this manager. A successor changes the links, so the leader decides then. */
+async function checkLinks(client: Client, { target, node }: Leaver, removal: Removal): Promise<unknown[]> {
+  if (node === undefined || !isVoter(node) || node.state !== 'ready' || successorsOf(removal).length > 0) return []
+  const stays = (name: string) => removal.staying.some((each) => each.name === name)
+  const { findings } = await client.doctor({ node: node.id })
+  return findings.flatMap(({ reasons = [], remedy }) =>
+    reasons.flatMap((reason) => {
+      const isSplit = reason.code === 'managers-partitioned' && reason.nodes.every(stays)
+      const isCutOff = reason.code === 'single-manager-reachable' && reason.nodes.some(stays) && !removal.force
+      return isSplit || isCutOff
+        ? serverError(target, isSplit ? 'quorum' : 'stranded', `${describeFindingReason(reason)}; ${remedy}`)
+        : []
+    }),
+  )
+}
