@@ -1,13 +1,11 @@
 /** `skein why URL`: checks each step of a request's path. It goes on past a broken step where the next one can be judged. */
 
-import { parseHostPort } from '../../base/host-port.js'
 import { presentMode } from '../../control/manager/api/present/present-mode.js'
 import { listProblems, type NodeAnswer, type Proxies } from '../../control/manager/proxies.js'
 import { unreadyTasksOf } from '../../control/orchestrator/index.js'
-import { legacyPathStepText, withoutPublisher } from '../../model/legacy-text/path-step.js'
+import { type LegacyPathStepReason, legacyPathStepText, withoutPublisher } from '../../model/legacy-text/path-step.js'
 import { isContainer } from '../../model/nodes/driver-abilities.js'
 import type { Node } from '../../model/nodes/node.js'
-import type { PathStepReason } from '../../model/reasons/path-step.js'
 import { isFailing } from '../../model/spec/health.js'
 import type { Service } from '../../model/spec/service.js'
 import { openCanaryOf } from '../../model/tasks/canary.js'
@@ -23,6 +21,7 @@ import { type ServedRoute, servedPemOf, servedRoutes, servedSpecOf } from '../..
 import type { View } from '../../protocol/store/view.js'
 import { type NamespaceView, within } from '../../protocol/store/within.js'
 import { type CertificateWorld, certificateFault, validityOf } from './certificates.js'
+import { isAt, judgeName } from './name-step.js'
 import { optionSteps } from './option-steps.js'
 import { type TunnelWorld, tunnelSteps } from './tunnel-step.js'
 
@@ -45,7 +44,7 @@ interface Backend {
 
 const probedTasksMax = 32
 
-function found(step: PathStep['step'], state: PathStep['state'], what: string | PathStepReason): PathStep {
+function found(step: PathStep['step'], state: PathStep['state'], what: string | LegacyPathStepReason): PathStep {
   return typeof what === 'string' ? { step, state, text: what } : { step, state, text: legacyPathStepText(what), reason: what }
 }
 
@@ -142,21 +141,6 @@ function publishedBackend(view: View, seen: NamespaceView, number: number): (Bac
 /** A proxy names the service that has taken the port of the routes. */
 function withoutHolder(answer: NodeAnswer): NodeAnswer {
   return { ...answer, problem: answer.problem && withoutPublisher(answer.problem) }
-}
-
-function isAt({ node, addresses }: NodeAnswer, address: string): boolean {
-  return addresses?.includes(address) ?? parseHostPort(node.address)?.host === address
-}
-
-function judgeName(host: string, addresses: readonly string[], reached: readonly NodeAnswer[]): PathStep {
-  if (addresses.length === 0) return found('name', 'broken', `${host} does not resolve; add a DNS record that points to a node`)
-  const words = `${host} is ${addresses.join(', ')}`
-  if (reached.length > 0) return found('name', 'ok', `${words}: node ${reached.map(({ node }) => node.name).join(', ')}`)
-  return found(
-    'name',
-    'warning',
-    `${words}, where no node listens; that is right only if a balancer or router there forwards to a node`,
-  )
 }
 
 function judgeListeners(port: number, answers: readonly NodeAnswer[]): PathStep {

@@ -34,9 +34,10 @@ export async function withConnection(
   const [name, listener, route, task] = answer.steps
   if (addresses.length === 0 || listener?.step !== 'listening node' || listener.state === 'broken') return answer
   const wouldWake = codeOf(route) === 'published-port' && codeOf(task) === 'asleep'
+  const owner = name?.state === 'ok' || codeOf(name) === 'foreign-addresses' ? 'node' : 'other'
   const found = wouldWake
     ? unknown('no connection was tried, because it would wake the service')
-    : judge(await Promise.all(addresses.slice(0, addressesMax).map(attempt)), port, name?.state === 'ok' ? 'node' : 'other')
+    : judge(await Promise.all(addresses.slice(0, addressesMax).map(attempt)), port, owner)
   const worse = listener.state === 'ok' || found.state === 'broken' ? found : listener
   const steps = answer.steps.with(1, { step: listener.step, ...worse, text: `${listener.text}; ${found.text}` })
   const broken = steps.find(({ state }) => state === 'broken')

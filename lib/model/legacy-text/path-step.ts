@@ -2,7 +2,9 @@
 
 import type { PathStepReason } from '../reasons/path-step.js'
 
-export function legacyPathStepText(reason: PathStepReason): string {
+export type LegacyPathStepReason = Extract<PathStepReason, { readonly code: 'published-port' | 'asleep' }>
+
+export function legacyPathStepText(reason: LegacyPathStepReason): string {
   if (reason.code === 'published-port') return `port ${reason.port} is published by service ${reason.service}`
   const outlook = reason.canWake ? 'the next request wakes it' : 'cannot wake without a quorum; see skein status'
   return `service ${reason.service} is asleep, and ${outlook}`

@@ -5,3 +5,5 @@ export type PathStepReason =
   | { readonly code: 'published-port'; readonly port: number; readonly service: string }
   /** The service is scaled to zero. It can wake only while the cluster has a quorum. */
   | { readonly code: 'asleep'; readonly service: string; readonly canWake: boolean }
+  /** The name resolves to a node, but also to these addresses, which no node has. */
+  | { readonly code: 'foreign-addresses'; readonly addresses: readonly string[] }

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { isAt, judgeName } from '../../../lib/features/routes/name-step.js'
 import { type Attempt, withConnection } from '../../../lib/features/routes/why.js'
 import type { PathStep } from '../../../lib/protocol/contract/routes.js'
 
@@ -23,4 +24,19 @@ t.test("the caller's connection is good, bad or unknown", async (t) => {
   t.equal(await verdictOf(['own']), 'unknown')
   t.equal(await verdictOf(['silent'], 'warning'), 'unknown', 'a router may forward only from outside')
   t.equal(await verdictOf(['open'], 'ok', 'is asleep'), 'unknown')
+})
+
+t.test('every address of a name must lead to a node, perhaps through NAT', async (t) => {
+  const h1 = { node: { name: 'h1', address: '203.0.113.1:7470' }, addresses: ['127.0.0.1', '10.0.0.1'] }
+  t.ok(isAt(h1, '203.0.113.1'))
+  t.notOk(isAt({ ...h1, addresses: ['127.0.0.1'] }, '203.0.113.1'), 'a port on loopback')
+  t.equal(judgeName('a.test', ['203.0.113.1', '10.0.0.1'], [h1]).state, 'ok')
+  t.equal(judgeName('localhost', ['::1', '127.0.0.1'], [h1]).state, 'ok')
+  t.match(judgeName('a.test', ['203.0.113.9'], []), { state: 'warning', text: /NAT/ })
+  const addresses = ['203.0.113.1', '2001:db8::1']
+  const stale = judgeName('a.test', addresses, [h1])
+  t.match(stale, { state: 'warning', text: /no node listens at 2001:db8::1;.*Let's Encrypt/ })
+  const steps: PathStep[] = [stale, { step: 'listening node', state: 'ok', text: '' }]
+  const { broken } = await withConnection({ url: '', steps }, addresses, 80, async (address) => ({ address, outcome: 'silent' }))
+  t.equal(broken?.step, 'listening node', 'the warning hides no closed port')
 })

@@ -1,9 +1,13 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { legacyPathStepText, pathStepReasonOf, withoutPublisher } from '../../../lib/model/legacy-text/path-step.js'
-import type { PathStepReason } from '../../../lib/model/reasons/path-step.js'
+import {
+  type LegacyPathStepReason,
+  legacyPathStepText,
+  pathStepReasonOf,
+  withoutPublisher,
+} from '../../../lib/model/legacy-text/path-step.js'
 
-const texts: Record<string, PathStepReason> = {
+const texts: Record<string, LegacyPathStepReason> = {
   'port 80 is published by service web': { code: 'published-port', port: 80, service: 'web' },
   'service web is asleep, and the next request wakes it': { code: 'asleep', service: 'web', canWake: true },
   'service web is asleep, and cannot wake without a quorum; see skein status': { code: 'asleep', service: 'web', canWake: false },
