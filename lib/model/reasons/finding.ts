@@ -16,7 +16,7 @@ export type FindingReason =
   | { readonly code: 'single-manager-reachable'; readonly nodes: readonly string[]; readonly manager: string }
   /** For `limit-exceeded`, the finding's `check` says what was measured. */
   | {
-      readonly code: 'nodes-unreachable' | 'limit-exceeded'
+      readonly code: 'nodes-unreachable' | 'limit-exceeded' | 'runtime-end-of-life' | 'mtu-too-large'
       readonly nodes: readonly string[]
       readonly details: readonly string[]
     }
@@ -89,6 +89,8 @@ export function describeFindingReason(reason: FindingReason): string {
       return `${listOf(reason.nodes)} can dial no manager but ${reason.manager}`
     case 'nodes-unreachable':
     case 'limit-exceeded':
+    case 'runtime-end-of-life':
+    case 'mtu-too-large':
     case 'route-certificates':
       return listOf(reason.details)
     case 'managers-partitioned':

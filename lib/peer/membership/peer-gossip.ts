@@ -213,6 +213,8 @@ export class PeerGossip implements AsyncDisposable {
       ...(certificateEndsMs !== undefined && { certificateEnds: new Date(certificateEndsMs) }),
       ...(closedPorts && { closedPorts }),
       ...(isReplaced && { isReplaced }),
+      ...(said.nodeVersion !== undefined && { nodeVersion: said.nodeVersion }),
+      ...(said.mtu && { mtu: said.mtu }),
       ...(clockAheadMs !== undefined && { clockAheadMs }),
     }
   }

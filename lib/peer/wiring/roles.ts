@@ -15,6 +15,7 @@ import { forgetManagersData } from '../directory/remove-manager-data.js'
 import { shared } from '../directory/shared-storage.js'
 import { describeNode } from '../host/describe-node.js'
 import { HealthMeter } from '../host/health-meter.js'
+import { platformReader } from '../host/platform.js'
 import { freeDiskBytes } from '../host/system-world.js'
 import type { StartupWatch } from '../joining/startup-watch.js'
 import { throwIfStopping } from '../parts.js'
@@ -158,6 +159,7 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
   await peer.agent.start()
   throwIfStopping(peer.stopping.signal)
   peer.ingress?.recovered(new Set(peer.agent.tasks().map(({ id }) => id)))
+  const platform = platformReader(peer.clock)
   const health = new HealthMeter({
     diskFreeBytes: async () => (peer.dir === undefined ? undefined : await freeDiskBytes(peer.dir.path)),
     syncSeconds: () => peer.manager?.raft.metrics().fsyncSeconds,
@@ -166,7 +168,7 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
   })
   gossip.meterLoad(peer.agent, () => {
     const closedPorts = peer.ingress?.closedPorts()
-    return { ...health.sample(), ...(closedPorts && { closedPorts }), ...(isReplaced() && { isReplaced: true }) }
+    return { ...health.sample(), ...platform(), ...(closedPorts && { closedPorts }), ...(isReplaced() && { isReplaced: true }) }
   })
   startMeter(peer, peer.agent)
   // The agent fails if the node was removed or its disk failed. That fails the start, or stops a running peer.

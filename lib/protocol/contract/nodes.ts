@@ -73,6 +73,10 @@ export interface NodeLoad {
   readonly certificateEnds?: Date
   /** How far the node's clock is ahead of the leader's, negative if behind. Accurate to about a second. Absent until measured. */
   readonly clockAheadMs?: number
+  /** The version of Node.js that runs the peer. Absent on other runtimes, and before release 0.7.0. */
+  readonly nodeVersion?: string
+  /** The MTU of the host's default route, and the largest MTU of its Docker bridges. Absent while no bridge is in use. */
+  readonly mtu?: { readonly host: number; readonly containers: number }
 }
 
 /** A node's load as the managers have it. @internal */

@@ -34,6 +34,7 @@ t.test('skein doctor asks a real cluster: no second manager may stop while one i
   t.match(healthy.quorum.text, /^3 of 3/)
   t.match(healthy.certificates, { state: 'fine', text: /^the first ends in (89|90) days$/ })
   t.match(healthy.log.text, /\d+ m?s/, 'managers write a log')
+  t.equal((await m1.nodes.get('m2')).load?.nodeVersion, process.versions.node)
   t.match(healthy.disks.text, /B free/)
   t.not(healthy.clocks.state, 'stop', 'one machine, one clock')
 

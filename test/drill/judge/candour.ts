@@ -24,7 +24,8 @@ export function questionsOn(errand: Errand, door: Door): readonly (readonly stri
 export async function complaintsOf(desk: Host, words: readonly string[]): Promise<readonly string[]> {
   const { stdout, stderr } = await desk.run(['skein', ...words, '--wide', '--timeout', '20s'])
   const lines = [...stdout.split('\n').filter((line) => /[✖○]|^(warning|broken)/.test(line)), ...stderr.split('\n')]
-  return lines.filter((line) => line.trim() !== '' && !line.includes('not checked'))
+  // The warning about an old Node names every host, and explains no gap.
+  return lines.filter((line) => line.trim() !== '' && !line.includes('not checked') && !line.startsWith('○ runtime'))
 }
 
 /** Whether a complaint names a disturbed host, a service that the errand needs, or the lack of a quorum. Pure. */

@@ -38,7 +38,8 @@ export function findAddresses(facts: Facts): Finding {
   if ('remedy' in dials) return findingOf('addresses', '', [unknown({ code: 'unchecked', why: dials.why }, dials.remedy)])
   const untried = among(nodes, dials.untried)
   const remedy = untried.every(isOlder) ? 'upgrade them' : 'ask again in a minute'
-  const fine = nodes.length === 1 ? 'there is no other node to dial' : 'the managers and the other nodes can dial each other'
+  const others = nodes.some(({ state }) => state === 'down') ? 'other nodes that are up' : 'other nodes'
+  const fine = nodes.length === 1 ? 'there is no other node to dial' : `the managers and the ${others} can dial each other`
   return findingOf('addresses', nodes.some(({ address }) => address === '') ? `${fine}, where they listen` : fine, [
     ...remarksOnDependants(facts, dials),
     ...remarksOnClosed(facts, dials),

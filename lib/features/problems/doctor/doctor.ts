@@ -15,6 +15,7 @@ import type { HostReport, Node } from '../../../protocol/contract/nodes.js'
 import { findCopies, findFailedCopies, findMissedSchedules, findUnsaved } from './copies.js'
 import type { Facts } from './findings.js'
 import { findHosts } from './hosts.js'
+import { findPlatform } from './platform.js'
 import { findSafety } from './safety.js'
 import { findServices, type ServiceReads } from './services.js'
 
@@ -73,6 +74,7 @@ async function findAll(flow: Workflow, everywhere: Everywhere, ref: string | und
   return [
     ...findSafety({ status, nodes, isStale: stale, authority, dials, next: next?.id, nowMs }),
     ...hosts,
+    ...findPlatform(nodes, nowMs),
     ...services,
     ...copies,
   ]

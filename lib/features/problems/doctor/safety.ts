@@ -73,7 +73,7 @@ function findSilent({ nodes, isStale }: Facts): Finding {
     ...remarkOn(
       nodes.filter(({ state }) => state === 'down'),
       'nodes-down',
-      'start what is down, or forget it (skein node rm)',
+      'start what is down, or forget it (skein node rm); if it runs, check the firewalls (skein server add updates ufw)',
     ),
     ...remarkOn(
       nodes.filter(({ state }) => state === 'degraded' || state === 'unknown'),

@@ -47,6 +47,9 @@ export interface OwnHealth {
   readonly closedPorts?: readonly ClosedPort[]
   /** True if skein's files were replaced since the peer started. */
   readonly isReplaced?: boolean
+  /** See `NodeLoad` for both. Absent before release 0.7.0. */
+  readonly nodeVersion?: string
+  readonly mtu?: { readonly host: number; readonly containers: number }
 }
 
 /** A node's load and health. Each node has one row, with the key ''. */
@@ -99,6 +102,8 @@ export const readLoadRow = object({
   certificateEndsMs: optional(moment),
   closedPorts: optional(refine(array(closedPort), (ports) => ports.slice(0, closedPortsMax))),
   isReplaced: optional(boolean),
+  nodeVersion: optional(refine(string, (version) => version.slice(0, 16))),
+  mtu: optional(object({ host: natural, containers: natural })),
   wallMs: optional(moment),
 }) as Reader<LoadRow>
 

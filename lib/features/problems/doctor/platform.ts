@@ -1,0 +1,35 @@
+/** Warns of a Node.js without security fixes, and of container networks whose packets are too large for their host. Pure. */
+
+import { engineDriverOf } from '../../../model/nodes/driver-status.js'
+import { passedEndOfLife } from '../../../model/nodes/node-releases.js'
+import type { Finding } from '../../../protocol/contract/insight/doctor.js'
+import type { Node } from '../../../protocol/contract/nodes.js'
+import { namesOf, nodeNames, warning } from './findings.js'
+
+export function findPlatform(nodes: readonly Node[], wallMs: number): readonly Finding[] {
+  return [...findRuntimes(nodes, wallMs), ...findMtus(nodes)]
+}
+
+function findRuntimes(nodes: readonly Node[], wallMs: number): readonly Finding[] {
+  const versionOf = ({ load }: Node) => load?.nodeVersion ?? ''
+  const old = nodes.filter((node) => passedEndOfLife(versionOf(node), wallMs))
+  const details = [...new Set(old.map(versionOf))].map((version) => {
+    const names = namesOf(old.filter((node) => versionOf(node) === version))
+    return `Node ${version} on ${names} reached its end of life on ${passedEndOfLife(version, wallMs)}`
+  })
+  const remedy = 'install a supported Node; on servers, use skein server upgrade --node FILE'
+  return old.length === 0 ? [] : [warning('runtime', { code: 'runtime-end-of-life', nodes: nodeNames(old), details }, remedy)]
+}
+
+/** Docker uses 1500 whatever the host has. Where ICMP is filtered, TLS connections from containers then hang. */
+function findMtus(nodes: readonly Node[]): readonly Finding[] {
+  const bad = nodes.flatMap((node) => {
+    const { mtu } = node.load ?? {}
+    return mtu && mtu.containers > mtu.host && engineDriverOf(node) !== undefined ? { name: node.name, ...mtu } : []
+  })
+  if (bad.length === 0) return []
+  const details = bad.map(({ name, host, containers }) => `containers on ${name} use MTU ${containers} on a network with ${host}`)
+  const least = Math.min(...bad.map(({ host }) => host))
+  const remedy = `if builds or downloads hang, set "mtu": ${least} in /etc/docker/daemon.json, and com.docker.network.driver.mtu: ${least} in the driver_opts of your networks`
+  return [warning('mtu', { code: 'mtu-too-large', nodes: bad.map(({ name }) => name), details }, remedy)]
+}
