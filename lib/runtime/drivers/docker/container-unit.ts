@@ -1,5 +1,6 @@
 /** One container, from its creation to its removal. An ended container is removed at once, and only its log stays. */
 
+import { readFile } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type Dockerode from 'dockerode'
 import { deferred } from '../../../base/async/deferred.js'
@@ -31,6 +32,7 @@ export interface ContainerParts {
   readonly logger: Logger
   /** Limits how many heavy requests the engine gets at once. */
   inTurn<T>(request: () => Promise<T>): Promise<T>
+  hasLiveRestore(): boolean
   wasPausedWithin(ms: number): boolean
   /** Reports a failed request, which may mean that the engine is in trouble. */
   failed(): void
@@ -49,6 +51,8 @@ export type ContainerPhase = 'starting' | Inspected | 'ended'
 
 const killedCode = 137
 const reconnectMs = 250
+/** How long a container may run without its engine under `live-restore`. It covers a package upgrade. */
+const liveRestoreWaitMs = 120_000
 const engineLost = legacyTaskText({ code: 'engine-lost', detail: '' })
 
 export class ContainerUnit implements Unit {
@@ -221,13 +225,20 @@ export class ContainerUnit implements Unit {
         if (engine.isClosed) break
         if (lostAtMs === undefined) failed()
         lostAtMs ??= performance.now()
+        const waitMs = (await this.#awaitsRestore()) ? liveRestoreWaitMs : containerWaitMs
         // The container may still run. A self-fencing task must not be replaced on a guess.
-        this.#isEngineAway = performance.now() - lostAtMs >= containerWaitMs && task.spec.selfFenceAfterMs === undefined
+        this.#isEngineAway = performance.now() - lostAtMs >= waitMs && task.spec.selfFenceAfterMs === undefined
         if (this.#isEngineAway) return { code: killedCode, why: engineLost }
       }
       await sleep(reconnectMs)
     }
     return undefined
+  }
+
+  /** True if the container's process is visibly alive, and the returning engine will keep it. */
+  async #awaitsRestore(): Promise<boolean> {
+    if (this.#stopping.signal.aborted || !this.#parts.hasLiveRestore()) return false
+    return (await readFile(`/proc/${this.pid}/cgroup`, 'latin1').catch(() => '')).includes(this.#parts.id)
   }
 
   #endOf({ State: { ExitCode: code, OOMKilled } }: Inspected): UnitEnd {

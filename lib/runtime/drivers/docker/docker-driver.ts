@@ -431,6 +431,7 @@ class DockerDriver {
       logStore: this.#logStore,
       logger: this.#host.logger,
       inTurn: this.#inTurn,
+      hasLiveRestore: () => this.#watch.hasLiveRestore,
       wasPausedWithin: (ms) => this.#pauses.wasWithin(id, ms),
       failed: () => this.#failed(),
       entered: (phase) => this.#names.entered(task.id, phase),

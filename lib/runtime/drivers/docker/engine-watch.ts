@@ -15,6 +15,7 @@ export interface EngineInfo {
   readonly PidsLimit: boolean
   readonly OperatingSystem: string
   readonly SecurityOptions?: readonly string[] | null
+  readonly LiveRestoreEnabled?: boolean
   readonly isPodman?: boolean
 }
 
@@ -39,6 +40,8 @@ export const answerWithinMs = 10_000
 export const freeBytesMin = 32 * 1024 ** 2
 
 export class EngineWatch {
+  /** As the engine last reported it. Unlike `info`, it is known during an outage. */
+  hasLiveRestore = false
   readonly #engine: Engine
   readonly #checked: (hasChanged: boolean) => void
   #status: DriverStatus = {}
@@ -88,6 +91,7 @@ export class EngineWatch {
       else {
         runtime = await this.#engine.greet(timeoutMs)
         this.#info = { ...(await this.#engine.read<EngineInfo>('/info', { timeoutMs })), isPodman: runtime.startsWith('Podman') }
+        this.hasLiveRestore = this.#info.LiveRestoreEnabled === true
       }
     } catch (error) {
       this.#info = undefined
