@@ -39,8 +39,9 @@ import { whenDeserted } from './stopping/cluster-stop.js'
 import { hasDownNote } from './stopping/down-note.js'
 import { drainNode } from './stopping/drain-node.js'
 import { handOverEarly } from './stopping/hand-over-early.js'
+import { drainForShutdown, lastConnectionsMs } from './stopping/host-shutdown.js'
 import { checkLeave, notRemoved, removeOwnNode } from './stopping/leave.js'
-import { checkLeaveOptions, checkStop, type LeaveOptions, type StopOptions } from './stopping/stop-options.js'
+import { checkLeaveOptions, checkStop, type HostStopOptions, type LeaveOptions } from './stopping/stop-options.js'
 import { Undraining } from './stopping/undo-drain.js'
 import { hangMsOf } from './thread-options.js'
 import type { Metrics, Peer, PeerEvents, PeerNetwork } from './types.js'
@@ -382,8 +383,8 @@ class RunningPeer extends ClusterMembers implements Peer {
     this.#state.eventSources.start()
   }
 
-  stop(options: StopOptions = {}): Promise<void> {
-    const { drain = false, timeoutMs = this.#state.ingress?.longestDrainMs ?? 30_000, tasks } = options
+  stop(options: HostStopOptions = {}): Promise<void> {
+    const { drain = false, timeoutMs = this.#state.ingress?.longestDrainMs ?? 30_000, tasks, shutdownTimeoutMs } = options
     try {
       checkStop(options, this.#state.options.dir)
     } catch (error) {
@@ -391,8 +392,25 @@ class RunningPeer extends ClusterMembers implements Peer {
     }
     if (this.#stopped === undefined && (drain || tasks !== undefined)) this.#keepsContainers = tasks === 'keep'
     if (this.#stopped === undefined && hasDownNote(this.#state.dir)) this.#keepsContainers = false
-    this.#stopped ??= this.#stop(drain, timeoutMs, undefined)
+    this.#stopped ??=
+      shutdownTimeoutMs === undefined ? this.#stop(drain, timeoutMs, undefined) : this.#stopWithHost(shutdownTimeoutMs)
     return this.#stopped
+  }
+
+  /** Keeps no container. With `live-restore` the engine does not stop them, so they would never get their own stop signal. */
+  async #stopWithHost(timeoutMs: number): Promise<void> {
+    const { clock, options, agent } = this.#state
+    const [node, caller, deserted] = [this.id, this.#caller, this.#deserted.signal]
+    const unfollow = this.#followDesertion()
+    agent?.announceShutdown()
+    const outcome = await drainForShutdown(
+      { node, caller, clock, random: systemRandom, logger: options.logger, deserted },
+      timeoutMs,
+    )
+    unfollow?.()
+    // An older cluster would at once restart a stopped task elsewhere, without the data of its image's VOLUME.
+    if (outcome === 'done') this.#keepsContainers = false
+    await this.#stop(false, lastConnectionsMs, undefined)
   }
 
   leave(options: LeaveOptions = {}): Promise<void> {

@@ -233,7 +233,7 @@ export class NodeTable {
 
 function statusOf(node: Node): number {
   if (node.state === 'down') return status.down
-  if (node.availability === 'drain') return status.drained
+  if (node.availability === 'drain' || node.shutdownAtMs !== undefined) return status.drained
   if (node.availability === 'pause') return status.paused
   if (node.state === 'degraded') return status.degraded
   return node.state === 'unknown' ? status.unknown : status.open

@@ -3,6 +3,7 @@
 import { fits, noResources } from '../model/spec/resources.js'
 import type { ResolvedServiceSpec } from '../model/spec/service.js'
 import { isTerminal, type Task } from '../model/tasks/task.js'
+import { hasReason } from '../model/tasks/task-status.js'
 import { lastRunOf } from '../protocol/store/nouns/volume/queries.js'
 import type { View } from '../protocol/store/view.js'
 import { nodesOfFollowers } from './affinity.js'
@@ -23,6 +24,9 @@ export interface Staying {
 export function volumeGiverOf(view: View, task: Task): Task | undefined {
   const last = lastRunOf(view, task.service, task.slot)
   if (last === undefined || last.specVersion > (view.service(task.service)?.imageVolumesVersion ?? 0)) return undefined
+  // A host that shuts down is marked down before its tasks are reported as stopped.
+  const node = view.node(last.node ?? '')
+  if (node?.state === 'down' && node.shutdownAtMs !== undefined) return last
   return last.observed === 'running' && last.desired === 'running' && task.desired === 'running' ? undefined : last
 }
 
@@ -45,6 +49,14 @@ export function isUnresponsive(view: View, id: string): boolean {
   return node?.availability === 'active' && node.state !== 'ready' && node.state !== 'down'
 }
 
+/** True if the slot of this task waits for its host to boot. If the node is paused, the wait lasts until it is activated. */
+export function awaitsBoot(view: View, giver: Task): boolean {
+  const node = view.node(giver.node ?? '')
+  if (node === undefined || node.availability === 'drain') return false
+  if (node.shutdownAtMs !== undefined) return true
+  return node.availability === 'pause' && node.state === 'ready' && hasReason(giver, 'peer-stopped')
+}
+
 export function placeStaying(table: NodeTable, group: Group, view: View, nowMs: number): Staying {
   const service = view.service(group.service)
   if (group.homes !== undefined) return { tasks: [], nodes: [], others: group.tasks }
@@ -60,6 +72,7 @@ export function placeStaying(table: NodeTable, group: Group, view: View, nowMs: 
   for (const handle of group.tasks) {
     const task = view.task(handle)
     const giver = task && volumeGiverOf(view, task)
+    if (giver !== undefined && awaitsBoot(view, giver)) continue
     const node = giver?.node ?? parkedOn.get(task?.slot ?? 0)
     const row = table.row(node ?? '')
     if (node === undefined || row === undefined || !isLightPenalty(table.penalty[row]!)) others.push(handle)

@@ -15,6 +15,7 @@ import { countsForSpread, holdsResources } from './groups.js'
 /** True when the node takes tasks, offers the driver, meets the constraints, and is large enough. */
 export function couldRun(node: Node, { task, placement }: ResolvedServiceSpec): boolean {
   if (node.state !== 'ready' || node.availability !== 'active' || node.description === undefined) return false
+  if (node.shutdownAtMs !== undefined) return false
   if (!node.description.drivers.includes(task.driver) || !fits(task.reserve, node.description.resources)) return false
   if (task.reserve.generic && scarceKindOf(node.description.generic, [[task.reserve.generic, 1]]) !== undefined) return false
   return driverObstacle(node, task) === undefined && meetsConstraints(node, placement.constraints)

@@ -187,7 +187,7 @@ export class Term {
     await Promise.all([this.#nodes.close(notLeading()), this.#tasks.close(notLeading()), this.#following])
   }
 
-  async open(node: string, { description, address, reports }: SessionHello): Promise<SessionOpened> {
+  async open(node: string, { description, address, reports, isShuttingDown }: SessionHello): Promise<SessionOpened> {
     await this.#refuseStranger(node)
     const checked = checkNodeDescription(description)
     const { clock } = this.#world
@@ -216,6 +216,9 @@ export class Term {
     }
     try {
       await this.#nodes.add([[node, status]])
+      // Only once the node is ready. Otherwise the tasks that wait for its boot would move without their data.
+      if (!isShuttingDown && this.#world.store.view().node(node)?.shutdownAtMs !== undefined)
+        await this.#submit([{ op: 'node.shutdown', id: node, isShuttingDown: false }])
     } catch (error) {
       this.#sessions.withdraw(node, session, clock.now())
       throw error

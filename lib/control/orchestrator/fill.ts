@@ -26,8 +26,8 @@ export class SlotFiller {
     this.#silence = silence
     this.#replaced = new Set(replaced)
     const desired = context.policy.order === 'start-first' ? 'running' : 'ready'
-    for (const { place, specVersion } of begun)
-      this.changes.create(place.slot.number, desired, undefined, place.node, specVersion)
+    for (const { place, specVersion, startsFirst } of begun)
+      this.changes.create(place.slot.number, startsFirst ? 'running' : desired, undefined, place.node, specVersion)
     for (const task of stopped) this.changes.shutdown(task)
   }
 

@@ -5,7 +5,7 @@ import type { View } from '../../protocol/store/view.js'
 import { nodeIsLost } from '../../scheduler/index.js'
 import { isSameProgram } from './program.js'
 import { type RestartDecision, verdictAfter } from './restart.js'
-import { endedByItself, isLingering, isMeantToRun } from './task-facts.js'
+import { endedByItself, isLingering, isMeantToRun, leavesAtShutdown } from './task-facts.js'
 
 /** The tasks of one slot, oldest attempt first. */
 export interface Slot {
@@ -62,9 +62,11 @@ export function slotAt(view: View, service: string, number: number): Slot {
 
 /** The tasks that should run and still can. */
 export function ableTasks(view: View, tasks: readonly Task[]): readonly Task[] {
-  return tasks.filter(
-    (task) => isMeantToRun(task) && !isTerminal(task.observed) && (!nodeIsLost(view, task) || isLingering(view, task)),
-  )
+  return tasks.filter((task) => {
+    if (!isMeantToRun(task) || isTerminal(task.observed)) return false
+    if (nodeIsLost(view, task)) return isLingering(view, task)
+    return task.observed === 'running' || !leavesAtShutdown(view, task)
+  })
 }
 
 export function occupancyOf(view: View, slot: Slot, service: Service, spec: ResolvedServiceSpec, nowMs: number): Occupancy {

@@ -66,8 +66,18 @@ export function isOfGlobalService(view: View, { service, specVersion }: Placed):
   return mode?.isGlobal === true && mode.job === undefined
 }
 
-/** True if a running task has to move by a replacement: its node is drained, or no longer suits a service with a budget. */
+/** True for a stateless replica whose host is shutting down. All other tasks run until their peer stops them. */
+export function leavesAtShutdown(view: View, task: Placed): boolean {
+  const node = view.node(task.node ?? '')
+  if (node?.shutdownAtMs === undefined || node.state === 'down' || !isReplica(view, task)) return false
+  if (task.specVersion <= (view.service(task.service)?.imageVolumesVersion ?? 0)) return false
+  const { mounts = [] } = view.spec(task.service, task.specVersion)?.task ?? {}
+  return mounts.every(({ type, readOnly }) => type === 'tmpfs' || readOnly === true)
+}
+
+/** True if a running task has to move by a replacement: its node is drained, shuts down, or no longer suits a service with a budget. */
 export function mustLeave(view: View, task: Placed): boolean {
+  if (leavesAtShutdown(view, task)) return true
   const node = view.node(task.node ?? '')
   if (node?.availability !== 'active') return node?.drain !== undefined
   return (

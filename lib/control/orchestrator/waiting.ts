@@ -6,7 +6,7 @@ import { rebuildHold } from '../../protocol/store/nouns/cluster/rebuild.js'
 import { transferHolding } from '../../protocol/store/nouns/transfer/queries.js'
 import { homesOfTask } from '../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../protocol/store/view.js'
-import { awaitsNode, isUnresponsive, volumeGiverOf } from '../../scheduler/index.js'
+import { awaitsBoot, awaitsNode, isUnresponsive, volumeGiverOf } from '../../scheduler/index.js'
 import { fencedInMs, type Silence } from './fencing.js'
 import { deathsText, isQuarantined } from './node-death.js'
 import { startsAtMs } from './restart.js'
@@ -49,7 +49,12 @@ export function waitsFor(view: View, task: Task, silence: Silence, nowMs: number
 
 /** Why a pending task that waits for its image's VOLUME gets no node. The scheduler has no report on it. */
 export function parkedText(view: View, task: Task): string | undefined {
-  const last = volumeGiverOf(view, task)?.node ?? ''
+  const giver = volumeGiverOf(view, task)
+  const last = giver?.node ?? ''
+  if (giver !== undefined && awaitsBoot(view, giver) && homesOfTask(view, task).length === 0) {
+    const { name, shutdownAtMs } = view.node(last) ?? {}
+    return `waits for ${name} to ${shutdownAtMs === undefined ? 'be activated' : 'boot'}, which has the data of its image's VOLUME; drain that node to start elsewhere without the data`
+  }
   if (isUnresponsive(view, last) && homesOfTask(view, task).length === 0)
     return `waits for ${view.node(last)?.name} to respond, which has the data of its image's VOLUME; pause that node to start elsewhere without the data`
   const home = view.nodeByName(view.service(task.service)?.parked?.find(({ slot }) => slot === task.slot)?.nodeName ?? '')

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import { isatty, type WriteStream } from 'node:tty'
 import { readStreamAtMost } from '../../base/async/read-stream.js'
 import { systemClock, systemRandom } from '../../base/system.js'
+import { isHostStopping, ownStopTimeoutMs } from '../../base/systemd.js'
 import { findEngineSocket } from '../../runtime/drivers/docker/socket.js'
 import { exitCodes } from './exit-codes.js'
 import { outlivesTerminal, tracesOfThisProcess } from './hangup.js'
@@ -68,6 +69,7 @@ export function systemCliWorld(): CliWorld {
     },
     connect: async (url, o) => (await import('../../peer/client/connect.js')).connect(url, o),
     findEngine: findEngineSocket,
+    shutdownTimeoutMs: async () => ((await isHostStopping()) ? await ownStopTimeoutMs() : undefined),
     createPeer: async (options) => (await import('../../peer/peer.js')).createPeer(options),
     hasMemory: async () => (await import('../../peer/directory/control-file-location.js')).hasMemory(),
     runDemo: async (options) => (await import('./demo.js')).runDemo(options),

@@ -1,6 +1,7 @@
 import type { Clock } from '../../base/clock.js'
 import type { Random } from '../../base/random.js'
 import type { PeerOptions } from '../../peer/options.js'
+import type { HostStopOptions } from '../../peer/stopping/stop-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { Status } from '../../protocol/contract/status.js'
 import type { TypedInput } from './typed-input.js'
@@ -27,7 +28,7 @@ export interface PeerHandle extends Pick<Cluster, 'invite' | 'doctor' | 'rebuild
   status(): Pick<Status, 'cluster'> & Partial<Pick<Status, 'leaderName'>>
   namespace(name: string): Pick<Cluster, 'watch'>
   on(event: 'leader', listener: (change: { readonly leader: string | undefined; readonly term: number }) => void): unknown
-  stop(): Promise<void>
+  stop(options?: HostStopOptions): Promise<void>
 }
 
 export interface DemoOptions {
@@ -67,6 +68,8 @@ export interface CliWorld {
   ): Promise<Cluster & AsyncDisposable>
   /** The socket of this host's Docker engine, if there is one. */
   findEngine?(): string | undefined
+  /** While the host shuts down, the time after which this process is killed. Otherwise undefined. */
+  shutdownTimeoutMs?(): Promise<number | undefined>
   createPeer(options: PeerOptions): Promise<PeerHandle>
   /** Whether the control file can be kept on a memory file system. If not, a peer with a passphrase writes no control file. */
   hasMemory(): Promise<boolean>

@@ -39,6 +39,9 @@ export interface UnitSetup {
   readonly folder: string
 }
 
+const orderLines = `# At shutdown, the peer moves its tasks while these units still run. It detects the shutdown through D-Bus.
+After=network-online.target docker.service dbus.service`
+
 const escapes: Readonly<Record<string, string>> = { n: '\n', t: '\t', r: '\r', s: ' ' }
 
 /** Reads the output of `systemctl cat`. Returns undefined unless the unit runs `skein up`. */
@@ -145,7 +148,7 @@ function dropInText(setup: UnitSetup, { program, flags, startFile, env }: UnitTe
   const isKept =
     program.join(' ') === '/usr/bin/env skein' && env.PATH === undefined && joinWords(flags) === joinWords(setup.flags)
   const start = `ExecStart=\nExecStart=${paths.command} up ${joinWords(setup.flags)}\n`
-  return `${ownMark}\n[Service]\n${serviceLines(setup)}\n${isKept && startFile !== paths.dropIn(setup.name) ? '' : start}`
+  return `${ownMark}\n[Unit]\n${orderLines}\n\n[Service]\n${serviceLines(setup)}\n${isKept && startFile !== paths.dropIn(setup.name) ? '' : start}`
 }
 
 function unitText(setup: UnitSetup): string {
@@ -155,7 +158,7 @@ function unitText(setup: UnitSetup): string {
 Description=skein peer
 # The peer outlives a restart of the engine.
 Wants=network-online.target docker.service
-After=network-online.target docker.service
+${orderLines}
 # The other servers may be away for any time.
 StartLimitIntervalSec=0
 

@@ -99,6 +99,11 @@ export interface Node {
   readonly isOwnAvailability?: boolean | undefined
   /** The manager has begun to stop, and gets no vote until it restarts. Recorded from level 7 on. */
   readonly isStopping?: true
+  /**
+   * When the node's host began to shut down. Until the peer's next start, the node gets no tasks and its stateless tasks move.
+   * It is independent of `availability`, which stays the operator's. Recorded from level 7 on.
+   */
+  readonly shutdownAtMs?: number
   /** Present only while `availability` is 'drain'. */
   readonly drain?: Drain
 }

@@ -45,6 +45,7 @@ const report = v.object({
 const helloSchema = v.object({
   address: short,
   reports: v.pipe(v.array(report), v.maxLength(helloReportsMax)),
+  isShuttingDown: v.optional(v.literal(true)),
   description: v.object({
     hostname: short,
     os: short,

@@ -12,6 +12,12 @@ export interface StopOptions {
   readonly tasks?: 'stop' | 'keep' | undefined
 }
 
+/** What `skein up` may add. @internal */
+export interface HostStopOptions extends StopOptions {
+  /** The host is shutting down, and kills this process after this time. */
+  readonly shutdownTimeoutMs?: number | undefined
+}
+
 /** The options of `peer.leave`. */
 export type LeaveOptions = Omit<StopOptions, 'tasks'>
 
@@ -23,7 +29,8 @@ export function checkLeaveOptions(options: LeaveOptions): void {
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function checkStop(options: StopOptions, dir: string | undefined): void {
   // As a listener, `stop` receives the name of a signal or an event, which are not options.
-  if (options.constructor === Object) refuseUnknown('stop', options, ['drain', 'timeoutMs', 'tasks'], sharedOptions)
+  if (options.constructor === Object)
+    refuseUnknown('stop', options, ['drain', 'timeoutMs', 'tasks'], [...sharedOptions, 'shutdownTimeoutMs'])
   const { drain, tasks = 'stop' } = options
   const refusal = (words: string): SkeinError =>
     new SkeinError('ERR_SKEIN_INVALID_OPTION', `stop: tasks: ${words}`, { option: 'tasks', got: tasks })

@@ -164,6 +164,14 @@ export interface HostReport {
   readonly problems: readonly HostProblem[]
 }
 
+/** What a node whose host shuts down has left to do. @internal */
+export interface ShutdownProgress {
+  /** The tasks that still run on the node, and that another node can take. */
+  readonly moving: number
+  /** The longest grace period of its other tasks. */
+  readonly stopGraceMs: number
+}
+
 /** @internal */
 export const nodeVerbs = {
   'nodes.list': verb({
@@ -194,6 +202,16 @@ export const nodeVerbs = {
     access: 'ownNode',
     keyRole: 'clusterAdmin',
     level: 1,
+  }),
+  /** Records that the node's host is shutting down. The node repeats the call until no task is moving. */
+  'nodes.shutdown': verb({
+    params: byRef,
+    result: returns<ShutdownProgress>(),
+    effect: 'write',
+    target: ['ref'],
+    access: 'ownNode',
+    keyRole: 'clusterAdmin',
+    level: 7,
   }),
   'nodes.label': verb({
     params: labelChange,

@@ -126,6 +126,7 @@ export class Agent implements AsyncDisposable {
   #stopped: Promise<void> | undefined
   #session: OpenSession | undefined
   #isLeaving = false
+  #isShuttingDown = false
   #endSession: (() => void) | undefined
 
   /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION when two drivers share a name */
@@ -227,6 +228,11 @@ export class Agent implements AsyncDisposable {
   /** Opens a new session to send the leader a changed node description. Tasks keep running. */
   registerAnew(): void {
     this.#endSession?.()
+  }
+
+  /** From now on, a new session does not tell the leader that the host has booted. */
+  announceShutdown(): void {
+    this.#isShuttingDown = true
   }
 
   /** Announces that `stop` follows soon. A task that exits from now on counts as stopped, not failed. */
@@ -376,6 +382,7 @@ export class Agent implements AsyncDisposable {
         description: await abortable(description(this.#probeTroubles.shown), over.signal, 'description'),
         address: address(),
         reports: this.#reporter.due(helloReportsMax),
+        ...(this.#isShuttingDown && { isShuttingDown: true as const }),
       }
       const opened = await openSession(parts, hello, over.signal)
       wasOpen = true

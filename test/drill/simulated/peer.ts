@@ -9,6 +9,7 @@ import type { NodeDescription } from '../../../lib/model/nodes/node.js'
 import { noTraffic } from '../../../lib/model/tasks/usage.js'
 import { OwnCaller } from '../../../lib/peer/local-caller.js'
 import { callEngine, dataHost, engineStoreHost } from '../../../lib/peer/rpc/engine-calls.js'
+import { drainForShutdown } from '../../../lib/peer/stopping/host-shutdown.js'
 import { Agent, type AgentLink } from '../../../lib/runtime/agent/agent.js'
 import { callerOver } from './caller.js'
 import { type Directory, raftDir } from './directory.js'
@@ -38,6 +39,7 @@ export class Peer {
   readonly #caller: OwnCaller
   readonly #membership: PretendedMembership<Peer | undefined>
   readonly #stopping = new AbortController()
+  readonly #ended = deferred<void>()
   #manager: Manager | undefined
   #agent: Agent | undefined
   #started: Promise<void> | undefined
@@ -86,6 +88,15 @@ export class Peer {
     this.#started = this.#start().catch(this.failed.resolve)
   }
 
+  /** What precedes `stop` when the host shuts down. Also resolves if the process ends meanwhile. */
+  async drainForShutdown(): Promise<void> {
+    const [{ time }, node, caller, clock] = [this.#world, this.node, this.#caller, this.#clock]
+    const logger = this.#world.loggerOf(this.#host.name)
+    this.#agent?.announceShutdown()
+    const world = { node, caller, clock, random: time.random, logger, deserted: this.#stopping.signal }
+    await Promise.race([drainForShutdown(world, 90_000), this.#ended.promise])
+  }
+
   /** Stops in the order of `lib/peer/peer`. */
   async stop(tasks: 'keep-tasks' | 'stop-tasks'): Promise<void> {
     this.#stopping.abort()
@@ -100,6 +111,7 @@ export class Peer {
   /** Ends the process at once. */
   end(evidence: 'closed' | 'reset'): void {
     this.#clock.end()
+    this.#ended.resolve()
     this.#unobserve?.()
     this.#world.network.close(this.links, evidence)
   }

@@ -314,3 +314,17 @@ t.test('up warns of a credential helper that is not installed', async (t) => {
   t.match(world.err(), 'warning: docker-credential-typo is not on the PATH; this node cannot pull from b.test')
   t.notMatch(world.err(), 'docker-credential-there')
 })
+
+t.test('up tells its peer whether the host is shutting down, before anything else stops it', async (t) => {
+  for (const shutdownTimeoutMs of [undefined, 90_000]) {
+    const [stops, watching] = [[] as unknown[], deferred()]
+    const { world, options } = peerWorld(
+      { stop: async (given) => void stops.push(given), on: () => watching.resolve() },
+      { shutdownTimeoutMs: async () => shutdownTimeoutMs },
+    )
+    const code = run(world, 'up')
+    await watching.promise
+    world.signal('SIGTERM')
+    t.strictSame([await code, stops, options[0]?.signal?.aborted], [0, [{ shutdownTimeoutMs }], false])
+  }
+})

@@ -1,6 +1,7 @@
 /** Operations that move tasks or data between the hosts. */
 import { deferred } from '../../../lib/base/async/deferred.js'
 import type { TransferCall, VolumeTransfer } from '../../../lib/protocol/contract/data/transfers.js'
+import { clusterUnrest } from '../../drill/simulated/judge-rest.js'
 import { type HostName, hostAfter } from '../../drill/steps.js'
 import { names } from '../world/shapes.js'
 import type { World } from '../world/world.js'
@@ -22,6 +23,29 @@ export const places = {
       await world.within(10_000, () => engine.containers.size === 0)
       world.tell(`$ activate ${name}`)
       await operator.insist(() => cluster.nodes.activate(name))
+    },
+  },
+  'shut-down': {
+    verbs: ['nodes.shutdown'],
+    async play(world, meanwhile) {
+      const { ledger, setting, hosts, firstHost: host } = world
+      // Hosts are patched in turn, because a second one would take the quorum with it.
+      if (ledger.rebooting !== undefined || hosts.some(({ peer }) => !peer?.isServing)) return await meanwhile()
+      const reboot = async (): Promise<void> => {
+        world.tell(`$ reboot ${host.name}`)
+        ledger.rebooting = host.name
+        ledger.replacesLoneTask ||= setting.shape === 'named-volume' || world.serving().length <= 1
+        await host.peer?.drainForShutdown()
+        const allowPeer = await host.stopPeer('stop-tasks')
+        const boot = host.cutPower()
+        allowPeer()
+        await world.sleep(3_000)
+        boot()
+        await world.within(60_000, () => clusterUnrest(world) === undefined)
+        await world.sleep(3_000)
+        ledger.rebooting = undefined
+      }
+      await Promise.all([reboot(), world.sleep(100).then(meanwhile)])
     },
   },
   rebalance: {

@@ -15,6 +15,8 @@ export class Ledger {
   removedSlots = 0
   /** The hosts that were drained or hit by a fault at some time. */
   readonly vacated = new Set<string>()
+  /** The host that is between its shutdown and the return of its tasks. */
+  rebooting: string | undefined
   /** A command has replaced the task of a lone replica, or has scaled a rollout to one. Rest or growth ends that. */
   replacesLoneTask = false
   /** A command has scaled the service to 0, or removed it, since the last rest. */

@@ -36,9 +36,14 @@ export class VisitedProxy implements SiteProxy {
   readonly #local = new Map<string, string>()
   #usedAtMs: number
   #isWaking = false
+  /** After a boot, a real proxy opens its ports only once it has the routes. */
+  hasCatalog = false
 
   readonly traffic: TaskTraffic = {
-    updateCatalog: (update) => this.#catalog.apply(update),
+    updateCatalog: (update) => {
+      this.hasCatalog = true
+      this.#catalog.apply(update)
+    },
     reserve: async ({ spec }) => (spec.ports ?? []).map(({ target = 0 }) => target),
     open: ({ id }) => void this.#local.set(id, 'healthy'),
     setHealth: (task, health) => void (this.#local.has(task) && this.#local.set(task, health)),

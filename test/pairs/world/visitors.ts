@@ -62,7 +62,7 @@ export class Visitors {
     const { hosts, time, judge } = this.#world
     for (let left = count; left > 0; left--) {
       const proxy = proxyAt(hosts[this.#turn++ % hosts.length])
-      if (proxy === undefined) continue
+      if (!proxy?.hasCatalog) continue
       this.#arrivalsMs.push(time.nowMs)
       judge.settings.met(proxy, proxy.service?.routes ?? [])
       this.#attempt({ proxy, untilMs: time.nowMs + visitorWaitMs, hasFailed: false })

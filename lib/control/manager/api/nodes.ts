@@ -5,7 +5,7 @@ import { replacedError } from '../../../base/installation.js'
 import { levelOf } from '../../../model/level.js'
 import type { Node, nodeVerbs } from '../../../protocol/contract/nodes.js'
 import { findNode } from '../../../protocol/store/index.js'
-import { drainOps, refuseDrainOverBudget } from '../../orchestrator/index.js'
+import { drainOps, refuseDrainOverBudget, shutdownProgress } from '../../orchestrator/index.js'
 import { checkDiallable, checkOthersLinked } from '../dials/guards.js'
 import { checkHosts } from '../engines/check-hosts.js'
 import { checkPromotable } from '../members/quorum-guard.js'
@@ -63,6 +63,11 @@ export function nodeHandlers(world: ControlWorld, { submit, once }: Writer): Han
         context,
       )
       return shown(id, context)
+    },
+    'nodes.shutdown': async ({ ref }, context) => {
+      const { id, shutdownAtMs } = findNode(view(), ref)
+      if (shutdownAtMs === undefined) await submit([{ op: 'node.shutdown', id, isShuttingDown: true }], context)
+      return shutdownProgress(view(), id)
     },
     'nodes.label': async ({ ref, labels }, context) => {
       const { id } = findNode(view(), ref)

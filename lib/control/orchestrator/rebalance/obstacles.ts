@@ -6,7 +6,7 @@ import { claimsOfTask } from '../../../model/traffic/port.js'
 import { sharesOf } from '../../../protocol/store/nouns/task/task-counts.js'
 import type { View } from '../../../protocol/store/view.js'
 import { hasSlotData } from '../autoscale/parking.js'
-import { movesAllowed, type Policy, policyOf } from '../rollout/policy.js'
+import { movesAllowed, orderAcrossNodes, type Policy, policyOf } from '../rollout/policy.js'
 import { Freshness } from '../update.js'
 
 export interface Obstacle {
@@ -24,10 +24,8 @@ export interface Pace {
 /** A wave is one command, and is kept in the service's record. More moves would make both large. */
 const waveMax = 250
 
-/** A replacement on another node collides with nothing, so it starts first unless the spec forbids that. */
 export function paceOf(view: View, service: Service, spec: ResolvedServiceSpec): Pace {
-  const order = spec.task.selfFenceAfterMs === undefined ? (service.spec.update?.order ?? 'start-first') : 'stop-first'
-  const policy = { ...policyOf(service, spec), order }
+  const policy = { ...policyOf(service, spec), order: orderAcrossNodes(service, spec) }
   let serving = 0
   for (const { node, steady } of sharesOf(view.taskCounts(service.id)))
     if (view.node(node)?.state !== 'down') serving += steady.size

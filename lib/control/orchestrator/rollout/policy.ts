@@ -5,7 +5,7 @@ import { healthDeadlineMs, reportedDeadlineMs } from '../../../model/spec/health
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import { specFields } from '../../../model/spec/spec-fields.js'
 import { defaultMonitorMs, lastGood } from '../../../model/tasks/rollout.js'
-import type { UpdatePolicy } from '../../../model/tasks/rollout-policy.js'
+import type { UpdateOrder, UpdatePolicy } from '../../../model/tasks/rollout-policy.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { defaultOrder } from '../../../model/tasks/update-order.js'
 
@@ -45,6 +45,11 @@ export function policyOf(
     isDeadlineGiven: givenDeadlineMs !== undefined,
     minRunning: given.availability?.minRunning ?? 0,
   }
+}
+
+/** A stateless task collides with nothing on another node, so its replacement starts first unless the spec forbids that. */
+export function orderAcrossNodes({ spec }: Pick<Service, 'spec'>, { task }: ResolvedServiceSpec): UpdateOrder {
+  return task.selfFenceAfterMs === undefined ? (spec.update?.order ?? 'start-first') : 'stop-first'
 }
 
 /** The time that a starting task has to get healthy. */

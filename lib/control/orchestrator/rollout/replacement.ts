@@ -10,19 +10,19 @@ import type { Task } from '../../../model/tasks/task.js'
 import { homesOfTask } from '../../../protocol/store/nouns/volume/queries.js'
 import { hasRoomFor, hasRoomInPlaceOf, volumeGiverOf } from '../../../scheduler/index.js'
 import { inOrderOfGoing, judgeStops } from '../stops/judge.js'
-import { isServing, mustLeave } from '../task-facts.js'
+import { isServing, leavesAtShutdown, mustLeave } from '../task-facts.js'
 import type { Place } from '../update.js'
 import { awaitedPortsOf } from './arrivals.js'
 import { isHeld, type RolloutContext } from './context.js'
 import { retryAtMs } from './failure.js'
 import { versionForMove } from './next-version.js'
-import { movesAllowed, overlapMs, stopsAllowed, updatesAllowed } from './policy.js'
+import { movesAllowed, orderAcrossNodes, overlapMs, stopsAllowed, updatesAllowed } from './policy.js'
 import { type Resting, restingOutdated } from './resting.js'
 import type { Replacement, Tally } from './tally.js'
 
 export interface Moves {
-  /** Slots that get a successor. */
-  readonly begun: readonly { readonly place: Place; readonly specVersion: number }[]
+  /** Slots that get a successor. With `startsFirst`, it starts beside the task whatever the policy's order. */
+  readonly begun: readonly { readonly place: Place; readonly specVersion: number; readonly startsFirst?: boolean }[]
   /** Tasks that stop while the other task of their replacement stays. */
   readonly stopped: readonly Task[]
   /** The tasks in `stopped` that leave their node although no other node can take them. */
@@ -58,10 +58,11 @@ function isRelieved(context: RolloutContext, tally: Tally, { task, successor }: 
   return !tally.monitors(successor, trialFromMs(service, successor.observedAtMs), overlapMs(policy, tally.total))
 }
 
-/** Tasks that no other node can take stop at once, unless the drain holds them or the service needs them. */
+/** Tasks that no other node can take stop at once, unless the drain holds them or the service needs them. A shutdown holds them. */
 function strandedTasks({ view, policy, standings }: RolloutContext, tally: Tally): readonly Task[] {
   const drainOf = ({ node = '' }: Task) => view.node(node)?.drain
-  const all = tally.replacements.flatMap(({ task, isUnplaced }) => (isUnplaced && mustLeave(view, task) ? task : []))
+  const isEvicted = (task: Task): boolean => mustLeave(view, task) && !leavesAtShutdown(view, task)
+  const all = tally.replacements.flatMap(({ task, isUnplaced }) => (isUnplaced && isEvicted(task) ? task : []))
   if (all.length > 0 && tally.waitsUntil(tally.drainedAtMs)) return []
   const due = all.filter((task) => !drainOf(task)?.isHolding)
   const going = new Set(judgeStops(standings, due, 'replace').going.slice(0, Math.max(0, tally.serving - policy.minRunning)))
@@ -101,12 +102,17 @@ function interruptedTasks(context: RolloutContext, tally: Tally, { isFull }: { r
 
 function beginMoves(context: RolloutContext, tally: Tally, { isFull }: { readonly isFull: boolean }): Moves['begun'] {
   const { worthOf } = context.standings
+  const mayOverlap = orderAcrossNodes(context.service, context.spec) === 'start-first'
+  const allowed = movesAllowed(context.policy, tally)
   const begun = tally.leaving
     .toSorted((a, b) => worthOf(a.task) - worthOf(b.task))
-    .map(({ place, task }) => ({ place, specVersion: versionForMove(context, task) }))
+    .map(({ place, task }) => {
+      const specVersion = versionForMove(context, task)
+      return { place, specVersion, startsFirst: mayOverlap && leavesAtShutdown(context.view, task) }
+    })
     .filter(({ place, specVersion }) => !tally.waitsUntil(retryAtMs(context, place, specVersion)))
-    // Without room no successor starts, so there is nothing to pace.
-    .slice(0, isFull ? undefined : movesAllowed(context.policy, tally))
+    // Without room no successor starts, so there is nothing to pace. A shutdown has no time for pacing.
+    .filter(({ startsFirst }, index) => isFull || startsFirst || index < allowed)
   tally.doubled += begun.length
   return begun
 }

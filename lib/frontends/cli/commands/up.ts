@@ -108,10 +108,11 @@ async function up(world: CliWorld, options: UpOptions): Promise<number> {
   const told = deferred<CliSignal>()
   const starting = new AbortController()
   const ended = new AbortController()
+  let isRunning = false
   const forget = world.onSignal((signal) => {
     if (signal === 'unwritable') return // output is lost, but the tasks keep running
     told.resolve(signal)
-    starting.abort()
+    if (!isRunning) starting.abort()
   })
   try {
     const dir = dataDir(world, options)
@@ -134,13 +135,17 @@ async function up(world: CliWorld, options: UpOptions): Promise<number> {
     if (isFounding && format === 'text') world.stdout.write('  it has founded this cluster, because it had no join string\n')
     if (peer.role === 'manager') void keepJournal(world, peer, ended.signal)
     void restoreData?.(peer, ended.signal)
+    isRunning = true
     const first = await Promise.race([told.promise, peer.ended.then((error) => ({ error }))])
     if (typeof first === 'object') {
       if (first.error !== undefined) return failed(world, first.error, format)
     } else {
       world.stderr.write(`${first}: stopping; once more to stop at once\n`)
       ended.abort() // keep this peer's own shutdown out of the journal
-      await peer.stop()
+      const shutdownTimeoutMs = await world.shutdownTimeoutMs?.()
+      if (shutdownTimeoutMs !== undefined)
+        world.stderr.write('the host is shutting down: moving stateless tasks to other nodes\n')
+      await peer.stop({ shutdownTimeoutMs })
     }
     if (format === 'json') world.stdout.write(`${JSON.stringify({ event: 'stopped', id: peer.id })}\n`)
     return exitCodes.done

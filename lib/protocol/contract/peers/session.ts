@@ -49,6 +49,8 @@ export interface SessionHello {
    * node becomes ready, so a task that ended during a disconnect is not counted as running.
    */
   readonly reports: readonly TaskReport[]
+  /** The host is shutting down. Any other registration clears `Node.shutdownAtMs`. */
+  readonly isShuttingDown?: true | undefined
 }
 
 export const helloReportsMax = 1_000

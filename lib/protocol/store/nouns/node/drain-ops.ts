@@ -4,8 +4,6 @@ import { array, boolean, natural, number, string } from '../../../../base/wire/d
 import { stoppedNamesMax } from '../../../../model/tasks/rollout.js'
 import { operation } from '../../operation.js'
 
-/** Skips a drain that was ended or given more time after the operation was planned. */
-
 export const drainOps = {
   /** Follows the `node.update` that drains the node. */
   'node.drain': operation(
@@ -30,4 +28,11 @@ export const drainOps = {
       draft.write({ kind: 'node', key: id, record: { ...node, drain: { ...node.drain, isExpired, stopped } } })
     },
   ),
+  /** Sets or clears `Node.shutdownAtMs`. Skips a node that was removed meanwhile. */
+  'node.shutdown': operation({ level: 7, fields: { id: string, isShuttingDown: boolean } }, (draft, { id, isShuttingDown }) => {
+    const node = draft.tables.node(id)
+    if (node === undefined || (node.shutdownAtMs !== undefined) === isShuttingDown) return
+    const { shutdownAtMs: _, ...rest } = node
+    draft.write({ kind: 'node', key: id, record: isShuttingDown ? { ...rest, shutdownAtMs: draft.atMs } : rest })
+  }),
 }

@@ -106,6 +106,7 @@ function describeNode(was: Node | undefined, now: Node | undefined, note: Note):
   if (becoming !== undefined && becoming !== was.becoming) note('node', 'updated', name, `becoming ${becoming}`)
   if (role !== was.role) note('node', role === 'manager' ? 'promoted' : 'demoted', name)
   if (availability !== was.availability) note('node', 'updated', name, `availability ${availability}`)
+  if (now.shutdownAtMs !== undefined && was.shutdownAtMs === undefined) note('node', 'updated', name, 'host is shutting down')
   const labels = changedKeys(was.labels, now.labels)
   if (labels.length > 0) note('node', 'updated', name, `labels ${labels.join(', ')}`)
 }

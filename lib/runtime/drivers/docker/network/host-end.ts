@@ -1,8 +1,7 @@
 /** Tells a container that ended with its engine or its host from one that ended by itself. */
-import { execFile } from 'node:child_process'
-import { existsSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import type Dockerode from 'dockerode'
+import { isHostStopping } from '../../../../base/systemd.js'
 import { type Engine, statusOf } from '../engine.js'
 
 type Ended = Pick<Dockerode.ContainerInspectInfo['State'], 'StartedAt' | 'FinishedAt' | 'ExitCode'>
@@ -12,6 +11,7 @@ const codesOfRecovery = [137, 255]
 
 /** @throws if the engine does not answer */
 export async function endedWithHost(engine: Engine, state: Ended): Promise<boolean> {
+  // At a shutdown, systemd may signal the containers before it stops their engine and the peer.
   const [startedAtMs, isStopping] = await Promise.all([engineStartMs(engine), isHostStopping()])
   return isStopping || endedBeforeEngineStart(state, startedAtMs)
 }
@@ -39,13 +39,4 @@ async function engineStartMs(engine: Engine): Promise<number> {
   const isDockers = bridge?.Options?.['com.docker.network.bridge.default_bridge'] === 'true'
   // After the clock was set back, a time in the future would make every end look like the engine's.
   return Math.max(0, ...[isDockers ? Date.parse(bridge.Created) : 0, socket?.mtimeMs ?? 0].filter((atMs) => atMs <= Date.now()))
-}
-
-/** At a shutdown, systemd may signal the containers before it stops their engine and the peer. */
-function isHostStopping(): Promise<boolean> {
-  if (!existsSync('/run/systemd/system')) return Promise.resolve(false)
-  return new Promise((resolve) =>
-    // The command fails in every state except `running`, so only its output counts.
-    execFile('systemctl', ['is-system-running'], { timeout: 2_000 }, (_error, output) => resolve(output.trim() === 'stopping')),
-  )
 }

@@ -1,0 +1,38 @@
+/** Decides what a host that shuts down still waits for. `replacement` moves the tasks. Pure. */
+import { isTerminal, type Task } from '../../../model/tasks/task.js'
+import type { ShutdownProgress } from '../../../protocol/contract/nodes.js'
+import { homesOfTask } from '../../../protocol/store/nouns/volume/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import { hasRoomFor } from '../../../scheduler/index.js'
+import { ableTasks } from '../slots.js'
+import { endedByItself, isMeantToRun, leavesAtShutdown } from '../task-facts.js'
+import { orderAcrossNodes } from './policy.js'
+
+/** After this many failed successors, the task evidently runs nowhere else, for example because only its node has the image. */
+const failuresMax = 3
+
+export function shutdownProgress(view: View, node: string): ShutdownProgress {
+  const sinceMs = view.node(node)?.shutdownAtMs ?? 0
+  let [moving, stopGraceMs] = [0, 0]
+  for (const task of view.tasksOfNode(node)) {
+    if (isTerminal(task.observed)) continue
+    if (isMoving(view, task, sinceMs)) moving++
+    // A long grace period of a stateless task must not cancel its own move.
+    else stopGraceMs = Math.max(stopGraceMs, view.spec(task.service, task.specVersion)?.task.stopGraceMs ?? 0)
+  }
+  return { moving, stopGraceMs }
+}
+
+function isMoving(view: View, task: Task, sinceMs: number): boolean {
+  const [service, spec] = [view.service(task.service), view.spec(task.service, task.specVersion)]
+  if (service === undefined || spec === undefined || task.observed !== 'running' || !leavesAtShutdown(view, task)) return false
+  // The task has been replaced, and is finishing its requests.
+  if (!isMeantToRun(task)) return true
+  const later = [...view.tasksOfSlot(task.service, task.slot)].filter(({ generation }) => generation > task.generation)
+  if (later.filter((each) => each.createdAtMs >= sinceMs && endedByItself(each)).length >= failuresMax) return false
+  const current = view.spec(service.id, service.specVersion) ?? spec
+  const mayNoneStop = current.mode.replicas <= (service.spec.availability?.minRunning ?? 0)
+  if (mayNoneStop && orderAcrossNodes(service, current) === 'stop-first') return false
+  if (ableTasks(view, later).some(({ node }) => node !== undefined)) return true
+  return homesOfTask(view, task).length === 0 && hasRoomFor(view, service, spec, () => true)
+}

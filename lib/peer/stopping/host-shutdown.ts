@@ -1,0 +1,60 @@
+/** Moves a node's stateless tasks elsewhere while its host shuts down, within the time that the service manager allows. */
+import type { Clock } from '../../base/clock.js'
+import { isSkeinError, messageOf } from '../../base/errors.js'
+import { makeId } from '../../base/ids.js'
+import type { Logger } from '../../base/logger.js'
+import { pause } from '../../base/pause.js'
+import type { Random } from '../../base/random.js'
+import type { ControlCaller } from '../../protocol/contract/control.js'
+
+export interface ShutdownWorld {
+  readonly node: string
+  readonly caller: ControlCaller
+  readonly clock: Clock
+  readonly random: Random
+  readonly logger: Logger
+  /** Aborts once no quorum remains to move the tasks. */
+  readonly deserted: AbortSignal
+}
+
+/** After the moves, open connections get this long. An idle database pool never closes, so more would only delay the reboot. */
+export const lastConnectionsMs = 5_000
+/** For the last reports, the transfer of leadership and closing the store. */
+const closingMs = 10_000
+/** Covers an election. A cluster that takes longer to respond is treated as having no quorum. */
+const callMs = 5_000
+const pollMs = 250
+
+/**
+ * The time for moves: what the clean stop of the remaining tasks leaves over. A grace period is an upper bound that few tasks use,
+ * so even the longest one leaves the moves a quarter of the timeout.
+ */
+export function moveBudgetMs(stopTimeoutMs: number, stopGraceMs: number): number {
+  return Math.max(stopTimeoutMs / 4, stopTimeoutMs - stopGraceMs - lastConnectionsMs - closingMs)
+}
+
+/** Resolves when the node should stop its remaining tasks, or with `unsupported` below feature level 7. Never rejects. */
+export async function drainForShutdown(world: ShutdownWorld, stopTimeoutMs: number): Promise<'done' | 'unsupported'> {
+  const { node, caller, clock, random, logger, deserted } = world
+  const beganMs = clock.now()
+  try {
+    while (!deserted.aborted) {
+      const head = { requestId: makeId(random), deadlineMs: callMs, signal: deserted, by: node }
+      const { moving, stopGraceMs } = await caller.call('nodes.shutdown', { ref: node }, head)
+      if (moving === 0) break
+      if (clock.now() - beganMs >= moveBudgetMs(stopTimeoutMs, stopGraceMs)) {
+        logger.warn({ tasks: moving }, 'some tasks did not move before the shutdown; raise TimeoutStopSec to give them more time')
+        break
+      }
+      await pause(clock, pollMs, deserted)
+    }
+  } catch (error) {
+    const isBelowLevel = isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'level'
+    if (isBelowLevel || isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) {
+      logger.warn({}, 'draining at shutdown needs feature level 7; stopping without a drain')
+      return 'unsupported'
+    }
+    if (!deserted.aborted) logger.warn({ error: messageOf(error) }, 'could not drain before the shutdown; stopping all tasks')
+  }
+  return 'done'
+}

@@ -1,0 +1,92 @@
+/** Peers that stop as `skein up` stops them when systemd shuts their host down. */
+import { once } from 'node:events'
+import t, { type Test } from 'tap'
+import { inlineDriver, type RuntimeDriver } from '../../lib/index.js'
+import type { HostStopOptions } from '../../lib/peer/stopping/stop-options.js'
+import { type Place, split } from '../cluster/places.js'
+import { clock, eventually, pass, startCluster } from './support.js'
+
+/** Resolves with the time that the stop has taken. */
+async function shutDown({ peer }: Place, shutdownTimeoutMs = 90_000): Promise<number> {
+  const [beganMs, options]: [number, HostStopOptions] = [clock.now(), { shutdownTimeoutMs }]
+  await peer.stop(options)
+  return clock.now() - beganMs
+}
+
+/** One replica on the named node. `app.counts` has the number of running instances after each start and exit. */
+async function startSite(t: Test, name: 'm1' | 'w1') {
+  const app = { counts: [] as number[], pullMs: 0 }
+  const count = (change: number) => app.counts.push((app.counts.at(-1) ?? 0) + change)
+  const inline = inlineDriver({
+    functions: {
+      async web({ signal }) {
+        count(1)
+        await once(signal, 'abort')
+        count(-1)
+      },
+    },
+  })
+  const driver: RuntimeDriver = { ...inline, prepare: (...args) => pass(app.pullMs).then(() => inline.prepare(...args)) }
+  const cluster = await startCluster(t, { workers: Number(name === 'w1'), options: { drivers: [driver], keepTasks: true } })
+  const { client, places } = cluster
+  const [home, others] = [places.find((each) => each.name === name) as Place, places.filter((each) => each.name !== name)]
+  await eventually('feature level 7', async () => ((await client.clusterStatus()).level ?? 0) >= 7)
+  for (const each of others) await client.nodes.pause(each.name)
+  await client.services.create({ name: 'web', task: { driver: 'inline', command: ['web'] } }, { wait: true })
+  for (const each of others) await client.nodes.activate(each.name)
+  return { ...cluster, app, home, others }
+}
+
+t.test("the leader's task starts elsewhere first, and the node takes tasks again after its boot", async (t) => {
+  const { client, app, home } = await startSite(t, 'm1')
+  t.ok(home.peer.leading)
+  t.ok((await shutDown(home)) < 3_000)
+  t.strictSame(app.counts, [1, 2, 1])
+  t.match(await client.nodes.get('m1'), { state: 'down', availability: 'active', reason: { code: /^stopped$/ } })
+  await home.start()
+  await client.services.scale('web', 3, { wait: true })
+  t.equal((await client.nodes.get('m1')).tasks, 1)
+})
+
+t.test("a worker's move survives a change of leader, and an operator's pause or drain survives the boot", async (t) => {
+  const { client, app, home, managers } = await startSite(t, 'w1')
+  for (const name of ['w1', 'm1']) await client.nodes.pause(name)
+  app.pullMs = 5_000
+  await Promise.all([shutDown(home), pass(1_000).then(() => managers[0]?.stop())])
+  t.strictSame(app.counts, [1, 2, 1])
+  t.equal((await client.tasks.list()).items.length, 2)
+  await home.start()
+  t.equal((await client.nodes.get('w1')).availability, 'pause')
+  await client.nodes.drain('w1')
+  await shutDown(home)
+  await home.start()
+  t.equal((await client.nodes.get('w1')).availability, 'drain')
+})
+
+t.test('a slow move ends within the stop timeout', async (t) => {
+  const { app, home } = await startSite(t, 'm1')
+  app.pullMs = 15_000
+  const tookMs = await shutDown(home, 20_000)
+  t.ok(tookMs >= 5_000 && tookMs < 10_000, `${tookMs} ms`)
+  t.strictSame(app.counts, [1, 0])
+})
+
+t.test('a host without a quorum does not wait for one', async (t) => {
+  const { app, home, others } = await startSite(t, 'm1')
+  await Promise.all(others.map((each) => each.stop()))
+  t.ok((await shutDown(home)) < 2_000, 'the others have stopped')
+  t.equal(app.counts.at(-1), 0)
+  await Promise.all([home, ...others].map((each) => each.start()))
+  split([home], others)
+  const tookMs = await shutDown(home)
+  t.ok(tookMs < 10_000, `cut off: ${tookMs} ms`)
+})
+
+t.test('when all hosts shut down at once, none hangs and the service returns', async (t) => {
+  const { app, places } = await startSite(t, 'w1')
+  const times = await Promise.all(places.map((each) => shutDown(each)))
+  t.ok(Math.max(...times) < 10_000, `${times} ms`)
+  t.equal(app.counts.at(-1), 0)
+  await Promise.all(places.map((each) => each.start()))
+  await eventually('the task runs', async () => app.counts.at(-1) === 1)
+})
