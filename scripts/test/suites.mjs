@@ -191,6 +191,7 @@ export const solitary = [
   'drill/drill',
   'system/one-kubernetes',
   'system/server-upgrade/power-cut',
+  'system/servers/long-patching',
 ]
 
 /** The files that run on the second engine. A whole tier repeats only those of images and builds, and `release` runs all. */

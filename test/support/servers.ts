@@ -61,6 +61,8 @@ export async function bootServers(count: number, mode: 'nspawn' | 'qemu' = 'nspa
     on: (n: number, script: string, input?: string) => checked(['ssh', String(n), script], input),
     copy: (n: number, file: string, to: string) => checked(['net', 'scp', '-q', '-F', sshConfig, file, `root@h${n}:${to}`]),
     up: (n: number) => checked(['up', String(n)]),
+    /** Resolves once systemd has powered the server off. The disk stays for the next `up`. */
+    shutDown: (n: number) => checked(['off', String(n)]),
     /** Cuts the power. The disk stays for the next `up`. */
     cut: (n: number) => checked(['cut', String(n)]),
     /** Ends the server, and deletes its disk. */

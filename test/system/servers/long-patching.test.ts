@@ -1,0 +1,100 @@
+/** Three servers with real systemd are patched and rebooted under load. */
+import { appendFileSync, copyFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t, { type Test } from 'tap'
+import type { Task } from '../../../lib/index.js'
+import { eventually } from '../../cluster/support.js'
+import { imagesObstacle } from '../../drill/images/index.js'
+import { outcomeOf, serversObstacle } from '../../support/servers.js'
+import { all, prepareSite, sql, underLoad } from './patched-site.js'
+import { open, roles } from './support.js'
+
+const [skip, timeout] = [serversObstacle() ?? imagesObstacle() ?? false, 840_000]
+t.setTimeout(timeout)
+
+t.test('three servers run a site and a database', { skip, timeout }, async (t) => {
+  const servers = await open(t, 3)
+  const { server, skein, on } = servers
+  // The test system comes with Docker, whose settings skein leaves alone.
+  for (const n of all) await on(n, `echo '{"live-restore": true}' >/etc/docker/daemon.json; systemctl restart docker`)
+  await prepareSite(servers)
+  t.match(await server('add h1 h2 h3 -y'), { code: 0 })
+  t.match(await skein(['deploy', '-y']), { code: 0 })
+
+  const running = async (): Promise<Task[]> => {
+    const { items = [] } = JSON.parse((await skein(['task', 'ls', '--format', 'json'])).stdout || '{}') as { items?: Task[] }
+    return items.filter(({ observed, desired }) => observed === 'running' && desired === 'running')
+  }
+  const hostOf = async (name: string) => Number((await running()).find((each) => each.serviceName === name)?.nodeName?.slice(1))
+  const serves = async (n: number): Promise<boolean> =>
+    (await outcomeOf(servers.start(['curl', '-fsm', '5', '-H', 'Host: site.test', `http://10.77.0.${n}/`]))).code === 0 &&
+    (await sql(servers, n, 'select 1')).code === 0
+  const whole = async (): Promise<void> => {
+    for (const n of all) await eventually(`h${n} serves`, () => serves(n))
+    await eventually('all tasks run', async () => (await running()).length === 3)
+  }
+  await whole()
+  t.match(await sql(servers, 1, 'create table orders (id bigint); create unlogged table clean as select 1'), { code: 0 })
+  t.match(await skein(['task', 'exec', 'site_notes.1', '--', 'touch', '/notes/kept']), { code: 0 })
+  const dbHost = await hostOf('site_db')
+
+  const acknowledged: string[] = []
+  const checkData = async (t: Test): Promise<void> => {
+    const stored = new Set((await sql(servers, 1, 'select id from orders')).stdout.split('\n'))
+    const lost = acknowledged.filter((id) => !stored.has(id))
+    t.strictSame(lost, [], `none of ${acknowledged.length} rows is lost`)
+    // Crash recovery empties an unlogged table.
+    t.equal((await sql(servers, 1, 'table clean')).stdout, '1\n', 'PostgreSQL has always stopped cleanly')
+    t.equal((await skein(['task', 'exec', 'site_notes.1', '--', 'ls', '/notes'])).stdout, 'kept\n', "an image's VOLUME is kept")
+    t.equal(await roles(servers), 'h1 manager ready, h2 manager ready, h3 manager ready')
+  }
+  /** A server that reboots may be unreachable, but it must not respond with an error either. */
+  const step = async (t: Test, name: string, work: () => Promise<unknown>, rebooted = 0): Promise<void> => {
+    const { visits, rows, failedInserts } = await underLoad(servers, (rebooted % 3) + 1, () => work().then(whole))
+    acknowledged.push(...rows)
+    const failed = visits.filter(({ server, outcome }) => outcome !== 200 && (server !== rebooted || typeof outcome === 'number'))
+    t.ok(visits.length > 0 && rows.length + failedInserts.length > 0, `${name}: ${visits.length} requests, ${rows.length} rows`)
+    t.strictSame(failed.slice(0, 5), [], `${name}: no request fails`)
+    if (rebooted !== dbHost) t.strictSame(failedInserts.slice(0, 5), [], `${name}: no insert fails`)
+  }
+  const reboot = async (t: Test, n: number): Promise<void> => {
+    const beganMs = Date.now()
+    await servers.shutDown(n)
+    const seconds = Math.round((Date.now() - beganMs) / 1000)
+    await servers.up(n)
+    const journal = await on(n, 'journalctl -b -1 -u skein -o short-precise -n 40')
+    t.ok(seconds < 45, `h${n} shuts down in ${seconds} s`, { journal })
+    t.match(journal, /the host is shutting down[\s\S]*skein.service: Deactivated successfully/)
+  }
+
+  await t.test('they are patched in turn', { timeout }, async (t) => {
+    const ids = async () => (await running()).map(({ id }) => id)
+    const before = await ids()
+    // The engine is away for as long as a package upgrade takes.
+    const restart = 'systemctl stop docker.socket docker containerd && sleep 8 && systemctl start docker'
+    for (const n of all) await step(t, `restart Docker on h${n}`, () => on(n, restart))
+    const node = join(servers.home, 'patched-node')
+    copyFileSync(process.execPath, node)
+    appendFileSync(node, 'patched')
+    await step(t, 'replace Node', async () => t.match(await server(`upgrade -y --node ${node}`), { code: 0 }))
+    for (const n of all) t.equal(await on(n, 'tail -c 7 /proc/$(systemctl show --value -p MainPID skein)/exe'), 'patched')
+    t.strictSame(await ids(), before, 'restarts of Docker and skein keep every task')
+
+    for (const due = new Set(all); due.size > 0; ) {
+      // Follow the site, so that it moves as often as possible.
+      const site = await hostOf('site_web')
+      const n = due.has(site) ? site : Math.min(...due)
+      due.delete(n)
+      await step(t, `reboot h${n}`, () => reboot(t, n), n)
+    }
+    await checkData(t)
+  })
+
+  await t.test('they all reboot at once', { timeout }, async (t) => {
+    // This also covers an engine that stops its containers itself.
+    await on(dbHost, `echo '{"live-restore": false}' >/etc/docker/daemon.json; systemctl reload docker`)
+    const { rows } = await underLoad(servers, 1, () => Promise.all(all.map((n) => reboot(t, n))).then(whole))
+    acknowledged.push(...rows)
+    await checkData(t)
+  })
+})
