@@ -11,7 +11,7 @@ tests:
       - { series: 'skein_raft_has_leader{instance="b"}', values: 1x9 0x20 }
       - { series: 'skein_serving{instance="b"}', values: 0x30 }
       - { series: 'skein_serving{instance="a"}', values: 1x30 }
-      - { series: 'skein_raft_leader_changes_total{instance="a"}', values: 1x9 1+1x20 }
+      - { series: 'skein_recent_failovers{instance="a"}', values: 1x9 1+1x20 }
     alert_rule_test:
       - eval_time: 5m
         alertname: SkeinPeerDown
@@ -34,7 +34,28 @@ tests:
         alertname: SkeinLeaderUnstable
         exp_alerts:
           - exp_labels: { severity: warning }
-            exp_annotations: { summary: "The leader has changed more than five times in an hour. See `skein doctor`." }
+            exp_annotations: { summary: "The cluster has lost its leader more than five times in an hour. See `skein doctor`." }
+  # Lasting lag and slow crash loops alert. A busy minute, two crashes and orderly handovers do not.
+  - interval: 1m
+    input_series:
+      - { series: 'skein_node_overloaded{instance="a", node="w1"}', values: 1x30 }
+      - { series: 'skein_node_overloaded{instance="a", node="w2"}', values: 0x8 1 1 0x20 }
+      - { series: 'skein_service_recent_crashes{instance="a", service="leaky"}', values: 3x30 }
+      - { series: 'skein_service_recent_crashes{instance="a", service="web"}', values: 2x30 }
+      - { series: 'skein_raft_leader_changes_total{instance="a"}', values: 1+1x30 }
+      - { series: 'skein_recent_failovers{instance="a"}', values: 0x30 }
+    alert_rule_test:
+      - { eval_time: 10m, alertname: SkeinLeaderUnstable, exp_alerts: [] }
+      - eval_time: 10m
+        alertname: SkeinNodeOverloaded
+        exp_alerts:
+          - exp_labels: { severity: warning, node: w1 }
+            exp_annotations: { summary: "The event loop of node w1 lags. See `skein doctor`." }
+      - eval_time: 10m
+        alertname: SkeinServiceCrashing
+        exp_alerts:
+          - exp_labels: { severity: warning, service: leaky }
+            exp_annotations: { summary: "A task of leaky has crashed at least three times in a day. See `skein status`." }
   # An alert about a node goes on through an election.
   - interval: 1m
     input_series:

@@ -16,10 +16,10 @@ groups:
         annotations:
           summary: "No manager knows a leader, so nothing can be changed or replaced. See `skein status`."
       - alert: SkeinLeaderUnstable
-        expr: max without (instance) (increase(skein_raft_leader_changes_total[1h])) > 5
+        expr: max without (instance) (max_over_time(skein_recent_failovers[5m])) > 5
         labels: { severity: warning }
         annotations:
-          summary: "The leader has changed more than five times in an hour. See `skein doctor`."
+          summary: "The cluster has lost its leader more than five times in an hour. See `skein doctor`."
       - alert: SkeinNodeDown
         expr: max without (instance) (skein_node_info{state="down"})
         for: 2m
@@ -32,6 +32,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The peer at {{ $labels.instance }} passes no clients to services. See `skein status`."
+      - alert: SkeinNodeOverloaded
+        expr: max without (instance) (max_over_time(skein_node_overloaded[2m])) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The event loop of node {{ $labels.node }} lags. See `skein doctor`."
       - alert: SkeinNodeMemoryLow
         expr: max without (instance) (skein_node_host_memory_bytes / skein_node_capacity_memory_bytes) > 0.95
         for: 10m
@@ -63,6 +69,11 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The tasks of {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.service }} keep restarting. See `skein events`."
+      - alert: SkeinServiceCrashing
+        expr: max without (instance) (skein_service_recent_crashes) >= 3
+        labels: { severity: warning }
+        annotations:
+          summary: "A task of {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.service }} has crashed at least three times in a day. See `skein status`."
       - alert: SkeinServiceErrors
         expr: >-
           sum without (instance, status) (rate(skein_service_requests_total{status=~"5.."}[5m]))

@@ -21,6 +21,7 @@ const coveredInCi = [
   'cluster/second-release', // cluster/mixed-releases and cluster/old-managers
   'cluster/apps/coordination-chaos', // cluster/apps/coordination and features/coordination/chaos
   'cluster/apps/adapters-oldest', // cluster/apps/adapters
+  'virtual/elections', // features/problems/failovers
   'cluster/roles-kill', // cluster/roles
   'control/dispatcher/leader-change', // cluster/leader-change
   'overlay/gossip/large', // overlay/gossip/comparison

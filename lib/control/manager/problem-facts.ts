@@ -68,6 +68,9 @@ export type Finder = (facts: Facts) => Iterable<Found>
 /** The first word of a problem's id. Each topic needs an ending in a feature's `problems`. */
 export type Topic =
   | Exclude<Problem['kind'], 'unreachable'>
+  | 'crashes'
+  | 'lag'
+  | 'elections'
   | 'dial'
   | 'duplicate'
   | 'ports'

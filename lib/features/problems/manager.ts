@@ -1,5 +1,6 @@
 import { managerFeature } from '../../control/manager/feature.js'
 import type { CollectorWorld } from './collector.js'
+import { recordFailovers } from './failovers.js'
 import { problemHandlers } from './handlers.js'
 import { ProblemMonitor } from './monitor.js'
 import { coreProblems } from './of-core.js'
@@ -16,7 +17,10 @@ export function problemsManager(world: CollectorWorld) {
       unrecordedSilence: () => collector.unrecordedSilence(),
       openProblem: (id: string) => collector.look().find((each) => each.id === id),
     },
-    start: () => monitor.start(),
+    start() {
+      recordFailovers(world)
+      monitor.start()
+    },
     stop: () => monitor.stop(),
   })
 }

@@ -3,26 +3,42 @@
 import { type Answer, askNode, closed, recovered, unknown } from '../../control/manager/problem-answer.js'
 import type { Facts, Found } from '../../control/manager/problem-facts.js'
 import { describeDuplicates } from '../../model/nodes/duplicates.js'
+import { endOfCrashes } from './of-crashes.js'
 import { endOfDial, findDials } from './of-dials.js'
 import { endOfHost, endOfReleases, findHosts, findNodes, findQuorum, findReleases } from './of-nodes.js'
+import { endOfLag, findElections, findLag } from './of-overload.js'
 import { endOfListener, endOfPorts, endOfReach, findPorts } from './of-ports.js'
 import { endOfJob, endOfRollout, findServices } from './of-services.js'
 import { endOfTasks } from './of-tasks.js'
 import { endOfErrors } from './of-traffic.js'
 
 export const coreProblems = {
-  finders: [findQuorum, findDuplicates, findByNodes, findPorts, findDials, findReleases, findKeepers, findWebhook],
+  finders: [
+    findQuorum,
+    findDuplicates,
+    findByNodes,
+    findLag,
+    findElections,
+    findPorts,
+    findDials,
+    findReleases,
+    findKeepers,
+    findWebhook,
+  ],
   endings: {
-    // These two finders read the very state that they report: a leader, and the last delivery.
+    // These finders read the very state that they report: a leader, the recorded failovers, and the last delivery.
     quorum: () => recovered,
+    elections: () => recovered,
     webhook: () => recovered,
     node: (facts: Facts, id: string) => askNode(facts, id, () => recovered),
     duplicate: () => closed('the other side no longer responds at the join addresses'),
     host: endOfHost,
+    lag: endOfLag,
     dial: endOfDial,
     ports: endOfPorts,
     releases: endOfReleases,
     tasks: endOfTasks,
+    crashes: endOfCrashes,
     reach: endOfReach,
     listener: endOfListener,
     route: endOfErrors,

@@ -5,6 +5,7 @@ import type { Facts, Found } from '../../control/manager/problem-facts.js'
 import { nodeLevelOf } from '../../model/level.js'
 import { closedRemedy, dialLevel } from '../../model/nodes/dials.js'
 import type { Node } from '../../model/nodes/node.js'
+import { ifLagging } from './of-overload.js'
 
 /** A new failure is tried again within this time. */
 const graceMs = 10_000
@@ -26,6 +27,7 @@ export function* findDials(facts: Facts): Generator<Found> {
       detail: `from ${facts.view.node(dial.from)?.name ?? dial.from}, ${dial.fault}; ${effect}`,
       remedy: closedRemedy([node]),
       graceMs,
+      ...ifLagging(facts, [node.id, dial.from]),
     }
   }
 }

@@ -8,6 +8,8 @@ import { driverTroubles } from '../../model/nodes/driver-status.js'
 import { type HostMeasure, hostMeasures, isPast, listOf, span } from '../../model/nodes/host-measures.js'
 import type { Node } from '../../model/nodes/node.js'
 import { nodeText } from '../../model/nodes/node-status.js'
+import { isLagging } from '../../model/nodes/overload.js'
+import { ifLagging } from './of-overload.js'
 
 /** A new leader needs a moment to hear from every node. */
 const newLeaderMs = 3_000
@@ -88,7 +90,7 @@ export function findQuorum(facts: Facts): readonly Found[] {
       detail: `${own} reaches ${quorum.reachable} of ${quorum.voters} managers, and needs ${needed}; ${doubt}running tasks go on, but nothing can be changed or replaced${hasSleepers ? ', and sleeping services cannot wake' : ''}`,
       remedy: isLost
         ? `run skein status on ${names || 'the other managers'}; then mend the network of ${own}, or bring them back; only if they are lost for good, see skein raft recover`
-        : "if no election succeeds within seconds, check the managers' network, disks and logs",
+        : "if no election succeeds within seconds, check the managers' CPU load, network, disks and logs",
       sinceMs,
       isLive: true,
     },
@@ -113,6 +115,7 @@ export function* findHosts(facts: Facts, troubled: ReadonlyMap<string, Found>): 
     const about = (check: string) => ({ id: `host/${id}/${check}`, kind: 'host', severity: 'warning', node: id }) as const
     const load = facts.load(id)
     for (const check of Object.keys(hostMeasures) as (keyof typeof hostMeasures)[]) {
+      if (check === 'log' && isLagging(load)) continue
       const measure: HostMeasure = hostMeasures[check]
       const value = load && measure.value(load, facts.wallMs)
       if (load === undefined || value === undefined || !isPast(measure, value, 'watch')) continue
@@ -134,8 +137,8 @@ export function* findHosts(facts: Facts, troubled: ReadonlyMap<string, Found>): 
         remedy: `restart the peer on ${name}, once skein doctor ${name} allows it`,
         isLive: true,
       }
-    // A node whose neighbours are all silent cannot tell them from a firewall.
-    if (load?.datagrams === false && troubled.size === 0)
+    // A node whose neighbours are all silent cannot tell them from a firewall. Nor can one that reads their replies late.
+    if (load?.datagrams === false && troubled.size === 0 && !isLagging(load))
       yield {
         ...about('datagrams'),
         title: `Datagrams are blocked at ${name}`,
@@ -156,6 +159,7 @@ export function* findHosts(facts: Facts, troubled: ReadonlyMap<string, Found>): 
       sinceMs: last.sinceMs,
       checkedAt: new Date(last.checkedAtMs),
       causes: [nodeProblemId(id)],
+      ...(last.findings.every(({ check }) => check !== 'rights') && ifLagging(facts, [id])),
     }
   }
 }
@@ -168,6 +172,7 @@ export function endOfHost(facts: Facts, subject: string): Answer {
     if (check === 'log' && role !== 'manager') return closed(`${name} is no longer a manager`)
     if (check === 'clocks' && id === facts.self) return closed(`${name} leads now, so the other clocks are compared with its own`)
     const [load, measure] = [facts.load(id), (hostMeasures as Record<string, HostMeasure>)[check]]
+    if ((check === 'log' || check === 'datagrams') && isLagging(load)) return unknown(`${name} is overloaded`, `lag/${id}`)
     if (check === 'files' && load && !load.isReplaced) return recovered
     if (check === 'datagrams' && load && load.datagrams === undefined) return closed(`${name} no longer uses datagrams`)
     // A router lets datagrams in for a while after the node has sent some, so the figure comes and goes.

@@ -10,6 +10,7 @@ import type { Service } from '../../model/spec/service.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import type { Service as Shown } from '../../protocol/contract/service-state.js'
 import { isPaused } from '../../protocol/store/nouns/cluster/rebuild.js'
+import { ofCrashes } from './of-crashes.js'
 import { closedEverywhere, ofListener, ofReach } from './of-ports.js'
 import { endOfTasks, ofTasks } from './of-tasks.js'
 import { ofErrors } from './of-traffic.js'
@@ -34,6 +35,7 @@ export function* findServices(facts: Facts, nodes: ReadonlyMap<string, Found>): 
     const found = [rollout, tasks && isFromRollout ? { ...tasks, causes: [rollout.id] } : tasks]
     const others = [
       ofJob(facts, service, shown),
+      mayHaveTasks ? ofCrashes(facts, service) : undefined,
       ofNoNode(service, shown),
       ofReach(shown, closedPorts),
       ofListener(facts, shown),

@@ -28,10 +28,12 @@ export function ofErrors(facts: Facts, service: Service, shown: Shown, troubled:
   const [{ view }, { id, spec }] = [facts, service]
   const sample = recentErrors(facts, id) ?? lastErrors(facts, shown)
   if (sample === undefined) return undefined
-  const { requests, errors, agoMs } = sample
-  const share = Math.min(1, errors / Math.max(requests, 1))
+  // The counts come from rates. Round them first, so that the share is one that whole requests can have.
+  const [errors, { agoMs }] = [Math.round(sample.errors), sample]
+  const requests = Math.max(errors, Math.round(sample.requests))
+  const share = errors / requests
   const hosts = [...new Set(spec.routes?.flatMap(({ host }) => host ?? []))]
-  const numbers = `${Math.round(100 * share)} % of ${Math.round(Math.max(requests, errors))} recent requests`
+  const numbers = `${Math.round(100 * share)} % of ${requests} recent requests`
   const nodes = troubled.size === 0 ? [] : [...view.runningOfService(id).keys()].filter((node) => troubled.has(node))
   return {
     id: `route/${id}`,

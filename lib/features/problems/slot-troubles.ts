@@ -97,7 +97,7 @@ function ofSlot(
 }
 
 /** True if an attempt ended through its own fault. A server has no reason to exit, even with 0. */
-function hasCrashed(attempt: Task, { spec }: Service): boolean {
+export function hasCrashed(attempt: Task, { spec }: Service): boolean {
   if (wasDisplaced(attempt) || endedWithNode(attempt)) return false
   if (attempt.observed !== 'complete') return attempt.observed === 'failed' || attempt.observed === 'rejected'
   if (spec.mode?.job !== undefined) return false

@@ -29,14 +29,14 @@ export type FindingReason =
   | { readonly code: 'route-certificates'; readonly details: readonly string[] }
   | { readonly code: 'host-problem'; readonly nodes: readonly string[]; readonly problem: HostReason; readonly text: string }
   | { readonly code: 'tasks-missing'; readonly service: string; readonly running: number; readonly desired: number }
-  | { readonly code: 'more-tasks-missing'; readonly services: readonly string[] }
+  | { readonly code: 'more-tasks-missing' | 'more-problems-listed'; readonly services: readonly string[] }
   | { readonly code: 'tasks-not-ready'; readonly service: string; readonly ready: number; readonly running: number }
   /** The first two concern stored images and files. */
   | { readonly code: 'no-replica' | 'single-replica' | 'not-backed-up'; readonly names: readonly string[]; readonly more: number }
   | { readonly code: 'copy-failed'; readonly volumes: readonly string[]; readonly why: string }
   | { readonly code: 'more-copies-failed'; readonly more: number }
   /** `problem` is an id in the list of problems. */
-  | { readonly code: 'schedule-missed'; readonly problem: string; readonly text: string }
+  | { readonly code: 'schedule-missed' | 'problem-listed'; readonly problem: string; readonly text: string }
   /** A snapshot or a backup has paused tasks for long, or lacks disk space. */
   | { readonly code: 'backup-cost'; readonly problem: string; readonly text: string }
 
@@ -96,6 +96,7 @@ export function describeFindingReason(reason: FindingReason): string {
     case 'managers-partitioned':
     case 'schedule-missed':
     case 'backup-cost':
+    case 'problem-listed':
       return reason.text
     case 'mixed-releases':
       return reason.releases.map(({ version, nodes }) => `${version} on ${listOf(nodes)}`).join(', ')
@@ -107,6 +108,8 @@ export function describeFindingReason(reason: FindingReason): string {
       return `${reason.service} runs ${reason.running} of ${reason.desired}`
     case 'more-tasks-missing':
       return `${listOf(reason.services)} also lack tasks`
+    case 'more-problems-listed':
+      return `there are more problems with ${listOf(reason.services)}`
     case 'tasks-not-ready':
       return `${reason.service} has ${reason.ready} of ${reason.running} tasks ready`
     case 'no-replica':

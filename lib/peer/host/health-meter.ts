@@ -1,6 +1,9 @@
 /** Samples this peer's health: free disk space, log sync time, datagram connectivity and certificate expiry. */
+
+import { isLagging, turnsPerSync } from '../../model/nodes/overload.js'
 import type { OwnHealth } from '../../protocol/contract/peers/worker-rows.js'
 import type { Summary } from '../../raft/index.js'
+import type { Lag } from './lag-meter.js'
 
 export interface HealthMeterWorld {
   /** Free space for the peer's directory; undefined without a directory or if unknown. Never rejects. */
@@ -23,18 +26,21 @@ export class HealthMeter {
   #isLooking = false
   #samples = 0
   #syncs: Summary | undefined
-  #syncMs: number | undefined
+  /** Only writes change these averages. `diskMs` excludes lag, so that the disk does not look slow after an overload. */
+  #sync: { readonly totalMs: number; readonly diskMs: number } | undefined
 
   constructor(world: HealthMeterWorld) {
     this.#world = world
   }
 
   /** The current health. Disk space is measured asynchronously, so it lags by up to `diskEverySamples` samples. */
-  sample(): OwnHealth {
+  sample(lag: Lag = { latestMs: 0, sustainedMs: 0 }): OwnHealth {
     const { datagrams, certificate } = this.#world
     if (this.#samples++ % diskEverySamples === 0) this.#lookAtDisk()
-    this.#meterSyncs()
-    const [diskFreeBytes, syncMs, passes, ends] = [this.#diskFreeBytes, this.#syncMs, datagrams(), certificate()?.notAfterMs]
+    this.#meterSyncs(Math.max(lag.latestMs, lag.sustainedMs))
+    const { totalMs, diskMs } = this.#sync ?? {}
+    const syncMs = isLagging({ sustainedLagMs: lag.sustainedMs, syncMs: totalMs }) ? totalMs : diskMs
+    const [diskFreeBytes, passes, ends] = [this.#diskFreeBytes, datagrams(), certificate()?.notAfterMs]
     return {
       ...(diskFreeBytes !== undefined && { diskFreeBytes }),
       ...(syncMs !== undefined && { syncMs: Math.ceil(syncMs) }),
@@ -53,15 +59,17 @@ export class HealthMeter {
     })
   }
 
-  #meterSyncs(): void {
+  #meterSyncs(lagMs: number): void {
     const now = this.#world.syncSeconds()
     // A lower count means that the log was reopened after a demotion and a promotion.
     const before = now !== undefined && this.#syncs !== undefined && this.#syncs.count <= now.count ? this.#syncs : undefined
     this.#syncs = now
-    if (now === undefined) this.#syncMs = undefined
+    if (now === undefined) this.#sync = undefined
     const count = (now?.count ?? 0) - (before?.count ?? 0)
     if (now === undefined || count === 0) return
     const meanMs = (1_000 * (now.sum - (before?.sum ?? 0))) / count
-    this.#syncMs = this.#syncMs === undefined ? meanMs : this.#syncMs + newest * (meanMs - this.#syncMs)
+    const ownMs = isLagging({ sustainedLagMs: lagMs, syncMs: meanMs }) ? Math.max(1, meanMs - turnsPerSync * lagMs) : meanMs
+    const { totalMs = meanMs, diskMs = ownMs } = this.#sync ?? {}
+    this.#sync = { totalMs: totalMs + newest * (meanMs - totalMs), diskMs: diskMs + newest * (ownMs - diskMs) }
   }
 }

@@ -2,7 +2,9 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../base/clock.js'
+import { isLagging } from '../../model/nodes/overload.js'
 import { type LoadRow, loadPeriodMs, type OwnHealth } from '../../protocol/contract/peers/worker-rows.js'
+import { type Lag, LagMeter } from './lag-meter.js'
 
 /** Times of all CPUs since the host started, in any one unit. */
 export interface CpuTimes {
@@ -17,7 +19,7 @@ export interface LoadMeterWorld {
   /** The unreserved resources and the number of tasks. */
   unreserved(): Pick<LoadRow, 'unreservedCpuNanos' | 'unreservedMemoryBytes' | 'tasks'>
   /** Called for every sample. A change in health is published with the next report. */
-  health(): OwnHealth
+  health(lag?: Lag): OwnHealth
   tell(load: LoadRow): void
 }
 
@@ -32,6 +34,7 @@ const pauseMs = 10_000
 
 export class LoadMeter {
   readonly #world: LoadMeterWorld
+  readonly #lags: LagMeter
   #cancelTimer: (() => void) | undefined
   #was: CpuTimes = { busy: 0, total: 0 }
   #cpu = 0
@@ -42,6 +45,7 @@ export class LoadMeter {
 
   constructor(world: LoadMeterWorld) {
     this.#world = world
+    this.#lags = new LagMeter(world.clock)
   }
 
   start(): void {
@@ -64,15 +68,18 @@ export class LoadMeter {
     const totalPassed = times.total - this.#was.total
     if (totalPassed > 0) this.#cpu += newest * ((times.busy - this.#was.busy) / totalPassed - this.#cpu)
     this.#was = times
-    this.#lagMs += newest * (Math.max(0, nowMs - this.#dueMs) - this.#lagMs)
+    const lateMs = Math.max(0, nowMs - this.#dueMs)
+    const lag = this.#lags.sample(lateMs)
+    this.#lagMs += newest * (lateMs - this.#lagMs)
     this.#dueMs = nowMs + sampleMs
     const load: LoadRow = {
       count: (this.#told?.count ?? 0) + 1,
       cpu: Math.round(this.#cpu * 1000) / 1000,
       lagMs: Math.round(this.#lagMs),
+      sustainedLagMs: lag.sustainedMs,
       memoryFreeBytes: memoryFreeBytes(),
       ...unreserved(),
-      ...health(),
+      ...health(lag),
       wallMs: Math.round(clock.wallMs()),
     }
     if (this.#told !== undefined && !isReportDue(this.#told, load, nowMs - this.#toldMs)) return
@@ -100,6 +107,7 @@ function differs(a: LoadRow, b: LoadRow): boolean {
   return (
     Math.abs(a.cpu - b.cpu) > difference ||
     Math.abs(a.lagMs - b.lagMs) > lagDifferenceMs ||
+    isLagging(a) !== isLagging(b) ||
     moved(a.memoryFreeBytes, b.memoryFreeBytes)
   )
 }

@@ -16,7 +16,6 @@ import {
   type LoadRow,
   loadTable,
   managersScope,
-  type OwnHealth,
   type Rows,
   readLoadRow,
   readTaskRow,
@@ -31,7 +30,7 @@ import { firstLifeOf, NetworkGossip } from '../discovery/network-gossip.js'
 import { OwnEndpoints } from '../discovery/own-endpoints.js'
 import { ClockDifferences } from '../host/clock-differences.js'
 import { LoadAges } from '../host/load-ages.js'
-import { LoadMeter } from '../host/load-meter.js'
+import { LoadMeter, type LoadMeterWorld } from '../host/load-meter.js'
 import { hostCpuTimes, hostFreeMemory, thisHost } from '../host/system-world.js'
 
 export interface PeerGossipOptions {
@@ -156,7 +155,7 @@ export class PeerGossip implements AsyncDisposable {
   }
 
   /** Starts publishing this node's load and health. */
-  meterLoad(agent: Pick<Agent, 'reserved'>, health: () => OwnHealth): void {
+  meterLoad(agent: Pick<Agent, 'reserved'>, health: LoadMeterWorld['health']): void {
     const { cpus, memoryBytes } = thisHost()
     const meter = new LoadMeter({
       clock: this.#o.clock,
@@ -207,6 +206,7 @@ export class PeerGossip implements AsyncDisposable {
       cpu,
       memoryFreeBytes,
       lagMs,
+      ...(said.sustainedLagMs !== undefined && { sustainedLagMs: said.sustainedLagMs }),
       ...(diskFreeBytes !== undefined && { diskFreeBytes }),
       ...(syncMs !== undefined && { syncMs }),
       ...(datagrams !== undefined && { datagrams }),

@@ -2,10 +2,13 @@
 
 import { figuresOfData } from '../../control/orchestrator/volumes/figures.js'
 import { backupStatus } from '../../features/backup/leader/status.js'
+import { recentFailovers } from '../../features/problems/failovers.js'
+import { recentCrashes } from '../../features/problems/of-crashes.js'
 import type { Labels, MetricValues, Sample } from '../../features/web/monitoring/prometheus.js'
 import { failedRuns } from '../../model/apps/failed-runs.js'
 import { nameKey } from '../../model/apps/lease.js'
 import { unscopedData } from '../../model/data/volume.js'
+import { isLagging } from '../../model/nodes/overload.js'
 import { type InNamespace, inNamespace } from '../../model/tenants/namespace.js'
 import type { QueueStatus } from '../../protocol/contract/apps/queues.js'
 import type { ProblemList } from '../../protocol/contract/insight/problems.js'
@@ -37,6 +40,10 @@ export function workloadMetrics({ view, wallMs, services, nodes, usage, problems
     ...seriesOf(services, ofService, {
       skein_service_ready_tasks: ({ ready, running }) => ready ?? running,
       skein_service_restarts_total: ({ id }) => restartsOf(id),
+      skein_service_recent_crashes: ({ id }) => {
+        const record = view.service(id)
+        return record && recentCrashes(view, record, wallMs).length
+      },
       skein_service_rollout_failed: (service) => hasFailedRollout(view, service),
       skein_service_rollout_start_seconds: ({ rollout }) => secondsOf(rollout?.startedAt),
       skein_service_scaling_hindered: ({ scaling, spec }) => spec.autoscale && scaling?.obstacle !== undefined,
@@ -66,7 +73,10 @@ export function workloadMetrics({ view, wallMs, services, nodes, usage, problems
     ...seriesOf(nodes, ofNode, {
       skein_node_certificate_end_seconds: ({ load }) => secondsOf(load?.certificateEnds),
       skein_node_disk_free_bytes: ({ load }) => load?.diskFreeBytes,
+      skein_node_event_loop_lag_seconds: ({ load }) => load?.sustainedLagMs && load.sustainedLagMs / 1_000,
+      skein_node_overloaded: ({ load }) => load && isLagging(load),
     }),
+    skein_recent_failovers: recentFailovers(view, wallMs).length,
     ...seriesOf(usage.nodes, ofNode, {
       skein_node_cpu_cores: ({ cpus }) => cpus,
       skein_node_memory_bytes: ({ memoryBytes }) => memoryBytes,

@@ -166,9 +166,14 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
     datagrams: () => (peer.options.datagrams ? peer.membership?.hasDatagrams : undefined),
     certificate: () => peer.ownKeys().credentials.certificate,
   })
-  gossip.meterLoad(peer.agent, () => {
+  gossip.meterLoad(peer.agent, (lag) => {
     const closedPorts = peer.ingress?.closedPorts()
-    return { ...health.sample(), ...platform(), ...(closedPorts && { closedPorts }), ...(isReplaced() && { isReplaced: true }) }
+    return {
+      ...health.sample(lag),
+      ...platform(),
+      ...(closedPorts && { closedPorts }),
+      ...(isReplaced() && { isReplaced: true }),
+    }
   })
   startMeter(peer, peer.agent)
   // The agent fails if the node was removed or its disk failed. That fails the start, or stops a running peer.

@@ -67,6 +67,8 @@ export interface NodeLoad {
   readonly diskFreeBytes?: number
   /** Managers only: the time to write and sync the Raft log, as a moving average in whole milliseconds. */
   readonly syncMs?: number
+  /** The mean event loop lag of the last 30 s in milliseconds, ignoring isolated stalls. Absent before release 0.7.0. */
+  readonly sustainedLagMs?: number
   /** Whether the node can exchange datagrams with other nodes. Absent with `datagrams: false`. */
   readonly datagrams?: boolean
   /** When the node's certificate expires, unless it is renewed. */

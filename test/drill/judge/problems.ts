@@ -8,8 +8,8 @@ export interface Listed {
   readonly unknown?: string
 }
 
-/** These stay true when the shop is well: an update or a move has failed, or the drill's machine is busy. */
-const lasting = /^(rollout\/.* was rolled back|volume\/.* has failed|host\/\w+\/log .*)$/
+/** These stay true when the shop is well: an update or a move has failed, faults have been frequent, or the drill's machine is busy. */
+const lasting = /^(rollout\/.* was rolled back|volume\/.* has failed|(host\/\w+\/log|lag\/\w+|crashes\/\w+|elections) .*)$/
 /** These end by themselves, but later than a step does: with the next run, copy, check or upgraded peer, or when errors leave their window. */
 const passing = ['job', 'route', 'copies', 'host', 'releases']
 

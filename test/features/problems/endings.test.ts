@@ -320,3 +320,58 @@ t.test("a keeper's problem ends only when a leader's keeper has succeeded", asyn
   t.equal(endWith(only('startup', true)), 'closed', 'another release')
   t.equal(endWith(only('level', true)), 'recovered')
 })
+
+t.test('an overloaded node is listed instead of its disk and its firewall', async (t) => {
+  const world = web()
+  const id = world.node('m2', { role: 'manager' })
+  const symptoms = (sustainedLagMs: number, syncMs = 600): Partial<Facts> => ({
+    load: (node) => (node === id ? loaded({ sustainedLagMs, syncMs, datagrams: false }).load() : undefined),
+    dialOf: (to) => (to === id ? { from: world.named('n1').id, to, address: '', fault: 'no answer' } : undefined),
+  })
+  const listAfter = (ms: number, more: Partial<Facts>) => {
+    const open = new OpenProblems(features.endings)
+    const look = (facts: Facts) => listFor(open.look(facts, findAll(facts)), { seesCluster: true })
+    look(factsOf(world, more))
+    return look(factsOf(world.run(ms), more)).filter(({ kind }) => kind === 'host')
+  }
+  t.match(listAfter(30_000, symptoms(200)), { length: 1, 0: { id: `lag/${id}`, severity: 'critical', detail: /lags by 200 ms/ } })
+  t.match(listAfter(120_000, symptoms(40, 120)), { length: 1, 0: { id: `lag/${id}`, severity: 'warning' } })
+  t.match(listAfter(60_000, symptoms(200, 5)), { length: 1, 0: { id: `dial/${id}`, remedy: /^event loop lag/ } })
+  t.match(listAfter(30_000, symptoms(10)), [{ remedy: /faster disk/ }, { remedy: /^open port/ }])
+  const lag = follow(world, `lag/${id}`)
+  t.match(
+    [200, 70, 10].map((ms) => lag(symptoms(ms, 5))),
+    ['bad', /^unknown/, 'recovered'],
+  )
+})
+
+function crashing(times: number, everyMs: number, state: 'failed' | 'complete' = 'failed', shape = {}, message?: string): World {
+  const world = web('v1', shape)
+  for (let count = 0; count < times; count++)
+    for (const task of world.run(everyMs).running(world.id)) world.observe(task, state, message)
+  return world.run(300_000)
+}
+
+t.test('three crashes within a day are listed until they age out or the service is updated', async (t) => {
+  const quarterMs = 900_000
+  for (const [what, world, count] of [
+    ['a leak', crashing(3, quarterMs), 1],
+    ['a server that exits with 0', crashing(3, quarterMs, 'complete', site), 1],
+    ['work that repeats on purpose', crashing(3, quarterMs, 'complete'), 0],
+    ['two crashes of many replicas', crashing(2, quarterMs, 'failed', { replicas: 5 }), 0],
+    ['failed starts', crashing(3, 25_000), 0],
+    ['daily crashes', crashing(5, dayMs), 0],
+    ['restarts of the peer', crashing(3, quarterMs, 'failed', {}, 'the peer restarted'), 0],
+  ] as const)
+    t.same(
+      lastingList(world).map(({ title }) => title),
+      Array(count).fill('web crashes repeatedly'),
+      what,
+    )
+  const world = crashing(5, quarterMs)
+  t.match(lastingList(world), [{ severity: 'warning', detail: /^web.1 crashed 5 times in 65 min/, crash: { service: world.id } }])
+  const look = follow(world, `crashes/${world.id}`)
+  t.same([look(), look({ nowMs: world.nowMs + dayMs }), look()], ['bad', 'recovered', 'bad'])
+  world.deploy('v2').run(60_000)
+  t.equal(look(), 'closed: the service was updated or restarted')
+})

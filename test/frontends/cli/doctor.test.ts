@@ -284,3 +284,50 @@ t.test('a manager of an older release leaves the addresses unknown, and an upgra
   t.equal(await run(world, 'doctor m1'), 0)
   t.same(world.out().match(/^\? \w+/gm), ['? quorum', '? addresses'])
 })
+
+t.test('doctor blames the load of a lagging node, not its disk or firewall, and keeps its exit code', async (t) => {
+  const examine = async (syncMs: number, third = m3) => {
+    const nodes = [m1, withLoad(m2, { sustainedLagMs: 200, cpu: 1, syncMs, datagrams: false }), third]
+    const world = worldOf(nodes)
+    world.state.dials = dialsAmong(nodes, 'm1 m2')
+    return { code: await run(world, 'doctor'), out: world.out() }
+  }
+  const busy = await examine(400)
+  t.match(busy, { code: 0, out: /○ load +the event loop of m2 lags by 200 ms \(host CPU 100 %\): find what uses the CPU/ })
+  t.notMatch(busy.out, /faster disk|open .*port|closed/)
+  t.equal((await examine(600)).code, 1, 'a log that is too slow for elections still blocks the stop')
+  t.match((await examine(400, withLoad(m3, { syncMs: 200 }))).out, 'for m3, give it a faster disk')
+})
+
+t.test('during an election, doctor does not ask to bring back managers that answer', async (t) => {
+  t.match(findSafety(factsWith(all, { isStale: true }))[0], {
+    state: 'stop',
+    text: /^3 of 3/,
+    remedy: /^no leader is elected yet/,
+  })
+})
+
+t.test('doctor and service ps repeat what the problem list says about a service', async (t) => {
+  const world = worldOf([m1, m2, m3])
+  const web = fakeService('web')
+  const [title, why] = ['web runs 1 of 1 task, 1 not healthy', 'fails its health check: 500']
+  world.state.services = [web, fakeService('init', { running: 0, completed: 1 })]
+  world.state.tasks = [fakeTask('web', 1, { why, reason: { code: 'health-check-failing', detail: '500' } })]
+  world.state.problems = [
+    {
+      id: 'tasks/web',
+      kind: 'tasks',
+      severity: 'warning',
+      service: web.id,
+      title,
+      detail: why,
+      remedy: 'fix it',
+      since: new Date(0),
+    },
+  ]
+  t.equal(await run(world, 'doctor'), 0)
+  t.same(world.out().match(/^. services.*/gm), [`○ services      ${title} (${why}): fix it`])
+  t.equal(await run(world, 'service ps web'), 0)
+  t.match(world.err(), `○ ${title}: ${why}`)
+  t.match(world.out(), /○ running .* fails its health check/)
+})

@@ -187,7 +187,7 @@ export function fakeCluster(state: FakeState, clock: Clock): Cluster {
     ...faked,
     ...workflowsOver(world, faked.services),
     ...stacksClient(world),
-    doctor: (o) => diagnose(world, o, { ...cluster, transfers: tooOld, problems: tooOld }),
+    doctor: (o) => diagnose(world, o, { ...cluster, transfers: tooOld }),
     namespace(name) {
       state.namespacesAsked.push(name)
       return fakeCluster(state, clock) as ReturnType<Cluster['namespace']>

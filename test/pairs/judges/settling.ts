@@ -26,7 +26,9 @@ export async function judgeSettling(world: World): Promise<string | undefined> {
     const unrest = unrestOf(world, service) ?? (await openTransfer(world))
     if (unrest === undefined) return undefined
     if (world.time.nowMs < endMs) continue
-    const problem = (await world.cluster.problems()).items.find((each) => each.service === id && !/rolled back/.test(each.title))
+    const problem = (await world.cluster.problems()).items.find(
+      (each) => each.service === id && !/rolled back|crashes repeatedly/.test(each.title),
+    )
     if (problem === undefined) world.judge.finds({ promise: 'settling', text: `${unrest}, and no problem says why` })
     return problem?.title
   }

@@ -12,6 +12,7 @@ import {
   judgePairs,
   spareVoters,
 } from '../../../model/nodes/dials.js'
+import { isLagging, overloadRemedy, remedyUnlessLagging } from '../../../model/nodes/overload.js'
 import type { Finding } from '../../../protocol/contract/insight/doctor.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
 import { type Facts, findingOf, namesOf, nodeNames, type Remark, remarkOn, unknown, watch } from './findings.js'
@@ -30,7 +31,13 @@ export function remarksOnLinks({ status, nodes, next, dials }: Facts): readonly 
     return [{ ...unknown(unchecked, 'ask again'), state: 'stop' }]
   const apart = among(nodes, pairs.cut.flat())
   const text = describeCut(pairs.cut, (id) => namesOf(among(nodes, [id])))
-  return [{ state: 'stop', reason: { code: 'managers-partitioned', nodes: nodeNames(apart), text }, remedy: dialRemedy(apart) }]
+  return [
+    {
+      state: 'stop',
+      reason: { code: 'managers-partitioned', nodes: nodeNames(apart), text },
+      remedy: overloadRemedy(apart) ?? dialRemedy(apart),
+    },
+  ]
 }
 
 export function findAddresses(facts: Facts): Finding {
@@ -75,7 +82,13 @@ function remarksOnClosed(facts: Facts, { dials }: DialReport): readonly Remark[]
     const diallers = dials.filter((dial) => dial.to === id && isFailed(dial)).map(({ from }) => from)
     return `${name} cannot be dialled at ${address} (by ${namesOf(among(facts.nodes, diallers))})`
   })
-  return [watch({ code: 'nodes-unreachable', nodes: nodeNames(closed), details }, closedRemedy(closed))]
+  const witnesses = among(
+    facts.nodes,
+    dials.filter(isFailed).map(({ from }) => from),
+  )
+  const ofWitnesses = witnesses.every(({ load }) => isLagging(load)) ? overloadRemedy(witnesses) : undefined
+  const remedy = ofWitnesses ?? remedyUnlessLagging(closed, closedRemedy)
+  return [watch({ code: 'nodes-unreachable', nodes: nodeNames(closed), details }, remedy)]
 }
 
 function isOlder(node: Node): boolean {

@@ -12,9 +12,11 @@ import { headOf, invalidOption } from '../../../protocol/contract/call-options.j
 import type { Cluster } from '../../../protocol/contract/cluster.js'
 import type { Diagnosis, DoctorOptions, Finding } from '../../../protocol/contract/insight/doctor.js'
 import type { HostReport, Node } from '../../../protocol/contract/nodes.js'
+import { problemsIfKnown } from '../service-health.js'
 import { findCopies, findFailedCopies, findMissedSchedules, findUnsaved } from './copies.js'
 import type { Facts } from './findings.js'
 import { findHosts } from './hosts.js'
+import { findOverload } from './overload.js'
 import { findPlatform } from './platform.js'
 import { findSafety } from './safety.js'
 import { findServices, type ServiceReads } from './services.js'
@@ -48,22 +50,25 @@ function everywhereOver({ caller, clock, warnings }: ClientWorld): Everywhere {
 
 async function findAll(flow: Workflow, everywhere: Everywhere, ref: string | undefined): Promise<readonly Finding[]> {
   const { cluster, calls, call } = flow
+  const list = everywhere.problems(call)
+  const listed = problemsIfKnown(list)
   // Run the calls concurrently: without a leader, each of them waits for an election.
-  const [next, { items, stale }, authority, services, dials] = await Promise.all([
+  const [next, { items, stale }, authority, services, problems, dials] = await Promise.all([
     ref === undefined ? undefined : cluster.nodes.get(ref, call),
     cluster.nodes.list(call),
     cluster.ca.show(call),
-    findServices(everywhere, call),
+    findServices(everywhere, listed, call),
+    listed,
     calls.call('nodes.dials', {}, call).catch(withoutDials),
   ])
-  const hosts = findHosts(await hostReports(flow, next === undefined ? items : [next], stale, next?.id))
+  const hosts = findHosts(await hostReports(flow, next === undefined ? items : [next], stale, next?.id), items)
   const copies = stale
     ? []
     : (
         await Promise.all([
           findCopies({ checkBlobs: (o) => calls.call('blobs.check', {}, o) }, call),
           findFailedCopies(everywhere, call),
-          findMissedSchedules(everywhere, call),
+          findMissedSchedules({ problems: () => list }, call),
           findUnsaved({ status: (o) => calls.call('backups.status', {}, o) }, call),
         ])
       ).flat()
@@ -73,6 +78,7 @@ async function findAll(flow: Workflow, everywhere: Everywhere, ref: string | und
   const nowMs = flow.clock.wallMs()
   return [
     ...findSafety({ status, nodes, isStale: stale, authority, dials, next: next?.id, nowMs }),
+    ...findOverload(nodes, problems),
     ...hosts,
     ...findPlatform(nodes, nowMs),
     ...services,

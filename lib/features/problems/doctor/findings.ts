@@ -5,6 +5,7 @@ import { listOf } from '../../../model/nodes/host-measures.js'
 import { describeFindingReason, type FindingReason, type NodeFindingCode } from '../../../model/reasons/finding.js'
 import type { CertificateAuthority } from '../../../protocol/contract/authority.js'
 import type { Finding } from '../../../protocol/contract/insight/doctor.js'
+import type { Problem } from '../../../protocol/contract/insight/problems.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
 import type { Status } from '../../../protocol/contract/status.js'
 
@@ -43,6 +44,12 @@ export function findingOf(check: Finding['check'], fine: string, remarks: readon
 
 export function warning(check: Finding['check'], reason: FindingReason, remedy: string): Finding {
   return findingOf(check, '', [watch(reason, remedy)])
+}
+
+/** Repeats an entry of the problem list. */
+export function listedWarning(check: Finding['check'], { id, title, detail, remedy, unknown }: Problem): Finding {
+  const text = `${unknown === undefined ? '' : 'last known: '}${title}${detail && ` (${detail})`}`
+  return warning(check, { code: 'problem-listed', problem: id, text }, remedy)
 }
 
 export function remarkOn(nodes: readonly Node[], code: NodeFindingCode, remedy: string, as = watch): readonly Remark[] {

@@ -3,8 +3,9 @@
 import { hostReasonOf } from '../../../model/legacy-text/host.js'
 import { listOf } from '../../../model/nodes/host-measures.js'
 import type { HostProblem } from '../../../model/nodes/host-problem.js'
+import { overloadRemedy } from '../../../model/nodes/overload.js'
 import type { Finding } from '../../../protocol/contract/insight/doctor.js'
-import type { HostReport } from '../../../protocol/contract/nodes.js'
+import type { HostReport, Node } from '../../../protocol/contract/nodes.js'
 import { findingOf, unknown, watch } from './findings.js'
 
 const fine = {
@@ -14,14 +15,15 @@ const fine = {
 } as const
 
 /** Hosts with the same problem share a line. Each remedy ends its line, so that a command can be copied. */
-export function findHosts(reports: readonly HostReport[]): readonly Finding[] {
+export function findHosts(reports: readonly HostReport[], known: readonly Node[] = []): readonly Finding[] {
   if (reports.length === 0) return []
   return (['rights', 'firewall', 'names'] as const).flatMap((check): readonly Finding[] => {
     const groups = new Map<string, HostProblem & { readonly nodes: string[] }>()
-    for (const { nodeName, problems } of reports)
+    for (const { node, nodeName, problems } of reports)
       for (const problem of problems.filter((each) => each.check === check)) {
-        const { text, remedy } = problem
-        const group = groups.get(`${text} ${remedy}`) ?? { ...problem, nodes: [] }
+        const probed = check === 'rights' ? [] : known.filter(({ id }) => id === node)
+        const [{ text }, remedy] = [problem, overloadRemedy(probed) ?? problem.remedy]
+        const group = groups.get(`${text} ${remedy}`) ?? { ...problem, remedy, nodes: [] }
         groups.set(`${text} ${remedy}`, group)
         group.nodes.push(nodeName)
       }

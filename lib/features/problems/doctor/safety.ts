@@ -9,6 +9,7 @@ import { memory } from '../../../base/text/size-text.js'
 import { findLevel, softwareOf } from '../../../model/level.js'
 import { portsOf } from '../../../model/nodes/dials.js'
 import { type HostMeasure, hostMeasures, isPast, span } from '../../../model/nodes/host-measures.js'
+import { remedyUnlessLagging } from '../../../model/nodes/overload.js'
 import { describeQuorum } from '../../../model/reasons/finding.js'
 import type { CertificateAuthority } from '../../../protocol/contract/authority.js'
 import type { Finding } from '../../../protocol/contract/insight/doctor.js'
@@ -46,7 +47,7 @@ function findQuorum(facts: Facts): Finding {
       {
         state: 'stop',
         reason: { code: 'quorum-at-risk', reachable, voters, needed },
-        remedy: quorumRemedy(facts, isLed && reachable === voters),
+        remedy: quorumRemedy(facts, isLed),
       },
     ])
   const text = describeQuorum({ reachable, voters, needed })
@@ -54,9 +55,11 @@ function findQuorum(facts: Facts): Finding {
   return finding.state === 'fine' ? finding : { ...finding, text: `${text}; ${finding.text}` }
 }
 
-/** @param isWhole All voters are reachable, but there are too few to spare one. */
-function quorumRemedy({ nodes, status }: Facts, isWhole: boolean): string {
+function quorumRemedy({ nodes, status }: Facts, isLed: boolean): string {
+  const isWhole = status.quorum.reachable === status.quorum.voters
   const away = nodes.filter(({ role, state }) => role === 'manager' && state !== 'ready')
+  if (isWhole && !isLed && status.quorum.why === undefined)
+    return `no leader is elected yet, so ask again in a moment; if this lasts, check the CPU load and network of ${namesOf(away) || 'the managers'}`
   if (away.length > 0) return `bring back ${namesOf(away)}`
   if (status.quorum.why !== undefined) return `${status.quorum.why}; see addresses`
   if (!isWhole) return 'bring the others back, or wait until they are found'
@@ -164,7 +167,11 @@ function findDatagrams(facts: Facts): Finding {
   const { nodes } = facts
   const blocked = nodes.filter(({ load }) => load?.datagrams === false)
   const isTcpClosed = undiallable(facts).some((node) => blocked.includes(node))
-  const remedy = isTcpClosed ? 'TCP is closed too; see addresses' : `open UDP port ${portsOf(blocked)} there`
+  const remedy = remedyUnlessLagging(blocked, (others) =>
+    isTcpClosed
+      ? 'TCP is closed too; see addresses'
+      : `open UDP port ${portsOf(others)} ${others.length === blocked.length ? 'there' : `on ${namesOf(others)}`}`,
+  )
   if (blocked.length > 0) return findingOf('datagrams', '', remarkOn(blocked, 'datagrams-blocked', remedy))
   const isUsed = nodes.some(({ load }) => load?.datagrams !== undefined)
   return findingOf('datagrams', isUsed ? 'they pass' : 'not used', remarksOnUntold(nodes))
@@ -189,7 +196,7 @@ interface Measure {
 
 function findMeasured({ nodes, next, nowMs }: Facts, { check, fine, without, more = [] }: Measure): Finding {
   const measure: HostMeasure = hostMeasures[check]
-  const { badness, value, words, remedy } = measure
+  const { badness, value, words } = measure
   const sign = badness === 'high' ? 1 : -1
   const measured = nodes
     .flatMap((node) => {
@@ -203,6 +210,10 @@ function findMeasured({ nodes, next, nowMs }: Facts, { check, fine, without, mor
   )
   const details = bad.map((each) => `${each.node.name} ${words(each.value, each.load)}`)
   const reason = { code: 'limit-exceeded', nodes: bad.map(({ node }) => node.name), details } as const
+  const advise = (some: readonly Node[]) =>
+    some.length === bad.length ? measure.remedy : `for ${namesOf(some)}, ${measure.remedy}`
+  const affected = bad.map(({ node }) => node)
+  const remedy = check === 'log' ? remedyUnlessLagging(affected, advise) : measure.remedy
   const remarks: Remark[] = bad.length === 0 ? [] : [{ state: isStop ? 'stop' : 'watch', reason, remedy }]
   const [worst] = measured
   const concerned = check === 'log' ? nodes.filter(({ role }) => role === 'manager') : nodes

@@ -1,22 +1,32 @@
-/** Names the services that lack tasks, with the reason that `skein task why` gives. These are warnings, because the stop of a peer may be the cure. */
+/**
+ * Names every service that the problem list names. Missing tasks matter before a peer stops, so they are reported without the
+ * list's grace period, and with the reason that `skein task why` gives. These are warnings, because the stop may be the fix.
+ */
 
 import { SkeinError } from '../../../base/errors.js'
 import { type InNamespace, qualifiedName } from '../../../model/tenants/namespace.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
 import type { Finding } from '../../../protocol/contract/insight/doctor.js'
+import type { Problem } from '../../../protocol/contract/insight/problems.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
-import { warning } from './findings.js'
+import { problemsOfService } from '../service-health.js'
+import { listedWarning, warning } from './findings.js'
 
 export type ServiceReads = Pick<Cluster, 'tasks'> & { readonly services: Pick<Cluster['services'], 'list'> }
 
 /** Each explanation costs two calls and a line. The services with the fewest running tasks come first. */
 const explainedMax = 5
 
-export async function findServices(cluster: ServiceReads, call: Call): Promise<readonly Finding[]> {
-  const services = (await cluster.services.list({}, call)).items.filter(({ job }) => job === undefined)
-  const short = services.filter(({ running, desired }) => running < desired).sort((a, b) => a.running - b.running)
+export async function findServices(
+  cluster: ServiceReads,
+  problems: Promise<readonly Problem[]>,
+  call: Call,
+): Promise<readonly Finding[]> {
+  const { items } = await cluster.services.list({}, call)
+  const services = items.filter(({ job }) => job === undefined)
+  const short = services.filter(isShort).sort((a, b) => a.running - b.running)
   const explained = short.slice(0, explainedMax).map(async (service) => {
     const { name, running, desired } = service
     const reason = service.why ?? (await explain(cluster, service, call))
@@ -29,12 +39,30 @@ export async function findServices(cluster: ServiceReads, call: Call): Promise<r
   const others = short.slice(explainedMax).map((service) => qualifiedName(service, service.name))
   const list = short.some(({ namespace }) => namespace !== undefined) ? 'skein service ls --all-namespaces' : 'skein service ls'
   const rest = others.length === 0 ? [] : [warning('services', { code: 'more-tasks-missing', services: others }, `see ${list}`)]
-  const unready = services.filter(({ running, desired, ready = running }) => running >= desired && ready < running)
+  const unready = services.filter((each) => !isShort(each) && (each.ready ?? each.running) < each.running)
   const notReady = unready.map((service) => {
     const { name, running, ready = running, why = '' } = service
     return warning('services', { code: 'tasks-not-ready', service: qualifiedName(service, name), ready, running }, why)
   })
-  return [...(await Promise.all(explained)), ...rest, ...notReady]
+  const named = new Set([...short, ...unready])
+  const unnamed = items.filter((service) => !named.has(service))
+  return [...(await Promise.all(explained)), ...rest, ...notReady, ...findListed(unnamed, await problems)]
+}
+
+function isShort({ running, completed = 0, desired }: Service): boolean {
+  return running + completed < desired
+}
+
+function findListed(services: readonly Service[], problems: readonly Problem[]): readonly Finding[] {
+  const theirs = new Set(services.flatMap(({ id }) => problemsOfService(problems, id)))
+  const worstFirst = problems.filter((problem) => theirs.has(problem))
+  const shown = worstFirst.splice(0, explainedMax).map((problem) => listedWarning('services', problem))
+  const others = services
+    .filter(({ id }) => problemsOfService(worstFirst, id).length > 0)
+    .map((each) => qualifiedName(each, each.name))
+  return others.length === 0
+    ? shown
+    : [...shown, warning('services', { code: 'more-problems-listed', services: others }, 'see skein status')]
 }
 
 async function explain({ tasks }: ServiceReads, { id }: Service, call: Call): Promise<string | undefined> {

@@ -2,6 +2,7 @@
 import { commandText } from '../../../base/text/command-text.js'
 import { clipped } from '../../../model/event.js'
 import { abilitiesOf, driverOf, isContainer } from '../../../model/nodes/driver-abilities.js'
+import { isFailing } from '../../../model/spec/health.js'
 import { modeName } from '../../../model/spec/mode.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
 import { plainText } from '../../../model/tasks/log-text.js'
@@ -164,6 +165,7 @@ function taskCondition(task: Task, earlier: Task | undefined, wallMs: number): C
   if (desired === 'shutdown' || desired === 'remove') return { state: task.away ? 'lost' : 'stopping', tone: 'off', why: '' }
   if (task.away) return { state: 'unreachable', tone: 'warn', why: 'the node is down' }
   if (state === 'running' && task.ready === false) return { state: 'not ready', tone: 'warn', why }
+  if (state === 'running' && isFailing(task)) return { state: 'unhealthy', tone: 'warn', why }
   if (state === 'pending' && !hasReason(task, 'waiting-for-node')) return { state, tone: 'warn', why }
   // A task in a crash loop runs for moments. It must not look healthy during those moments.
   const isSettled = state === 'running' && wallMs - task.updatedAt.getTime() >= settledMs

@@ -66,6 +66,8 @@ export interface LoadRow extends OwnHealth {
   readonly tasks: number
   /** How late the process's timers are, a moving average in milliseconds. */
   readonly lagMs: number
+  /** See `NodeLoad`. Absent before release 0.7.0. */
+  readonly sustainedLagMs?: number
   /** The node's own clock when it wrote this row, in milliseconds since 1970. Absent: release 0.1.0. */
   readonly wallMs?: number
 }
@@ -96,6 +98,7 @@ export const readLoadRow = object({
   unreservedMemoryBytes: number,
   tasks: natural,
   lagMs: number,
+  sustainedLagMs: optional(natural),
   diskFreeBytes: optional(natural),
   syncMs: optional(natural),
   datagrams: optional(boolean),

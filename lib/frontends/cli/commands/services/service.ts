@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import { SkeinError } from '../../../../base/errors.js'
 import { formatHostPort } from '../../../../base/host-port.js'
+import { problemsIfKnown, problemsOfService } from '../../../../features/problems/service-health.js'
 import { driverOf } from '../../../../model/nodes/driver-abilities.js'
 import { parseTaskId } from '../../../../model/tasks/task.js'
 import type { Endpoint } from '../../../../protocol/contract/networks.js'
@@ -132,7 +133,14 @@ async function ps(session: Session, ref: string): Promise<ExitCode> {
   if (service.asleep) session.output.say(`${name} is asleep; the next request or connection wakes it`)
   if (service.scaling?.obstacle) session.output.say(`${name}: ${service.scaling.obstacle.text}`)
   for (const line of scheduleLines(service)) session.output.say(line)
-  const tasks = await cluster.tasks.list({ service: id }, session.call)
+  const [tasks, problems] = await Promise.all([
+    cluster.tasks.list({ service: id }, session.call),
+    problemsIfKnown(cluster.problems(session.call)),
+  ])
+  for (const { severity, title, detail, unknown } of problemsOfService(problems, id)) {
+    const mark = severity === 'critical' ? marks.bad : marks.waiting
+    session.output.say(`${mark} ${unknown === undefined ? '' : 'last known: '}${title}${detail && `: ${detail}`}`)
+  }
   session.output.list(
     { ...tasks, items: inSlotOrder(tasks.items) },
     taskColumns(session.world.clock.wallMs(), tasks.items),

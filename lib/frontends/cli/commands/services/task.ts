@@ -1,4 +1,5 @@
 import type { Command } from 'commander'
+import { isFailing } from '../../../../model/spec/health.js'
 import type { TaskState } from '../../../../model/tasks/task.js'
 import type { Task, Why } from '../../../../protocol/contract/tasks.js'
 import { type Act, addSharedOptions, allNamespacesOption } from '../../command.js'
@@ -45,8 +46,9 @@ export function taskColumns(nowMs: number, tasks: readonly Task[]): readonly Col
   ]
 }
 
-function whyOf({ why: reason, observed, away, ready, canary }: Task): string {
-  const why = away ? 'its node is down' : observed === 'running' && ready !== false ? '' : reason
+function whyOf(task: Task): string {
+  const { why: reason, observed, away, canary } = task
+  const why = away ? 'its node is down' : observed === 'running' && toneOf(task) === 'good' ? '' : reason
   if (!canary) return why
   return why === '' ? 'canary' : `canary; ${why}`
 }
@@ -68,10 +70,11 @@ function signOf(task: Task): string {
 }
 
 /** When a task's node is down, the observed state is only the last one reported. */
-function toneOf({ observed, away, ready }: Task): keyof typeof signs {
+function toneOf(task: Task): keyof typeof signs {
+  const { observed, away, ready } = task
   if (ready === false && !away) return 'waiting'
   if (failed.has(observed)) return 'bad'
-  return observed === 'complete' || (observed === 'running' && !away) ? 'good' : 'waiting'
+  return observed === 'complete' || (observed === 'running' && !away && !isFailing(task)) ? 'good' : 'waiting'
 }
 
 async function list(session: Session, options: { readonly service?: string; readonly node?: string }): Promise<ExitCode> {

@@ -20,6 +20,6 @@ export const events = noun({
   kinds: { event: kindOfRow({ code: 14, key: string, form: eventForm, backup: 'dropped' }) },
   open() {
     const event = new EventTable()
-    return { tables: { event }, view: { events: event as Pick<EventTable, 'newest' | 'values' | 'valuesIn'> } }
+    return { tables: { event }, view: { events: event as Pick<EventTable, 'newest' | 'values' | 'valuesIn' | 'valuesOf'> } }
   },
 })

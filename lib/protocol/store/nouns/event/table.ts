@@ -38,6 +38,11 @@ export class EventTable {
     return groups.flatMap((group) => [...group.values()]).sort((a, b) => a.id - b.id)
   }
 
+  /** One group of the cluster's own events, oldest first. */
+  valuesOf(group: EventGroup): Iterable<StoredEvent> {
+    return this.#windows.get(defaultNamespace)?.get(group)?.values() ?? []
+  }
+
   /** Drops the oldest event of a full group. */
   put(key: string, event: StoredEvent | undefined): void {
     this.#delete(key)

@@ -1,0 +1,36 @@
+/** Records the elections that no leader asked for. They are events, so the count survives the managers that it is about. */
+
+import { messageOf } from '../../base/errors.js'
+import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import type { StoredEvent } from '../../model/event.js'
+import { levelOf } from '../../model/level.js'
+import type { View } from '../../protocol/store/view.js'
+
+const failover = { kind: 'leader', action: 'failed-over', detail: 'elected without a handover' } as const
+const hourMs = 3_600_000
+
+/**
+ * A leader that stops in order transfers its leadership, and its successor skips the pre-vote (thesis §3.10). So a winner that
+ * went through a pre-vote had lost its leader, unless it has just started.
+ */
+export function recordFailovers({ raft, store, node, logger, observeLeader }: FeatureWorld): void {
+  let [hadLeader, hasLostLeader] = [false, false]
+  raft.observe((event) => {
+    if (event.type !== 'role') return
+    if (event.role === 'pre-candidate') hasLostLeader = hadLeader
+    if (event.role === 'follower' && event.leader !== 0) hasLostLeader = false
+    hadLeader ||= event.leader !== 0
+  })
+  observeLeader((leader) => {
+    if (leader !== node || !hasLostLeader || levelOf(store.view().cluster) < 7) return
+    const events = [{ ...failover, name: store.view().node(node)?.name ?? node }]
+    store
+      .submit([{ op: 'events.add', events }], { by: 'leader' })
+      .catch((error: unknown) => logger.debug({ error: messageOf(error) }, 'a failover could not be recorded'))
+  })
+}
+
+/** The failovers of the last hour, oldest first. */
+export function recentFailovers({ events }: View, nowMs: number): readonly StoredEvent[] {
+  return [...events.valuesOf('nodes')].filter(({ action, atMs }) => action === failover.action && nowMs - atMs < hourMs)
+}

@@ -1,0 +1,65 @@
+/** Finds overloaded nodes and frequent elections. Their kind is `host`, which clients of earlier releases know. Pure. */
+
+import { askNode, closed, type Ending, recovered, unknown } from '../../control/manager/problem-answer.js'
+import { type Facts, type Found, joined } from '../../control/manager/problem-facts.js'
+import { limits, span } from '../../model/nodes/host-measures.js'
+import { describeLag, isLagging, lagLimitMs, lagRemedy, overloadRemedy } from '../../model/nodes/overload.js'
+import { recentFailovers } from './failovers.js'
+
+/** A build or a mass start may keep a host busy for a while. */
+const graceMs = { warning: 120_000, critical: 30_000 } as const
+/** In an hour. Each of five managers may lose power once. */
+const failoversMax = 5
+
+export function* findLag({ view, load: loadOf, isSilent }: Facts): Generator<Found> {
+  for (const node of view.nodes()) {
+    const load = loadOf(node.id)
+    if (!isLagging(load) || node.state === 'down' || isSilent(node)) continue
+    const severity = (load?.syncMs ?? 0) >= limits.syncMs.stop ? 'critical' : 'warning'
+    yield {
+      id: `lag/${node.id}`,
+      kind: 'host',
+      severity,
+      node: node.id,
+      title: `Node ${node.name} is overloaded`,
+      detail: joined(describeLag({ name: node.name, load }), severity === 'critical' && 'elections may fail'),
+      remedy: lagRemedy(load),
+      graceMs: graceMs[severity],
+      isLive: true,
+    }
+  }
+}
+
+/** Recovery needs half the limit, so that a lag near the limit does not flap. */
+export const endOfLag: Ending = (facts, id) =>
+  askNode(facts, id, ({ name }) => {
+    const load = facts.load(id)
+    if (load === undefined) return unknown(`${name} has not reported its load`)
+    if (load.sustainedLagMs === undefined) return closed(`the release of ${name} does not report its lag`)
+    return load.sustainedLagMs < lagLimitMs / 2 ? recovered : unknown('the lag is still close to its limit')
+  })
+
+/** Overrides the advice and the causes of a problem that the lag of one of these nodes may explain. */
+export function ifLagging({ view, load }: Facts, ids: readonly string[]): Pick<Found, 'remedy' | 'causes'> | undefined {
+  const remedy = overloadRemedy(ids.map((id) => ({ name: view.node(id)?.name ?? id, load: load(id) })))
+  return remedy === undefined ? undefined : { remedy, causes: ids.map((id) => `lag/${id}`) }
+}
+
+export function* findElections(facts: Facts): Generator<Found> {
+  const { view, nowMs } = facts
+  const failovers = recentFailovers(view, nowMs)
+  const [first, last] = [failovers[0], failovers.at(-1)]
+  if (first === undefined || last === undefined || failovers.length <= failoversMax) return
+  const managers = [...view.nodes()].filter(({ role }) => role === 'manager').map(({ id }) => id)
+  yield {
+    id: 'elections',
+    kind: 'host',
+    severity: 'warning',
+    title: 'The cluster keeps losing its leader',
+    detail: `${failovers.length} unplanned elections in ${span(nowMs - first.atMs)}, the last ${span(nowMs - last.atMs)} ago; writes pause during each`,
+    remedy:
+      ifLagging(facts, managers)?.remedy ??
+      "check the managers' CPU load and network, and whether they crash; skein events lists the elections",
+    sinceMs: first.atMs,
+  }
+}

@@ -1,0 +1,56 @@
+/**
+ * Judges a node's event loop lag, for `doctor`, the problem list and the metrics. A peer times its disk and its network on that
+ * event loop, so while it lags, slow syncs and timeouts say nothing about either. Pure.
+ */
+
+import { limits, listOf, span } from './host-measures.js'
+
+/** One Raft tick by default. A call needs several turns of the event loop, and waits this long for each. */
+export const lagLimitMs = 100
+/** Writing and syncing the log waits for the event loop up to this many times. */
+export const turnsPerSync = 4
+const busyCpu = 0.9
+
+interface Load {
+  readonly cpu?: number
+  readonly sustainedLagMs?: number
+  readonly syncMs?: number | undefined
+}
+
+interface LoadedNode {
+  readonly name: string
+  readonly load: Load | undefined
+}
+
+/** True if the lag exceeds its limit, or explains a slow log. */
+export function isLagging({ sustainedLagMs = 0, syncMs = 0 }: Load = {}): boolean {
+  return sustainedLagMs >= lagLimitMs || (syncMs >= limits.syncMs.watch && turnsPerSync * sustainedLagMs >= syncMs)
+}
+
+export function describeLag({ name, load: { sustainedLagMs = 0, cpu = 0 } = {} }: LoadedNode): string {
+  return `the event loop of ${name} lags by ${span(sustainedLagMs)} (host CPU ${Math.round(100 * cpu)} %)`
+}
+
+export function lagRemedy({ cpu = 0 }: Load = {}): string {
+  const blocked = "if an app blocks the peer's thread, use createPeer({ thread: true })"
+  return cpu >= busyCpu
+    ? `find what uses the CPU with skein top, then limit or move it, or add CPUs; ${blocked}`
+    : `${blocked}; otherwise check the peer's CPU limit, and whether the host swaps`
+}
+
+/** The advice for a timeout that involves these nodes, if one of them lags. It replaces advice about disks and firewalls. */
+export function overloadRemedy(nodes: readonly LoadedNode[]): string | undefined {
+  const names = new Set(nodes.filter(({ load }) => isLagging(load)).map(({ name }) => name))
+  return names.size === 0
+    ? undefined
+    : `event loop lag can cause this, so reduce the CPU load on ${listOf([...names])} and check again`
+}
+
+/** Advises on each node separately, so that one node's lag does not hide another's closed port or slow disk. */
+export function remedyUnlessLagging<N extends LoadedNode>(
+  nodes: readonly N[],
+  remedyOf: (others: readonly N[]) => string,
+): string {
+  const others = nodes.filter(({ load }) => !isLagging(load))
+  return [overloadRemedy(nodes), others.length > 0 && remedyOf(others)].filter(Boolean).join('; ')
+}

@@ -1,0 +1,45 @@
+/** Measures event loop lag on an existing timer, so that an idle process is not woken for it. */
+
+import type { Clock } from '../../base/clock.js'
+import { real } from '../../base/timers.js'
+
+export interface Lag {
+  /** The worse of the last two samples, which enclose the work that was timed since. */
+  readonly latestMs: number
+  readonly sustainedMs: number
+}
+
+/** Half a minute of samples. The worst are dropped, because a single stall or a suspended host is no overload. */
+const [samplesKept, samplesDropped] = [15, 3]
+
+export class LagMeter {
+  readonly #clock: Pick<Clock, 'now'>
+  readonly #samples: number[] = Array(samplesKept).fill(0)
+  #turnMs = 0
+
+  constructor(clock: Pick<Clock, 'now'>) {
+    this.#clock = clock
+  }
+
+  /** @param lateMs How late the calling timer fired. */
+  sample(lateMs: number): Lag {
+    this.#samples.shift()
+    this.#samples.push(Math.max(lateMs, this.#turnMs))
+    this.#timeTurn()
+    const counted = this.#samples.toSorted((a, b) => b - a).slice(samplesDropped)
+    return {
+      latestMs: Math.max(...this.#samples.slice(-2)),
+      sustainedMs: Math.round(counted.reduce((sum, ms) => sum + ms) / counted.length),
+    }
+  }
+
+  /** A timer is punctual on a blocked thread if its period is a multiple of the blocks. The length of one turn shows them. */
+  #timeTurn(): void {
+    real.setImmediate(() => {
+      const startMs = this.#clock.now()
+      real.setImmediate(() => {
+        this.#turnMs = this.#clock.now() - startMs
+      })
+    })
+  }
+}

@@ -1,0 +1,39 @@
+import t from 'tap'
+import { areReady, leaderOf, split } from '../cluster/places.js'
+import { eventually, pass, startCluster } from './support.js'
+
+t.test('frequent failovers are a problem, and rolling restarts are not', async (t) => {
+  const town = await startCluster(t)
+  const settled = async () => {
+    await pass(3_000)
+    const leader = await leaderOf(town)
+    await eventually('all are back', async () => town.managers.every(({ peer }) => peer.status().leader === leader.peer.id))
+    await eventually('all are ready', () => areReady(leader.peer, 3))
+    return leader
+  }
+  for (let count = 0; count < 6; count++) {
+    const leader = await settled()
+    await leader.stop()
+    await leader.start()
+  }
+  const actions: string[] = []
+  for await (const { kind, action } of (await settled()).peer.events()) if (kind === 'leader') actions.push(action)
+  t.same(actions, Array(7).fill('elected'))
+
+  for (let count = 0; count < 6; count++) {
+    const leader = await settled()
+    const managers = town.managers.filter((each) => each !== leader)
+    const heal = split([leader], managers)
+    await leaderOf({ managers })
+    heal()
+  }
+  const { peer } = await settled()
+  t.match(
+    (await peer.problems()).items.find(({ id }) => id === 'elections'),
+    { detail: /^6 unplanned elections/ },
+  )
+  t.match(
+    (await peer.doctor()).findings.find(({ check }) => check === 'elections'),
+    { state: 'watch' },
+  )
+})
