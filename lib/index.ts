@@ -206,6 +206,7 @@ export type {
 } from './protocol/contract/data/transfers.js'
 export type { Volume, VolumeCopy, Volumes } from './protocol/contract/data/volumes.js'
 export type { AuditEntry } from './protocol/contract/insight/audit.js'
+export type { BugReport, BugReportOptions } from './protocol/contract/insight/bug-report.js'
 export type { Check, Diagnosis, DoctorOptions, Finding } from './protocol/contract/insight/doctor.js'
 export type { ClusterEvent, EventOptions } from './protocol/contract/insight/events.js'
 export type { LogLine, LogSearchOptions } from './protocol/contract/insight/logs.js'

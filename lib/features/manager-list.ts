@@ -3,6 +3,7 @@
 import { type CompleteFeatures, type FeatureWorld, featureList } from '../control/manager/feature-list.js'
 import type { Manager } from '../control/manager/index.js'
 import type { AcmeOptions } from '../model/traffic/http-route.js'
+import type { AskPeerReport } from '../protocol/contract/insight/bug-report.js'
 import type { AskBlobStore } from '../protocol/contract/peers/blob-store.js'
 import type { Bulk } from '../protocol/contract/peers/bulk.js'
 import { autoscaleManager } from './autoscale/manager.js'
@@ -28,6 +29,7 @@ import { volumesManager } from './volumes/manager.js'
 export interface ManagerSupplies {
   readonly acme: AcmeOptions | undefined
   readonly askBlobStore: AskBlobStore
+  readonly askPeerReport: AskPeerReport
   readonly bulk: Bulk
   readonly machines: Pick<OwnMachines, 'get' | 'named'>
   readonly usageSources?: UsageSources

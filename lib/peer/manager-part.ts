@@ -11,6 +11,7 @@ import type { UsageSources } from '../features/usage/usage-watch.js'
 import { levelOf } from '../model/level.js'
 import type { Triage } from '../overlay/swim/index.js'
 import type { LinkPool } from '../overlay/transport/index.js'
+import type { AskPeerReport } from '../protocol/contract/insight/bug-report.js'
 import type { LogRequest, NodeLine } from '../protocol/contract/insight/logs.js'
 import type { AskBlobStore } from '../protocol/contract/peers/blob-store.js'
 import type { Bulk } from '../protocol/contract/peers/bulk.js'
@@ -61,6 +62,7 @@ export interface ManagerPartWorld {
   readonly askTask: AskTask
   readonly bulk: Bulk
   readonly askBlobStore: AskBlobStore
+  readonly askPeerReport: AskPeerReport
   readonly usage: UsageSources
   ingress(): Ingress
   localLogs(task: string, request: LogRequest, signal: AbortSignal): AsyncIterable<NodeLine>
@@ -129,8 +131,8 @@ export class ManagerPart {
       askProxy: proxyAsker(pool, clock, node, world.ingress),
       sendToEngine: engineSender(pool, clock, node, options.drivers),
     }
-    const { askBlobStore, bulk, machines, usage: usageSources } = world
-    const supplies = { acme: options.acme, askBlobStore, bulk, machines, usageSources }
+    const { askBlobStore, askPeerReport, bulk, machines, usage: usageSources } = world
+    const supplies = { acme: options.acme, askBlobStore, askPeerReport, bulk, machines, usageSources }
     return new ManagerPart(world, await Manager.open(core, (manager) => managerFeatures(manager, supplies)))
   }
 

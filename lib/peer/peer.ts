@@ -141,9 +141,10 @@ class RunningPeer extends ClusterMembers implements Peer {
   #leaving: { obstacle: unknown } | undefined
   #undraining: Undraining | undefined
 
-  constructor(network: PeerNetwork, options: ResolvedPeerOptions, remote: RemoteApp | undefined) {
+  constructor(network: PeerNetwork, given: ResolvedPeerOptions, remote: RemoteApp | undefined) {
     super(() => this.#app)
-    this.#state = new PeerState(network, options)
+    this.#state = new PeerState(network, given)
+    const { options } = this.#state
     const [clock, random, stopping, choice] = [this.#state.clock, systemRandom, this.#state.stopping.signal, this.#choice]
     const linked = new LinkCaller({ clock, random, stopping, choice })
     const self = () => ({ id: this.id, name: this.name })

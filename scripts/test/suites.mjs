@@ -22,6 +22,7 @@ const coveredInCi = [
   'cluster/apps/coordination-chaos', // cluster/apps/coordination and features/coordination/chaos
   'cluster/apps/adapters-oldest', // cluster/apps/adapters
   'virtual/elections', // features/problems/failovers
+  'virtual/bug-report', // cluster/insight/bug-report
   'cluster/roles-kill', // cluster/roles
   'control/dispatcher/leader-change', // cluster/leader-change
   'overlay/gossip/large', // overlay/gossip/comparison

@@ -47,6 +47,10 @@ t.test('a cluster mixes release 0.6.0 and this build', { skip, timeout }, async 
     await eventually('feature level 6', async () => (await status()).level === 6)
     await checkRetries(t, 'old-cluster')
     await checkRename(t, newClient)
+    t.match(await newClient.bugReport(), {
+      missing: [{ why: 'ERR_SKEIN_UNKNOWN_METHOD' }],
+      sections: { nodes: [{ version: '0.6.0' }] },
+    })
   })
 
   const newManagers = await Promise.all([start('this', 'm2', '--join', manager), start('this', 'm3', '--join', manager)])

@@ -4,6 +4,7 @@ export const foreignText = {
   display: {
     'control/manager/api/audit.ts': 1,
     'features/backup/leader/schedule-keeper.ts': 1,
+    'features/problems/report/recent-log.ts': 1,
     'features/stacks/run/open-release.ts': 1,
     'features/volumes/transfers/homes-note.ts': 1,
     'frontends/cli/print/grade-text.ts': 1,

@@ -1,4 +1,4 @@
-/** The public `problems`, `webhook` and `doctor`. */
+/** The public `problems`, `webhook`, `doctor` and `bugReport`. */
 
 import { isOneOf, messageOf } from '../../base/errors.js'
 import { withoutUndefined } from '../../base/filled.js'
@@ -9,12 +9,13 @@ import type { Problem } from '../../protocol/contract/insight/problems.js'
 
 const silences = ['ERR_SKEIN_UNREACHABLE', 'ERR_SKEIN_LINK_LOST', 'ERR_SKEIN_TIMEOUT'] as const
 
-export function problemsClient(world: ClientWorld): Pick<Cluster, 'problems' | 'webhook' | 'doctor'> {
+export function problemsClient(world: ClientWorld): Pick<Cluster, 'problems' | 'webhook' | 'doctor' | 'bugReport'> {
   const { call, clock, caller } = world
   let silentSince: Date | undefined
   let asOf: Date | undefined
   return {
     doctor: async (o) => await (await import('./doctor/doctor.js')).diagnose(world, o),
+    bugReport: async (o) => await (await import('./report/bug-report.js')).collectBugReport(world, o),
     webhook: {
       async set(spec, o) {
         if (typeof spec !== 'object' || spec === null)

@@ -1,4 +1,4 @@
-/** The verbs about problems and their webhook. */
+/** The verbs about problems, their webhook and bug reports. */
 
 import { toBytes } from '../../base/bytes.js'
 import { isOneOf, SkeinError } from '../../base/errors.js'
@@ -7,9 +7,11 @@ import { idFrom } from '../../control/manager/api/object-id.js'
 import type { FeatureWorld } from '../../control/manager/feature-list.js'
 import { webhookId } from '../../model/problem.js'
 import { allNamespaces } from '../../model/tenants/namespace.js'
+import type { AskPeerReport, bugReportVerbs } from '../../protocol/contract/insight/bug-report.js'
 import type { ProblemList, problemVerbs, Webhook } from '../../protocol/contract/insight/problems.js'
 import { homeOf } from '../../protocol/contract/principal.js'
 import { noWebhook } from '../../protocol/store/nouns/problem/ops.js'
+import { findNode } from '../../protocol/store/queries.js'
 import type { ProblemMonitor } from './monitor.js'
 
 /** A leader that needs longer is probably gone, and this manager's own answer is better than none. */
@@ -49,6 +51,15 @@ export function problemHandlers(world: FeatureWorld, monitor: ProblemMonitor): H
       throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'webhook', reason: 'webhook-failed' })
     },
     'webhook.alarm': () => monitor.alarm(),
+  }
+}
+
+export function reportHandlers({ store, node }: FeatureWorld, ask: AskPeerReport): Handlers<keyof typeof bugReportVerbs> {
+  return {
+    'nodes.report': async ({ ref }) => {
+      const { id, address } = ref === undefined ? { id: node, address: '' } : findNode(store.view(), ref)
+      return await ask(id, address)
+    },
   }
 }
 

@@ -1,17 +1,18 @@
 import { managerFeature } from '../../control/manager/feature.js'
+import type { AskPeerReport } from '../../protocol/contract/insight/bug-report.js'
 import type { CollectorWorld } from './collector.js'
 import { recordFailovers } from './failovers.js'
-import { problemHandlers } from './handlers.js'
+import { problemHandlers, reportHandlers } from './handlers.js'
 import { ProblemMonitor } from './monitor.js'
 import { coreProblems } from './of-core.js'
 
 /** The list of all features' problems, and its webhook. Every manager looks for problems. */
-export function problemsManager(world: CollectorWorld) {
+export function problemsManager(world: CollectorWorld & { readonly askPeerReport: AskPeerReport }) {
   const monitor = new ProblemMonitor(world)
   const { collector } = monitor
   world.observeLeader((leader) => collector.leaderIs(leader))
   return managerFeature({
-    handlers: problemHandlers(world, monitor),
+    handlers: { ...problemHandlers(world, monitor), ...reportHandlers(world, world.askPeerReport) },
     problems: coreProblems,
     offers: {
       unrecordedSilence: () => collector.unrecordedSilence(),

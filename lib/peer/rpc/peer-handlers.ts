@@ -7,6 +7,7 @@ import type { BlobStore } from '../../features/blobs/index.js'
 import type { FullManager } from '../../features/manager-list.js'
 import { refuseOldManager } from '../../model/level.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
+import type { PeerReport } from '../../protocol/contract/insight/bug-report.js'
 import type { LogRequest, NodeLine } from '../../protocol/contract/insight/logs.js'
 import { type DialRequest, dialRequestSchema } from '../../protocol/contract/peers/dials.js'
 import { readCredentialRequest, readJoinRequest, readKeyRequest } from '../../protocol/contract/peers/join.js'
@@ -37,6 +38,7 @@ export interface HandlerWorld extends ControlHandlerWorld {
   agent(): Agent | undefined
   readonly bulk: PeerBulk
   readonly usage: OwnUsage
+  report(): PeerReport
   blobStore(): BlobStore
   localLogs(task: string, request: LogRequest, signal: AbortSignal): AsyncIterable<NodeLine>
 }
@@ -80,6 +82,7 @@ export function installHandlers(handlers: Map<string, RpcHandler>, world: Handle
   handlers.set('agent.engine', (value, { signal }) => world.engine(value, signal))
   handlers.set('agent.proxy', (value) => world.ingress().answerLeader(value as ProxyRequest))
   installBulkHandlers(handlers, world.bulk)
+  handlers.set('agent.report', async () => world.report())
   handlers.set('agent.shelf', blobStoreHandler(world.blobStore))
   handlers.set('agent.task', taskHandler(world.agent))
   handlers.set('agent.usage', async (value) => answerUsage(world.usage, value))

@@ -26,6 +26,7 @@ import { localLogs } from '../rpc/local-logs.js'
 import { installHandlers } from '../rpc/peer-handlers.js'
 import { repeatEarlyCalls } from './early-calls.js'
 import { type PeerState, started } from './peer-state.js'
+import { ownReport } from './report.js'
 import { ownUsage } from './usage.js'
 
 export function startBlobs(peer: PeerState): void {
@@ -36,6 +37,7 @@ export function startBlobs(peer: PeerState): void {
 export async function startLinks(peer: PeerState, gate: Gate): Promise<void> {
   installHandlers(peer.handlers, {
     agent: () => peer.agent,
+    report: () => ownReport(peer),
     usage: ownUsage(peer),
     bulk: peer.bulk,
     blobStore: () => peer.theBlobStore(),

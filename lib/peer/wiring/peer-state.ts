@@ -5,6 +5,7 @@ import type { Seeds } from '../../control/client/connection/seeds.js'
 import type { BlobStore } from '../../features/blobs/index.js'
 import { OwnMachines } from '../../features/machines/index.js'
 import type { FullManager } from '../../features/manager-list.js'
+import { RecentLog } from '../../features/problems/report/recent-log.js'
 import { Duplicates } from '../../model/nodes/duplicates.js'
 import type { DatagramLane } from '../../overlay/datagram/index.js'
 import { type Triage, tcpTriage } from '../../overlay/swim/index.js'
@@ -40,6 +41,7 @@ export class PeerState {
   readonly clock: Clock
   /** For the parts whose periodic checks may share a timer. */
   readonly chores: Clock
+  readonly recentLog: RecentLog
   readonly triage: Triage
   readonly stopping = new AbortController()
   /** Aborts once the start has opened the manager, if this peer is one. */
@@ -73,15 +75,17 @@ export class PeerState {
   usableSinceMs: number | undefined
   eventSources: EventSources | undefined
 
-  constructor(network: PeerNetwork, options: ResolvedPeerOptions) {
+  constructor(network: PeerNetwork, given: ResolvedPeerOptions) {
     this.network = network
+    this.clock = network.clock ?? systemClock
+    this.recentLog = new RecentLog(given.logger, this.clock)
+    const options = { ...given, logger: this.recentLog.logger }
     this.options = options
     this.identity = new OwnIdentity(
       () => this.dir,
       () => this.theDirectory().check(),
       options.logger,
     )
-    this.clock = network.clock ?? systemClock
     this.chores = choreClock(this.clock)
     this.triage = network.triage ?? tcpTriage(this.clock)
     this.bulk = new PeerBulk({

@@ -27,6 +27,7 @@ import { localLogs } from '../rpc/local-logs.js'
 import { taskAsker } from '../rpc/task-access.js'
 import { SessionFinder } from '../session/session-finder.js'
 import { type PeerState, started } from './peer-state.js'
+import { askPeerReport } from './report.js'
 import { startMeter, usageSources } from './usage.js'
 
 export async function startRoles(peer: PeerState, holders: Holders, events: AppEvents): Promise<void> {
@@ -70,6 +71,7 @@ export async function startRoles(peer: PeerState, holders: Holders, events: AppE
         bulk: peer.bulk,
         usage: usageSources(peer),
         askDial: (request) => answerDial(peer, request),
+        askPeerReport: (node, address) => askPeerReport(peer, node, address),
         askBlobStore: blobStoreAsker(peer.id, peer.theBlobStore(), pool, peer.clock),
         askTask: taskAsker(peer.id, () => peer.agent, peer.thePool(), peer.clock),
         localLogs: (task, request, signal) => localLogs(peer, task, request, signal),

@@ -24,6 +24,7 @@ import { storedImageVerbs } from './data/stored-images.js'
 import { transferVerbs } from './data/transfers.js'
 import { type Volumes, volumeVerbs } from './data/volumes.js'
 import { type AuditEntry, auditVerbs } from './insight/audit.js'
+import { type BugReport, type BugReportOptions, bugReportVerbs } from './insight/bug-report.js'
 import type { Diagnosis, DoctorOptions } from './insight/doctor.js'
 import { type ClusterEvent, type EventOptions, eventVerbs } from './insight/events.js'
 import { logVerbs } from './insight/logs.js'
@@ -132,6 +133,11 @@ export interface Cluster extends Topics, Coordination {
    */
   doctor(o?: DoctorOptions): Promise<Diagnosis>
   /**
+   * Collects what a bug report needs, even without a quorum. It holds names, numbers and codes, but no secret, argument or output.
+   * @throws ERR_SKEIN_FORBIDDEN unless the caller is the cluster's admin, ERR_SKEIN_NOT_FOUND
+   */
+  bugReport(o?: BugReportOptions): Promise<BugReport>
+  /**
    * Yields what has happened in the cluster, oldest first. A bounded number of events is kept.
    * @example
    * for await (const { at, text } of cluster.events({ follow: true, signal })) console.log(at.toISOString(), text)
@@ -206,6 +212,7 @@ export const verbs = {
   ...nodeVerbs,
   ...payloadVerbs,
   ...problemVerbs,
+  ...bugReportVerbs,
   ...queueVerbs,
   ...rebuildVerbs,
   ...releaseVerbs,

@@ -81,6 +81,7 @@ export class PeerLinks implements Socket<Far> {
       askDial: (request) => this.#answerDial(request),
       bulk: uploadBulk,
       // Gossip, logs, blobs and state machines take no part.
+      askPeerReport: () => Promise.reject(unreachable('report')),
       askBlobStore: () => Promise.reject(unreachable('shelf')),
       rows: { rows: () => [], watch: noRows, ageMs: nothing },
       load: nothing,

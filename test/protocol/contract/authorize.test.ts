@@ -83,6 +83,7 @@ t.test('a non-manager is only sent calls that its own key would permit', async (
       'agent.engine',
       'agent.logs',
       'agent.proxy',
+      'agent.report',
       'agent.shelf',
       'agent.task',
       'agent.usage',

@@ -1,5 +1,8 @@
-import type { Command } from 'commander'
-import { isSkeinError } from '../../../base/errors.js'
+import { open } from 'node:fs/promises'
+import { resolve } from 'node:path'
+import { type Command, Option } from 'commander'
+import { isSkeinError, messageOf, unexpectedOption } from '../../../base/errors.js'
+import { invalidOption } from '../../../protocol/contract/call-options.js'
 import type { Diagnosis, Finding } from '../../../protocol/contract/insight/doctor.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
@@ -13,9 +16,12 @@ export function addDoctorCommand(program: Command, act: Act): void {
       '--host',
       'only test rights, firewall and names for containers, and exit 1 on a warning; without a peer, on this machine',
     )
+    .addOption(new Option('--report <file>', 'write diagnostic data for a bug report, without secrets').conflicts('host'))
     .action(
-      act((session, ref: string | undefined, flags: { readonly host?: true }) =>
-        (flags.host ? examineHosts : examine)(session, ref),
+      act((session, ref: string | undefined, flags: { readonly host?: true; readonly report?: string }) =>
+        flags.report === undefined
+          ? (flags.host ? examineHosts : examine)(session, ref)
+          : writeReport(session, ref, flags.report),
       ),
     )
 }
@@ -25,6 +31,33 @@ async function examine(session: Session, ref: string | undefined): Promise<ExitC
   const { safe, findings } = await (await session.cluster()).doctor({ ...session.call, node: ref })
   output.value({ safe, findings }, linesOf(findings), safe ? 'safe' : 'unsafe')
   return safe ? exitCodes.done : exitCodes.failed
+}
+
+async function writeReport(session: Session, node: string | undefined, path: string): Promise<ExitCode> {
+  if (path === '' || path === '-') throw unexpectedOption('report', JSON.stringify(path), 'the name of a file')
+  const file = resolve(session.world.cwd, path)
+  const report = await (await session.cluster()).bugReport({ ...session.call, node })
+  await writePrivate(file, `${JSON.stringify(report, undefined, 2)}\n`).catch((error: unknown) => {
+    throw invalidOption('report', `cannot write the report: ${messageOf(error)}; choose another file`, path)
+  })
+  const { missing } = report
+  const lines = [
+    ...missing.map(({ what, why }) => `? not collected: ${what} (${why})`),
+    `wrote ${file}; it contains names and addresses from your cluster, so read it before you share it`,
+  ]
+  session.output.value({ file, missing }, lines.map(printable), file)
+  return exitCodes.done
+}
+
+async function writePrivate(file: string, text: string): Promise<void> {
+  const handle = await open(file, 'w', 0o600)
+  try {
+    // An existing file would keep its mode. A device, such as /dev/stdout, must keep it.
+    if ((await handle.stat()).isFile()) await handle.chmod(0o600)
+    await handle.writeFile(text)
+  } finally {
+    await handle.close()
+  }
 }
 
 async function examineHosts(session: Session, ref: string | undefined): Promise<ExitCode> {

@@ -36,6 +36,7 @@ skein deploy
 skein deploy shop --compose-file compose.yaml --prune
 skein docker-socket ./docker.sock
 skein doctor h2
+skein doctor --report skein-report.json
 skein down --dir .skein
 skein duty ls
 skein duty runs report

@@ -56,6 +56,7 @@ export const peerMethods: Readonly<Record<string, Method>> = {
   'agent.engine': agent,
   'agent.logs': agent,
   'agent.proxy': agent,
+  'agent.report': agent,
   'agent.shelf': agent,
   'agent.task': agent,
   'agent.usage': agent,

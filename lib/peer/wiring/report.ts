@@ -1,0 +1,29 @@
+/** Both ends of `agent.report`, by which a manager fetches a peer's part of a bug report. */
+
+import { processFacts } from '../../features/problems/report/process-facts.js'
+import { noLinkTo } from '../../overlay/transport/index.js'
+import { type PeerReport, peerReportSchema } from '../../protocol/contract/insight/bug-report.js'
+import { read } from '../rpc/read-parameters.js'
+import type { PeerState } from './peer-state.js'
+
+/** A dial and a call together fit into the default deadline of a call. */
+const deadlineMs = 4_000
+
+export function ownReport(peer: PeerState): PeerReport {
+  const figures = Object.entries(peer.manager?.raft.metrics() ?? {}).filter(([, value]) => Number.isFinite(value))
+  return { name: peer.known().name, process: processFacts(), raft: Object.fromEntries(figures), log: peer.recentLog.entries() }
+}
+
+/** A worker has links to some managers only, so the others dial it. */
+export async function askPeerReport(peer: PeerState, node: string, address: string): Promise<PeerReport> {
+  if (node === peer.id) return ownReport(peer)
+  const open = peer.thePool().link(node)
+  if (open === undefined && address === '') throw noLinkTo(node)
+  const link = open ?? (await peer.thePool().dial(address, { purpose: 'bulk', deadlineMs }))
+  try {
+    if (link.identity.node !== node) throw noLinkTo(node)
+    return read(peerReportSchema, await link.call('agent.report', {}, { deadlineMs }))
+  } finally {
+    if (link !== open) link.close('not in use')
+  }
+}

@@ -1,0 +1,64 @@
+/** The data of `skein doctor --report`. See docs/guides/bug-reports.md. */
+
+import * as v from 'valibot'
+import type { Call } from '../call.js'
+import { returns, verb } from '../define.js'
+import { ref } from '../schemas.js'
+
+/** The options of `bugReport`. */
+export interface BugReportOptions extends Call {
+  /** The name or id of a node whose log must be included, even if the cluster is too large to ask every node. */
+  readonly node?: string | undefined
+}
+
+/** Diagnostic data without secrets, to be saved as JSON. */
+export interface BugReport {
+  /** When the report was made. */
+  readonly createdAt: Date
+  /** What could not be collected, such as `log of m2`, and the error code or the limit that prevented it. */
+  readonly missing: readonly { readonly what: string; readonly why: string }[]
+  /** Versions, status, problems, events, peer logs and more. They are meant for people, and change between releases. */
+  readonly sections: Readonly<Record<string, unknown>>
+}
+
+/** @internal */
+export const peerLogLimits = { lines: 200, textChars: 200 } as const
+
+const text = v.pipe(v.string(), v.maxLength(peerLogLimits.textChars))
+const facts = v.record(text, v.union([text, v.number(), v.boolean()]))
+const logEntry = v.object({
+  at: v.date(),
+  level: v.picklist(['info', 'warn', 'error']),
+  phrase: text,
+  fields: facts,
+  /** How often the entry has occurred in a row. `at` is the last time. */
+  count: v.number(),
+})
+
+/** What a peer says about itself. @internal */
+export const peerReportSchema = v.object({
+  name: text,
+  process: facts,
+  raft: facts,
+  log: v.pipe(v.array(logEntry), v.maxLength(peerLogLimits.lines)),
+})
+
+/** @internal */
+export type PeerReport = v.InferOutput<typeof peerReportSchema>
+
+/** @internal */
+export type AskPeerReport = (node: string, address: string) => Promise<PeerReport>
+
+/** @internal */
+export const bugReportVerbs = {
+  /** Any manager asks the node directly. Without `ref`, it reports on itself. */
+  'nodes.report': verb({
+    params: v.strictObject({ ref: v.exactOptional(ref) }),
+    result: returns<PeerReport>(),
+    effect: 'read',
+    stale: 'always',
+    access: 'operators',
+    keyRole: 'clusterAdmin',
+    level: 7,
+  }),
+}
