@@ -10,7 +10,7 @@ export function legacyPathStepText(reason: LegacyPathStepReason): string {
   return `service ${reason.service} is asleep, and ${outlook}`
 }
 
-export function pathStepReasonOf(text: string): PathStepReason | undefined {
+export function pathStepReasonOf(text: string): LegacyPathStepReason | undefined {
   const [, port, publisher] = /^port (\d+) is published by service (\S+)/.exec(text) ?? []
   if (publisher !== undefined) return { code: 'published-port', port: Number(port), service: publisher }
   const [, service, cannotWake] = /^service (\S+) is asleep(, and cannot wake)?/.exec(text) ?? []

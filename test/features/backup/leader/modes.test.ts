@@ -17,7 +17,7 @@ import { clusterOfThree, mounting } from '../../../scheduler/data-cluster.js'
 const modesOf = (modes: readonly BackupMode[]) =>
   modes.map((mode, at): MountBackup => ({ target: `/${at}`, mode, ...(mode === 'command' && { command: ['dump'] }) }))
 
-function clusterWith(...services: readonly (readonly [sources: readonly string[], modes: readonly BackupMode[]])[]) {
+function clusterWith(...services: (readonly [sources: readonly string[], modes: readonly BackupMode[]])[]) {
   const { cluster } = clusterOfThree(7)
   for (const [at, [sources, modes]] of services.entries()) {
     cluster.service(`s${at}`, { ...mounting(1, sources), backupModes: modesOf(modes) })
