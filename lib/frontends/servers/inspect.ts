@@ -201,9 +201,9 @@ function manualQuestion(program: readonly string[], path: string | undefined): s
 }
 
 /** Only a host without any trace of an engine gets one, because a second engine would take over the socket's path. */
-export function dockerState(host: Record<'dockerGroup' | 'dockerd' | 'dockerSnap' | 'dockerState', string>): Facts['docker'] {
-  const group = host.dockerGroup.trim()
-  if (group !== '' && group !== 'docker') return 'foreign'
+export function dockerState(host: Record<'dockerGroup' | 'dockerd' | 'dockerSnap' | 'dockerState', string>) {
+  const group = host.dockerGroup
+  if (group !== '' && group !== 'docker\n') return 'foreign'
   if (group !== '' && host.dockerState.trim() === 'active') return 'running'
   if (host.dockerSnap !== '') return 'foreign'
   if (host.dockerd !== '') return 'stopped'
