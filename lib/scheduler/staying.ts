@@ -49,12 +49,12 @@ export function isUnresponsive(view: View, id: string): boolean {
   return node?.availability === 'active' && node.state !== 'ready' && node.state !== 'down'
 }
 
-/** True if the slot of this task waits for its host to boot. If the node is paused, the wait lasts until it is activated. */
-export function awaitsBoot(view: View, giver: Task): boolean {
-  const node = view.node(giver.node ?? '')
+/** True if a slot with data on this node waits for its boot, and then for the end of a pause. A parked slot has no giver. */
+export function awaitsBoot(view: View, id: string, giver: Task | undefined): boolean {
+  const node = view.node(id)
   if (node === undefined || node.availability === 'drain') return false
   if (node.shutdownAtMs !== undefined) return true
-  return node.availability === 'pause' && node.state === 'ready' && hasReason(giver, 'peer-stopped')
+  return node.availability === 'pause' && node.state === 'ready' && giver !== undefined && hasReason(giver, 'peer-stopped')
 }
 
 export function placeStaying(table: NodeTable, group: Group, view: View, nowMs: number): Staying {
@@ -72,8 +72,8 @@ export function placeStaying(table: NodeTable, group: Group, view: View, nowMs: 
   for (const handle of group.tasks) {
     const task = view.task(handle)
     const giver = task && volumeGiverOf(view, task)
-    if (giver !== undefined && awaitsBoot(view, giver)) continue
     const node = giver?.node ?? parkedOn.get(task?.slot ?? 0)
+    if (awaitsBoot(view, node ?? '', giver)) continue
     const row = table.row(node ?? '')
     if (node === undefined || row === undefined || !isLightPenalty(table.penalty[row]!)) others.push(handle)
     else if (table.room[row]! > 0) {

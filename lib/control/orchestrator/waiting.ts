@@ -51,13 +51,14 @@ export function waitsFor(view: View, task: Task, silence: Silence, nowMs: number
 export function parkedText(view: View, task: Task): string | undefined {
   const giver = volumeGiverOf(view, task)
   const last = giver?.node ?? ''
-  if (giver !== undefined && awaitsBoot(view, giver) && homesOfTask(view, task).length === 0) {
-    const { name, shutdownAtMs } = view.node(last) ?? {}
+  const home = view.nodeByName(view.service(task.service)?.parked?.find(({ slot }) => slot === task.slot)?.nodeName ?? '')
+  const holder = giver?.node ?? home?.id ?? ''
+  if (awaitsBoot(view, holder, giver) && homesOfTask(view, task).length === 0) {
+    const { name, shutdownAtMs } = view.node(holder) ?? {}
     return `waits for ${name} to ${shutdownAtMs === undefined ? 'be activated' : 'boot'}, which has the data of its image's VOLUME; drain that node to start elsewhere without the data`
   }
   if (isUnresponsive(view, last) && homesOfTask(view, task).length === 0)
     return `waits for ${view.node(last)?.name} to respond, which has the data of its image's VOLUME; pause that node to start elsewhere without the data`
-  const home = view.nodeByName(view.service(task.service)?.parked?.find(({ slot }) => slot === task.slot)?.nodeName ?? '')
   if (home === undefined || homesOfTask(view, task).length > 0 || !awaitsNode(view, task, home.id)) return undefined
   return `waits for room on ${home.name}, which has the data of its image's VOLUME; make room there, or pause that node to start elsewhere without the data`
 }

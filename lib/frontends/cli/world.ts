@@ -1,7 +1,6 @@
 import type { Clock } from '../../base/clock.js'
 import type { Random } from '../../base/random.js'
 import type { PeerOptions } from '../../peer/options.js'
-import type { HostStopOptions } from '../../peer/stopping/stop-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { Status } from '../../protocol/contract/status.js'
 import type { TypedInput } from './typed-input.js'
@@ -28,7 +27,7 @@ export interface PeerHandle extends Pick<Cluster, 'invite' | 'doctor' | 'rebuild
   status(): Pick<Status, 'cluster'> & Partial<Pick<Status, 'leaderName'>>
   namespace(name: string): Pick<Cluster, 'watch'>
   on(event: 'leader', listener: (change: { readonly leader: string | undefined; readonly term: number }) => void): unknown
-  stop(options?: HostStopOptions): Promise<void>
+  stop(options?: { readonly drain?: boolean | undefined; readonly shutdownTimeoutMs?: number | undefined }): Promise<void>
 }
 
 export interface DemoOptions {

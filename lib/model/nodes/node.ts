@@ -108,6 +108,14 @@ export interface Node {
   readonly drain?: Drain
 }
 
+/** What a node whose host shuts down has left to do. */
+export interface ShutdownProgress {
+  /** The tasks that still run on the node, and that another node can take. */
+  readonly moving: number
+  /** The longest grace period of its other tasks. */
+  readonly stopGraceMs: number
+}
+
 /** Values of an error's `what` when a name belongs to an ephemeral worker that is not down yet. */
 export const heldName = { alive: 'held name', silent: 'name of a silent node' } as const
 

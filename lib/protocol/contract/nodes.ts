@@ -3,7 +3,7 @@
 import * as v from 'valibot'
 import type { DialReport } from '../../model/nodes/dials.js'
 import type { HostProblem } from '../../model/nodes/host-problem.js'
-import type { Availability, NodeDescription, NodeRole, NodeState } from '../../model/nodes/node.js'
+import type { Availability, NodeDescription, NodeRole, NodeState, ShutdownProgress } from '../../model/nodes/node.js'
 import type { NodeReason } from '../../model/reasons/node.js'
 import type { DrainedService } from '../../model/tasks/service-plan.js'
 import type { ClosedPort } from '../../model/traffic/closed-port.js'
@@ -164,14 +164,6 @@ export interface HostReport {
   readonly nodeName: string
   /** Empty if all is well. */
   readonly problems: readonly HostProblem[]
-}
-
-/** What a node whose host shuts down has left to do. @internal */
-export interface ShutdownProgress {
-  /** The tasks that still run on the node, and that another node can take. */
-  readonly moving: number
-  /** The longest grace period of its other tasks. */
-  readonly stopGraceMs: number
 }
 
 /** @internal */

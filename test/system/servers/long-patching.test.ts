@@ -62,6 +62,7 @@ t.test('three servers run a site and a database', { skip, timeout }, async (t) =
     await servers.shutDown(n)
     const seconds = Math.round((Date.now() - beganMs) / 1000)
     await servers.up(n)
+    await on(n, 'systemctl is-system-running --wait || true') // a degraded system has booted too
     const journal = await on(n, 'journalctl -b -1 -u skein -o short-precise -n 40')
     t.ok(seconds < 45, `h${n} shuts down in ${seconds} s`, { journal })
     t.match(journal, /the host is shutting down[\s\S]*skein.service: Deactivated successfully/)
