@@ -206,6 +206,7 @@ t.test('the command line and the dashboard reach a running cluster only through 
     'peer/client/connect.ts',
     'features/backup/backup-file.ts',
     'features/backup/stored-runs.ts',
+    'features/problems/service-health.ts',
     'peer/peer.ts',
     'peer/options.ts',
     'peer/directory/control-file-location.ts',

@@ -4,6 +4,7 @@
  */
 
 import { driverOf } from '../../../model/nodes/driver-abilities.js'
+import { engineDriverOf } from '../../../model/nodes/driver-status.js'
 import type { Finding } from '../../../protocol/contract/insight/doctor.js'
 import type { ClusterEvent } from '../../../protocol/contract/insight/events.js'
 import type { Problem } from '../../../protocol/contract/insight/problems.js'
@@ -24,7 +25,7 @@ export const allowed = {
     ...pick(description, 'os', 'arch'),
     ...pick(description?.resources, 'cpuNanos', 'memoryBytes'),
     drivers: description?.drivers,
-    engine: description?.driverStatus?.docker?.runtime,
+    engine: description?.driverStatus?.[engineDriverOf({ description }) ?? '']?.runtime,
     load: pick(load, 'cpu', 'memoryFreeBytes', 'lagMs', 'sustainedLagMs', 'syncMs', 'diskFreeBytes', 'datagrams', 'clockAheadMs'),
   }),
   service: (service: Service) => ({
