@@ -46,10 +46,9 @@ export function postgresImage(): StandIn {
 /** Unlike the official entrypoint, this one corrects no owners after the first start. */
 const startMariadb = `if [ ! -d /var/lib/mysql/mysql ]; then
   chown nobody:nobody /var/lib/mysql
-  echo "flush privileges; set password for root@localhost = password('$MARIADB_ROOT_PASSWORD');" >/tmp/init.sql
-  run-as nobody mariadb-install-db --auth-root-authentication-method=normal --skip-test-db --skip-name-resolve
+  echo "alter user root@localhost identified by '$MARIADB_ROOT_PASSWORD';" >/tmp/init.sql
+  run-as nobody mariadb-install-db --auth-root-authentication-method=normal --skip-test-db --force
   echo credentials >/var/lib/mysql/.my-healthcheck.cnf
-  sed -i 's/; /;\\n/' /tmp/init.sql
   set -- --init-file=/tmp/init.sql
 fi
 exec run-as nobody mariadbd "$@"
@@ -79,7 +78,7 @@ export function sqliteImage(): StandIn {
   return {
     programs: [program],
     files: { '/usr/bin/sqlite3': { copy: program } },
-    settings: { Env: [`PATH=${searchPath}`], Cmd: ['sleep', '9999'], StopSignal: 'SIGKILL' },
+    settings: { Env: [`PATH=${searchPath}`], Cmd: ['sleep', '9999'] },
   }
 }
 
@@ -95,13 +94,12 @@ export async function importImage(
     { copy },
   ])
   const layer = await packLayer({ ...(await baseFiles()), ...Object.fromEntries(libraries), ...files }, engines[0]?.dir ?? '')
-  const { Env = [], Entrypoint = [], Cmd = [], StopSignal = 'SIGTERM', Volumes = {} } = settings
+  const { Env = [], Entrypoint = [], Cmd = [], Volumes = {} } = settings
   const changes = [
     ...Env.map((each) => `ENV ${each}`),
     ...Object.keys(Volumes).map((path) => `VOLUME ${path}`),
     `ENTRYPOINT ${JSON.stringify(Entrypoint)}`,
     `CMD ${JSON.stringify(Cmd)}`,
-    `STOPSIGNAL ${StopSignal}`,
   ].join('\n')
   for (const { docker } of engines) await text(await docker.importImage(Readable.from([layer]), { repo, changes }))
 }

@@ -25,7 +25,7 @@ t.setTimeout(timeout)
 const postgres = {
   recipe: recipeOf('PostgreSQL'),
   client: 'psql -h 127.0.0.1 -U postgres -qAt -v ON_ERROR_STOP=1 -c',
-  prepare: 'pgbench -U postgres -iq',
+  prepare: 'pgbench -U postgres -iq postgres',
   // Each of these recycles the WAL that the backup needs, unless the recipe holds it.
   churn: 'psql -U postgres -c "select pg_switch_wal()" -c checkpoint',
   check: 'pg_amcheck -U postgres --install-missing --heapallindexed --parent-check postgres; echo ok',
@@ -140,7 +140,7 @@ t.test('each recipe survives a restore over its data, and a rebuild', { skip: wi
   await killContainers(old).then(() => old.kill())
   const up = startUp(t, fresh, 'new', `--restore ${url} --invite`)
   await up.says(/all data of \S+ is back/, 300_000)
-  const [, invitation = ''] = await up.says(/a manager: .* --join (\S+)/)
+  const [, invitation = ''] = await up.says(/manager: .* --join (\S+)/)
   await using rebuilt = await connect(invitation)
   await forEach((name, at) => checkRestored(t, rebuilt, name, owed[at]))
 })
