@@ -10,7 +10,7 @@ const variable = 'SKEIN_BACKUP'
 const killWithinMs = 30_000
 
 /**
- * Two seconds after a command has exited, the engine discards the output that a slow reader has not taken yet, and reports no
+ * Two seconds after a command has exited, the engine closes its streams, so a slow reader may lose output without an
  * error. So a shell prints an end marker, and exits only when the reader has seen it and closed the input.
  */
 const runAndWait = `"$@" </dev/null; code=$?; printf '\\001%s' "$${variable}"; read -r _; exit $code`
