@@ -57,12 +57,6 @@ export const exceptions: readonly Rule[] = [
     covers: ({ kind, host = '' }, { ledger }) => kind === 'busy-worker' && ledger.faults > 0 && ledger.vacated.has(host),
   },
   {
-    name: "a volume's host reboots",
-    reason: 'A backup or a copy cannot read the volume until the host is back, and says so.',
-    covers: ({ promise }, { setting, ledger }) =>
-      promise === 'due' && setting.shape === 'named-volume' && ledger.rebooting !== undefined,
-  },
-  {
     name: 'the app itself fails',
     reason: 'No task could answer better. The judge of candour holds that the errors are listed.',
     covers: ({ kind }, { ledger }) => kind === 'error-answer' && ledger.isAppFailing,

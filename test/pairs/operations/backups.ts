@@ -51,7 +51,7 @@ function backUp(setting?: Omit<MountBackup, 'target'>): Operation {
             world.judge.finds({ promise: 'evidence', text: 'a complete run lacks the volume' })
         },
       })
-      const unexplained = ended.then((error) => (world.ledger.faults === 0 ? error : undefined))
+      const unexplained = ended.then((error) => (world.ledger.faults === 0 && !world.ledger.rebooting ? error : undefined))
       await meanwhile()
       const failure = await unexplained
       if (failure !== undefined)
