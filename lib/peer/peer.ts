@@ -7,6 +7,7 @@ import { callsOver } from '../control/client/calls.js'
 import { LinkCaller } from '../control/client/connection/link-caller.js'
 import { ManagerChoice, managersOf } from '../control/client/connection/manager-choice.js'
 import { nodesOver } from '../control/client/nodes.js'
+import { Admission } from '../control/manager/api/admission.js'
 import { Gate } from '../control/manager/api/gate.js'
 import { evacuate } from '../features/volumes/transfers.js'
 import type { NodeRole } from '../model/nodes/node.js'
@@ -150,7 +151,7 @@ class RunningPeer extends ClusterMembers implements Peer {
     const self = () => ({ id: this.id, name: this.name })
     const relay = withOwnLogs({ clock, relay: linked, choice, stopping, self, agent: () => this.#state.agent })
     const own = new OwnCaller({ clock, manager: () => this.#state.usableManager, relay, stopping })
-    this.#gate = new Gate({ server: () => this.#state.manager?.control, relay, own })
+    this.#gate = new Gate({ server: () => this.#state.manager?.control, relay, own, admission: new Admission(clock) })
     this.#caller = this.#gate.callerAs(() => ({ node: this.id, role: this.#state.usableManager ? 'manager' : this.role }))
     const world: ApiWorld = {
       caller: this.#caller,

@@ -1,7 +1,8 @@
 /** The one way to a verb's handler, for links, local calls and streams alike: authorise, validate, route. */
 
 import { SkeinError } from '../../../base/errors.js'
-import { authorize, authorizeKey, authorizeNode, methodOf } from '../../../protocol/contract/authorize.js'
+import { decode, encode } from '../../../base/wire/codec.js'
+import { authorize, authorizeKey, authorizeNode, laneOf, methodOf } from '../../../protocol/contract/authorize.js'
 import type { CallHead, StreamHead } from '../../../protocol/contract/call.js'
 import {
   type AnyVerb,
@@ -14,12 +15,14 @@ import {
 } from '../../../protocol/contract/control.js'
 import { isOperator, type Principal } from '../../../protocol/contract/principal.js'
 import { readParams } from '../../../protocol/contract/read-params.js'
+import type { Admission } from './admission.js'
 import type { ControlServer } from './control-server.js'
 import { visibilityOf } from './visibility.js'
 
 export interface GateWorld {
   /** Undefined on a worker, and while a manager starts. */
   server(): ControlServer | undefined
+  readonly admission: Admission
   /** Passes a call on to a manager, whose gate checks it again. */
   readonly relay: ControlCaller
   /** Routes the calls of this process, which may switch between its own manager and the relay. */
@@ -44,9 +47,16 @@ export class Gate {
     asked: CallHead & { readonly principal: Principal },
   ): Promise<Result<V>> {
     try {
-      const params = admit(verb, given, asked.principal)
-      const head = placed(verb, asked)
-      const { server, relay, own } = this.#world
+      let params = admit(verb, given, asked.principal)
+      let head = placed(verb, asked)
+      const { server, relay, own, admission } = this.#world
+      // Renewals, locks and status probes never wait behind an app's reads and writes.
+      const turn = server() && laneOf(methodOf(verb)) === 'other' ? admission.enter(head.deadlineMs / 2) : undefined
+      if (turn !== undefined) {
+        // A caller in this process may reuse its buffers as soon as the call returns.
+        if (origin === 'process') params = decode(encode(params), Number.POSITIVE_INFINITY) as Params<V>
+        head = { ...head, deadlineMs: Math.ceil(head.deadlineMs - (await turn)) }
+      }
       if (origin === 'process') return await own.call(verb, params, head)
       const here = server()
       if (here === undefined) return await relay.call(verb, params, head)

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { Admission } from '../../../../lib/control/manager/api/admission.js'
 import type { ControlServer } from '../../../../lib/control/manager/api/control-server.js'
 import { Gate, type Origin } from '../../../../lib/control/manager/api/gate.js'
 import { read } from '../../../../lib/peer/rpc/read-parameters.js'
@@ -44,6 +45,7 @@ function gateOf(role: 'manager' | 'worker' = 'manager'): Gate {
     server: () => (role === 'manager' ? (server as unknown as ControlServer) : undefined),
     relay: caller('relay'),
     own: caller('own'),
+    admission: new Admission({ now: () => 0 }),
   })
 }
 
