@@ -44,3 +44,13 @@ export class Rounds {
     return round
   }
 }
+
+const seconds = new WeakMap<Clock, Rounds>()
+
+/** Like `clock.every`, but all checks with a period of one second share a timer. Their first call may come early. */
+export function everyShared(clock: Clock, periodMs: number, act: () => void): () => void {
+  if (periodMs !== 1_000) return clock.every(periodMs, act)
+  const rounds = seconds.get(clock) ?? new Rounds(clock, periodMs)
+  seconds.set(clock, rounds)
+  return rounds.add(act)
+}

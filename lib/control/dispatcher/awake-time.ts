@@ -1,3 +1,4 @@
+import { everyShared } from '../../base/async/rounds.js'
 import type { Clock } from '../../base/clock.js'
 
 const lookMs = 1_000
@@ -15,7 +16,7 @@ export class AwakeTime {
   constructor(clock: Clock) {
     this.#clock = clock
     this.#lastMs = clock.now()
-    this.#cancel = clock.every(lookMs, () => this.now())
+    this.#cancel = everyShared(clock, lookMs, () => this.now())
   }
 
   now(): number {

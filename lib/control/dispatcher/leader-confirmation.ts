@@ -2,6 +2,7 @@
  * Tracks when a quorum last confirmed this manager as leader. A deposed leader may still reply to workers that the new leader has
  * marked down. Workers therefore run their self-fencing timers from the last confirmation, not from the last reply.
  */
+import { everyShared } from '../../base/async/rounds.js'
 import type { Clock } from '../../base/clock.js'
 import { type Moment, momentOf, sinceMs } from '../../base/moment.js'
 
@@ -22,7 +23,7 @@ export class LeaderConfirmation {
   }
 
   begin(periodMs: number): void {
-    this.#cancel = this.#world.clock.every(periodMs, () => void this.#ask())
+    this.#cancel = everyShared(this.#world.clock, periodMs, () => void this.#ask())
     void this.#ask()
   }
 

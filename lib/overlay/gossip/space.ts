@@ -58,6 +58,8 @@ export type OwnerState = 'alive' | 'failed' | 'left' | 'removed' | 'unlisted'
 const ownersPerReaderSync = 50
 /** Readers and authors double their comparison interval while idle, up to this multiple of `syncMs`. */
 const calmMax = 8
+/** Holders repair each other's losses, so they begin to slow down one comparison later, and stop at this multiple. */
+const holderCalmMax = 4
 /**
  * A node that is missing rows compares again early, at most this many times in a row and rarely after that. Without the limit,
  * constant writes would make every node compare without pause.
@@ -463,7 +465,7 @@ export class Space {
   #delayMs(isHurried = false): number {
     const { part } = this.#rights
     const crowd = part === 'reader' && !isHurried ? this.#crowd : 1
-    const calm = part === 'holder' ? 1 : Math.min(calmMax, 2 ** this.#calm)
+    const calm = Math.min(part === 'holder' ? holderCalmMax : calmMax, 2 ** (part === 'holder' ? this.#calm - 1 : this.#calm))
     return this.#timing.syncMs * Math.max(1, crowd, calm) * (0.75 + this.#random() / 2)
   }
 

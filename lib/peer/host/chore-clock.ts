@@ -1,4 +1,4 @@
-import { Rounds } from '../../base/async/rounds.js'
+import { everyShared, Rounds } from '../../base/async/rounds.js'
 import type { Clock } from '../../base/clock.js'
 
 const tickMs = 2_000
@@ -14,7 +14,7 @@ export function choreClock(clock: Clock): Clock {
     wallMs: () => clock.wallMs(),
     after: (delayMs, act) => clock.after(delayMs, act),
     every(periodMs, act) {
-      if (periodMs % tickMs !== 0) return clock.every(periodMs, act)
+      if (periodMs % tickMs !== 0) return everyShared(clock, periodMs, act)
       let count = 0
       return ticks.add(() => {
         if (++count % (periodMs / tickMs) === 0) act()

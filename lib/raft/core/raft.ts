@@ -104,22 +104,21 @@ export class Raft implements Server {
 
   // --- time
 
-  tick(): void {
-    this.ticksSincePromise++
-    if (this.state === 'StateLeader') this.#tickLeader()
+  tick(ticks = 1): void {
+    this.ticksSincePromise += ticks
+    this.electionElapsed += ticks
+    if (this.state === 'StateLeader') this.#tickLeader(ticks)
     else this.#tickElection()
   }
 
   #tickElection(): void {
-    this.electionElapsed++
     if (!this.promotable || this.electionElapsed < this.randomizedElectionTimeout) return
     this.electionElapsed = 0
     this.stepLocal('MsgHup')
   }
 
-  #tickLeader(): void {
-    this.heartbeatElapsed++
-    this.electionElapsed++
+  #tickLeader(ticks: number): void {
+    this.heartbeatElapsed += ticks
     if (this.electionElapsed >= this.options.electionTick) {
       this.electionElapsed = 0
       if (this.options.checkQuorum) this.stepLocal('MsgCheckQuorum')

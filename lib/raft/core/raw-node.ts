@@ -80,6 +80,11 @@ export class RawNode {
     this.raft.tick()
   }
 
+  /** Advances it by several ticks. A leader sends at most one heartbeat for them. @internal */
+  tickBy(ticks: number): void {
+    this.raft.tick(ticks)
+  }
+
   /** Asks for votes at once, if this peer may. */
   campaign(): void {
     this.raft.stepLocal('MsgHup')

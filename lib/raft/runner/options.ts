@@ -31,6 +31,8 @@ export interface RaftRunnerOptions {
   readonly tickMs?: number | undefined
   /** Ticks without a leader before asking for votes, from 3; each wait is drawn from [n, 2n). Default 10. */
   readonly electionTicks?: number | undefined
+  /** An idle group wakes less often: see IdlePace. Not for use with `leaseReads`. Default false. @internal */
+  readonly restsWhenIdle?: boolean | undefined
   /**
    * Maximum entries applied between snapshots. Default 10,000. Each interval is drawn from 75% to 100% of this value, so that
    * peers do not snapshot at the same entry. A state over 1 MiB waits until the log has grown by an eighth of the state's size or
@@ -39,7 +41,7 @@ export interface RaftRunnerOptions {
   readonly snapshotEveryEntries?: number | undefined
   /**
    * Fewer entries that suffice for a snapshot once the last one is 2 s old, or 2 s for each MiB. This shortens the replay at the next start, and
-   * costs a peer under full load nothing. Default: none.
+   * takes at most 2% of a peer's time. Default: none.
    */
   readonly snapshotEarlyEntries?: number | undefined
   /** Bytes of entries applied between snapshots, if that comes first. Default 64 MiB. */
@@ -81,6 +83,7 @@ export function resolveRunnerOptions(options: RaftRunnerOptions): ResolvedRunner
   const resolved = {
     tickMs: 100,
     electionTicks: 10,
+    restsWhenIdle: false,
     snapshotEveryEntries: 10_000,
     snapshotEarlyEntries: 1e9,
     snapshotEveryBytes: 64 * 1024 * 1024,

@@ -23,6 +23,7 @@ import { Appender } from './disk/appender.js'
 import { alignMachine, beginLog, loadStorage } from './disk/bootstrap.js'
 import { StuckDisk } from './disk/stuck-disk.js'
 import { Impatience } from './elections/early-elections.js'
+import { IdlePace } from './elections/idle-pace.js'
 import { SuccessionTurns } from './elections/succession.js'
 import { takeover } from './elections/takeover.js'
 import { Ticker } from './elections/ticker.js'
@@ -74,6 +75,7 @@ export class RaftRunner implements AsyncDisposable {
   readonly #impatience: Impatience
   readonly #stuckDisk: StuckDisk
   readonly #ticker: Ticker
+  readonly #pace: IdlePace
   readonly #inbox: Inbox
   readonly #proposals: Proposals
   readonly #proposer: Proposer
@@ -180,7 +182,8 @@ export class RaftRunner implements AsyncDisposable {
       heirs: () => this.quorum().answering.filter((id) => id !== options.id),
       node: this.#node,
     })
-    this.#ticker = new Ticker(clock, options.tickMs, () => this.#tick())
+    this.#ticker = new Ticker(clock, options.tickMs, (ticks) => this.#tick(ticks))
+    this.#pace = new IdlePace(options)
   }
 
   /**
@@ -296,6 +299,7 @@ export class RaftRunner implements AsyncDisposable {
       observe: (listener) => this.observe(listener),
       over: this.ended.then((cause) => Promise.reject(stopped(cause))),
     })
+    this.#endIdleness()
     this.#guard(() => this.#node.transferLeader(to))
     this.#wake()
     return done
@@ -322,6 +326,8 @@ export class RaftRunner implements AsyncDisposable {
     this.#roundTrips.arrived(from, messages, nowMs)
     this.#guard(() => this.#inbox.take(from, messages))
     this.#stragglers.look()
+    if (this.#isIdle && from === this.#node.basicStatus().lead)
+      this.#guard(() => this.#age(this.#ticker.rest(this.#pace.followerTicks())))
     this.#wake()
   }
 
@@ -442,6 +448,7 @@ export class RaftRunner implements AsyncDisposable {
   #route(ready: Ready): void {
     this.#counts.readyBatches++
     if (ready.entries.length > 0) this.#counts.readyWith(ready.entries)
+    if (ready.entries.length > 0 || ready.softState !== undefined) this.#endIdleness()
     this.#reader.leaves()
     if (ready.softState !== undefined) this.#softStateChanged(ready.softState.raftState)
     if (ready.snapshot !== undefined) this.#applier.restoring(ready.snapshot.index)
@@ -489,18 +496,44 @@ export class RaftRunner implements AsyncDisposable {
     }
   }
 
-  #tick(): void {
+  #tick(ticks: number): void {
     if (this.#phase !== 'running') return
     this.#guard(() => {
-      this.#contacts.tick()
-      this.#node.tick()
+      this.#node.tickBy(ticks)
       this.#impatience.tick()
-      const nowMs = this.#options.clock.now()
+      this.#age(ticks)
+    })
+    this.#takeTurn()
+    if (this.#isIdle && this.#leadsAll) this.#ticker.rest(this.#pace.leaderTicks)
+  }
+
+  /** Advances everything that counts ticks, apart from the election timers. */
+  #age(ticks: number): void {
+    const nowMs = this.#options.clock.now()
+    for (let tick = 0; tick < ticks; tick++) {
+      this.#pace.tick()
+      this.#contacts.tick()
       this.#stuckDisk.look(nowMs)
       this.#proposals.expire(nowMs)
       this.#reader.tick(nowMs, () => this.quorum())
-    })
-    this.#takeTurn()
+    }
+  }
+
+  get #isIdle(): boolean {
+    return this.#pace.isIdle && this.#phase === 'running'
+  }
+
+  /** Whether this peer leads, every member is up to date, and every voter has responded to the previous heartbeat. */
+  get #leadsAll(): boolean {
+    const { raftState, id, commit } = this.#node.basicStatus()
+    if (raftState !== 'StateLeader' || commit < this.#node.lastIndex() || this.#node.behindCommit().length > 0) return false
+    const { voters, reachable } = this.#contacts.quorum(id, this.#applier.conf, this.#pace.leaderTicks)
+    return reachable === voters
+  }
+
+  #endIdleness(): void {
+    this.#pace.busy()
+    this.#ticker.resume()
   }
 
   // --- what applying and installing do

@@ -1,5 +1,6 @@
 /** Has the nodes try each other's addresses. The leader runs the survey, and sends its results to the other hubs. */
 import * as v from 'valibot'
+import { everyShared } from '../../../base/async/rounds.js'
 import type { Clock } from '../../../base/clock.js'
 import { settlesWithin } from '../../../base/pause.js'
 import { softwareOf } from '../../../model/level.js'
@@ -66,7 +67,7 @@ export class Survey {
   start(): void {
     const { clock, store, pool } = this.#world
     this.#undo = [
-      clock.every(lookMs, () => this.#look()),
+      everyShared(clock, lookMs, () => this.#look()),
       store.onChange((changes) => {
         if (changes.length === 0 || changes.some(({ kind }) => kind === 'node')) this.#followed = undefined
       }),

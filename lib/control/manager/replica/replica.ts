@@ -69,8 +69,9 @@ export async function openReplica(options: ReplicaOptions): Promise<Replica> {
     random,
     tickMs,
     electionTicks,
+    restsWhenIdle: true,
     // A start replays the log in cold code, so snapshots come early. Under full load, that would cost a fifth of the writes.
-    snapshotEveryEntries: 25_000,
+    snapshotEveryEntries: 50_000,
     snapshotEarlyEntries: 1_000,
     maxEntryBytes: commandBytesMax + sealedExtraBytes,
   })

@@ -20,6 +20,8 @@ const smallStateBytes = 1024 * 1024
 const shortestWait = 0.75
 /** The least time between early snapshots, for each MiB of state. Less would slow down writes, and more would lengthen the replay after a crash. */
 const earlyAfterMs = 2_000
+/** Early snapshots are optional, so a slow or busy machine spends at most this share of its time on them. */
+const earlyShare = 0.02
 
 export interface SnapshotterParts {
   readonly disk: RaftDisk
@@ -109,6 +111,7 @@ export class Snapshotter {
         this.seconds.add((clock.now() - beganMs) / 1_000)
         debug('snapshot at %d: %d bytes', meta.index, sizeBytes)
         this.#weigh(sizeBytes)
+        this.#early.atMs = Math.max(this.#early.atMs, beganMs + (clock.now() - beganMs) / earlyShare)
         mark(meta)
       },
       (error: unknown) => this.#missed(meta, error),
