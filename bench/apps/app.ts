@@ -1,5 +1,8 @@
 /** An HTTP server with an embedded peer, or without skein if its options are null. Uses the package as it is published. */
+import { readdirSync } from 'node:fs'
 import { createServer } from 'node:http'
+import { setFlagsFromString, writeHeapSnapshot } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import type { Peer } from '../../lib/index.js'
 import { block } from '../../test/support/block.js'
 import { lockTimesMs, type PutLoad, putsPerSecond } from './loads.js'
@@ -47,6 +50,14 @@ const commands = {
       if (lock.signal.aborted) lost++
     }
     return lost + runs - blocks
+  },
+  pid: () => process.pid,
+  heapSnapshot: (file: string) => writeHeapSnapshot(file),
+  retained() {
+    setFlagsFromString('--expose-gc')
+    runInNewContext('gc(); gc()') // the second collection waits for the buffers that the first one frees
+    const { heapUsed, external } = process.memoryUsage()
+    return { heapMb: (heapUsed + external) / 1e6, descriptors: readdirSync('/proc/self/fd').length }
   },
   usage() {
     const { user, system } = process.cpuUsage()

@@ -63,7 +63,7 @@ export class AppProcesses<Commands extends Callable> implements AsyncDisposable 
   readonly jobHistory: JobAct[] = []
   readonly #program: URL
   readonly #sharedOptions: object
-  readonly #dir = mkdtempSync(join(tmpdir(), 'skein-apps-'))
+  readonly dir = mkdtempSync(join(tmpdir(), 'skein-apps-'))
 
   constructor(program = new URL('./peer-process.bundle.js', import.meta.url), sharedOptions = {}) {
     this.#sharedOptions = sharedOptions
@@ -81,7 +81,7 @@ export class AppProcesses<Commands extends Callable> implements AsyncDisposable 
     const token = makeFoundingToken()
     let count = 0
     const start = (listen: string): Promise<App<Commands>> => {
-      const dir = hasDirs ? join(this.#dir, `pod-${count++}`) : undefined
+      const dir = hasDirs ? join(this.dir, `pod-${count++}`) : undefined
       return this.fork({ join: `skein://${token}@${seeds.join(',')}`, expect: 3, listen, dir })
     }
     await Promise.all(seeds.map(start))
@@ -93,10 +93,15 @@ export class AppProcesses<Commands extends Callable> implements AsyncDisposable 
     }
   }
 
-  async add(role: 'manager' | 'worker'): Promise<App<Commands>> {
+  async add(role: 'manager' | 'worker', options = {}): Promise<App<Commands>> {
     const [port] = await freePorts(1)
     const invitation = await this.apps[0]?.call('invite', role as never)
-    return await this.fork({ dir: join(this.#dir, String(this.apps.length)), listen: `127.0.0.1:${port}`, join: invitation })
+    return await this.fork({
+      dir: join(this.dir, String(this.apps.length)),
+      listen: `127.0.0.1:${port}`,
+      join: invitation,
+      ...options,
+    })
   }
 
   async fork(options: object | null): Promise<App<Commands>> {
@@ -130,7 +135,7 @@ export class AppProcesses<Commands extends Callable> implements AsyncDisposable 
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.apps.map((app) => app.kill()))
-    rmSync(this.#dir, { recursive: true, force: true })
+    rmSync(this.dir, { recursive: true, force: true })
   }
 }
 

@@ -31,5 +31,7 @@ export const auditOps = {
 export function addToAudit({ tables, atMs }: Draft, facts: AuditFacts): void {
   const [id, displaced] = [tables.audit.newest + 1, tables.audit.displaced()]
   if (displaced !== undefined) tables.write({ kind: 'audit', key: displaced, record: undefined })
-  tables.write({ kind: 'audit', key: auditKey(id), record: { ...facts, by: tables.node(facts.by)?.name ?? facts.by, id, atMs } })
+  // On Node 20, a spread with further keys gives each entry a hidden class of its own, which is larger than the entry.
+  const record = Object.assign({}, facts, { by: tables.node(facts.by)?.name ?? facts.by, id, atMs })
+  tables.write({ kind: 'audit', key: auditKey(id), record })
 }
