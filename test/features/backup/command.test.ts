@@ -1,5 +1,6 @@
 import { Readable } from 'node:stream'
 import { buffer, text } from 'node:stream/consumers'
+import { gzipSync } from 'node:zlib'
 import t from 'tap'
 import { type Directory, restoredArchive, storedArchive, storedFile } from '../../../lib/features/backup/command-archive.js'
 import { atMost, commandOutput } from '../../../lib/features/backup/leader/command-output.js'
@@ -61,6 +62,17 @@ t.test('a command must print something, stay within its size, and exit with 0', 
   await t.rejects(run(output('stdout', ''), output('stderr', 'note'), exit(0)), /printed nothing/)
   await t.rejects(run(output('stdout', 'many rows'), exit(0)), /exceeds five bytes/)
   await t.rejects(run(output('stdout', 'rows')), { code: 'ERR_SKEIN_BUSY' })
+})
+
+t.test('a failed dump that is piped through gzip is no backup', async (t) => {
+  const run = (dump: string) => {
+    const bytes = [...gzipSync(dump)].map((byte): TaskAnswer => ({ type: 'output', stream: 'stdout', data: Buffer.of(byte) }))
+    return buffer(
+      commandOutput(new ManualClock(), 1_000, () => Readable.from([output('stderr', 'no access'), ...bytes, exit(0)])),
+    )
+  }
+  await t.rejects(run(''), /printed an empty gzip file: no access/)
+  t.same(await run('a'), gzipSync('a'))
 })
 
 t.test("a stalled target uses none of the timeout, and the command's own waits add up", async (t) => {

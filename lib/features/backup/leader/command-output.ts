@@ -7,6 +7,10 @@ import { refusal } from '../../volumes/transfers/begin.js'
 
 /** The end of stderr goes into the manifest and the list of problems. */
 const stderrCharsMax = 300
+/** What gzip prints for no input, in hex (RFC 1952). In a shell without pipefail, it is the only sign that a piped dump failed. */
+const emptyGzip = /^1f8b0800.{12}03000{16}$/
+/** One more than an empty gzip file has. */
+const startBytes = 21
 
 /** An error after which the backup reads the volume again. */
 export function again(why: string): SkeinError {
@@ -25,7 +29,7 @@ export async function* commandOutput(
 ): AsyncGenerator<Uint8Array> {
   const over = new AbortController()
   const answers = start(over.signal)[Symbol.asyncIterator]()
-  let [leftMs, stderr, isEmpty] = [timeoutMs, '', true]
+  let [leftMs, stderr, firstBytes] = [timeoutMs, '', Buffer.alloc(0)]
   const failure = (how: string): SkeinError => {
     const said = stderr.replace(/[\s\p{Cc}]+/gu, ' ').trim()
     return refusal(`its backup command ${how}${said && `: ${said}`}`)
@@ -49,12 +53,14 @@ export async function* commandOutput(
     let answer = await next()
     for (; answer.type !== 'exit'; answer = await next()) {
       if (answer.type !== 'output' || answer.data.length === 0) continue
-      isEmpty &&= answer.stream === 'stderr'
-      if (answer.stream === 'stdout') yield answer.data
-      else stderr = (stderr + Buffer.from(answer.data).toString()).slice(-stderrCharsMax)
+      if (answer.stream === 'stdout') {
+        firstBytes = Buffer.concat([firstBytes, answer.data.subarray(0, startBytes - firstBytes.length)])
+        yield answer.data
+      } else stderr = (stderr + Buffer.from(answer.data).toString()).slice(-stderrCharsMax)
     }
     if (answer.code !== 0) throw failure(`exited with code ${answer.code}`)
-    if (isEmpty) throw failure('printed nothing')
+    if (firstBytes.length === 0) throw failure('printed nothing')
+    if (emptyGzip.test(firstBytes.toString('hex'))) throw failure('printed an empty gzip file')
   } finally {
     over.abort()
     answers.return?.().catch(() => undefined) // it reports the abort

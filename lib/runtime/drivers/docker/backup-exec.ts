@@ -32,6 +32,13 @@ while found=$(grep -ls "$1" [0-9]*/environ); [ -n "$found" ]; do
   sleep 0.1
 done`
 
+/** Otherwise `pg_dump | gzip` succeeds when the dump fails. A shell without the option exits, so a subshell tries it first. */
+function withPipefail(command: readonly string[]): readonly string[] {
+  const [program = '', flag, script, ...rest] = command
+  if (!/(?:^|\/)(?:ba)?sh$/.test(program) || flag !== '-c' || script === undefined) return command
+  return [program, flag, `(set -o pipefail) 2>/dev/null && set -o pipefail; ${script}`, ...rest]
+}
+
 /** @param key The same for all backups of a volume. What an earlier one has left, as after a crash of the peer, is killed first. */
 export async function execBackup(exec: Exec, key: string, command: readonly string[], options: ExecOptions): Promise<number> {
   const kill = (value: string): Promise<number> =>
@@ -61,7 +68,8 @@ export async function execBackup(exec: Exec, key: string, command: readonly stri
   }
   try {
     const env = { ...options.env, [variable]: value }
-    const code = await exec(['/bin/sh', '-c', runAndWait, 'sh', ...command], { ...options, env, onOutput, input: input() })
+    const wrapped = ['/bin/sh', '-c', runAndWait, 'sh', ...withPipefail(command)]
+    const code = await exec(wrapped, { ...options, env, onOutput, input: input() })
     if (code === 0 && !isComplete) throw new Error('the engine has cut off the output of the backup command')
     return code
   } catch (error) {

@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process'
 import t from 'tap'
 import { execBackup } from '../../../../lib/runtime/drivers/docker/backup-exec.js'
 
@@ -17,6 +18,18 @@ async function outputOf(chunkBytes: number, lostBytes = 0, killCode = 0): Promis
 
 t.test('the end marker is removed wherever the output is split', async (t) => {
   for (const chunkBytes of [1, 7, 10, 45, 100]) t.equal(await outputOf(chunkBytes), 'the \x01dump')
+})
+
+t.test('a failure inside a pipeline fails the script, and any shell still runs it', async (t) => {
+  const exec: Parameters<typeof execBackup>[0] = async ([program = '', ...args], { env, onOutput }) => {
+    if (env === undefined) return 0
+    const { stdout, status } = spawnSync(program, args, { env: { ...process.env, ...env } })
+    await onOutput?.('stdout', stdout)
+    return status ?? -1
+  }
+  const run = (...command: string[]) => execBackup(exec, 'abc', command, { signal: new AbortController().signal })
+  t.equal(await run('bash', '-c', '(echo half; exit $1) | cat', 'bash', '3'), 3)
+  t.equal(await run('/bin/sh', '-c', '# a dump\necho all | cat'), 0)
 })
 
 t.test('output that was cut off, a surviving command and a missing shell are errors', async (t) => {
