@@ -62,7 +62,7 @@ t.test('a mode that cannot work is refused before the deploy', async (t) => {
   }
   const problemsOf = (backup: string) => read(backup).findings.problems.map(({ path, why }) => `${path}: ${why}`)
   for (const [volumes, message] of Object.entries(cases)) t.match(problemsOf(`{volumes: {${volumes}}}`), [message], volumes)
-  t.match(problemsOf('{keep: 3, volumes: {data: live}}'), [/missing `cron`/])
+  t.match(problemsOf('{keep: 3, volumes: {data: live}}'), [/missing `cron`.*pause the tasks.*remove `keep`$/])
   t.throws(
     () => resolveServiceSpec({ name: 'a', task: { command: ['a'] }, backupModes: modesOf(['skip']) }),
     /process driver has no volumes/,

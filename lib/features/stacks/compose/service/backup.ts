@@ -34,8 +34,11 @@ export function readBackup(field: Field, findings: Findings): FileBackup | undef
   if (field.source.kind === 'scalar') return { snapshots: { cron: field.source.text } }
   const { cron, timeout: timeoutMs, volumes: modes, ...rest } = readKeys(field, findings)
   if (cron !== undefined) return { snapshots: { cron, ...rest, ...defined({ timeoutMs }) }, modes, timeoutMs }
-  if (modes !== undefined && unlessEmpty(rest) === undefined) return { modes, timeoutMs }
-  return refuse(field, 'missing `cron`, as "0 3 * * *"', findings)
+  if (modes === undefined) return refuse(field, 'missing `cron`, as "0 3 * * *"', findings)
+  if (unlessEmpty(rest) === undefined) return { modes, timeoutMs }
+  const keys = Object.keys(rest).map((key) => `\`${key}\``)
+  const why = `missing \`cron\`, which schedules snapshots that pause the tasks; for off-site backups alone, remove ${keys.join(' and ')}`
+  return refuse(field, why, findings)
 }
 
 /** Sorted, so that another order in the file is no change. */
