@@ -20,6 +20,15 @@ t.test("an image's VOLUME is copied with the mount around it, or is named", asyn
   t.match(seen('rows-1', '/lib/db2'), /^db: the image's VOLUME \/lib\/db2 is left out/)
 })
 
+t.test('a VOLUME with the backup mode skip causes no warning', async (t) => {
+  const { cluster } = clusterOfThree(7)
+  const mounts = [{ type: 'volume', source: 'rows', target: '/db' } as const]
+  cluster.service('db', { replicas: 0, task: { image: 'db', mounts }, backupModes: [{ target: '/cache', mode: 'skip' }] })
+  const world = { store: { view: () => cluster.tables }, engines: { ask: async () => ['/cache/', '/logs'] } } as unknown as World
+  const { warnings } = await seenPlaces(world, { node: 'n', names: ['rows'], isWritten: true }, [{ source: 'rows' }])
+  t.same(warnings, ["db: the image's VOLUME /logs is left out; mount a named volume there to keep its data"])
+})
+
 t.test('a VOLUME is found before the first task and without the image, and outlasts a copy that lacks it', async (t) => {
   const { cluster } = clusterOfThree(6)
   const mounts = [{ type: 'volume', source: 'rows', target: '/db' } as const]

@@ -2,6 +2,7 @@
 import { posix } from 'node:path'
 import type { ControlWorld } from '../../../control/manager/api/world.js'
 import { followersOf } from '../../../control/orchestrator/volumes/targets.js'
+import { mountBackupAt } from '../../../model/data/backup-mode.js'
 import { isCopyPath } from '../../../model/data/files.js'
 import { dataOf, imagePathsOf, mountAround, sourceOf, unboundWords } from '../../../model/data/volume.js'
 import type { ResolvedServiceSpec } from '../../../model/spec/service.js'
@@ -26,6 +27,8 @@ export interface ImageUser {
   readonly slot: number
   readonly spec: ResolvedServiceSpec
   readonly declared: readonly string[]
+  /** The paths with the backup mode `skip`, which are left out without a warning. */
+  readonly skipped?: readonly string[]
 }
 
 /** One end of a pass. */
@@ -55,7 +58,9 @@ export async function seenPlaces(
     const declared = known ?? (await declaredBy(world, end, slot, spec, signal))
     if (declared === null)
       return { places, warnings: [`${spec.name}: the image's VOLUME is left out until its node is upgraded`] }
-    users.push({ ...slot, spec, declared })
+    const current = view.service(slot.service)?.spec ?? {}
+    const skipped = imagePathsOf(declared, spec.task.mounts).filter((path) => mountBackupAt(current, path)?.mode === 'skip')
+    users.push({ ...slot, spec, declared, skipped })
   }
   return withInnerVolumes(places, users)
 }
@@ -126,7 +131,9 @@ export function withInnerVolumes(places: readonly DataPlace[], users: readonly I
         ? { ...scopedOf(spec.task), slot: `${service}.${slot}`, path, below: at.slice(source.length + 1) }
         : [],
     )
-  const warnings = all.flatMap(({ spec, path, at }) => (isKept(at) ? [] : `${spec.name}: ${unboundWords([path], 'is left out')}`))
+  const warnings = all.flatMap(({ spec, path, at, skipped }) =>
+    isKept(at) || skipped?.includes(path) ? [] : `${spec.name}: ${unboundWords([path], 'is left out')}`,
+  )
   return {
     places: all.length === 0 ? places : places.map((place) => ({ ...place, inner: innerOf(place) })),
     warnings: [...new Set(warnings)],
