@@ -20,14 +20,19 @@ export function targetOutage(place: string, why: string, cause?: unknown): Skein
 
 /** Writes and listings are retried during an outage. Deletions are not, since a backup can do without them. */
 export function outlastingOutages(target: Target, clock: Clock, onRetry?: (error: SkeinError) => void): Target {
-  function retried<T>(request: () => Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  // Parallel uploads meet the same outage, which is reported once.
+  let isReported = false
+  async function retried<T>(request: () => Promise<T>, signal: AbortSignal | undefined): Promise<T> {
     const endMs = clock.now() + outageMaxMs
-    return retry(request, async (error, retries) => {
+    const result = await retry(request, async (error) => {
       if (!(error instanceof SkeinError && outages.has(error)) || clock.now() >= endMs) throw error
-      if (retries === 0) onRetry?.(error)
+      if (!isReported) onRetry?.(error)
+      isReported = true
       await pause(clock, retryAfterMs, signal)
       throwIfAborted(signal)
     })
+    isReported = false
+    return result
   }
   return {
     ...target,

@@ -20,7 +20,7 @@ const remedies: readonly (readonly [codes: RegExp, words: string])[] = [
   [/InvalidObjectState/, 'the run is in an archive class; restore its objects there first'],
   [/^40[13]/, 'access is denied; check the key, and that it may list, get, put and delete there'],
   [/^404/, 'the bucket was not found; check the URL and AWS_ENDPOINT_URL'],
-  [/^5|^429/, 'the server is busy or failing; try again later'],
+  [/^5|^429/, 'the server is busy or failing; check its status'],
 ]
 
 /** The text of the first element with this name, or an empty text. */

@@ -1,0 +1,18 @@
+import t from 'tap'
+import { systemClock } from '../../../../lib/base/system.js'
+import { outlastingOutages, targetOutage } from '../../../../lib/features/backup/off-site/outages.js'
+import { memoryTarget } from './support.js'
+
+t.test('parallel uploads report each outage once', async (t) => {
+  let [failures, reports] = [0, 0]
+  const clock = { ...systemClock, after: (_ms: number, act: () => void) => systemClock.after(0, act) }
+  const put = async () => {
+    if (failures-- > 0) throw targetOutage('memory:', 'it is down')
+  }
+  const target = outlastingOutages({ ...memoryTarget(), put }, clock, () => reports++)
+  for (const outages of [1, 2]) {
+    failures = 4
+    await Promise.all(['a', 'b'].map((key) => target.put(key, [])))
+    t.equal(reports, outages)
+  }
+})
