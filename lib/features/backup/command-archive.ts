@@ -74,8 +74,16 @@ export async function* storedFile(
   yield* output
 }
 
-/** A stored volume as a tar archive. @param storedBytes The length of `stored`. */
-export async function* restoredArchive(stored: Bytes, storedBytes: number): AsyncGenerator<Uint8Array> {
+/**
+ * A stored volume as a tar archive.
+ * @param storedBytes The length of `stored`.
+ * @param onFile Called before the first byte if the backup holds one file instead of an archive.
+ */
+export async function* restoredArchive(
+  stored: Bytes,
+  storedBytes: number,
+  onFile?: (file: string) => void,
+): AsyncGenerator<Uint8Array> {
   let start: Buffer | undefined = Buffer.alloc(0)
   let end: readonly Buffer[] = []
   for await (const chunk of stored) {
@@ -88,6 +96,7 @@ export async function* restoredArchive(stored: Bytes, storedBytes: number): Asyn
       const lineBytes = start.indexOf('\n') + 1
       if (lineBytes === 0) continue
       const { file, ...top } = readFileHead(JSON.parse(start.toString('latin1', filePrefix.length, lineBytes)), 'file')
+      onFile?.(file)
       const sizeBytes = storedBytes - lineBytes
       for (const path of directoriesTo(file).slice(0, -1))
         yield headerOf({ ...top, path: `./${path}`, type: 'directory', sizeBytes: 0 })

@@ -17,8 +17,17 @@ export async function openSource(call: string, source: RunSource, clock: Clock, 
 }
 
 /** The tar archive that `volumes.import` takes. */
-export function archiveOf(run: OpenRun, volume: RunVolume, signal: AbortSignal | undefined): AsyncIterable<Uint8Array> {
-  return restoredArchive(run.volume(volume, signal), volume.sizeBytes)
+export function archiveOf(
+  run: OpenRun,
+  volume: RunVolume,
+  signal: AbortSignal | undefined,
+  onWarning?: (text: string) => void,
+): AsyncIterable<Uint8Array> {
+  return restoredArchive(run.volume(volume, signal), volume.sizeBytes, (file) =>
+    onWarning?.(
+      `the backup of ${volume.name} holds only ${file}, which replaces everything in the volume; skein does not load it into a database`,
+    ),
+  )
 }
 
 /** The name that `volumes.import` takes in the volume's namespace. What a removed namespace has left keeps its full name. */

@@ -30,8 +30,9 @@ export async function restoreVolume(
   for (const text of [...passedOverWords(run), ...holder.omissions]) o.onWarning?.(text)
   const lacking = run.manifest.missing.map(labelOf)
   if (lacking.length > 0) o.onWarning?.(`${name} is restored from the backup ${run.name}, which lacks ${listOf(lacking)}`)
+  const archive = archiveOf(run, holder, signal, o.onWarning)
   // The tasks made these links themselves.
-  return await cluster.volumes.import(importedAs(volume), archiveOf(run, holder, signal), { ...o, signal, outsideLinks: true })
+  return await cluster.volumes.import(importedAs(volume), archive, { ...o, signal, outsideLinks: true })
 }
 
 /** The named entry, and the entry whose archive holds its data. Pure. */

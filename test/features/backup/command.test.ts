@@ -39,6 +39,14 @@ t.test("an archive or a file returns below the volume's own directories", async 
   t.same(await restored(dump), ['. 70 750', './in 70 750', './in/dump.sql 70 640 one\ntwo'])
 })
 
+t.test('a restore learns that it gets a dump before it reads the first byte', async (t) => {
+  const dump = await buffer(storedFile(Readable.from([Buffer.from('rows')]), 'dump.sql', top, 0))
+  const files: string[] = []
+  for (const bytes of [dump, await stored([...file('a'), archiveEnd])])
+    await restoredArchive(Readable.from([bytes]), bytes.length, (name) => files.push(name)).next()
+  t.same(files, ['dump.sql'])
+})
+
 t.test('an archive that a restore would refuse fails the backup', async (t) => {
   await t.rejects(stored(file('a')), /ends too early/)
   await t.rejects(stored([Buffer.alloc(2_000, 'insert into')]), /damaged/)
