@@ -4,7 +4,7 @@ import { SkeinError } from '../../base/errors.js'
 import type { ClientWorld } from '../../control/client/calls.js'
 import { isCalled, namedSourceOf, sourceOf } from '../../model/data/volume.js'
 import { listOf } from '../../model/nodes/host-measures.js'
-import { defaultNamespace, namespaceOf } from '../../model/tenants/namespace.js'
+import { defaultNamespace, inNamespace, namespaceOf } from '../../model/tenants/namespace.js'
 import type { RunSource } from '../../protocol/contract/data/off-site.js'
 import type { ImportCall, VolumeTransfer } from '../../protocol/contract/data/transfers.js'
 import { labelOf, type Manifest, type RunVolume } from '../backup/off-site/manifest.js'
@@ -36,8 +36,8 @@ export async function restoreVolume(
 }
 
 /** The named entry, and the entry whose archive holds its data. Pure. */
-function findVolume(
-  { run, volumes }: Pick<Manifest, 'run' | 'volumes'>,
+export function findVolume(
+  { run, volumes, missing, skipped }: Pick<Manifest, 'run' | 'volumes' | 'missing' | 'skipped'>,
   namespace: string,
   name: string,
 ): readonly [RunVolume, RunVolume] {
@@ -45,7 +45,9 @@ function findVolume(
   const [volume, ...others] = own.filter((each) => isNamed(each, name))
   if (volume === undefined) {
     const held = listOf(own.map((each) => each.name)) || 'none'
-    const words = `the run ${run} has no volume ${name} in namespace ${namespace}; it has ${held}. \`skein backups ls\` lists the other runs`
+    const label = labelOf({ ...inNamespace(namespace), name })
+    const why = skipped?.includes(label) ? 'it had the backup mode skip' : missing.find((each) => labelOf(each) === label)?.why
+    const words = `the run ${run} has no volume ${name} in namespace ${namespace}; ${why ?? `it has ${held}`}. \`skein backups ls\` lists the other runs`
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'volume', ref: name })
   }
   if (others.length > 0) {
