@@ -32,11 +32,15 @@ while found=$(grep -ls "$1" [0-9]*/environ); [ -n "$found" ]; do
   sleep 0.1
 done`
 
-/** Otherwise `pg_dump | gzip` succeeds when the dump fails. A shell without the option exits, so a subshell tries it first. */
+/** The sh of Debian 12 has no pipefail, but such images have bash. */
+const choosePipefail = `for shell in "$0" bash; do "$shell" -o pipefail -c : 2>/dev/null && exec "$shell" -o pipefail -c "$@"; done
+exec "$0" -c "$@"`
+
+/** Without it, `pg_dump | gzip` succeeds when the dump fails. */
 function withPipefail(command: readonly string[]): readonly string[] {
   const [program = '', flag, script, ...rest] = command
   if (!/(?:^|\/)(?:ba)?sh$/.test(program) || flag !== '-c' || script === undefined) return command
-  return [program, flag, `(set -o pipefail) 2>/dev/null && set -o pipefail; ${script}`, ...rest]
+  return [program, flag, choosePipefail, program, script, ...rest]
 }
 
 /** @param key The same for all backups of a volume. What an earlier one has left, as after a crash of the peer, is killed first. */

@@ -29,6 +29,7 @@ t.test('a failure inside a pipeline fails the script, and any shell still runs i
   }
   const run = (...command: string[]) => execBackup(exec, 'abc', command, { signal: new AbortController().signal })
   t.equal(await run('bash', '-c', '(echo half; exit $1) | cat', 'bash', '3'), 3)
+  t.equal(await run('/bin/sh', '-c', '(echo half; exit 3) | cat'), 3)
   t.equal(await run('/bin/sh', '-c', '# a dump\necho all | cat'), 0)
 })
 
