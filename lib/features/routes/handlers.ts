@@ -44,6 +44,7 @@ export function routeHandlers(
           visibility: context,
           proxies,
           isUndiallable: (node) => world.survey.book.isUndiallable(node),
+          load: (node) => world.load(node),
           hasLeader: world.leaderNode() !== undefined,
           acmeFailure,
           explain,

@@ -5,6 +5,7 @@ import { nodeLevelOf } from '../../model/level.js'
 import { dialLevel, dialRemedy } from '../../model/nodes/dials.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import type { Node } from '../../model/nodes/node.js'
+import { isLagging, type Load, overloadRemedy } from '../../model/nodes/overload.js'
 import type { TaskPort } from '../../model/traffic/port.js'
 import type { PathStep } from '../../protocol/contract/routes.js'
 
@@ -12,6 +13,7 @@ export interface TunnelWorld {
   readonly proxies: Pick<Proxies, 'ask'>
   /** True if a dial of the node has failed. */
   isUndiallable(node: string): boolean
+  load(node: string): Load | undefined
 }
 
 /** On each side. Every pair costs a tunnel, so the nodes that cannot be dialled come first. */
@@ -19,7 +21,7 @@ const nodesMax = 4
 
 /** Empty if every connection passes. @param tasks Those that accept a connection from their own node. */
 export async function tunnelSteps(
-  { proxies, isUndiallable }: TunnelWorld,
+  { proxies, isUndiallable, load }: TunnelWorld,
   entries: readonly Node[],
   tasks: readonly { readonly task: string; readonly node: Node }[],
   port: TaskPort,
@@ -40,8 +42,11 @@ export async function tunnelSteps(
   if (named.length === 0) return []
   const words = `${listOf(named.map(({ node, to }) => `from ${node.name} to ${to.name}`))}: ${named[0]?.problem}`
   if (failed.length === 0) return [{ step: 'tunnel', state: 'warning', unknown: true, text: `not checked ${words}` }]
-  const listening = [...new Set(failed.map(({ to }) => to))].filter(({ address }) => address !== '')
-  const remedy = listening.length > 0 ? dialRemedy(listening) : 'of two nodes, one must be able to dial the other'
+  const ends = failed.flatMap(({ node, to }) => [node, to]).map(({ id, name }) => ({ name, load: load(id) }))
+  const blocked = failed.filter(({ node, to }) => !isLagging(load(node.id)) && !isLagging(load(to.id)))
+  const listening = [...new Set(blocked.map(({ to }) => to))].filter(({ address }) => address !== '')
+  const portRemedy = listening.length > 0 ? dialRemedy(listening) : 'of two nodes, one must be able to dial the other'
+  const remedy = [overloadRemedy(ends), blocked.length > 0 && portRemedy].filter(Boolean).join('; ')
   const state = failed.length === entries.length * taskOn.size ? 'broken' : 'warning'
   return [{ step: 'tunnel', state, text: `no connection passes ${words}; ${remedy}` }]
 }

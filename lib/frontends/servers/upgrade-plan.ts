@@ -1,6 +1,7 @@
 /** The decisions of `server upgrade`: its order, its gate, its hold, and the tasks that it restarts. Pure. */
 import { holdLabel } from '../../model/level.js'
 import { type Dial, judgePairs, spareVoters } from '../../model/nodes/dials.js'
+import { type Load, overloadRemedy } from '../../model/nodes/overload.js'
 import { qualifiedName } from '../../model/tenants/namespace.js'
 import type { Finding } from '../../protocol/contract/insight/doctor.js'
 import type { Node } from '../../protocol/contract/nodes.js'
@@ -8,7 +9,7 @@ import type { Service } from '../../protocol/contract/service-state.js'
 import type { Status } from '../../protocol/contract/status.js'
 import type { Task } from '../../protocol/contract/tasks.js'
 
-type Member = Pick<Node, 'id' | 'name' | 'role' | 'raft' | 'state'>
+type Member = Pick<Node, 'id' | 'name' | 'role' | 'raft' | 'state'> & { readonly load?: Load | undefined }
 
 export interface GateFacts {
   /** The node that is to restart. */
@@ -43,8 +44,9 @@ export function gateObstacles({ next, nodes, status: { quorum, stale }, findings
   const staying = nodes.filter((node) => node.id !== next.id && isVoter(node) && node.state === 'ready').map(({ id }) => id)
   const pairs = Object.values(judgePairs(staying, dials)).flat()
   const cut = pairs.map((pair) => pair.map(nameOf).join(' and ')).join(', ')
+  const remedy = overloadRemedy(nodes.filter(({ id }) => pairs.flat().includes(id))) ?? "open the peers' port there"
   if (spareVoters(quorum.voters, staying, pairs) < 0)
-    found.push(cut === '' ? 'too few other managers are ready' : `no dial succeeds between ${cut}; open the peers' port there`)
+    found.push(cut === '' ? 'too few other managers are ready' : `no dial succeeds between ${cut}; ${remedy}`)
   for (const { id, name } of nodes.filter(({ role }) => role === 'worker')) {
     const own = dials.filter(({ from }) => from === id)
     if (own.length > 0 && own.every(({ fault }) => fault !== undefined))

@@ -11,7 +11,7 @@ export const lagLimitMs = 100
 export const turnsPerSync = 4
 const busyCpu = 0.9
 
-interface Load {
+export interface Load {
   readonly cpu?: number
   readonly sustainedLagMs?: number
   readonly syncMs?: number | undefined
@@ -19,7 +19,7 @@ interface Load {
 
 interface LoadedNode {
   readonly name: string
-  readonly load: Load | undefined
+  readonly load?: Load | undefined
 }
 
 /** True if the lag exceeds its limit, or explains a slow log. */

@@ -1,9 +1,12 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import t from 'tap'
+import { checkDiallable, checkOthersLinked } from '../../../lib/control/manager/dials/guards.js'
 import { Survey, type SurveyWorld } from '../../../lib/control/manager/dials/survey.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { type Pair, spareVoters } from '../../../lib/model/nodes/dials.js'
+import type { Node } from '../../../lib/model/nodes/node.js'
 import type { DialRequest } from '../../../lib/protocol/contract/peers/dials.js'
+import type { View } from '../../../lib/protocol/store/view.js'
 
 const subsets = <T>(all: readonly T[]): T[][] =>
   Array.from({ length: 2 ** all.length }, (_, bits) => all.filter((_each, at) => bits & (1 << at)))
@@ -112,6 +115,21 @@ t.test('a closed node learns so, also through another manager, and a frozen node
   closed.clear()
   await pass(11)
   t.same(told.get('n4'), { isDiallable: true, except: [] })
+})
+
+t.test('a refused role change blames the port only if the node does not lag', async (t) => {
+  const { survey, closed, pass } = surveyOf(4)
+  closed.add('n1').add('n2').add('n3')
+  await pass(5)
+  const node = (id: string) => ({ id, name: id, address: `${id}:1` }) as Node
+  for (const [sustainedLagMs, message] of [
+    [0, /open port 1 /],
+    [400, /reduce the CPU load on .* and check again$/],
+  ] as const) {
+    const world = { survey, load: () => ({ sustainedLagMs }) }
+    await t.rejects(checkDiallable(world, node('n3')), { message })
+    await t.rejects(checkOthersLinked(world, { node } as unknown as View, node('n0')), { message })
+  }
 })
 
 t.test('voters of an older release are judged by the count of their links', async (t) => {

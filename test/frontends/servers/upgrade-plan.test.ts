@@ -46,6 +46,8 @@ t.test('the gate never takes unknown for good', async (t) => {
     ['an older manager, and a dial', { findings: older }, /^$/],
     ['an older manager, and no dial', { findings: older, dials: [] }, /between b and c/],
     ['both dials fail', { findings: older, dials: [dial('b', 'c', 'x'), dial('c', 'b', 'x')] }, /between b and c/],
+    ['one end lags', { dials: [], nodes: [a, b, { ...c, load: { sustainedLagMs: 400 } }] }, /CPU load on c and check again$/],
+    ['a third node lags', { dials: [], nodes: [{ ...a, load: { sustainedLagMs: 400 } }, b, c] }, /open the peers' port/],
     ['one direction is enough', { dials: [dial('b', 'c', 'x'), dial('c', 'b')] }, /^$/],
     [
       'a worker depends on it',

@@ -37,7 +37,7 @@ export function nodeHandlers(world: ControlWorld, { submit, once }: Writer): Han
         const words = `node ${record.name} is ${record.state}: stop it first, or remove it by force; its tasks then move elsewhere`
         throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is not down', reason: 'node-active' })
       }
-      await checkOthersLinked(survey, view(), record)
+      await checkOthersLinked(world, view(), record)
       const endMs = clock.now() + context.deadlineMs
       // Use less than the caller's deadline, so that the caller receives the outcome.
       await retire(world, record, { ...context, deadlineMs: Math.ceil(context.deadlineMs * 0.9) })
@@ -80,7 +80,7 @@ export function nodeHandlers(world: ControlWorld, { submit, once }: Writer): Han
       if (role === 'manager' && world.load(record.id)?.isReplaced) throw replacedError(`the peer of ${record.name}`)
       if (role === 'worker') world.checkDemotable(record)
       else checkPromotable(record, levelOf(view().cluster))
-      await (role === 'worker' ? checkOthersLinked(survey, view(), record) : checkDiallable(survey, record))
+      await (role === 'worker' ? checkOthersLinked(world, view(), record) : checkDiallable(world, record))
       await submit([{ op: 'node.desire', id: record.id, role }], context)
       return shown(record.id, context)
     },

@@ -2,26 +2,41 @@
 import { SkeinError } from '../../../base/errors.js'
 import { describeCut, dialRemedy } from '../../../model/nodes/dials.js'
 import type { Node } from '../../../model/nodes/node.js'
+import { type Load, overloadRemedy } from '../../../model/nodes/overload.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { Survey } from './survey.js'
 
+interface GuardWorld {
+  readonly survey: Survey
+  load(node: string): Load | undefined
+}
+
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-export async function checkDiallable(survey: Survey, node: Node): Promise<void> {
+export async function checkDiallable(world: GuardWorld, node: Node): Promise<void> {
+  const { survey } = world
   const last = survey.book.dialOf(node.id)
   if (node.role === 'manager' || (last !== undefined && last.fault === undefined)) return
   await survey.turn(node.id)
   const fault = survey.book.dialOf(node.id)?.fault
   if (fault === undefined) return
-  const words = `node ${node.name} cannot be dialled (${fault}), and the others dial a manager: ${dialRemedy([node])}`
+  const words = `node ${node.name} cannot be dialled (${fault}), and the others dial a manager: ${remedyFor(world, [node])}`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node cannot be dialled', reason: 'node-unavailable' })
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-export async function checkOthersLinked(survey: Survey, view: View, { id, name }: Node): Promise<void> {
+export async function checkOthersLinked(world: GuardWorld, view: View, { id, name }: Node): Promise<void> {
+  const { survey } = world
   await Promise.all([...new Set(survey.fatalCuts(id).flat())].map((each) => survey.turn(each)))
   const cut = survey.fatalCuts(id)
   if (cut.length === 0) return
-  const remedy = dialRemedy([...new Set(cut.flat())].flatMap((each) => view.node(each) ?? []))
+  const remedy = remedyFor(
+    world,
+    [...new Set(cut.flat())].flatMap((each) => view.node(each) ?? []),
+  )
   const words = `without manager ${name} the quorum would be lost: ${describeCut(cut, (each) => view.node(each)?.name ?? each)}; ${remedy}`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'quorum', reason: 'quorum-at-risk' })
+}
+
+function remedyFor(world: GuardWorld, nodes: readonly Node[]): string {
+  return overloadRemedy(nodes.map(({ id, name }) => ({ name, load: world.load(id) }))) ?? dialRemedy(nodes)
 }
