@@ -43,6 +43,8 @@ t.test("the leader's task starts elsewhere first, and the node takes tasks again
   t.ok((await shutDown(home)) < 3_000)
   t.strictSame(app.counts, [1, 2, 1])
   t.match(await client.nodes.get('m1'), { state: 'down', availability: 'active', reason: { code: /^stopped$/ } })
+  const problem = (await client.problems()).items.find(({ title }) => title === 'Manager m1 is down')
+  t.match(problem, { detail: /^its host was rebooted or powered off/, remedy: /^wait for m1 to boot/ })
   await home.start()
   await client.services.scale('web', 3, { wait: true })
   t.equal((await client.nodes.get('m1')).tasks, 1)

@@ -43,18 +43,20 @@ function ofNode(facts: Facts, node: Node): Found | undefined {
   const { voters, reachable } = facts.quorum
   const isLast = isManager && facts.leaderlessSinceMs === undefined && reachable < voters && 2 * (reachable - 1) <= voters
   const hasRecord = state !== 'ready' && !isUnheard
+  const isShutDown = state === 'down' && node.shutdownAtMs !== undefined
+  const bringBack = isShutDown ? `wait for ${name} to boot and start its peer, or power it on` : `start the peer on ${name} again`
   return {
     ...common,
     ...(isLast && { severity: 'critical' }),
     title: `${subject} ${state === 'down' ? 'is down' : 'does not answer'}`,
     detail: joined(
-      hasRecord && nodeText(node),
+      isShutDown ? 'its host was rebooted or powered off' : hasRecord && nodeText(node),
       !hasRecord && facts.leaderlessSinceMs !== undefined && 'it may still answer the other managers',
       isLast && 'the loss of one more manager stops all changes',
     ),
     remedy:
       state === 'down'
-        ? `start the peer on ${name} again; if the host is gone for good, run skein node rm ${name}`
+        ? `${bringBack}; if the host is gone for good, run skein node rm ${name}`
         : `check the peer, the host and the network of ${name}`,
     ...(hasRecord ? { sinceMs: stateAtMs } : { graceMs: facts.leaderlessSinceMs === undefined ? newLeaderMs : 0 }),
     ...(isManager && isSilent && { causes: ['quorum'] }),
