@@ -20,6 +20,7 @@ export class S3StandIn {
   /** Returns true if it has dealt with the request. */
   fault: ((seen: Seen, response: ServerResponse) => boolean) | undefined
   region = 'us-east-1'
+  accessKeyId = 'the-key-id'
   sessionToken: string | undefined
   aheadMs = 0
   pageSize = 1_000
@@ -37,7 +38,7 @@ export class S3StandIn {
 
   get s3(): S3Access {
     const endpoint = `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`
-    return { accessKeyId: 'the-key-id', secretAccessKey: 'the-secret-key', region: 'us-east-1', endpoint }
+    return { accessKeyId: this.accessKeyId, secretAccessKey: 'the-secret-key', region: 'us-east-1', endpoint }
   }
 
   get env(): Record<string, string> {

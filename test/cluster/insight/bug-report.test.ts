@@ -1,12 +1,12 @@
 import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import t from 'tap'
 import { systemClock } from '../../../lib/base/system.js'
 import { createQueue } from '../../../lib/features/queues/index.js'
 import { connect, type ServiceSpec } from '../../../lib/index.js'
 import { fakeWorld, run } from '../../frontends/cli/fake-world.js'
 import { freePort } from '../../support/ports.js'
+import { refuse, S3StandIn } from '../../support/s3-stand-in.js'
 import { eventually, freshDir, startPeer } from '../support.js'
 
 t.test('no planted value reaches the report, although errors, events and logs quote them', { timeout: 180_000 }, async (t) => {
@@ -39,7 +39,19 @@ t.test('no planted value reaches the report, although errors, events and logs qu
   await m1.registries.login({ registry: closed, username: 'MARKER-user', password: 'MARKER-registry' })
   await m1.webhook.set({ url: `http://user:MARKER-basic@${closed}/MARKER-webhook`, secret: 'MARKER-signature' })
   await t.rejects(m1.webhook.test())
-  await m1.backups.schedule({ url: pathToFileURL(freshDir(t)).href, passphrase: 'MARKER-backup-passphrase' })
+  const bucket = await S3StandIn.start(t)
+  bucket.accessKeyId = 'MARKER-s3-id'
+  bucket.sessionToken = 'MARKER-s3-token'
+  const s3 = { ...bucket.s3, secretAccessKey: 'MARKER-s3-secret', sessionToken: bucket.sessionToken }
+  await m1.backups.schedule({ url: 's3://vault/MARKER-prefix', s3, passphrase: 'MARKER-backup-passphrase', cron: '* * * * * *' })
+  bucket.fault = (_, response) => refuse(response, 403, 'AccessDenied', '<Message>MARKER-s3-id may not write</Message>')
+  await m1.secrets.create({ name: 'users', data: `MARKER-login:{SHA}${'MARKER'.padEnd(27, 'A')}=` })
+  const route = {
+    host: 'site.test',
+    basicAuth: { secret: 'users', realm: 'MARKER-realm' },
+    requestHeaders: { 'X-Key': 'MARKER-request-header' },
+    responseHeaders: { 'X-Key': 'MARKER-response-header' },
+  }
   const queue = createQueue<string>(w1, 'mail')
   queue.work(({ data }) => Promise.reject(new Error(data)))
   await queue.add('MARKER-job-data', { id: 'MARKER-job-id', attemptsMax: 1 })
@@ -49,6 +61,7 @@ t.test('no planted value reaches the report, although errors, events and logs qu
   const task = { command: ['sleep', '600'], env: { TOKEN: 'MARKER-env' }, secrets: ['password'], configs: ['settings'] }
   const specs: readonly ServiceSpec[] = [
     { name: 'crash', task: { ...task, command: failing('output') }, labels: { a: 'MARKER-label' }, note: 'MARKER-note' },
+    { name: 'site', task, routes: [route, { host: 'sso.test', forwardAuth: { url: `http://${closed}/MARKER-auth` } }] },
     { name: 'typo', task: { command: ['/MARKER-program'] } },
     { name: 'health', task: { ...task, health: { command: failing('health'), intervalMs: 500, retries: 1, startPeriodMs: 0 } } },
     { name: 'ready', task: { ...task, ready: { command: failing('ready') } } },
@@ -62,9 +75,12 @@ t.test('no planted value reaches the report, although errors, events and logs qu
     const sources: unknown[] = [logged, await m1.problems(), await m1.tasks.list()]
     for await (const event of m1.events()) sources.push(event)
     const text = JSON.stringify(sources)
-    return quoted.every((what) => text.includes(`MARKER-${what}`))
+    const missing = quoted.filter((what) => !text.includes(`MARKER-${what}`))
+    if (missing.length > 0) throw new Error(`not quoted: ${missing}`)
+    return true
   })
   t.match(JSON.stringify(logged), 'MARKER-duty')
+  await eventually('a backup fails', async () => (await m1.problems()).items.some(({ id }) => id === 'backup/run'))
 
   const file = join(freshDir(t), 'report.json')
   writeFileSync(file, 'an earlier report', { mode: 0o644 })
