@@ -63,7 +63,10 @@ t.test('no planted value reaches the report, although errors, events and logs qu
     { name: 'crash', task: { ...task, command: failing('output') }, labels: { a: 'MARKER-label' }, note: 'MARKER-note' },
     { name: 'site', task, routes: [route, { host: 'sso.test', forwardAuth: { url: `http://${closed}/MARKER-auth` } }] },
     { name: 'typo', task: { command: ['/MARKER-program'] } },
-    { name: 'health', task: { ...task, health: { command: failing('health'), intervalMs: 500, retries: 1, startPeriodMs: 0 } } },
+    {
+      name: 'health',
+      task: { ...task, health: { command: failing('health'), intervalMs: 500, retries: 1, timeoutMs: 60_000, startPeriodMs: 0 } },
+    },
     { name: 'ready', task: { ...task, ready: { command: failing('ready') } } },
     { name: 'hook', task, preDeploy: { command: failing('hook') } },
     { name: 'job', task: { command: failing('run') }, mode: { job: {} } },
