@@ -465,7 +465,7 @@ export class Space {
   #delayMs(isHurried = false): number {
     const { part } = this.#rights
     const crowd = part === 'reader' && !isHurried ? this.#crowd : 1
-    const calm = Math.min(part === 'holder' ? holderCalmMax : calmMax, 2 ** (part === 'holder' ? this.#calm - 1 : this.#calm))
+    const calm = part === 'holder' ? Math.min(holderCalmMax, 2 ** (this.#calm - 1)) : Math.min(calmMax, 2 ** this.#calm)
     return this.#timing.syncMs * Math.max(1, crowd, calm) * (0.75 + this.#random() / 2)
   }
 

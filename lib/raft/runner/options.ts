@@ -114,7 +114,8 @@ export function resolveRunnerOptions(options: RaftRunnerOptions): ResolvedRunner
   whole(resolved, 'maxUncommittedBytes', 1, 2 ** 40)
   whole(resolved, 'maxPendingReads', 1, 1e7)
   whole(resolved, 'segmentBytes', 1, 2 ** 40)
-  if (typeof resolved.leaseReads !== 'boolean') throw unexpectedOption('leaseReads', resolved.leaseReads, 'true or false')
+  for (const flag of ['leaseReads', 'restsWhenIdle'] as const)
+    if (typeof resolved[flag] !== 'boolean') throw unexpectedOption(flag, resolved[flag], 'true or false')
   if (typeof resolved.clusterId !== 'string' || !/^[\w-]{1,19}$/.test(resolved.clusterId)) {
     throw unexpectedOption('clusterId', resolved.clusterId, '1 to 19 characters of [0-9A-Za-z_-]')
   }

@@ -23,7 +23,7 @@ const good = {
 } satisfies RaftRunnerOptions
 
 /** Options that are true or false. */
-const flags: readonly string[] = ['leaseReads']
+const flags: readonly string[] = ['leaseReads', 'restsWhenIdle']
 
 const wholeNumbers = {
   id: [1, 2 ** 48 - 1],

@@ -25,13 +25,21 @@ const partsOver = (storage: MemoryStorage, applier: object, disk: object) => ({
 /** Applies entries one by one and says at which index each snapshot began. */
 async function snapshotsOf(
   entries: number,
-  { entryMs = 0, ...o }: { everyEntries: number; earlyEntries?: number; random: Random; entryMs?: number },
+  {
+    entryMs = 0,
+    saveMs = 0,
+    ...o
+  }: { everyEntries: number; earlyEntries?: number; random: Random; entryMs?: number; saveMs?: number },
 ): Promise<number[]> {
   const clock = new ManualClock()
   const begun: number[] = []
   const applier = { appliedIndex: 0, appliedBytes: 0, canSnapshot: true, conf }
   const storage = new MemoryStorage()
-  const disk = { saveSnapshot: async () => 100, release: async () => undefined }
+  const saveSnapshot = async () => {
+    clock.advance(saveMs)
+    return 100
+  }
+  const disk = { saveSnapshot, release: async () => undefined }
   let marked = Promise.resolve()
   const snapshotter: Snapshotter = new Snapshotter({
     ...partsOver(storage, applier, disk),
@@ -56,6 +64,7 @@ async function snapshotsOf(
 t.test('a slow log is snapshotted early, and a fast log no more often than before', async (t) => {
   const o = { everyEntries: 100, earlyEntries: 10, random: () => 1 }
   t.same(await snapshotsOf(35, { ...o, entryMs: 1_000 }), [10, 20, 30])
+  t.same(await snapshotsOf(100, { ...o, entryMs: 1_000, saveMs: 1_000 }), [10, 59], 'less often on a slow machine')
   t.same(await snapshotsOf(100, { ...o, entryMs: 50 }), [40, 80])
   t.same(await snapshotsOf(200, { ...o, entryMs: 1 }), [100, 200])
 })
