@@ -1,7 +1,6 @@
 import type { Command } from 'commander'
 import { SkeinError } from '../../../../base/errors.js'
 import { formatHostPort } from '../../../../base/host-port.js'
-import { problemsIfKnown, problemsOfService } from '../../../../features/problems/service-health.js'
 import { driverOf } from '../../../../model/nodes/driver-abilities.js'
 import { parseTaskId } from '../../../../model/tasks/task.js'
 import type { Endpoint } from '../../../../protocol/contract/networks.js'
@@ -133,6 +132,8 @@ async function ps(session: Session, ref: string): Promise<ExitCode> {
   if (service.asleep) session.output.say(`${name} is asleep; the next request or connection wakes it`)
   if (service.scaling?.obstacle) session.output.say(`${name}: ${service.scaling.obstacle.text}`)
   for (const line of scheduleLines(service)) session.output.say(line)
+  // A static import would put it in the CLI's chunk, which an app's bundler would then reach through `doctor`.
+  const { problemsIfKnown, problemsOfService } = await import('../../../../features/problems/service-health.js')
   const [tasks, problems] = await Promise.all([
     cluster.tasks.list({ service: id }, session.call),
     problemsIfKnown(cluster.problems(session.call)),
