@@ -183,7 +183,8 @@ export class RaftRunner implements AsyncDisposable {
       node: this.#node,
     })
     this.#ticker = new Ticker(clock, options.tickMs, (ticks) => this.#tick(ticks))
-    this.#pace = new IdlePace(options)
+    const quorumWithin = (ticks: number) => this.#contacts.quorum(options.id, this.#applier.conf, ticks)
+    this.#pace = new IdlePace(options, { node: this.#node, ticker: this.#ticker, quorumWithin })
   }
 
   /**
@@ -299,7 +300,7 @@ export class RaftRunner implements AsyncDisposable {
       observe: (listener) => this.observe(listener),
       over: this.ended.then((cause) => Promise.reject(stopped(cause))),
     })
-    this.#endIdleness()
+    this.#pace.busy()
     this.#guard(() => this.#node.transferLeader(to))
     this.#wake()
     return done
@@ -324,10 +325,11 @@ export class RaftRunner implements AsyncDisposable {
     const nowMs = this.#options.clock.now()
     this.#contacts.heard(from, nowMs)
     this.#roundTrips.arrived(from, messages, nowMs)
-    this.#guard(() => this.#inbox.take(from, messages))
+    this.#guard(() => {
+      this.#inbox.take(from, messages)
+      this.#age(this.#pace.heard(from))
+    })
     this.#stragglers.look()
-    if (this.#isIdle && from === this.#node.basicStatus().lead)
-      this.#guard(() => this.#age(this.#ticker.rest(this.#pace.followerTicks())))
     this.#wake()
   }
 
@@ -448,7 +450,7 @@ export class RaftRunner implements AsyncDisposable {
   #route(ready: Ready): void {
     this.#counts.readyBatches++
     if (ready.entries.length > 0) this.#counts.readyWith(ready.entries)
-    if (ready.entries.length > 0 || ready.softState !== undefined) this.#endIdleness()
+    if (ready.entries.length > 0 || ready.softState !== undefined) this.#pace.busy()
     this.#reader.leaves()
     if (ready.softState !== undefined) this.#softStateChanged(ready.softState.raftState)
     if (ready.snapshot !== undefined) this.#applier.restoring(ready.snapshot.index)
@@ -502,38 +504,20 @@ export class RaftRunner implements AsyncDisposable {
       this.#node.tickBy(ticks)
       this.#impatience.tick()
       this.#age(ticks)
+      this.#pace.ticked()
     })
     this.#takeTurn()
-    if (this.#isIdle && this.#leadsAll) this.#ticker.rest(this.#pace.leaderTicks)
   }
 
   /** Advances everything that counts ticks, apart from the election timers. */
   #age(ticks: number): void {
-    const nowMs = this.#options.clock.now()
     for (let tick = 0; tick < ticks; tick++) {
-      this.#pace.tick()
+      const nowMs = this.#options.clock.now()
       this.#contacts.tick()
       this.#stuckDisk.look(nowMs)
       this.#proposals.expire(nowMs)
       this.#reader.tick(nowMs, () => this.quorum())
     }
-  }
-
-  get #isIdle(): boolean {
-    return this.#pace.isIdle && this.#phase === 'running'
-  }
-
-  /** Whether this peer leads, every member is up to date, and every voter has responded to the previous heartbeat. */
-  get #leadsAll(): boolean {
-    const { raftState, id, commit } = this.#node.basicStatus()
-    if (raftState !== 'StateLeader' || commit < this.#node.lastIndex() || this.#node.behindCommit().length > 0) return false
-    const { voters, reachable } = this.#contacts.quorum(id, this.#applier.conf, this.#pace.leaderTicks)
-    return reachable === voters
-  }
-
-  #endIdleness(): void {
-    this.#pace.busy()
-    this.#ticker.resume()
   }
 
   // --- what applying and installing do

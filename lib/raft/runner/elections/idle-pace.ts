@@ -1,4 +1,7 @@
 import type { Random } from '../../../base/random.js'
+import type { RaftId, RawNode } from '../../core/index.js'
+import type { QuorumStatus } from '../status.js'
+import type { Ticker } from './ticker.js'
 
 /** A longer gap would eat into the election timeout of a member that has other timing options. */
 const heartbeatGapMaxMs = 300
@@ -12,36 +15,55 @@ interface Timing {
   readonly random: Random
 }
 
+interface Parts {
+  readonly node: RawNode
+  readonly ticker: Ticker
+  quorumWithin(ticks: number): QuorumStatus
+}
+
 /**
- * Decides for how long an idle member sleeps. The leader sends one heartbeat for several ticks. Each heartbeat puts a follower's
+ * Lets an idle member sleep through ticks. The leader sends one heartbeat for several ticks. Each heartbeat puts a follower's
  * timer off until after the next one is due, so that timer fires only if the leader is late. Ticks that were slept through still
  * count, which leaves the election timeout as it is.
  */
 export class IdlePace {
   /** Ticks between two heartbeats of an idle leader. At least three heartbeats fit in an election timeout. */
-  readonly leaderTicks: number
+  readonly #gapTicks: number
   readonly #random: Random
+  readonly #parts: Parts
   #quietTicks = 0
 
-  constructor({ tickMs, electionTicks, restsWhenIdle, random }: Timing) {
-    this.leaderTicks = restsWhenIdle ? Math.floor(Math.min(electionTicks / 3, heartbeatGapMaxMs / tickMs)) : 1
+  constructor({ tickMs, electionTicks, restsWhenIdle, random }: Timing, parts: Parts) {
+    this.#gapTicks = restsWhenIdle ? Math.floor(Math.min(electionTicks / 3, heartbeatGapMaxMs / tickMs)) : 1
     this.#random = random
+    this.#parts = parts
   }
 
-  get isIdle(): boolean {
-    return this.leaderTicks > 1 && this.#quietTicks >= idleAfterTicks
-  }
-
-  /** The fraction keeps the followers' ticks apart, so that they do not split the vote. */
-  followerTicks(): number {
-    return this.leaderTicks + 1 + this.#random()
-  }
-
-  tick(): void {
+  /** A leader rests only if every member is up to date, and every voter has responded to the previous heartbeat. */
+  ticked(): void {
+    const { node, ticker, quorumWithin } = this.#parts
     this.#quietTicks++
+    if (!this.#isIdle) return
+    const { raftState, commit } = node.basicStatus()
+    if (raftState !== 'StateLeader' || commit < node.lastIndex() || node.behindCommit().length > 0) return
+    const { voters, reachable } = quorumWithin(this.#gapTicks)
+    if (reachable === voters) ticker.rest(this.#gapTicks)
+  }
+
+  /** Returns the ticks that this follower has slept through since the leader's previous message. */
+  heard(from: RaftId): number {
+    const { node, ticker } = this.#parts
+    if (!this.#isIdle || from !== node.basicStatus().lead) return 0
+    // The fraction keeps the followers' ticks apart, so that they do not split the vote.
+    return ticker.rest(this.#gapTicks + 1 + this.#random())
   }
 
   busy(): void {
     this.#quietTicks = 0
+    this.#parts.ticker.resume()
+  }
+
+  get #isIdle(): boolean {
+    return this.#gapTicks > 1 && this.#quietTicks >= idleAfterTicks
   }
 }
