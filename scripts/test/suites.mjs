@@ -27,6 +27,13 @@ const coveredInCi = [
   'control/dispatcher/leader-change', // cluster/leader-change
   'overlay/gossip/large', // overlay/gossip/comparison
   'cluster/services/deployments', // cluster/founding and cluster/in-memory
+  'drill/simulated/seeds-1', // drill/simulated and pairs/played
+  'system/engine/docker-stack', // system/engine/docker-tools and system/engine/compose
+  'system/chaos', // cluster/kill-all and cluster/leader-change
+  'system/traffic/kept-proxy', // cluster/traffic/kept-proxy
+  'system/engine/image-pins', // system/engine/images and features/images/pins
+  'overlay/gossip/field-bugs', // overlay/gossip/gossip and overlay/gossip/comparison
+  'overlay/swim/field-lifetimes', // overlay/swim/field-verdicts
 ]
 
 /** The suites that name their files. */
