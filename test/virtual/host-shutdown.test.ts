@@ -92,3 +92,20 @@ t.test('when all hosts shut down at once, none hangs and the service returns', a
   await Promise.all(places.map((each) => each.start()))
   await eventually('the task runs', async () => app.counts.at(-1) === 1)
 })
+
+t.test('a host that found no quorum at its shutdown is awaited, but one that fails later is not', async (t) => {
+  const { client, home, others } = await startSite(t, 'w1')
+  const detail = async () => {
+    await pass(20_000)
+    const find = async () => (await client.problems()).items.find(({ title }) => title.endsWith('w1 is down'))
+    return (await eventually('w1 is down', find)).detail
+  }
+  await Promise.all(others.map((each) => shutDown(each)))
+  await shutDown(home)
+  await Promise.all(others.map((each) => each.start()))
+  t.match(await detail(), /rebooted or powered off/)
+  await home.start()
+  const heal = split([home], others)
+  t.notMatch(await detail(), /rebooted or powered off/)
+  heal()
+})

@@ -34,6 +34,7 @@ import { CatalogSource } from './catalog-source.js'
 import type { DialFinding } from './confirmations.js'
 import { Contacts } from './contacts.js'
 import { beatPeriodMs, type HeartbeatSettings } from './heartbeat.js'
+import { LateBoots } from './late-boots.js'
 import { LeaderConfirmation } from './leader-confirmation.js'
 import { type Membership, NodeWatch } from './node-watch.js'
 import { RegistrationLimit, type RegistrationLimitOptions } from './registration-limit.js'
@@ -111,6 +112,7 @@ export class Term {
   >()
   readonly #ending = new AbortController()
   readonly #catalog = new CatalogSource((id) => this.#world.openSecret?.(id))
+  readonly #lateBoots = new LateBoots()
   readonly #budgets = new BudgetSource()
   #cancelCatalog: (() => void) | undefined
   #followsPorts = false
@@ -129,7 +131,7 @@ export class Term {
       clock: world.clock,
       itemsMax: nodesPerProposal,
       merge: (was, next) => ({ ...was, ...next }),
-      propose: (ops) => this.#submit(ops),
+      propose: (ops) => this.#submit(this.#lateBoots.withShutdowns(ops)),
     })
     this.#tasks = new StatusBatch({
       clock: world.clock,
@@ -159,6 +161,7 @@ export class Term {
     for (const { id, state } of store.view().nodes()) {
       if (state === 'down') continue
       this.#sessions.expect(id, clock.now())
+      this.#lateBoots.expect(id)
       if (state === 'ready' && membership?.member(id)?.state !== 'alive')
         unheard.push([id, { op: 'node.status', id, state: 'unknown', message: legacyNodeText['new-leader'] }])
     }
@@ -216,9 +219,10 @@ export class Term {
     }
     try {
       await this.#nodes.add([[node, status]])
+      const hasBooted = !isShuttingDown && this.#world.store.view().node(node)?.shutdownAtMs !== undefined
+      this.#lateBoots.registered(node, hasBooted)
       // Only once the node is ready. Otherwise the tasks that wait for its boot would move without their data.
-      if (!isShuttingDown && this.#world.store.view().node(node)?.shutdownAtMs !== undefined)
-        await this.#submit([{ op: 'node.shutdown', id: node, isShuttingDown: false }])
+      if (hasBooted) await this.#submit([{ op: 'node.shutdown', id: node, isShuttingDown: false }])
     } catch (error) {
       this.#sessions.withdraw(node, session, clock.now())
       throw error

@@ -45,7 +45,8 @@ t.test('three servers run a site and a database', { skip, timeout }, async (t) =
     t.strictSame(lost, [], `none of ${acknowledged.length} rows is lost`)
     // Crash recovery empties an unlogged table.
     t.equal((await sql(servers, 1, 'table clean')).stdout, '1\n', 'PostgreSQL has always stopped cleanly')
-    t.equal((await skein(['task', 'exec', 'site_notes.1', '--', 'ls', '/notes'])).stdout, 'kept\n', "an image's VOLUME is kept")
+    const { stdout, stderr } = await skein(['task', 'exec', 'site_notes.1', '--', 'ls', '/notes'])
+    t.same({ stdout, stderr }, { stdout: 'kept\n', stderr: '' }, "an image's VOLUME is kept")
     t.equal(await roles(servers), 'h1 manager ready, h2 manager ready, h3 manager ready')
   }
   /** A server that reboots may be unreachable, but it must not respond with an error either. */
@@ -96,6 +97,19 @@ t.test('three servers run a site and a database', { skip, timeout }, async (t) =
     await on(dbHost, `echo '{"live-restore": false}' >/etc/docker/daemon.json; systemctl reload docker`)
     const { rows } = await underLoad(servers, 1, () => Promise.all(all.map((n) => reboot(t, n))).then(whole))
     acknowledged.push(...rows)
+    await checkData(t)
+  })
+
+  await t.test('a host that shuts down after the quorum is gone also boots last', { timeout }, async (t) => {
+    const last = await hostOf('site_notes')
+    const others = all.filter((n) => n !== last)
+    await Promise.all(others.map((n) => servers.shutDown(n)))
+    await servers.shutDown(last)
+    await Promise.all(others.map((n) => servers.up(n)))
+    const isDown = async () => new RegExp(`h${last} .*\\bdown\\b`).test((await skein(['node', 'ls'])).stdout)
+    await eventually(`h${last} is down`, isDown)
+    await servers.up(last)
+    await whole()
     await checkData(t)
   })
 })
