@@ -7,7 +7,7 @@ import { setTimeout } from 'node:timers/promises'
 import { AppProcesses } from '../test/features/coordination/app-processes.js'
 import type { Commands } from './apps/app.js'
 import { EtcdCluster, etcdVersion } from './raft/etcd-cluster.js'
-import { atMost, machine, median, print, type Row, readArguments, skipped, timesRival, toTell } from './report.js'
+import { atMost, machine, median, print, type Row, readArguments, skipped, timesRival } from './report.js'
 
 interface Side {
   readonly pids: readonly number[]
@@ -112,7 +112,7 @@ async function compare(): Promise<readonly Row[]> {
   return [
     timesRival('three idle members, % of a core', middle(ours, 'idlePercent'), middle(theirs, 'idlePercent'), 1.5, 'less'),
     timesRival('puts in a burst under the quota', middle(ours, 'puts'), middle(theirs, 'puts'), 0.8, 'more'),
-    toTell('failed puts in all bursts', total(ours, 'failures'), total(theirs, 'failures'), 'less'),
+    atMost('failed puts in all bursts', total(ours, 'failures'), 0, '', total(theirs, 'failures')),
     atMost('elections in all runs', total(ours, 'elections'), 0, '', total(theirs, 'elections')),
   ]
 }
