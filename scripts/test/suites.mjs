@@ -31,6 +31,7 @@ const coveredInCi = [
   'system/engine/docker-stack', // system/engine/docker-tools and system/engine/compose
   'system/chaos', // cluster/kill-all and cluster/leader-change
   'system/traffic/kept-proxy', // cluster/traffic/kept-proxy
+  'system/engine/exec-kills', // system/engine/docker-containers and system/engine/docker-health
   'system/engine/image-pins', // system/engine/images and features/images/pins
   'overlay/gossip/field-bugs', // overlay/gossip/gossip and overlay/gossip/comparison
   'overlay/swim/field-lifetimes', // overlay/swim/field-verdicts

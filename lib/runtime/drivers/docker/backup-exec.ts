@@ -1,7 +1,9 @@
 /** Runs a backup command in a container, so that none of its output is lost and none of its processes stays behind. */
+
 import { randomUUID } from 'node:crypto'
 import { deferred } from '../../../base/async/deferred.js'
 import type { ExecOptions } from '../../../model/tasks/task-io.js'
+import { killChildrenFirst } from './kill-exec.js'
 
 type Exec = (command: readonly string[], options: ExecOptions) => Promise<number>
 
@@ -14,23 +16,6 @@ const killWithinMs = 30_000
  * error. So a shell prints an end marker, and exits only when the reader has seen it and closed the input.
  */
 const runAndWait = `"$@" </dev/null; code=$?; printf '\\001%s' "$${variable}"; read -r _; exit $code`
-
-/**
- * The engine has no request that kills a command. Children are killed before their parents, because an orphan passes to the
- * container's first process, and PostgreSQL restarts all its sessions when an unknown child dies from a signal.
- */
-const killMarked = `cd /proc
-leaves() {
-  set -- $1 $(cat $1/task/*/children)
-  if [ $# = 1 ]; then kill -9 $1; else shift; for child; do leaves $child; done; fi
-}
-round=0
-while found=$(grep -ls "$1" [0-9]*/environ); [ -n "$found" ]; do
-  round=$((round + 1))
-  [ $round -le 25 ] || exit 1
-  for file in $found; do if [ $round -le 20 ]; then leaves \${file%/*}; else kill -9 \${file%/*}; fi; done
-  sleep 0.1
-done`
 
 /** The sh of Debian 12 has no pipefail, but such images have bash. */
 const choosePipefail = `for shell in "$0" bash; do "$shell" -o pipefail -c : 2>/dev/null && exec "$shell" -o pipefail -c "$@"; done
@@ -46,7 +31,7 @@ function withPipefail(command: readonly string[]): readonly string[] {
 /** @param key The same for all backups of a volume. What an earlier one has left, as after a crash of the peer, is killed first. */
 export async function execBackup(exec: Exec, key: string, command: readonly string[], options: ExecOptions): Promise<number> {
   const kill = (value: string): Promise<number> =>
-    exec(['/bin/sh', '-c', killMarked, 'sh', `${variable}=${value}`], { signal: AbortSignal.timeout(killWithinMs) })
+    exec(['/bin/sh', '-c', killChildrenFirst, 'sh', `${variable}=${value}`], { signal: AbortSignal.timeout(killWithinMs) })
   const cleared = await kill(`${key}-`)
   if (cleared === 1) throw new Error('an earlier backup command still runs and cannot be killed; restart the task')
   if (cleared !== 0) throw new Error(`a backup command needs /bin/sh in the container, which exited with code ${cleared}`)

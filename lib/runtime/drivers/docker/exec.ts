@@ -26,7 +26,8 @@ export async function execIn(
   options: ExecOptions,
 ): Promise<number> {
   const { signal, input, terminal, isProbe, env = {}, workingDir, user } = options
-  const isPiped = input !== undefined && terminal === undefined
+  // A backup command's input carries no data, and `execBackup` kills it.
+  const isPiped = input !== undefined && terminal === undefined && options.backupKey === undefined
   const marks = isProbe || isPiped ? [`${markVariable}=${randomUUID()}`] : []
   const body = {
     ...screenOf(terminal),
@@ -42,7 +43,7 @@ export async function execIn(
   const { Id } = await engine.call<{ Id: string }>('POST', `/containers/${container}/exec`, { body, signal })
   const kill = async (): Promise<void> => {
     // If this fails, the container or its engine has ended, and the command with it.
-    for (const setting of marks) await killExec(engine, container, Id, setting).catch(() => undefined)
+    for (const setting of marks) await killExec(engine, container, Id, setting, user).catch(() => undefined)
   }
   if (isPiped) return await attendPiped(engine, Id, options, kill)
   try {

@@ -7,28 +7,68 @@ import type { Engine } from './engine.js'
 export const markVariable = 'SKEIN_PROBE'
 
 const withinMs = 10_000
-const killByVariable = 'cd /proc; for p in [0-9]*; do if grep -qs "$1" "$p/environ"; then kill -9 "$p"; fi; done'
+
+/** All processes are stopped first, so that none acts on the death of another. `$1` is the variable that marks them. */
+const killAtOnce = `cd /proc
+for signal in STOP KILL; do
+  for file in $(grep -ls "$1" [0-9]*/environ); do kill -s $signal \${file%/*}; done
+done`
+
+/**
+ * Leaves no orphans, but lets a parent run on for a moment. An orphan passes to the container's first process, and PostgreSQL
+ * restarts all its sessions when an unknown child dies from a signal.
+ */
+export const killChildrenFirst = `cd /proc
+leaves() {
+  set -- $1 $(cat $1/task/*/children)
+  if [ $# = 1 ]; then echo $1; else shift; for child; do leaves $child; done; fi
+}
+round=0
+while found=$(grep -ls "$1" [0-9]*/environ); [ -n "$found" ]; do
+  round=$((round + 1))
+  [ $round -le 25 ] || exit 1
+  pids=$(for file in $found; do if [ $round -le 20 ]; then leaves \${file%/*}; else echo \${file%/*}; fi; done)
+  kill -s STOP $pids
+  kill -s KILL $pids
+  sleep 0.1
+done`
+
+const postgres = ['postgres', 'postmaster']
+const killInside = `read -r first </proc/1/comm
+case $first in ${postgres.join('|')}) ${killChildrenFirst};; *) ${killAtOnce};; esac`
 
 /** @param setting The command's `SKEIN_PROBE=VALUE`. */
-export async function killExec(engine: Engine, container: string, exec: string, setting: string): Promise<void> {
+export async function killExec(engine: Engine, container: string, exec: string, setting: string, user?: string): Promise<void> {
   const { Running, Pid } = await engine.read<Dockerode.ExecInspectInfo>(`/exec/${exec}/json`, { timeoutMs: withinMs })
-  if (!Running || (await killFromOutside(Pid, setting))) return
+  if (!Running) return
+  const { State } = await engine.read<Dockerode.ContainerInspectInfo>(`/containers/${container}/json`, { timeoutMs: withinMs })
+  if (await killFromOutside(Pid, State.Pid, setting)) return
   // An ordinary user cannot signal the container's processes, so a shell in the container does it.
-  const body = { Cmd: ['/bin/sh', '-c', killByVariable, 'sh', setting] }
+  // There, only the command's own user can read its variables.
+  const body = { Cmd: ['/bin/sh', '-c', killInside, 'sh', setting], User: user }
   const { Id } = await engine.call<{ Id: string }>('POST', `/containers/${container}/exec`, { body, timeoutMs: withinMs })
   await engine.call('POST', `/exec/${Id}/start`, { body: { Detach: true }, timeoutMs: withinMs })
 }
 
 /** The variable proves that the number means the command here too. The peer may have a process namespace of its own. */
-async function killFromOutside(pid: number, setting: string): Promise<boolean> {
+async function killFromOutside(pid: number, firstPid: number, setting: string): Promise<boolean> {
   try {
     if (!(await readFile(`/proc/${pid}/environ`, 'latin1')).split('\0').includes(setting)) return false
     const family = [pid]
     for (const each of family) family.push(...(await childrenOf(each)))
-    for (const each of family) process.kill(each, 'SIGKILL')
+    if (family.length > 1 && postgres.includes((await readFile(`/proc/${firstPid}/comm`, 'latin1')).trim())) return false
+    for (const signal of ['SIGSTOP', 'SIGKILL']) for (const each of family) signalIfAlive(each, signal)
     return true
   } catch {
     return false // no permission, no /proc, or a process has just ended
+  }
+}
+
+function signalIfAlive(pid: number, signal: string): void {
+  try {
+    process.kill(pid, signal)
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error
   }
 }
 
