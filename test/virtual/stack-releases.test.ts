@@ -268,3 +268,15 @@ t.test('a service that is renamed without prune does not become a second writer 
   await services.scale('shop_db', 0)
   t.match(await stacks.plan(named('pg')), { create: [{ name: 'shop_pg' }] })
 })
+
+t.test('a renamed database is recognised with another image or other flags', async (t) => {
+  const { stacks } = await startPeer(t, { drivers: driversCounting() })
+  const named = (name: string, more = '') => ({
+    name: 'shop',
+    text: `{services: {${name}: {image: '${name}@sha256:${'a'.repeat(64)}', volumes: ['data:/var/lib/postgresql/data'], ${more}}}, volumes: {data: {}}}`,
+  })
+  await stacks.deploy(named('db'), { wait: false })
+  for (const more of ['', 'command: postgres -c max_connections=200', 'command: -c max_connections=200'])
+    await t.rejects(stacks.plan(named('postgis', more)), { code: 'ERR_SKEIN_PRECONDITION', message: /--prune/ }, more)
+  t.match(await stacks.plan(named('archiver', 'command: pgbackrest server')), { create: [{ name: 'shop_archiver' }] })
+})

@@ -99,6 +99,11 @@ export function imagePathsOf(declared: readonly string[], mounts: readonly Mount
   return [...new Set(declared.map((path) => posix.resolve('/', path)))].filter((path) => !covered.has(path))
 }
 
+/** True where the official images of PostgreSQL, MySQL, MariaDB and MongoDB keep their data. */
+export function isDatabasePath(target: string): boolean {
+  return /^\/(?:var\/lib\/(?:postgresql(?:\/data|\/\d+\/docker)?|mysql)|data\/db)$/.test(posix.resolve(target))
+}
+
 /** The innermost mount that holds a path of the container, if that mount keeps what tasks write. */
 export function mountAround(path: string, mounts: readonly Mount[] = []): Mount | undefined {
   const around = mounts.filter(({ target }) => path.startsWith(`${posix.resolve(target)}/`))

@@ -1,7 +1,9 @@
 /** Compares the end state of a release with the other services of its namespace. Pure. */
+
 import { SkeinError } from '../../base/errors.js'
 import { isOneOff } from '../spec/one-off.js'
 import type { ServiceSpec } from '../spec/service.js'
+import { dependsOnService } from '../tasks/task-templates.js'
 import { type Claims, claimsOf, contest } from '../traffic/handover.js'
 import { routeKey } from '../traffic/http-route.js'
 import { collide, formatClaim, type ResolvedPort } from '../traffic/port.js'
@@ -56,8 +58,7 @@ export function sharedVolumeWarnings(
 ): readonly string[] {
   const definedBy = (owner: string | undefined, { task }: ServiceSpec): readonly string[] =>
     task.mounts?.flatMap((mount) => (mount.type === 'volume' && mount.labels?.[stackLabel] === owner && mount.source) || []) ?? []
-  // A template names another volume for each service.
-  const own = new Set(specs.flatMap((spec) => definedBy(stack, spec)).filter((name) => !name.includes('.Service.')))
+  const own = new Set(specs.flatMap((spec) => definedBy(stack, spec)).filter((name) => !dependsOnService(name)))
   return [...own].flatMap((volume) => {
     const users = existing.flatMap(({ spec }) => {
       const other = spec.labels?.[stackLabel] ?? stack

@@ -59,6 +59,11 @@ export function hasTemplate(text: string): boolean {
   return text.search(likeTemplate) >= 0
 }
 
+/** True if a template can give each service its own value. */
+export function dependsOnService(text: string): boolean {
+  return text.includes('.Service.')
+}
+
 /** Returns the templates that look like Swarm's but that skein does not expand. */
 export function unknownTemplates(text: string): readonly string[] {
   return (text.match(likeTemplate) ?? []).filter((each) => replaceTemplates(each, '') !== '')

@@ -1,13 +1,10 @@
 /** Validates `backupModes`. */
 import { posix } from 'node:path'
 import { type MountBackup, mountBackupAt } from '../../data/backup-mode.js'
-import { dataOf, mountAround } from '../../data/volume.js'
+import { dataOf, isDatabasePath, mountAround } from '../../data/volume.js'
 import { driverOf, runsOnHost } from '../../nodes/driver-abilities.js'
 import { invalid } from '../../validate.js'
 import type { ResolvedServiceSpec, ServiceSpec } from '../service.js'
-
-/** Where the official images of PostgreSQL, MySQL, MariaDB and MongoDB keep their data. A backup recognises others by their files. */
-const databaseTarget = /^\/(?:var\/lib\/(?:postgresql(?:\/data|\/\d+\/docker)?|mysql)|data\/db)$/
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function checkBackupModes(spec: ServiceSpec, resolved: ResolvedServiceSpec): void {
@@ -20,7 +17,7 @@ export function checkBackupModes(spec: ServiceSpec, resolved: ResolvedServiceSpe
 
 function faultOfFields(setting: MountBackup): string | undefined {
   const { target, mode, command, path, file } = setting
-  if (mode === 'live' && databaseTarget.test(posix.resolve(target)))
+  if (mode === 'live' && isDatabasePath(target))
     return 'a live backup of a database may be corrupt; use the mode command or pause'
   if (mode !== 'command') {
     const extra = (['command', 'path', 'file', 'timeoutMs'] as const).find((key) => setting[key] !== undefined)
