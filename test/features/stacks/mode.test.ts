@@ -154,6 +154,15 @@ t.test('a directory that a stack no longer mounts does not hold it on a node', a
   t.equal(chooseHome(await load({ volumes: ['./data:/data'] }), siteOf({ volumes }), '/srv/app').host.name, 'h1')
 })
 
+t.test("a laptop's relative directory counts, although an absolute one matches", async (t) => {
+  const volumes = [
+    { name: '/var/uploads@app_web.1', nodeName: 'h1' },
+    { name: '/opt/app/data@app_web.1', nodeName: 'h2' },
+  ]
+  const stack = await load({ volumes: ['./data:/data', '/var/uploads:/uploads'] })
+  t.throws(() => chooseHome(stack, siteOf({ volumes }), '/srv/app'), hidden(/away from its data/))
+})
+
 t.test('a change of mode that would hide data is rejected', async (t) => {
   const stack = composed(await load({ volumes: ['./data:/data'] }))
   const copy = { name: '/skein-files/app/data@app_web.1', nodeName: 'h2' }

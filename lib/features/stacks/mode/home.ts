@@ -1,5 +1,6 @@
 /** Chooses the mode of a deploy, and the node of a stack in Compose mode. */
 
+import { basename } from 'node:path'
 import { SkeinError } from '../../../base/errors.js'
 import { isCopyPath } from '../../../model/data/files.js'
 import { dataOf, dataWords, isPath, namedSourceOf, shellName } from '../../../model/data/volume.js'
@@ -117,11 +118,17 @@ function anchorsOf(spec: ServiceSpec, { hosts, volumes, running }: Site): readon
   return [...bound, ...unbound, ...paths, ofImage]
 }
 
-/** A laptop's paths differ from the node's, so any path of the service counts. Once one matches, the others are former mounts. */
+/**
+ * A laptop's paths differ from the node's, so any path of the service counts. Once one matches, the others are former mounts,
+ * unless they have the same last name as a mount without a match.
+ */
 function boundPathsOf(spec: ServiceSpec, volumes: Site['volumes']): Site['volumes'] {
   const sources = bindsOf(spec).map(({ source }) => source)
   if (sources.length === 0) return []
   const own = volumes.filter(({ name, isUnchanged }) => !isUnchanged && name.replace(/\.\d+$/, '').endsWith(`@${spec.name}`))
   const mounted = own.filter(({ name }) => sources.includes(namedSourceOf(name)))
-  return mounted.length === 0 ? own : [...mounted, ...own.filter(({ name }) => isCopyPath(name))]
+  if (mounted.length === 0) return own
+  const unmatched = sources.filter((source) => !mounted.some(({ name }) => namedSourceOf(name) === source))
+  const isNamesake = (name: string): boolean => unmatched.some((source) => basename(source) === basename(namedSourceOf(name)))
+  return own.filter((volume) => mounted.includes(volume) || isCopyPath(volume.name) || isNamesake(volume.name))
 }
