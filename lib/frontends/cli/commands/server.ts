@@ -248,15 +248,14 @@ async function restoreOf(session: Session, flags: RestoreFlags) {
 /** The new servers are probably reached in the same way as the lost ones. */
 function withRestoreContext(session: Session, targets: readonly string[], flags: InstallFlags): InstallFlags {
   const { contexts, current } = readContexts(session.world)
-  const newContext = flags.newContext ?? session.options.context ?? contextFor(session, targets)
+  const newContext = flags.newContext ?? session.options.context ?? contextFor(contexts, targets)
   const model = contexts.find(({ name }) => name === newContext) ?? contexts.find(({ name }) => name === current)
   const sshConfig = flags.sshConfig ?? model?.ssh?.config
   return { ...flags, newContext, ...(sshConfig !== undefined && { sshConfig }) }
 }
 
 /** A rebuild takes over the context whose servers it takes over, which may be its own earlier one. Other contexts stay. */
-function contextFor({ world }: Session, targets: readonly string[]): string {
-  const { contexts } = readContexts(world)
+function contextFor(contexts: readonly Context[], targets: readonly string[]): string {
   const own = contexts.find(({ ssh }) => ssh?.targets.every((target) => targets.includes(target)))
   const names = ['restored', ...contexts.map((_, at) => `restored-${at + 2}`)]
   return own?.name ?? names.find((each) => !contexts.some(({ name }) => name === each)) ?? ''
