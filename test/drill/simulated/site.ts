@@ -1,6 +1,7 @@
 /** Three pretended hosts, and the story of what happens to them. The drill and the pairs each supply programs, proxies and a judge. */
 
 import type { Logger } from '../../../lib/base/logger.js'
+import { reportLossEveryMs } from '../../../lib/control/manager/members/quorum-loss.js'
 import type { UsageSources } from '../../../lib/features/usage/usage-watch.js'
 import type { ProxyAnswer, ProxyRequest } from '../../../lib/protocol/contract/peers/proxy.js'
 import type { TaskTraffic } from '../../../lib/runtime/agent/task-traffic.js'
@@ -48,11 +49,13 @@ export abstract class Site {
   readonly healed: Container[] = []
   registryOutages = 0
   #serial = 0
+  #wholeSinceMs = Number.POSITIVE_INFINITY
 
   constructor(seed: number, pace: Pace) {
     this.time = new Time(seed)
     this.pace = pace
     this.network = new Network(this.time)
+    this.network.observe(() => this.#noteFaults())
     this.hosts = hostNames.map((name) => new Host(this, name))
   }
 
@@ -69,7 +72,7 @@ export abstract class Site {
     return this.time.between(least, most) * this.pace.engines
   }
 
-  /** A peer logs an error only for what it does not expect, and for a long time without a leader, which a cut cable causes. */
+  /** A peer logs an error only for what it does not expect, and for a long time without a leader, which needs a recent fault. */
   loggerOf(host: string): Logger {
     const words = (facts: object, message: string): string => `${host}: ${message} ${JSON.stringify(facts)}`
     return {
@@ -77,10 +80,20 @@ export abstract class Site {
       info: () => undefined,
       warn: (facts, message) => this.tell(words(facts, message)),
       error: (facts, message) =>
-        message.startsWith('this manager has no leader')
+        message.startsWith('this manager has no leader') && this.#hadFaultWithin(reportLossEveryMs)
           ? this.tell(words(facts, message))
           : this.judge.escaped(words(facts, message)),
     }
+  }
+
+  /** Each report covers a period without a leader. If all peers ran and were connected throughout, they should have had one. */
+  #hadFaultWithin(ms: number): boolean {
+    return this.time.nowMs - this.#wholeSinceMs < ms
+  }
+
+  #noteFaults(): void {
+    const isWhole = hostNames.every((name) => !this.network.isCut(name) && this.network.dial(name, name) === 'accepting')
+    this.#wholeSinceMs = isWhole ? Math.min(this.#wholeSinceMs, this.time.nowMs) : Number.POSITIVE_INFINITY
   }
 
   tell(words: string): void {
