@@ -6,6 +6,8 @@
  * reply and has run for the period that the reply names. Each heartbeat therefore vouches for the time of the one before it.
  * Workers of all releases obey that period, so the leader can place two heartbeats right after the end of a monitor period.
  */
+import { containerWaitMs } from '../../model/tasks/outliving.js'
+import type { View } from '../../protocol/store/view.js'
 
 /** A worker reports an exit within 100 ms. Each monitor period takes this much longer. */
 const quickMs = 150
@@ -13,13 +15,27 @@ const quickMs = 150
 const lateMs = 500
 /** A new leader assumes that a node had reported until this long ago. By default, a node that is silent for longer is down. */
 const inheritedMs = 60_000
+/** A worker waits for a lost engine before it reports that engine's tasks as failed. Its last request may take a second more. */
+const troubleMs = containerWaitMs + 1_500
 
 interface Watermark {
   untilMs: number
   /** Becomes `untilMs` once no earlier report can still be on its way into the tables. */
   vouchedMs: number
   reportsInFlight: number
+  /** Earlier heartbeats vouch for nothing, because the worker may not see its tasks. */
+  blindUntilMs?: number
   lastReply: { readonly atMs: number; readonly periodMs: number; readonly isRegistration?: true } | undefined
+}
+
+/** True if a task seems to run on a driver that reports trouble, such as an engine that does not respond. */
+export function hasTroubledTasks(view: View, node: string): boolean {
+  const statuses = view.node(node)?.description?.driverStatus ?? {}
+  if (Object.values(statuses).every(({ trouble }) => trouble === undefined)) return false
+  return [...view.tasksOfNode(node)].some(
+    ({ observed, service, specVersion }) =>
+      observed === 'running' && statuses[view.spec(service, specVersion)?.task.driver ?? '']?.trouble !== undefined,
+  )
 }
 
 /** Lives for one term. */
@@ -52,11 +68,16 @@ export class ReportWatermarks {
     this.#of(node).lastReply = { atMs: nowMs, periodMs, isRegistration: true }
   }
 
+  /** Records that the node has registered with `hasTroubledTasks`. */
+  troubled(node: string, nowMs: number): void {
+    this.#of(node).blindUntilMs = nowMs + troubleMs
+  }
+
   /** Records a heartbeat. Returns the period until the next one, which is at most `usualMs`. */
   beat(node: string, nowMs: number, usualMs: number): number {
     const mark = this.#of(node)
-    const { lastReply } = mark
-    if (lastReply !== undefined && !lastReply.isRegistration) mark.vouchedMs = lastReply.atMs
+    const { lastReply, blindUntilMs = 0 } = mark
+    if (lastReply !== undefined && !lastReply.isRegistration && lastReply.atMs >= blindUntilMs) mark.vouchedMs = lastReply.atMs
     if (mark.reportsInFlight === 0) this.#advance(node, mark, mark.vouchedMs)
     const isLate = lastReply === undefined || nowMs > lastReply.atMs + lastReply.periodMs + lateMs
     const periodMs = isLate ? usualMs : Math.min(usualMs, this.#dueInMs(node, nowMs))

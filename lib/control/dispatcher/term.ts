@@ -38,7 +38,7 @@ import { LateBoots } from './late-boots.js'
 import { LeaderConfirmation } from './leader-confirmation.js'
 import { type Membership, NodeWatch } from './node-watch.js'
 import { RegistrationLimit, type RegistrationLimitOptions } from './registration-limit.js'
-import { ReportWatermarks } from './report-watermarks.js'
+import { hasTroubledTasks, ReportWatermarks } from './report-watermarks.js'
 import { followRows } from './row-follower.js'
 import { Sessions } from './sessions.js'
 import { StatusBatch } from './status-batch.js'
@@ -229,6 +229,7 @@ export class Term {
     }
     const heartbeatMs = beatPeriodMs(this.#world.settings(), this.#world.random)
     this.watermarks.registered(node, this.#leaderMs(), heartbeatMs)
+    if (hasTroubledTasks(this.#world.store.view(), node)) this.watermarks.troubled(node, this.#leaderMs())
     return { session, heartbeatMs, managers: this.#world.managers() }
   }
 

@@ -35,3 +35,11 @@ t.test('a heartbeat does not overtake a report, or the report that is queued beh
   beat(2_700)
   t.equal(marks.untilMs('n'), 900, 'a rejected report has yet to be sent again')
 })
+
+t.test('heartbeats confirm nothing while the worker may be waiting for its engine', async (t) => {
+  const { marks, reached, beat } = registered()
+  marks.request('n', 1_000)
+  marks.troubled('n', 0)
+  for (let atMs = 1_000; atMs <= 8_000; atMs += 1_000) beat(atMs)
+  t.strictSame(reached, [7_000])
+})
