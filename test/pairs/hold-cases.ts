@@ -18,7 +18,7 @@ export function holdCases(what: string, flags: readonly string[], { check, nodeF
     const main = fileURLToPath(new URL('main.js', import.meta.url))
     const pairs = spawn(process.execPath, ['--min-semi-space-size=32', ...nodeFlags, main, ...flags])
     const [output, errors, [code]] = await Promise.all([text(pairs.stdout), text(pairs.stderr), once(pairs, 'close')])
-    t.equal(code, 0, 'the pairs exit 0', { report: `${output.slice(-6_000)}${errors}` })
+    t.equal(code, 0, 'the pairs exit 0', { story: `${output.slice(-6_000)}${errors}` })
     const [counts] = /^\d+ cases: .*/m.exec(output) ?? []
     t.ok(counts, counts ?? 'the report has its counts')
     check?.(t, output)

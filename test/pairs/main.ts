@@ -1,4 +1,5 @@
 /** `npm run pairs`. Exits 0 if all promises held, 1 if not, and 2 if the flags are wrong. */
+import './instant-keys.js'
 import { appendFileSync, mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -6,7 +6,8 @@ import { holdCases } from './hold-cases.js'
 const onceFailed = fileURLToPath(new URL('../../../test/pairs/once-failed.cases', import.meta.url))
 const sample = mixed(allPairs()).slice(0, 60).map(formatCase)
 const repeated = 'named-volume: busy-worker + crash-leader + deploy; move'
-const cases = [repeated, repeated, ...sample].join('\n')
+const withKeys = 'start-first: rename'
+const cases = [repeated, repeated, withKeys, withKeys, ...sample].join('\n')
 
 // One process plays all, because its first cases are the slowest.
 holdCases(
@@ -15,8 +16,9 @@ holdCases(
   {
     nodeFlags: ['--import', new URL('scramble.js', import.meta.url).href],
     check(t, output) {
-      const [first, second] = output.split('\n\n')
+      const [first, second, third, fourth] = output.split('\n\n')
       t.equal(first, second, 'a case gives the same story each time')
+      t.equal(third, fourth, 'also if it generates keys')
     },
   },
 )

@@ -113,7 +113,7 @@ export const surroundings = {
       world.tell(`$ ${team} fills a volume of the same name`)
       const isCreated = await judgeTeamWork(world, team, 'first', async () => {
         await namespaces.create({ name: team, quota: { volumeBytes: 2 ** 20 } })
-        await services.create({ name: names.service, task: { ...task, mounts }, update: { monitorMs: 0 } }, { wait: true })
+        await services.create({ name: names.service, task: { ...task, mounts }, update: { monitorMs: 1_000 } }, { wait: true })
       })
       if (!isCreated) return await meanwhile()
       for (const [source, data] of world.hosts.flatMap(({ engine }) => [...engine.data]))

@@ -40,7 +40,7 @@ t.test('server add goes on after a kill at each step', { skip, timeout }, async 
     })
     const { code, stderr } = await outcomeOf(child)
     if (code === null && kills < killsMax) continue
-    t.equal(code, 0, 'the last run succeeds', { stderr })
+    t.equal(code, 0, 'the last run succeeds', { story: stderr })
     break
   }
   t.ok(kills >= 12, `${kills} runs were killed`)
