@@ -4,8 +4,8 @@ import t from 'tap'
 import { bootServers, serversObstacle } from '../../support/servers.js'
 import { killUpgradeAt, untilSwitched, useBuild } from './support.js'
 
-const skip =
-  serversObstacle() ?? (spawnSync('qemu-system-x86_64', ['--version']).error !== undefined && 'needs qemu-system-x86_64')
+const lacksQemu = ['qemu-system-x86_64', 'qemu-img'].some((program) => spawnSync(program, ['--version']).error !== undefined)
+const skip = serversObstacle() ?? (lacksQemu && 'needs the Debian packages qemu-system-x86 and qemu-utils')
 
 t.test('a version that was switched to survives a power cut, and the next run finishes', { skip }, async (t) => {
   const servers = await bootServers(1, 'qemu')
