@@ -132,12 +132,18 @@ async function world(t: { teardown(act: () => unknown): void }, ageMs: number, s
   const until = async (holds: () => boolean): Promise<void> => {
     while (!holds()) await new Promise((resolve) => setImmediate(resolve))
   }
+  /** Keys are generated on another thread, and no timer is set meanwhile. */
+  const pass = async (ms: number): Promise<void> => {
+    clock.advance(ms)
+    await new Promise((resolve) => setImmediate(resolve))
+    await until(() => clock.pending > 0)
+  }
   const lead = (): void => {
     state.leading = true
     news.resolve()
     news = deferred()
   }
-  return { clock, own, certificate, state, dialled, isTaken, until, lead }
+  return { clock, own, certificate, state, dialled, isTaken, until, pass, lead }
 }
 
 t.test('a manager whose certificate is not yet valid presents a self-issued one and requests a renewal', async (t) => {
@@ -154,7 +160,7 @@ t.test('a manager whose certificate is not yet valid presents a self-issued one 
 t.test(
   'a manager whose clock is behind stays accepted, and returns to its stored certificate once the clock is corrected',
   async (t) => {
-    const { clock, own, certificate, state, isTaken, until } = await world(t, dayMs)
+    const { clock, own, certificate, state, isTaken, until, pass } = await world(t, dayMs)
     clock.aheadMs = -10 * dayMs
     clock.advance(hourMs)
     await until(() => state.dials === 1)
@@ -164,10 +170,7 @@ t.test(
     t.equal(own.certificate, certificate, 'the temporary certificate is not saved')
     clock.aheadMs = 0
     // The other manager does not answer, so the request times out.
-    for (let passed = 0; passed < 120_000 && shown() !== certificate; passed += 1_000) {
-      clock.advance(1_000)
-      for (let turn = 0; turn < 50; turn++) await new Promise((resolve) => setImmediate(resolve))
-    }
+    for (let passed = 0; passed < 120_000 && shown() !== certificate; passed += 1_000) await pass(1_000)
     t.same(shown(), certificate)
   },
 )
@@ -199,22 +202,16 @@ t.test('while the disk is full the new certificate is not shown, and no further 
     if (disk.isFull) throw new SkeinError('ERR_SKEIN_DIR_UNUSABLE', 'no space left', { dir: 'here' })
     disk.written++
   }
-  const { clock, own, certificate, state, until, lead } = await world(t, 80 * dayMs, { seals: false, write })
+  const { clock, own, certificate, state, until, pass, lead } = await world(t, 80 * dayMs, { seals: false, write })
   const shown = (): Uint8Array | undefined => own.credentials.state.own?.certificate
   lead()
   clock.advance(1)
   await until(() => own.isHeldBack)
-  for (let minute = 0; minute < 10; minute++) {
-    clock.advance(60_000)
-    for (let turn = 0; turn < 200; turn++) await new Promise((resolve) => setImmediate(resolve))
-  }
+  for (let minute = 0; minute < 10; minute++) await pass(60_000)
   t.equal(shown(), certificate, 'the one before is on disk, and the managers know it')
   t.equal(state.issued, 1)
   disk.isFull = false
-  for (let minute = 0; minute < 60 && own.isHeldBack; minute++) {
-    clock.advance(60_000)
-    for (let turn = 0; turn < 200; turn++) await new Promise((resolve) => setImmediate(resolve))
-  }
+  for (let minute = 0; minute < 60 && own.isHeldBack; minute++) await pass(60_000)
   t.notOk(own.isHeldBack)
   t.equal(shown(), own.certificate)
   t.ok(disk.written > 0)
