@@ -30,8 +30,13 @@ export const migrations = {
       const stack = `books${world.serial()}`
       await deploy(world, stack, 1, { wait: false })
       const hasBegun = await world.within(10_000, () => world.running(`${stack}_migrate`).length > 0)
+      const [migration] = world.running(`${stack}_migrate`)
+      const host = world.hosts.find(({ engine }) => migration && engine.containers.has(migration))
+      let hasEndedWithHost = false
+      void migration?.exit.promise.then(() => (hasEndedWithHost = world.ledger.rebooting === host?.name))
       await Promise.all([deploy(world, stack, 2, { wait: true }), meanwhile()])
-      if (hasBegun && world.ledger.vacated.size === 0 && !world.schemas.applied.get(`${stack}_migrate`)?.includes(1))
+      const isExcused = hasEndedWithHost || world.ledger.vacated.size > 0
+      if (hasBegun && !isExcused && !world.schemas.applied.get(`${stack}_migrate`)?.includes(1))
         world.judge.finds({ promise: 'data', text: `a deploy of ${stack} has killed its running migration` })
       await expectVersion(world, stack, 'v2-good')
     },
