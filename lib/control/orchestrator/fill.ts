@@ -20,11 +20,13 @@ export class SlotFiller {
   readonly #context: RolloutContext
   readonly #silence: Silence
   readonly #replaced: ReadonlySet<Task>
+  readonly #takenOver: Moves['takenOver']
 
-  constructor(context: RolloutContext, silence: Silence, { begun, stopped, replaced }: Moves) {
+  constructor(context: RolloutContext, silence: Silence, { begun, stopped, replaced, takenOver }: Moves) {
     this.#context = context
     this.#silence = silence
     this.#replaced = new Set(replaced)
+    this.#takenOver = takenOver
     const desired = context.policy.order === 'start-first' ? 'running' : 'ready'
     for (const { place, specVersion, startsFirst } of begun)
       this.changes.create(place.slot.number, startsFirst ? 'running' : desired, undefined, place.node, specVersion)
@@ -34,7 +36,12 @@ export class SlotFiller {
   /** Stops the tasks that the slot no longer needs, and creates or starts the task that it needs next. */
   fill(place: Place): void {
     const { slot, occupancy } = place
-    const { view, nowMs } = this.#context
+    const { view, service, nowMs } = this.#context
+    if (this.#takenOver?.has(slot.number)) {
+      for (const task of slot.tasks.filter(isMeantToRun)) this.changes.shutdown(task)
+      this.#create(place, undefined, service.specVersion)
+      return
+    }
     const keeps = occupancy.state === 'filled' && !this.#replaced.has(occupancy.task) ? occupancy.task : undefined
     this.#stopOthers(place, keeps)
     const specVersion = versionFor(this.#context, slot)

@@ -130,7 +130,12 @@ function* steer(
   // Replace nothing while a scale-down is undecided, because the slot might be removed.
   const usual = tally.waitsUntil(undecidedUntilMs ?? 0) ? noMoves : nextMoves(context, tally, resting)
   const moves = canaries
-    ? { ...usual, begun: [...usual.begun, ...canaries.begun], stopped: [...usual.stopped, ...canaries.stopped] }
+    ? {
+        ...usual,
+        begun: [...usual.begun, ...canaries.begun],
+        stopped: [...usual.stopped, ...canaries.stopped],
+        takenOver: canaries.takenOver,
+      }
     : usual
   const verdict = isUnderWay(context.service.rollout)
     ? verdictOn(

@@ -3,10 +3,11 @@
 import { givenReplicas } from '../../../model/spec/service.js'
 import { canaryCountOf, type OpenCanary } from '../../../model/tasks/canary.js'
 import { awaitedUntilMs } from '../../../model/tasks/outliving.js'
-import type { Task } from '../../../model/tasks/task.js'
+import { wasGood } from '../../../model/tasks/rollout.js'
+import { endedByNodeDeathOrStop, type Task } from '../../../model/tasks/task.js'
 import { inSteps, type PlanStep } from '../plan.js'
 import { ableTasks } from '../slots.js'
-import { isMeantToRun, isOver, isServing, mustLeave } from '../task-facts.js'
+import { endedByItself, isMeantToRun, isOver, isServing, mustLeave } from '../task-facts.js'
 import type { Place } from '../update.js'
 import { hasCanariesBeside, isStopped, type RolloutContext } from './context.js'
 import { retryAtMs } from './failure.js'
@@ -18,6 +19,7 @@ export interface Canaries {
   /** The chosen slots, each with its canary if it has one. */
   readonly slots: readonly { readonly place: Place; readonly task: Task | undefined }[]
   readonly begun: Moves['begun']
+  readonly takenOver?: Moves['takenOver']
   readonly stopped: readonly Task[]
   /** The canaries of slots that the service no longer has. */
   readonly surplus: readonly Task[]
@@ -46,9 +48,10 @@ export function* canariesOf(
     const able = ableTasks(view, ownOf(place)).filter(canStay)
     return able.find(isServing) ?? able.at(-1) ?? ownOf(place).find((task) => canStay(task) && isAwaited(task))
   }
-  // With stop-first only a running task is replaced: the one that is missed least.
+  // With stop-first, a canary replaces the task that is missed least. A slot that is merely starting is left alone.
   const rankOf = (place: Place): number => {
-    if (ownOf(place).some(isMeantToRun)) return -1
+    if (ownOf(place).some(isMeantToRun)) return -2
+    if (!isBeside && isBroken(context, canary, place)) return -1
     const task = place.slot.tasks.find(isServing)
     return isBeside ? 0 : task === undefined ? Number.MAX_SAFE_INTEGER : context.standings.worthOf(task)
   }
@@ -57,7 +60,8 @@ export function* canariesOf(
   if (!isBeside) {
     const numbers = new Set(chosen.map(({ slot }) => slot.number))
     tally.outdated = tally.outdated.filter(({ task }) => numbers.has(task.slot) || task.specVersion >= canary.fromVersion)
-    return { slots, begun: [], stopped: [], surplus: [] }
+    const broken = isStopped(context) ? [] : chosen.filter((place) => isBroken(context, canary, place))
+    return { slots, begun: [], takenOver: new Set(broken.map(({ slot }) => slot.number)), stopped: [], surplus: [] }
   }
   for (const [number, tasks] of bySlot) tally.noteCrash({ number, tasks })
   const kept = new Set(slots.flatMap(({ task }) => (task === undefined || tally.isOverdue(task) ? [] : [task])))
@@ -76,6 +80,18 @@ export function* canariesOf(
     stopped: others.filter((task) => present.has(task.slot) && isMeantToRun(task)),
     surplus: others.filter((task) => !present.has(task.slot)),
   }
+}
+
+/**
+ * True if the slot is down because its old version crashes, or has never worked. Such a slot uses up the budget for interruptions,
+ * so a canary with the fix could start nowhere else.
+ */
+function isBroken({ service, freshness }: RolloutContext, canary: OpenCanary, { slot }: Place): boolean {
+  const tasks = slot.tasks.filter(({ desired }) => desired !== 'remove')
+  const [last, ended] = [tasks.at(-1), tasks.findLast(isOver)]
+  if (last === undefined || last.specVersion >= canary.fromVersion || tasks.some(isServing)) return false
+  const hasCrashed = ended?.specVersion === last.specVersion && endedByItself(ended) && !endedByNodeDeathOrStop(ended)
+  return (hasCrashed || !wasGood(service.kept, last.specVersion)) && freshness.canReplace(last)
 }
 
 /** True during the first start of a slot's old version. A canary that was ready sooner would get all the waiting clients. */

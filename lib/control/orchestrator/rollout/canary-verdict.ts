@@ -63,6 +63,7 @@ export function canaryVerdict(
     const isMoving =
       missing.some((each) => isUnderWayIn(context, each, tally)) ||
       (!hasCanariesBeside(context) && tally.settling > 0) ||
+      Boolean(canaries.takenOver?.size) ||
       canaries.begun.some(({ specVersion }) => specVersion === service.specVersion)
     return isMoving ? { type: 'waits', reason: startsText(canaries) } : { type: 'stuck', task }
   }

@@ -29,6 +29,8 @@ export interface Moves {
   readonly stranded: readonly Task[]
   /** Tasks that stop, after which their slots are filled again. */
   readonly replaced: readonly Task[]
+  /** Slots whose broken old task makes way for a stop-first canary. */
+  readonly takenOver?: ReadonlySet<number> | undefined
 }
 
 export const noMoves: Moves = { begun: [], stopped: [], stranded: [], replaced: [] }

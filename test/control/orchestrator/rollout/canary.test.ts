@@ -287,3 +287,25 @@ t.test('a canary or a ready check that cannot work is refused', async (t) => {
   ] as const)
     t.throws(() => resolveServiceSpec({ name: 'web', task, ...spec }), words)
 })
+
+t.test('a stop-first canary with the fix replaces the slot that a broken version holds down', async (t) => {
+  const [plain, withCanary] = [{ order: 'stop-first' }, { order: 'stop-first', canary: { promote: 'manual' } }] as const
+  for (const broken of ['hangs', 'unready'])
+    for (const [replicas, expected] of [
+      [1, 'v3'],
+      [3, 'v1 v1 v3'],
+    ] as const) {
+      const world = new World({ mode: { replicas }, routes, update: plain }, { level: 5 })
+      world.deploy(broken).run(5_000).deploy('v3', { update: withCanary }).run()
+      t.strictSame(
+        [stateOf(world), versions(world), world.leastServing],
+        ['waiting', expected, replicas - 1],
+        `${broken}, ${replicas}`,
+      )
+    }
+  const shape = { mode: { replicas: 1 }, routes, restart: { delayMs: 3_600_000 }, update: { ...withCanary, monitorMs: 1_000 } }
+  const world = new World(shape, { level: 5, first: 'crashes' })
+  t.equal(versions(world), '')
+  world.deploy('v2').run()
+  t.strictSame([stateOf(world), versions(world)], ['waiting', 'v2'], 'a version that was good, and crashes now')
+})
