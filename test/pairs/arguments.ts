@@ -17,7 +17,7 @@ export const usage = `npm run pairs -- [flags]     plays all pairs, or those tha
 In place of the pairs:
   --case TEXT       such as 'stop-first: unready + shrink'; may be repeated
   --replay FILE     one case on each line
-  --seed N          triples with a fault, for --minutes M (default 1)
+  --seed N          triples with a fault, for --minutes M (default 1), or the first --sample N
 Output:
   --story           prints what happens; the default for a single case
   --list            prints the cases, and plays none
@@ -46,15 +46,19 @@ const options = {
 /** @throws an error whose message is for the user */
 export function readArguments(args: readonly string[], cwd: string): Asked {
   const { seed, minutes, story, ...rest } = parseArgs({ args: [...args], options }).values
-  if (seed !== undefined) {
-    const [other] = Object.keys(rest)
+  if (seed !== undefined && !/^\d+$/.test(seed)) throw new Error(`--seed: expected a whole number, got "${seed}"`)
+  const triples = seed === undefined ? undefined : drawTriples(Number(seed))
+  if (triples !== undefined) {
+    const allowed = rest.sample === undefined ? [] : ['sample', 'shard', 'list']
+    const other = Object.keys(rest).find((name) => !allowed.includes(name))
     if (other !== undefined) throw new Error(`--seed draws its own cases; leave out --${other}`)
-    if (!/^\d+$/.test(seed)) throw new Error(`--seed: expected a whole number, got "${seed}"`)
-    return { cases: drawTriples(Number(seed)), minutes: positive('minutes', minutes ?? '1'), output: story ? 'story' : 'report' }
+    if (rest.sample === undefined)
+      return { cases: triples, minutes: positive('minutes', minutes ?? '1'), output: story ? 'story' : 'report' }
   }
-  if (minutes !== undefined) throw new Error('--minutes needs --seed')
+  if (minutes !== undefined) throw new Error('--minutes needs --seed, and no --sample')
   const texts = [...(rest.case ?? []), ...(rest.replay === undefined ? [] : [readFileSync(resolve(cwd, rest.replay), 'utf8')])]
-  const cases = choose(texts.length > 0 ? texts.flatMap(parseCases) : mixed(allPairs()), rest)
+  const drawn = triples && Array.from({ length: positive('sample', rest.sample ?? '') }, () => triples.next().value)
+  const cases = choose(drawn ?? (texts.length > 0 ? texts.flatMap(parseCases) : mixed(allPairs())), rest)
   if (cases.length === 0) throw new Error('no case matches these flags')
   if (rest.list) return { cases, output: 'list' }
   return { cases, output: story || cases.length === 1 ? 'story' : 'report' }

@@ -1,4 +1,5 @@
 /** A case and its text, such as `stop-first: unready + shrink; deploy`. `+` means during, and `;` after. */
+import { messageOf } from '../../lib/base/errors.js'
 import { hashText } from '../../lib/base/hash.js'
 import { type StepName, steps } from './operations/index.js'
 import { type Shape, shapes } from './world/shapes.js'
@@ -25,11 +26,14 @@ export function appliesTo(shape: Shape, name: StepName): boolean {
 
 /** Reads one case from each line. `#` begins a comment. */
 export function parseCases(text: string): readonly Case[] {
-  return text
-    .split('\n')
-    .map((line) => line.replace(/#.*/, '').trim())
-    .filter(Boolean)
-    .map(parseCase)
+  return text.split('\n').flatMap((whole, at) => {
+    const line = whole.replace(/#.*/, '').trim()
+    try {
+      return line === '' ? [] : parseCase(line)
+    } catch (error) {
+      throw new Error(`line ${at + 1}, "${line}": ${messageOf(error)}`)
+    }
+  })
 }
 
 export function oneOf<Name extends string>(known: readonly Name[], word: string): Name {
@@ -40,8 +44,7 @@ export function oneOf<Name extends string>(known: readonly Name[], word: string)
 
 function parseCase(line: string): Case {
   const [, head, body, seed] = /^(\S+):([^@]+)(?:@(\d+))?$/.exec(line) ?? []
-  if (head === undefined || body === undefined)
-    throw new Error(`expected a case such as "stop-first: deploy + shrink", got "${line}"`)
+  if (head === undefined || body === undefined) throw new Error(`expected a case such as "stop-first: deploy + shrink"`)
   const shape = oneOf(shapes, head)
   const known = (Object.keys(steps) as StepName[]).filter((name) => appliesTo(shape, name))
   const groups = body.split(';').map((group) => group.split('+').map((word) => oneOf(known, word.trim())))

@@ -1,75 +1,224 @@
-/** All findings that do not fail a case. No rule names an operation or a pair. */
+/** All findings that do not fail a case. No rule names an operation or a pair. Each is limited to a service, slot or host, and to a time. */
+import type { Exception } from '../support/exceptions.js'
 import type { Finding } from './judges/finding.js'
+import { since } from './world/outages.js'
+import { names, progressDeadlineMs } from './world/shapes.js'
 import type { World } from './world/world.js'
 
-export interface Rule {
-  readonly name: string
-  readonly reason: string
-  covers(finding: Finding, world: World): boolean
+export type Located = Finding & Required<Pick<Finding, 'sinceMs' | 'hosts'>>
+
+export type Rule = Exception & {
+  readonly kinds: readonly Finding['kind'][]
+  covers(finding: Located, world: World): boolean
 }
 
-/** Both findings mean that no task of a promoted version took a visitor. */
-const lacksTask = ({ kind, promise }: Finding): boolean => kind === 'no-answer' || promise === 'share'
+/** From a change in a container until the leader and the proxies know of it. */
+const noticeMs = 1_000
+/** From a fault until the leader counts the host as down. */
+const detectionMs = 10_000
+/** From a decision until the new task serves. */
+const startMs = 3_000
 
-/** What the promises leave out. */
+/** Both mean that no task of a promoted version took a visitor. */
+const unserved = ['no-answer', 'over-share'] as const
+const withoutLeader = ['NO_QUORUM', 'NOT_LEADER', 'OUTCOME_UNKNOWN', 'TIMEOUT', 'UNREACHABLE']
+const withoutData = ['transfer-refused', 'transfer-failed', 'backup-incomplete'].map((reason) => `PRECONDITION/${reason}`)
+const pastDeadline = ['ROLLED_BACK', 'UPDATE_PAUSED', 'NOT_CONVERGED']
+
 export const exceptions: readonly Rule[] = [
   {
     name: 'a lone stop-first replica is replaced',
-    reason:
-      'Its task ends before the next begins, and its canary gets all requests. A later shrink by the autoscaler is no excuse.',
-    covers: (finding, { setting, ledger }) => lacksTask(finding) && setting.shape !== 'start-first' && ledger.replacesLoneTask,
+    why: 'Its task must end before the next begins, and a broken successor gets its deadline. A later shrink by the autoscaler is no excuse.',
+    kinds: ['no-answer'],
+    covers: (finding, world) =>
+      replacesLoneTask(finding, world) &&
+      finding.sinceMs <=
+        Math.max(world.ledger.lastStartMs, world.outages.gaps.at(-1)?.sinceMs ?? 0) + progressDeadlineMs + startMs,
   },
   {
-    name: 'the host with the data of all replicas reboots',
-    reason: 'Tasks with data wait for their host, instead of starting elsewhere without it.',
-    covers: (finding, { ledger }) => lacksTask(finding) && ledger.rebootsAllReplicas,
+    name: 'a lone stop-first replica is the canary',
+    why: 'No other task may run, so the canary gets all requests.',
+    kinds: ['over-share'],
+    covers: replacesLoneTask,
   },
   {
     name: 'the operator has stopped the service',
-    reason: 'No task is wanted, and the first one after the stop takes its time.',
-    covers: (finding, { ledger }) => lacksTask(finding) && ledger.isStopped,
-  },
-  {
-    name: 'a deploy to a stopped service ends as pending',
-    reason: 'No task could try the version. Its rollout goes on after the start, and its records get no such excuse.',
-    covers: ({ kind }, world) => kind === 'success' && world.ledger.isStopped && world.running().length === 0,
-  },
-  {
-    name: 'a canary fails its share',
-    reason: 'These errors are the evidence against the version. The judge of shares limits them.',
-    covers: ({ kind, version = '' }, { ledger }) => kind === 'error-answer' && ledger.unpromoted.has(version),
+    why: 'No task is wanted, and the first one after the stop takes its time.',
+    kinds: unserved,
+    covers: (finding, world) => finding.sinceMs <= world.ledger.stoppedUntilMs + startMs,
   },
   {
     name: 'the last serving task turns unready',
-    reason: 'The app itself refuses traffic, and a failed ready check replaces no task.',
-    covers: (finding, { ledger }) => lacksTask(finding) && ledger.lastUnready.size > 0,
+    why: 'The app itself refuses traffic, and a failed ready check replaces no task.',
+    kinds: unserved,
+    covers: (finding, world) => hadNoTask(finding, world) && world.ledger.lastUnready.size > 0,
   },
   {
-    name: "an image's VOLUME stays on a drained or lost host",
-    reason: 'That volume is not bound, so its task moves without it. The data must still exist.',
-    covers: ({ kind, host = '' }, { setting, ledger }) =>
-      kind === 'left-behind' && setting.shape === 'image-volume' && ledger.vacated.has(host),
+    name: "the visitor's own host is down",
+    why: 'Its proxy cannot reach the tasks, or learn of new ones.',
+    kinds: [...unserved, 'unguarded'],
+    covers: ({ hosts, sinceMs }, { outages }) => outages.of(hosts, sinceMs).some(({ cause }) => cause !== 'drain'),
   },
   {
-    name: "an operator's scale stops a busy worker with data",
-    reason: 'The job runs again, but the data of a slot is given up for good. So a passing job does not choose the slot.',
-    covers: ({ kind }, { setting, ledger }) =>
-      kind === 'busy-worker' && setting.shape.endsWith('volume') && ledger.settings.autoscale === undefined,
+    name: 'a fault takes the last serving task',
+    why: 'The failure must be detected before a replacement starts.',
+    kinds: unserved,
+    covers: (finding, world) =>
+      hadNoTask(finding, world) &&
+      world.outages.hosts.some(
+        ({ host, cause, sinceMs }) =>
+          cause === 'fault' &&
+          finding.sinceMs <= sinceMs + detectionMs + startMs &&
+          world.hostsOf(undefined, sinceMs).includes(host),
+      ),
   },
   {
-    name: "a busy worker's peer is away",
-    reason: 'The leader cannot count on that task, so a shrink keeps one that it can reach.',
-    covers: ({ kind, host = '' }, { ledger }) => kind === 'busy-worker' && ledger.faults > 0 && ledger.vacated.has(host),
+    name: 'the host with the data is unavailable',
+    why: 'A task waits for its data, instead of starting elsewhere without it.',
+    kinds: unserved,
+    covers: (finding, world) =>
+      hadNoTask(finding, world) && world.outages.of(world.judge.data.hosts(), finding.sinceMs - startMs).length > 0,
+  },
+  {
+    name: 'no leader can start a task',
+    why: 'Without a majority, no task can be assigned safely. Tasks that run must keep serving.',
+    kinds: unserved,
+    covers: ({ sinceMs }, { outages }) =>
+      since(outages.leaderless, sinceMs - startMs).some((period) => since(outages.gaps, period.sinceMs - noticeMs).length > 0),
+  },
+  {
+    name: 'a canary fails its share',
+    why: 'These errors are the evidence against the version. The judge of shares limits them.',
+    kinds: ['error-answer'],
+    covers: ({ version = '' }, { ledger }) => ledger.unpromoted.has(version),
   },
   {
     name: 'the app itself fails',
-    reason: 'No task could answer better. The judge of candour holds that the errors are listed.',
-    covers: ({ kind }, { ledger }) => kind === 'error-answer' && ledger.isAppFailing,
+    why: 'No task could respond better. The errors must still be listed as a problem.',
+    kinds: ['error-answer'],
+    covers: (_, { ledger }) => ledger.isAppFailing,
   },
   {
-    name: 'a fault interrupts',
-    reason: 'The drill judges the gaps of a fault. Data, settings and evidence get no such excuse.',
-    covers: (finding, { ledger }) =>
-      ledger.faults > 0 && (lacksTask(finding) || finding.kind === 'command' || ['due', 'namespaces'].includes(finding.promise)),
+    name: 'a call finds no leader',
+    why: 'Without a majority, nothing can be committed or confirmed.',
+    kinds: ['failure'],
+    covers: ({ reason = '', sinceMs }, { outages }) =>
+      withoutLeader.includes(reason) && since(outages.leaderless, sinceMs).length > 0,
+  },
+  {
+    name: 'work waits for a leader',
+    why: 'Without a majority, nothing can be committed. The work gets its usual time after the election.',
+    kinds: ['late', 'late-rollout', 'late-snapshot', 'unguarded'],
+    covers: ({ sinceMs }, { outages }) => since(outages.leaderless, sinceMs).length > 0,
+  },
+  {
+    name: 'work waits for its host',
+    why: 'Its task or its data is there. The work gets its usual time after the host has returned.',
+    kinds: ['late', 'late-rollout', 'late-snapshot'],
+    covers: ({ hosts, sinceMs }, { outages }) => outages.of(hosts, sinceMs).length > 0,
+  },
+  {
+    name: 'a scheduled snapshot waits for a restore',
+    why: 'A snapshot of a half-restored volume would be useless.',
+    kinds: ['late-snapshot'],
+    covers: ({ sinceMs }, { ledger }) => ledger.restoredUntilMs >= sinceMs,
+  },
+  {
+    name: 'a later command changes the result',
+    why: 'The later command must win.',
+    kinds: ['outdated', 'too-few', 'late-rollout'],
+    covers: ({ sinceMs, version }, { ledger, judge }) =>
+      version === undefined
+        ? ledger.changedTasksAtMs > sinceMs
+        : judge.progress.askedAfter(sinceMs).some((later) => later.version === version),
+  },
+  {
+    name: 'an old task remains on a failed host',
+    why: 'Nobody can stop it there. Its slot runs the new version elsewhere, and it must stop when the host returns.',
+    kinds: ['outdated'],
+    covers: ({ hosts }, { outages, time }) => outages.of(hosts, time.nowMs).some(({ cause }) => cause === 'fault'),
+  },
+  {
+    name: 'a host fails just before a scale reports success',
+    why: 'The failure has not been detected yet.',
+    kinds: ['too-few'],
+    covers: ({ hosts }, { outages, time }) =>
+      outages.of(hosts, time.nowMs).some(({ cause, sinceMs }) => cause === 'fault' && time.nowMs <= sinceMs + detectionMs),
+  },
+  {
+    name: 'a transfer or backup loses one of its hosts',
+    why: 'The data cannot be read or written there, and the command says so.',
+    kinds: ['failure'],
+    covers: ({ reason = '', hosts, sinceMs }, { outages, placements }) =>
+      withoutData.includes(reason) && outages.of([...hosts, ...placements.since(names.volume, sinceMs)], sinceMs).length > 0,
+  },
+  {
+    name: 'a good version waits for its data beyond its deadline',
+    why: 'The data is on an unavailable host, and the operator has set the deadline. Repeating the deploy must succeed.',
+    kinds: ['failure'],
+    covers: ({ reason = '', about, sinceMs }, { outages, judge, time }) =>
+      pastDeadline.includes(reason) &&
+      about === undefined &&
+      outages
+        .of(judge.data.hosts(), sinceMs)
+        .some((outage) => Math.min(outage.untilMs, time.nowMs) - Math.max(outage.sinceMs, sinceMs) >= progressDeadlineMs),
+  },
+  {
+    name: 'a deploy to a stopped service ends as pending',
+    why: 'No task could try the version. Its rollout goes on after the start, and its records get no such excuse.',
+    kinds: ['untried'],
+    covers: ({ sinceMs }, world) => sinceMs <= world.ledger.stoppedUntilMs && world.running().length === 0,
+  },
+  {
+    name: "a scale-down deletes the image's VOLUME of the slot that it removes",
+    why: 'The operator has given up that replica. A named volume stays even then.',
+    kinds: ['deleted', 'left-behind'],
+    covers: ({ slot = 0 }, { setting, ledger }) => setting.shape === 'image-volume' && ledger.removedSlots.has(slot),
+  },
+  {
+    name: "an operator's scale stops a busy worker with data",
+    why: 'The job runs again, but the data of a slot is given up for good. So a passing job does not choose the slot.',
+    kinds: ['busy-worker'],
+    covers: ({ slot = 0 }, { setting, ledger }) => setting.shape.endsWith('volume') && ledger.removedSlots.has(slot),
+  },
+  {
+    name: "a busy worker's host is unavailable",
+    why: 'The leader cannot count on that task, so a shrink keeps one that it can reach.',
+    kinds: ['busy-worker'],
+    covers: ({ hosts, sinceMs }, { outages }) => outages.of(hosts, sinceMs).length > 0,
+  },
+  {
+    name: "a fault hits a migration's host",
+    why: 'No process outlives its host or its engine.',
+    kinds: ['killed-migration'],
+    covers: ({ hosts, sinceMs }, { outages }) => outages.of(hosts, sinceMs).some(({ cause }) => cause === 'fault'),
+  },
+  {
+    name: 'a canary is blamed for the outage of its engine',
+    knownIssue: 'An engine outage can roll back a good canary',
+    kinds: ['failure'],
+    covers: ({ reason, version = '' }, { ledger }) => reason === 'ROLLED_BACK' && ledger.canariesWithoutEngine.has(version),
+  },
+  {
+    name: "a migration's host is rebooted or drained",
+    knownIssue: 'A reboot or drain stops a running migration',
+    kinds: ['killed-migration'],
+    covers: ({ hosts, sinceMs }, { outages }) => outages.of(hosts, sinceMs).length > 0,
+  },
+  {
+    name: "an image's VOLUME stays on a drained or lost host",
+    knownIssue: "A drain or failover leaves an image's VOLUME behind",
+    kinds: ['left-behind'],
+    covers: ({ hosts, sinceMs }, { setting, outages }) =>
+      setting.shape === 'image-volume' && outages.of(hosts, sinceMs).some(({ cause }) => cause !== 'reboot'),
   },
 ]
+
+/** No exception covers a visitor of a healthy host while a task was ready on another. */
+function hadNoTask({ sinceMs }: Located, { outages }: World): boolean {
+  return since(outages.gaps, sinceMs - noticeMs).length > 0
+}
+
+function replacesLoneTask(finding: Located, world: World): boolean {
+  return hadNoTask(finding, world) && world.setting.shape !== 'start-first' && world.ledger.replacesLoneTask
+}

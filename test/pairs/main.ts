@@ -38,7 +38,7 @@ async function playAll({ cases, minutes, output }: Asked): Promise<void> {
     if (output === 'story') console.log([formatCase(given), ...story, ''].join('\n'))
     const shortest =
       broken && minutes ? await shrink(given, async (simpler) => (await play(simpler)).broken?.promise === broken.promise) : given
-    report.add(shortest, played)
+    report.add(played)
     if (broken !== undefined) {
       const line = `${formatCase(shortest)}  # ${broken.promise}: ${broken.text.split('\n')[0]}`
       file ??= join(mkdtempSync(join(tmpdir(), 'skein-pairs-')), 'failed.cases')

@@ -6,9 +6,12 @@ import { type Case, seedOf } from './case.js'
 import type { Rule } from './exceptions.js'
 import type { Finding } from './judges/finding.js'
 import { judgePrivacy } from './judges/privacy.js'
-import { judgeEnding, judgeSettling } from './judges/settling.js'
+import { judgeEnding, judgeSettling, type Settled } from './judges/settling.js'
 import { faultNames, type StepName, steps } from './operations/index.js'
+import { decide, deploy } from './operations/rollouts.js'
+import type { Refusal } from './refusals.js'
 import { setUp } from './world/set-up.js'
+import { isGood, versionOf } from './world/shapes.js'
 import { World } from './world/world.js'
 
 export interface Played {
@@ -16,9 +19,7 @@ export interface Played {
   readonly broken: Finding | undefined
   /** The exceptions that applied. */
   readonly met: readonly Rule[]
-  readonly refusals: readonly string[]
-  /** What the service said that it waits for, where it came to no rest. */
-  readonly waits: readonly string[]
+  readonly refusals: readonly Refusal[]
 }
 
 /** An operation goes on after this time, because the operation within it may be waiting for its end. */
@@ -33,42 +34,62 @@ export async function play(given: Case): Promise<Played> {
   // Without a fault there is only one election, so Raft's heartbeats can be rare.
   const tickMs = names.some((name) => faultNames.includes(name)) ? 333 : 1_500
   const world = new World(seedOf(given), { shape: given.shape, needs }, tickMs)
-  const { judge, time, story, operator } = world
+  const { judge, time, story } = world
   for (const keys of await clusterKeys(1)) found(world, keys, seededRandom(1))
   const escaped = (error: unknown): void => judge.escaped(error)
-  const waits: string[] = []
   process.on('unhandledRejection', escaped)
   try {
     const broken = await withCollectableSignals(() =>
-      time.run(Promise.race([judge.broken.promise, playGroups(world, given, waits)])),
+      time.run(Promise.race([judge.broken.promise, playGroups(world, given)])),
     ).catch((error: unknown) => {
       escaped(error)
       return judge.broken.promise
     })
-    return { story, broken, met: [...judge.met], refusals: operator.refusals, waits }
+    return { story, broken, met: [...judge.met], refusals: judge.progress.refusals }
   } finally {
     process.off('unhandledRejection', escaped)
   }
 }
 
-async function playGroups(world: World, { groups, seed }: Case, waits: string[]): Promise<undefined> {
+async function playGroups(world: World, { groups, seed }: Case): Promise<undefined> {
   const { judge, ledger, visitors } = world
   await judgeEnding(world, () => setUp(world))
   visitors.start()
   void judge.watch()
   for (const group of groups) {
     ledger.hasOverlap ||= group.length > 1
-    await judgeEnding(world, () => playWithin(world, group, seed === undefined ? 0 : seededLagMs))
-    const wait = await judgeSettling(world)
-    world.tell(wait === undefined ? 'REST' : `WAITS ${wait}`)
-    if (wait === undefined) ledger.rests()
-    else waits.push(wait)
-    await visitors.sendGroup()
-    await judge.read()
-    await judge.evidence.readHistory()
-    if (wait === undefined && group === groups.at(-1)) await judge.candour.expectEmptyList()
+    const settled = await playToRest(world, () => playWithin(world, group, seed === undefined ? 0 : seededLagMs))
+    if (group === groups.at(-1)) await finish(world, settled)
   }
   await judgePrivacy(world)
+}
+
+async function playToRest(world: World, work: () => Promise<unknown>): Promise<Settled> {
+  const { judge, ledger, visitors } = world
+  await judgeEnding(world, work)
+  const settled = await judgeSettling(world)
+  world.tell(settled.waitsFor === undefined ? 'REST' : `WAITS for a ${settled.waitsFor}`)
+  if (settled.waitsFor === undefined) {
+    judge.progress.rests(settled.service)
+    ledger.rests()
+  }
+  await visitors.sendGroup()
+  await judge.read()
+  await judge.evidence.readHistory()
+  return settled
+}
+
+/** Does what is left to the operator: promotes a canary, repeats a deploy that has failed, or replaces a broken version. */
+async function finish(world: World, { service, waitsFor }: Settled): Promise<void> {
+  const { judge, operator } = world
+  if (waitsFor === 'promotion')
+    return await finish(world, await playToRest(world, () => decide(world, 'promote', versionOf(service))))
+  if (waitsFor === undefined) await judge.candour.expectCleared(service)
+  const { version = '', outcome, repeat } = judge.progress.newest ?? {}
+  if (outcome !== 'failed' && !service.rollout?.rollback?.isAutomatic) return
+  const again = repeat !== undefined && isGood(version) ? repeat : () => deploy(world, operator.newVersion('good'))
+  // The faults are over, so no exception covers another failure.
+  await finish(world, await playToRest(world, async () => await (await again()).ended))
 }
 
 /** Plays each step during the step before it. Visitors come during the last step. */

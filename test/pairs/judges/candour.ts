@@ -1,19 +1,22 @@
-/** Lasting failures of visitors are listed, and a settled, healthy cluster lists nothing. No fault excuses either. */
+/** Lasting failures of visitors are listed, and every alert clears after its cause. No fault excuses either. */
 import type { Problem } from '../../../lib/protocol/contract/insight/problems.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
-import { findFalseAlarm } from '../../drill/judge/problems.js'
 import type { Answer } from '../world/proxy.js'
 import type { World } from '../world/world.js'
 
 const lastingMs = 10_000
+/** A longer time without a failure does not count, because nobody may have come. */
+const silenceMsMax = 1_000
 /** This many good answers in a row end an outage, so that the failures of one host in three are one too. */
 const servedMin = 3
 /** Errors leave their window after 20 s, and a task that has crashed twice is watched for a minute. */
 const clearsMs = 75_000
+/** A failed move or restore is listed for ten minutes. */
+const failedTransferMs = 600_000
 
 export class CandourJudge {
   readonly #world: World
-  #outage: { readonly sinceMs: number; readonly lastMs: number } | undefined
+  #outage: { readonly failingMs: number; readonly lastMs: number } | undefined
   #served = 0
 
   constructor(world: World) {
@@ -23,31 +26,46 @@ export class CandourJudge {
   answered({ status }: Answer): void {
     const { nowMs } = this.#world.time
     this.#served = status === 200 ? this.#served + 1 : 0
-    if (status !== 200) this.#outage = { sinceMs: this.#outage?.sinceMs ?? nowMs, lastMs: nowMs }
+    const { failingMs, lastMs } = this.#outage ?? { failingMs: 0, lastMs: nowMs }
+    if (status !== 200) this.#outage = { failingMs: failingMs + Math.min(nowMs - lastMs, silenceMsMax), lastMs: nowMs }
     else if (this.#served >= servedMin) this.#outage = undefined
   }
 
-  async read({ id }: Service): Promise<void> {
+  async read(service: Service): Promise<void> {
+    const { id } = service
     if (!this.#isLasting()) return
     const { items, stale } = await this.#world.cluster.problems()
     const namesIt = (problem: Problem): boolean =>
-      (problem.service === id || problem.affects?.includes(id) === true) && findFalseAlarm([problem], 'at the end') !== undefined
+      (problem.service === id || problem.affects?.includes(id) === true) &&
+      !isAboutRollback(problem, service) &&
+      problem.id !== `crashes/${id}`
     if (stale || items.some(namesIt) || !this.#isLasting()) return
     const text = `visitors have failed for ${lastingMs / 1_000} s, and the list has only [${items.map(({ title }) => title)}]`
     this.#world.judge.finds({ promise: 'candour', text })
   }
 
-  /** Call when the case has come to rest. */
-  async expectEmptyList(): Promise<void> {
+  /** Call at rest. Only a rollback stays listed, until the next deploy. */
+  async expectCleared(service: Service): Promise<void> {
     const world = this.#world
-    for (const endMs = world.time.nowMs + clearsMs; ; await world.sleep(2_000)) {
-      const text = findFalseAlarm((await world.cluster.problems()).items, 'at the end')
-      if (text === undefined) return
-      if (world.time.nowMs >= endMs) return world.judge.finds({ promise: 'candour', text })
+    for (const sinceMs = world.time.nowMs; ; await world.sleep(2_000)) {
+      const alerts = (await world.cluster.problems()).items.filter((problem) => !isAboutRollback(problem, service))
+      if (alerts.length === 0) return
+      const overdue = alerts.find(
+        ({ kind }) => world.time.nowMs - sinceMs >= clearsMs + (kind === 'volume' ? failedTransferMs : 0),
+      )
+      if (overdue !== undefined)
+        return world.judge.finds({
+          promise: 'candour',
+          text: `all is well, but an alert stays: ${overdue.title}: ${overdue.detail}`,
+        })
     }
   }
 
   #isLasting(): boolean {
-    return this.#outage !== undefined && this.#outage.lastMs - this.#outage.sinceMs >= lastingMs
+    return (this.#outage?.failingMs ?? 0) >= lastingMs
   }
+}
+
+function isAboutRollback(problem: Problem, { id, rollout }: Service): boolean {
+  return problem.id === `rollout/${id}` && rollout?.phase === 'rolled-back' && rollout.rollback?.isAutomatic === true
 }

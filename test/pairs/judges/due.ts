@@ -5,9 +5,8 @@ import { isFinalPhase } from '../../../lib/model/data/transfer.js'
 import type { Problem } from '../../../lib/protocol/contract/insight/problems.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import { isRolling } from '../world/operator.js'
-import { requestsPerReplica } from '../world/shapes.js'
+import { names, requestsPerReplica } from '../world/shapes.js'
 import type { World } from '../world/world.js'
-import type { Finding } from './finding.js'
 
 /** How late anything may be. It covers a move of the data, or a shrink's waiting time. */
 export const lateMs = 8_000
@@ -32,23 +31,24 @@ export class DueJudge {
   }
 
   async read(service: Service): Promise<void> {
-    const { time, visitors, workers } = this.#world
+    const { time, visitors, workers, ledger } = this.#world
     const { spec, desired, rollout } = service
     const needed = spec.autoscale ? Math.min(spec.autoscale.max, visitors.perSecond / requestsPerReplica) : desired
     const promoteAt = rollout?.phase === 'updating' && rollout.canary?.state === 'watching' ? rollout.canary.promoteAt : undefined
     const due: Record<Duty, boolean> = {
-      'a scheduled copy': (await this.#isCopyDue(service)) && !(await this.#isRestoring()),
+      'a scheduled copy': await this.#isCopyDue(service),
       'a job': workers.owed.size > 0 && workers.busy.size === 0,
       'the verdict on a timed canary': promoteAt !== undefined && promoteAt.getTime() < time.clock.wallMs(),
       growth: desired < Math.floor(needed),
       'a shrink': desired > Math.ceil(needed) && !isRolling(service) && workers.owed.size === 0,
     }
+    if (due['a scheduled copy'] && (await this.#isRestoring())) ledger.restoredUntilMs = time.nowMs
     for (const duty of Object.keys(due) as Duty[]) {
       const sinceMs = this.#sinceMs.get(duty) ?? time.nowMs
       this.#sinceMs.delete(duty)
       if (!due[duty]) continue
       if (time.nowMs - sinceMs < lateMs) this.#sinceMs.set(duty, sinceMs)
-      else await this.#expectProblem(duty)
+      else await this.#expectProblem(service, duty, sinceMs)
     }
   }
 
@@ -66,19 +66,25 @@ export class DueJudge {
     return false
   }
 
-  /** A copy waits for restores. Two in a row outlast `lateMs`, which so counts from their end. skein lists the copy only after 30 s. */
   async #isRestoring(): Promise<boolean> {
     const { items } = await this.#world.operator.insist(() => this.#world.cluster.volumes.transfers())
     return items.some(({ kind, phase }) => kind === 'restore' && !isFinalPhase(phase))
   }
 
-  async #expectProblem(duty: Duty): Promise<void> {
-    const { cluster, judge } = this.#world
-    const finding: Finding = {
+  async #expectProblem({ id }: Service, duty: Duty, sinceMs: number): Promise<void> {
+    const world = this.#world
+    const { items } = await world.operator.insist(() => world.cluster.problems())
+    // The problems of a volume or a queue name no service.
+    const isOwn = (problem: Problem): boolean =>
+      problem.service === id ||
+      (problem.namespace === undefined && problem.id.split('/').some((part) => part === names.volume || part === names.queue))
+    if (items.some((problem) => isOwn(problem) && accounts[duty].some((kind) => kind === problem.kind))) return
+    world.judge.finds({
       promise: 'due',
+      kind: duty === 'a scheduled copy' ? 'late-snapshot' : 'late',
+      sinceMs,
+      hosts: world.hostsOf(undefined, sinceMs),
       text: `${duty} is ${lateMs / 1_000} s late, and no problem says so`,
-    }
-    const { items } = await cluster.problems()
-    if (!items.some(({ kind }) => accounts[duty].some((each) => each === kind))) judge.finds(finding)
+    })
   }
 }

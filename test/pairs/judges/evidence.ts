@@ -1,9 +1,12 @@
-/** Success is reported on evidence. A version that fails is never recorded as good, and a sound version by itself passes. */
-import type { SkeinError } from '../../../lib/base/errors.js'
+/** Success is reported on evidence. A version that fails is never recorded as good. */
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import { tagOf } from '../../drill/simulated/programs.js'
 import { isGood, names } from '../world/shapes.js'
 import type { World } from '../world/world.js'
+import type { Finding } from './finding.js'
+
+/** What the engines show against a reported success. */
+export type Doubt = Omit<Finding, 'promise'>
 
 export class EvidenceJudge {
   readonly #world: World
@@ -12,23 +15,21 @@ export class EvidenceJudge {
     this.#world = world
   }
 
-  succeeded(words: string, doubt: string | undefined): void {
+  succeeded(words: string, doubt: Doubt | undefined): void {
     if (doubt !== undefined)
-      this.#world.judge.finds({ promise: 'evidence', kind: 'success', text: `${words} reports success, but ${doubt}` })
+      this.#world.judge.finds({ ...doubt, promise: 'evidence', text: `${words} reports success, but ${doubt.text}` })
   }
 
   /** What speaks against a finished rollout of this spec. */
-  doubtOf({ spec }: Pick<Service, 'spec'>): string | undefined {
+  doubtOf({ spec }: Pick<Service, 'spec'>): Doubt | undefined {
     const version = tagOf(spec.task.image)
-    if (!isGood(version)) return `${version} cannot serve`
-    if (!this.#world.healed.some(({ program }) => program.version === version)) return `${version} has never run`
+    if (!isGood(version)) return { kind: 'untried', text: `${version} cannot serve` }
+    if (!this.#world.healed.some(({ program }) => program.version === version))
+      return { kind: 'untried', text: `${version} has never run` }
     const other = this.#world.running().find(({ state, program }) => state === 'healthy' && program.version !== version)
-    return other === undefined || this.#world.ledger.hasOverlap ? undefined : `${other.program.version} still runs`
-  }
-
-  deployEnded(version: string, error: SkeinError | undefined): void {
-    if (isGood(version) && error?.code === 'ERR_SKEIN_ROLLED_BACK' && !this.#world.ledger.hasOverlap)
-      this.#finds(`${version} is sound, but ${error.message}`)
+    if (other === undefined) return undefined
+    const found = other.program.version
+    return { kind: 'outdated', version: found, hosts: [this.#world.hostOf(other)], text: `${found} still runs` }
   }
 
   read({ spec, rollout }: Service): void {

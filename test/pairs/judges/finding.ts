@@ -9,14 +9,38 @@ export type PromiseName =
   | 'due'
   | 'namespaces'
   | 'settling'
+  | 'progress'
   | 'candour'
   | 'privacy'
 
-/** What a judge holds against a promise. The fields after `text` are facts for the exceptions. */
+/** What a judge holds against a promise. The fields after `text` are facts for the exceptions. No exception covers a finding without a kind. */
 export interface Finding {
   readonly promise: PromiseName
   readonly text: string
-  readonly kind?: 'success' | 'no-answer' | 'error-answer' | 'busy-worker' | 'left-behind' | 'command'
-  readonly version?: string
-  readonly host?: string
+  readonly kind?:
+    | 'no-answer'
+    | 'error-answer'
+    | 'over-share'
+    | 'busy-worker'
+    | 'left-behind'
+    | 'deleted'
+    | 'unguarded'
+    | 'untried'
+    | 'outdated'
+    | 'too-few'
+    | 'failure'
+    | 'late'
+    | 'late-rollout'
+    | 'late-snapshot'
+    | 'killed-migration'
+  /** When the request, command or wait began. Default: now. */
+  readonly sinceMs?: number
+  /** The hosts that it needed. */
+  readonly hosts?: readonly string[]
+  /** Set unless it is about the case's own service. */
+  readonly about?: string | undefined
+  readonly version?: string | undefined
+  readonly slot?: number
+  /** The reason code of a failure. */
+  readonly reason?: string
 }

@@ -6,12 +6,14 @@ import { exceptions, type Rule } from '../exceptions.js'
 import type { Answer } from '../world/proxy.js'
 import { names } from '../world/shapes.js'
 import { followStalls } from '../world/stalls.js'
+import type { Visitor } from '../world/visitors.js'
 import type { World } from '../world/world.js'
 import { CandourJudge } from './candour.js'
 import { DataJudge } from './data.js'
 import { DueJudge } from './due.js'
 import { EvidenceJudge } from './evidence.js'
 import type { Finding } from './finding.js'
+import { ProgressJudge } from './progress.js'
 import { RoutesJudge } from './routes.js'
 import { ServingJudge } from './serving.js'
 import { SettingsJudge } from './settings.js'
@@ -27,6 +29,7 @@ export class Judges implements Witness {
   readonly evidence: EvidenceJudge
   readonly share: ShareJudge
   readonly due: DueJudge
+  readonly progress: ProgressJudge
   readonly candour: CandourJudge
   readonly broken = deferred<Finding>()
   /** The exceptions that the case has met. */
@@ -43,17 +46,27 @@ export class Judges implements Witness {
     this.evidence = new EvidenceJudge(world)
     this.share = new ShareJudge(world)
     this.due = new DueJudge(world)
+    this.progress = new ProgressJudge(world)
     this.candour = new CandourJudge(world)
   }
 
   finds(finding: Finding): void {
     if (this.#isBroken) return
-    const rule = exceptions.find((each) => each.covers(finding, this.#world))
+    this.record()
+    const located = { sinceMs: this.#world.time.nowMs, hosts: [], ...finding }
+    const rule = exceptions.find((each) => each.kinds.includes(finding.kind) && each.covers(located, this.#world))
     if (rule !== undefined && this.met.has(rule)) return
     this.#world.tell(`${rule === undefined ? 'BROKEN' : `(${rule.name})`} ${finding.promise}: ${finding.text}`)
     this.#isBroken = rule === undefined
     if (rule === undefined) this.broken.resolve(finding)
     else this.met.add(rule)
+  }
+
+  /** Waits for a condition. Each `ms` without it is a finding, so an exception buys more time, and never ends the wait. */
+  async expectWithin(ms: number, holds: () => boolean | Promise<boolean>, finding: Finding): Promise<void> {
+    const world = this.#world
+    for (let sinceMs = world.time.nowMs; !(await world.within(ms, holds)); sinceMs = world.time.nowMs)
+      this.finds({ kind: 'late', sinceMs, hosts: world.hostsOf(finding.about, sinceMs), ...finding })
   }
 
   escaped(error: unknown): void {
@@ -64,14 +77,21 @@ export class Judges implements Witness {
     if (container.program.name === names.service) this.data.mounted(engine, container, data)
   }
 
+  /** Updates the records that limit the exceptions. */
+  record(): void {
+    this.#world.outages.look()
+    this.#world.placements.look()
+  }
+
   look(): void {
+    this.record()
     this.#world.workers.follow()
     followStalls(this.#world)
   }
 
-  answered(answer: Answer): void {
-    this.serving.answered(answer)
-    this.share.answered(answer)
+  answered(answer: Answer, visitor: Visitor): void {
+    this.serving.answered(answer, visitor)
+    this.share.answered(answer, visitor)
     this.candour.answered(answer)
   }
 

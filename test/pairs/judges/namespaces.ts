@@ -1,5 +1,4 @@
 /** One namespace's ordinary work does not stop another's. The other judges watch the service while a team works beside it. */
-import { SkeinError } from '../../../lib/base/errors.js'
 import { isRunning } from '../../drill/simulated/engine.js'
 import type { Program } from '../../drill/simulated/programs.js'
 import { names } from '../world/shapes.js'
@@ -18,9 +17,15 @@ export async function judgeTeamWork(
   version: string | undefined,
   work: () => Promise<unknown>,
 ): Promise<boolean> {
-  const finds = (words: string): void =>
-    world.judge.finds({ promise: 'namespaces', text: `a ${version ? 'deploy in' : 'purge of'} another namespace ${words}` })
-  const cancel = world.time.clock.after(stepMs, () => finds(`takes over ${stepMs / 1_000} s`))
+  const [{ judge, operator, time }, about] = [world, `${team}/`]
+  const attempt = { words: `a ${version ? 'deploy in' : 'purge of'} another namespace`, sinceMs: time.nowMs, about }
+  const finds = (words: string): void => judge.finds({ promise: 'namespaces', text: `${attempt.words} ${words}` })
+  let isOver = false
+  void judge.expectWithin(stepMs, () => isOver, {
+    promise: 'namespaces',
+    about,
+    text: `${attempt.words} takes over ${stepMs / 1_000} s`,
+  })
   try {
     await work()
     const isOwn = ({ program }: { readonly program: Program }): boolean => program.name === `${team}/${names.service}`
@@ -29,21 +34,24 @@ export async function judgeTeamWork(
       finds('runs nothing')
     return true
   } catch (error) {
-    if (!(error instanceof SkeinError)) throw error
-    finds(`fails: ${error.message}`)
+    operator.failed(attempt, error)
     return false
   } finally {
-    cancel()
+    isOver = true
   }
 }
 
 /** Covers a lost host's return, a measurement and a start. */
 const quotaMs = 60_000
 
-/** A team's writer stops over its quota, and returns within it. A drain keeps a task from its data, whatever the quota. */
+/** A team's writer stops over its quota, and returns within it. */
 export async function judgeWriter(world: World, team: string, wanted: 'stopped' | 'running'): Promise<void> {
   const home = world.hosts.find(({ engine }) => [...engine.data.keys()].some((source) => source.includes(`.${team}.`)))
   const state = () => (world.running(`${team}/${names.service}`).length > 0 ? 'running' : 'stopped')
-  if (!(await world.within(quotaMs, () => state() === wanted || world.ledger.vacated.has(home?.name ?? ''))))
-    world.judge.finds({ promise: 'namespaces', text: `the quota volumeBytes leaves a writer ${state()}` })
+  const finding = {
+    promise: 'namespaces',
+    hosts: [home?.name ?? ''],
+    text: `a writer is not ${wanted} after its quota has changed`,
+  } as const
+  await world.judge.expectWithin(quotaMs, () => state() === wanted, finding)
 }

@@ -2,6 +2,7 @@
 import type { Container } from '../../drill/simulated/engine.js'
 import type { Answer } from '../world/proxy.js'
 import { names } from '../world/shapes.js'
+import type { Visitor } from '../world/visitors.js'
 import type { World } from '../world/world.js'
 
 /** The leader's decision precedes a stop by the agent's notice of 500 ms, and a few writes. It cannot know what came later. */
@@ -14,10 +15,11 @@ export class ServingJudge {
     this.#world = world
   }
 
-  answered({ status, version }: Answer): void {
+  answered({ status, version }: Answer, { host, sinceMs }: Visitor): void {
     if (status === 200) return
     const { judge } = this.#world
-    if (version === undefined) judge.finds({ promise: 'serving', kind: 'no-answer', text: `a visitor gets ${status}` })
+    if (version === undefined)
+      judge.finds({ promise: 'serving', kind: 'no-answer', hosts: [host], sinceMs, text: `a visitor of ${host} gets ${status}` })
     else judge.finds({ promise: 'serving', kind: 'error-answer', version, text: `a visitor gets ${status} from ${version}` })
   }
 
@@ -38,7 +40,8 @@ export class ServingJudge {
       judge.finds({
         promise: 'serving',
         kind: 'busy-worker',
-        host,
+        hosts: [host],
+        slot: stopped.slot,
         text: `the busy worker on ${host} is stopped, and an idle worker stays`,
       })
   }

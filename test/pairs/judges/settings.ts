@@ -1,8 +1,8 @@
 /** An acknowledged setting remains until someone changes it. No guard comes off as a side effect, and a refusal changes nothing. */
 import { isDeepStrictEqual } from 'node:util'
-import type { ResolvedRoute } from '../../../lib/model/traffic/http-route.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import type { Settings } from '../world/ledger.js'
+import type { Visitor } from '../world/visitors.js'
 import type { World } from '../world/world.js'
 
 /** The time that an acknowledged guard has to reach a proxy. */
@@ -10,8 +10,8 @@ const spreadMs = 1_000
 
 export class SettingsJudge {
   readonly #world: World
-  /** By proxy, the time from which its route must have the guard. */
-  readonly #guardedFromMs = new Map<object, number>()
+  /** By proxy, whether its route has had the guard, or since when it has waited for it. */
+  readonly #guards = new Map<object, 'guarded' | { readonly sinceMs: number }>()
 
   constructor(world: World) {
     this.#world = world
@@ -26,15 +26,18 @@ export class SettingsJudge {
     }
   }
 
-  /** A visitor has met these routes at a proxy. */
-  met(proxy: object, routes: readonly ResolvedRoute[]): void {
-    const { ledger, time } = this.#world
-    const fromMs = this.#guardedFromMs.get(proxy)
-    if (ledger.settings.routes === undefined || routes.length === 0) this.#guardedFromMs.delete(proxy)
-    else if (routes.every(({ allow }) => allow !== undefined)) this.#guardedFromMs.set(proxy, time.nowMs)
-    else if (fromMs !== undefined && fromMs <= time.nowMs) this.#finds('a visitor finds the route without its guard')
-    else if (ledger.faults > 0) this.#guardedFromMs.delete(proxy)
-    else this.#guardedFromMs.set(proxy, fromMs ?? time.nowMs + spreadMs)
+  /** A visitor has arrived at a proxy. */
+  met({ proxy, host }: Visitor): void {
+    const { ledger, time, judge } = this.#world
+    const [routes, state] = [proxy.service?.routes ?? [], this.#guards.get(proxy)]
+    if (ledger.settings.routes === undefined || routes.length === 0) this.#guards.delete(proxy)
+    else if (routes.every(({ allow }) => allow !== undefined)) this.#guards.set(proxy, 'guarded')
+    else if (state === 'guarded') this.#finds(`the route has lost its guard on ${host}`)
+    else if (state === undefined) this.#guards.set(proxy, { sinceMs: time.nowMs })
+    else if (time.nowMs - state.sinceMs >= spreadMs) {
+      this.#guards.delete(proxy)
+      judge.finds({ promise: 'settings', kind: 'unguarded', ...state, hosts: [host], text: `the guard has not reached ${host}` })
+    }
   }
 
   refused(words: string, before: Service, after: Service): void {

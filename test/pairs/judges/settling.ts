@@ -1,4 +1,4 @@
-/** Everything settles, or says what it waits for. */
+/** Every command ends, and everything settles once its obstacles are gone. A listed problem is no excuse. */
 
 import { isFinalPhase } from '../../../lib/model/data/transfer.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
@@ -11,26 +11,33 @@ const patienceMs = 40_000
 const operationsMs = 300_000
 
 /** Runs operations, which must end. */
-export async function judgeEnding(world: World, work: () => Promise<void>): Promise<void> {
+export async function judgeEnding(world: World, work: () => Promise<unknown>): Promise<void> {
   const cancel = world.time.clock.after(operationsMs, () => void reportHang(world))
   await work()
   cancel()
 }
 
-/** Waits for rest, after the operations have lifted their obstacles. Resolves with what the service still waits for, if anything. */
-export async function judgeSettling(world: World): Promise<string | undefined> {
-  for (const endMs = world.time.nowMs + patienceMs; ; await world.sleep(500)) {
-    const service = await world.operator.read()
-    const { rollout, id } = service
-    if ((rollout?.phase === 'paused' || rollout?.canary?.state === 'waiting') && rollout.reason !== '') return rollout.reason
+export interface Settled {
+  readonly service: Service
+  /** Set if only the operator can let the rollout go on. */
+  readonly waitsFor?: 'promotion' | 'deploy'
+}
+
+/** Waits for rest, after the operations have lifted their obstacles. */
+export async function judgeSettling(world: World): Promise<Settled> {
+  const { judge, time, operator } = world
+  for (const endMs = time.nowMs + patienceMs; ; await world.sleep(500)) {
+    const service = await operator.read()
+    const { rollout, spec } = service
+    if (rollout?.phase === 'paused') {
+      judge.progress.paused(service)
+      return { service, waitsFor: 'deploy' }
+    }
+    if (rollout?.canary?.state === 'waiting' && spec.update?.canary?.promote === 'manual')
+      return { service, waitsFor: 'promotion' }
     const unrest = unrestOf(world, service) ?? (await openTransfer(world))
-    if (unrest === undefined) return undefined
-    if (world.time.nowMs < endMs) continue
-    const problem = (await world.cluster.problems()).items.find(
-      (each) => each.service === id && !/rolled back|crashes repeatedly/.test(each.title),
-    )
-    if (problem === undefined) world.judge.finds({ promise: 'settling', text: `${unrest}, and no problem says why` })
-    return problem?.title
+    if (unrest === undefined) return { service }
+    if (time.nowMs >= endMs) judge.finds({ promise: 'settling', text: unrest })
   }
 }
 

@@ -1,4 +1,5 @@
 import type { Answer } from '../world/proxy.js'
+import type { Visitor } from '../world/visitors.js'
 import type { World } from '../world/world.js'
 
 /** Each of the three proxies may be one request ahead. One more allows for a request that a stopping task passes on. */
@@ -13,13 +14,19 @@ export class ShareJudge {
     this.#world = world
   }
 
-  answered(answer: Answer): void {
+  answered(answer: Answer, { host, sinceMs }: Visitor): void {
     if (answer.version === undefined) return
     for (const [version, percent] of this.#world.ledger.unpromoted) {
       const excess = Math.max(0, (this.#excess.get(version) ?? 0) + Number(answer.version === version) - percent / 100)
       this.#excess.set(version, excess > excessMax ? 0 : excess)
       if (excess > excessMax)
-        this.#world.judge.finds({ promise: 'share', text: `${version} answers more than its ${percent}% of the visitors` })
+        this.#world.judge.finds({
+          promise: 'share',
+          kind: 'over-share',
+          hosts: [host],
+          sinceMs,
+          text: `${version} answers more than its ${percent}% of the visitors`,
+        })
     }
   }
 }

@@ -35,13 +35,14 @@ export const apps = {
     verbs: ['kv.put', 'kv.puts'],
     shape: 'start-first',
     async play(world, meanwhile) {
-      const { operator, judge, terminal, time, ledger } = world
+      const { operator, judge, terminal, time } = world
       const { kv } = clusterOver(new CallQueue(new PutGatherer(terminal.caller, time.clock), time.clock), time.clock)
       const [prefix, acknowledged] = [`burst${world.serial()}/`, new Set<string>()]
+      const attempt = { words: 'a put of a burst', sinceMs: time.nowMs, about: prefix }
       const put = (key: string) =>
         kv.put(key, key).then(
           () => acknowledged.add(key),
-          (error) => ledger.faults > 0 || judge.finds({ promise: 'settling', text: `a put of a burst fails: ${error}` }),
+          (error) => operator.failed(attempt, error),
         )
       world.tell('an app starts more puts than may be in flight')
       await Promise.all([...Array.from({ length: 300 }, (_, at) => put(prefix + at)), meanwhile()])

@@ -51,11 +51,8 @@ function backUp(setting?: Omit<MountBackup, 'target'>): Operation {
             world.judge.finds({ promise: 'evidence', text: 'a complete run lacks the volume' })
         },
       })
-      const unexplained = ended.then((error) => (world.ledger.faults === 0 && !world.ledger.rebooting ? error : undefined))
       await meanwhile()
-      const failure = await unexplained
-      if (failure !== undefined)
-        world.judge.finds({ promise: 'due', text: `a run has failed without a fault: ${failure.message}` })
+      await ended
       const hasNoCopy = async () => !(await operator.insist(() => cluster.volumes.copies())).items.some(isRunCopy)
       if (!(await world.within(20_000, hasNoCopy))) world.judge.finds({ promise: 'settling', text: 'the copy of a run stays' })
     },

@@ -1,5 +1,4 @@
 /** A stack in Compose mode, with a host port and a folder, is updated from another checkout and rolled back. */
-import { messageOf } from '../../../lib/base/errors.js'
 import { loadStack } from '../../../lib/features/stacks/compose/index.js'
 import { modeLabels } from '../../../lib/model/stacks/stack-mode.js'
 import type { World } from '../world/world.js'
@@ -23,20 +22,16 @@ async function filesOf(stack: string, port: number, edition: number) {
 }
 
 async function play(world: World, meanwhile: Meanwhile): Promise<void> {
-  const { operator, cluster, judge, ledger } = world
+  const { operator, cluster, judge } = world
   const serial = world.serial()
   const [stack, port] = [`blog${serial}`, 10_000 + (serial % 10_000)]
   const labels = async () => (await operator.insist(() => cluster.services.get(`${stack}_db`))).spec.labels
   const first = await filesOf(stack, port, 1)
-  await operator.insist(() => cluster.stacks.deploy(first, { mode: 'compose', wait: false }))
+  await operator.insist(() => cluster.stacks.deploy(first, { mode: 'compose', wait: false }), stack)
   const home = (await labels())?.[modeLabels.node] ?? ''
   const give = async (words: string, command: () => Promise<unknown>): Promise<void> => {
     world.tell(`$ stack ${words} ${stack}, in Compose mode on ${home}`)
-    await command().catch((error: unknown) => {
-      // The stack waits for its node, by design.
-      if (ledger.faults > 0 || ledger.vacated.has(home)) world.tell(`  ${stack}: ${messageOf(error)}`)
-      else judge.finds({ promise: 'settling', text: `stack ${words} ${stack} fails: ${messageOf(error)}` })
-    })
+    await operator.insist(command, stack)
     const places = world.hosts.flatMap(({ name, engine }) =>
       [...engine.data.keys()].filter((path) => path.includes(`/${stack}/`)).map((path) => `${name}:${path}`),
     )

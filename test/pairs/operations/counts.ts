@@ -17,6 +17,7 @@ export const counts = {
     play: (world, meanwhile) =>
       returningToSlots(world, async (count) => {
         await scaleTo(0).play(world, async () => undefined)
+        world.ledger.stoppedUntilMs = world.time.nowMs
         await scaleTo(count).play(world, meanwhile)
       }),
   },
@@ -70,11 +71,12 @@ export const counts = {
 async function returningToSlots(world: World, stopAndStart: (count: number) => Promise<void>): Promise<void> {
   const slotsInUse = (): readonly number[] => world.running().map(({ slot }) => slot)
   const [before, { ledger, judge }] = [slotsInUse(), world]
-  ledger.isStopped = true
+  ledger.stoppedUntilMs = Number.POSITIVE_INFINITY
   await stopAndStart(Math.max(1, before.length))
-  // An overlapping command may have asked for other slots.
-  if (!ledger.hasOverlap && before.length > 0 && slotsInUse().some((slot) => !before.includes(slot)))
-    judge.finds({ promise: 'data', text: `the slots ${before.join()} were stopped, and ${slotsInUse().join()} have started` })
+  const after = slotsInUse()
+  // An overlapping command may add slots or remove some, but exchanges none.
+  if (after.some((slot) => !before.includes(slot)) && before.some((slot) => !world.placements.keeps(slot)))
+    judge.finds({ promise: 'data', text: `the slots ${before.join()} were stopped, and ${after.join()} have started` })
 }
 
 function scaleTo(replicas: number): Operation {
@@ -86,14 +88,20 @@ function scaleTo(replicas: number): Operation {
         words: `scale ${replicas}`,
         sets: { mode: { replicas } },
         async write(before) {
+          if (before.spec.autoscale === undefined) operator.limitsSlots(before, replicas)
           const service = await cluster.services.scale(names.service, replicas)
-          operator.limitsSlots(before, replicas)
           ledger.replacesLoneTask ||= replicas === 1 && isRolling(service)
           return service
         },
         wait: (service) => cluster.services.wait([service], { after: 'scale' }),
         doubt: () =>
-          ledger.hasOverlap || world.running().length >= replicas ? undefined : `${world.running().length} containers run`,
+          world.running().length >= replicas
+            ? undefined
+            : {
+                kind: 'too-few',
+                hosts: world.hostsOf(undefined, world.time.nowMs - 1_000),
+                text: `${world.running().length} containers run`,
+              },
       })
       await follow(world, given, meanwhile)
     },

@@ -2,10 +2,13 @@
 import { clusterUnrest } from '../../drill/simulated/judge-rest.js'
 import { interrupt } from '../../drill/simulated/outages.js'
 import type { Fault } from '../../drill/steps.js'
+import type { World } from '../world/world.js'
 import type { Operation } from './operation.js'
 
 /** The time that the tasks get after the cluster is whole again. */
-const recoveryMs = 10_000
+const recoveryMs = 3_000
+/** The step lasts this much longer, and nothing is excused any more. */
+const watchMs = 7_000
 
 export const faults = {
   'crash-leader': faultOf({ kind: 'restart-peer', host: 'leader', tasks: 'crash' }),
@@ -27,6 +30,13 @@ export const faults = {
   },
 } satisfies Record<string, Operation>
 
+/** Call when a host is repaired. */
+export async function awaitRecovery(world: World): Promise<void> {
+  if (!(await world.within(60_000, () => clusterUnrest(world) === undefined)))
+    world.judge.finds({ promise: 'settling', text: `a minute after the repair, ${clusterUnrest(world)}` })
+  await world.sleep(recoveryMs)
+}
+
 function faultOf(fault: Extract<Fault, { host: unknown }>): Operation {
   return {
     verbs: [],
@@ -34,12 +44,13 @@ function faultOf(fault: Extract<Fault, { host: unknown }>): Operation {
       const host = (fault.host === 'leader' ? world.leader : undefined) ?? world.firstHost
       const suffer = async (): Promise<void> => {
         world.tell(`FAULT ${fault.kind} ${host.name}`)
-        world.ledger.vacated.add(host.name)
-        world.ledger.faults++
+        const end = world.outages.begin(host.name, 'fault')
+        for (const { program } of fault.kind === 'restart-engine' ? host.engine.containers : [])
+          if (world.ledger.unpromoted.has(program.version)) world.ledger.canariesWithoutEngine.add(program.version)
         await interrupt(world, fault, host)
-        await world.within(60_000, () => clusterUnrest(world) === undefined)
-        await world.sleep(recoveryMs)
-        world.ledger.faults--
+        await awaitRecovery(world)
+        end()
+        await world.sleep(watchMs)
       }
       await Promise.all([suffer(), world.sleep(world.time.between(0, 3_000)).then(meanwhile)])
     },

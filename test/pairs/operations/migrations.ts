@@ -2,6 +2,7 @@
 import { isSkeinError } from '../../../lib/base/errors.js'
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
+import type { Container } from '../../drill/simulated/engine.js'
 import { stackOf } from '../world/set-up.js'
 import { sideSpec } from '../world/shapes.js'
 import type { World } from '../world/world.js'
@@ -15,11 +16,13 @@ export const migrations = {
       const stack = `books${world.serial()}`
       for (const schema of [1, 2]) await deploy(world, stack, schema, { wait: true })
       world.tell(`$ stack rollback ${stack}`)
+      const attempt = { words: 'roll back across a migration', sinceMs: world.time.nowMs, about: stack }
       const rollBack = () =>
         world.cluster.stacks.rollback(stack, { to: 1 }).catch((error: unknown) => {
           if (!isSkeinError(error, 'ERR_SKEIN_TASKS_EXHAUSTED')) throw error
+          world.operator.failed(attempt, error)
         })
-      await Promise.all([world.operator.insist(rollBack), meanwhile()])
+      await Promise.all([world.operator.insist(rollBack, stack), meanwhile()])
       await expectVersion(world, stack, 'v1-good')
     },
   },
@@ -29,15 +32,10 @@ export const migrations = {
     async play(world, meanwhile) {
       const stack = `books${world.serial()}`
       await deploy(world, stack, 1, { wait: false })
-      const hasBegun = await world.within(10_000, () => world.running(`${stack}_migrate`).length > 0)
+      await world.within(10_000, () => world.running(`${stack}_migrate`).length > 0)
       const [migration] = world.running(`${stack}_migrate`)
-      const host = world.hosts.find(({ engine }) => migration && engine.containers.has(migration))
-      let hasEndedWithHost = false
-      void migration?.exit.promise.then(() => (hasEndedWithHost = world.ledger.rebooting === host?.name))
+      if (migration !== undefined) void expectCompletion(world, migration)
       await Promise.all([deploy(world, stack, 2, { wait: true }), meanwhile()])
-      const isExcused = hasEndedWithHost || world.ledger.vacated.size > 0
-      if (hasBegun && !isExcused && !world.schemas.applied.get(`${stack}_migrate`)?.includes(1))
-        world.judge.finds({ promise: 'data', text: `a deploy of ${stack} has killed its running migration` })
       await expectVersion(world, stack, 'v2-good')
     },
   },
@@ -50,7 +48,18 @@ async function deploy(world: World, name: string, schema: number, o: { readonly 
   const dependsOn = [{ service: job.name, condition: 'service_completed_successfully' } as const]
   const services = [job, { ...sideSpec(`${name}_app`, `v${schema}-good`), labels, dependsOn }]
   world.tell(`$ stack deploy ${name}, with schema ${schema}`)
-  await world.operator.insist(() => world.cluster.stacks.deploy({ loaded: { ...stackOf(job), name, services } }, o))
+  await world.operator.insist(() => world.cluster.stacks.deploy({ loaded: { ...stackOf(job), name, services } }, o), name)
+}
+
+async function expectCompletion(world: World, migration: Container): Promise<void> {
+  const hosts = [world.hostOf(migration)]
+  if ((await migration.exit.promise) !== 0)
+    world.judge.finds({
+      promise: 'data',
+      kind: 'killed-migration',
+      hosts,
+      text: `${migration.program.name} is killed while it runs`,
+    })
 }
 
 /** Removes the stack afterwards, because its failed job is rightly listed as a problem. */

@@ -1,10 +1,10 @@
 /** Operations that move tasks or data between the hosts. */
 import { deferred } from '../../../lib/base/async/deferred.js'
 import type { TransferCall, VolumeTransfer } from '../../../lib/protocol/contract/data/transfers.js'
-import { clusterUnrest } from '../../drill/simulated/judge-rest.js'
 import { type HostName, hostAfter } from '../../drill/steps.js'
 import { names } from '../world/shapes.js'
 import type { World } from '../world/world.js'
+import { awaitRecovery } from './faults.js'
 import { follow, type Operation } from './operation.js'
 
 export const places = {
@@ -13,16 +13,17 @@ export const places = {
     async play(world, meanwhile) {
       const {
         operator,
-        ledger,
+        outages,
         cluster,
         firstHost: { name, engine },
       } = world
-      ledger.vacated.add(name)
+      const end = outages.begin(name, 'drain')
       const given = await operator.give({ words: `drain ${name}`, replacesTasks: true, write: () => cluster.nodes.drain(name) })
       await follow(world, given, meanwhile)
       await world.within(10_000, () => engine.containers.size === 0)
       world.tell(`$ activate ${name}`)
       await operator.insist(() => cluster.nodes.activate(name))
+      end()
     },
   },
   'shut-down': {
@@ -34,10 +35,10 @@ export const places = {
       const reboot = async (): Promise<void> => {
         world.tell(`$ reboot ${host.name}`)
         ledger.rebooting = host.name
+        const end = world.outages.begin(host.name, 'reboot')
         // A task that a scale-down has removed still runs for a moment.
         const view = host.peer?.manager.store.view()
         const serving = world.serving().filter(({ task }) => view?.taskById(task)?.desired === 'running')
-        ledger.rebootsAllReplicas ||= setting.shape === 'image-volume' && serving.every(({ node }) => node === host.peer?.node)
         ledger.replacesLoneTask ||= setting.shape === 'named-volume' || serving.length <= 1
         await host.peer?.drainForShutdown()
         const allowPeer = await host.stopPeer('stop-tasks')
@@ -45,8 +46,8 @@ export const places = {
         allowPeer()
         await world.sleep(3_000)
         boot()
-        await world.within(60_000, () => clusterUnrest(world) === undefined)
-        await world.sleep(3_000)
+        await awaitRecovery(world)
+        end()
         ledger.rebooting = undefined
       }
       await Promise.all([reboot(), world.sleep(100).then(meanwhile)])
@@ -97,6 +98,6 @@ export function transfer(world: World, run: (call: TransferCall) => Promise<Volu
       return { ended, to: (await Promise.race([begun.promise, ended])).to }
     },
     wait: ({ ended }: Begun) => ended,
-    doubt: ({ to }: Begun) => (world.host(to as HostName).engine.data.size > 0 ? undefined : `${to} has no data`),
+    doubt: ({ to }: Begun) => (world.host(to as HostName).engine.data.size > 0 ? undefined : { text: `${to} has no data` }),
   }
 }

@@ -1,6 +1,6 @@
 /** A tenant at its quota and without ports renames both services of its stack, while the release is disturbed. */
 import { deferred } from '../../../lib/base/async/deferred.js'
-import { messageOf, SkeinError } from '../../../lib/base/errors.js'
+import { SkeinError } from '../../../lib/base/errors.js'
 import { callerIn } from '../../../lib/control/client/namespaces.js'
 import type { ControlCaller } from '../../../lib/protocol/contract/control.js'
 import type { StackEvent } from '../../../lib/protocol/contract/stacks.js'
@@ -34,13 +34,13 @@ function filesOf(team: string, edition: number) {
 }
 
 async function rename(world: World, disturbance: Disturbance, meanwhile: Meanwhile): Promise<void> {
-  const { operator, cluster, time, ledger } = world
+  const { operator, cluster, time } = world
   const team = `tenant${world.serial()}`
   const { stacks, services } = cluster.namespace(team)
   await operator.insist(() =>
     cluster.namespaces.create({ name: team, hosts: [`${team}.test`], quota: { services: 2 } }, { requestId: team }),
   )
-  await operator.insist(() => stacks.deploy(filesOf(team, 1)))
+  await operator.insist(() => stacks.deploy(filesOf(team, 1)), team)
   const key = { name: team, role: 'deployer', namespace: team } as const
   const { id } = await operator.insist(() => cluster.access.create(key, { requestId: `${team}-key` }))
   const [inner, submitted, stop] = [callerIn(team, world.terminal.caller), deferred<boolean>(), new AbortController()]
@@ -55,12 +55,12 @@ async function rename(world: World, disturbance: Disturbance, meanwhile: Meanwhi
   }
   const onProgress = ({ type }: StackEvent) => void (type === 'submitted' && submitted.resolve(true))
   world.tell(`$ stack deploy --prune in ${team}, disturbance: ${disturbance}`)
+  const attempt = { words: `rename (${disturbance})`, sinceMs: time.nowMs, about: team }
   void clusterOver({ ...inner, call }, time.clock)
     .stacks.deploy(filesOf(team, 2), { prune: true, signal: stop.signal, onProgress })
-    .catch((error: unknown) => world.tell(`  ${team}: ${messageOf(error)}`))
+    .catch((error: unknown) => operator.failed(attempt, error))
     .finally(() => submitted.resolve(false))
   const isSubmitted = await submitted.promise
-  const hadFault = ledger.faults > 0
   if (disturbance === 'cancel') stop.abort()
   if (disturbance === 'revoke') await operator.insist(() => cluster.access.revoke(id, { requestId: `${team}-revoke` }))
   await (disturbance === 'kill-leader' ? faults['crash-leader'].play(world, meanwhile) : meanwhile())
@@ -69,9 +69,10 @@ async function rename(world: World, disturbance: Disturbance, meanwhile: Meanwhi
   const left = (await operator.insist(() => services.list())).items.map(({ name }) => name).join()
   const [isRenamed, isKept] = [left === 'site_api2,site_web2', /api1.*web1/.test(left)]
   const isStopped = disturbance === 'cancel' || disturbance === 'revoke'
-  // A fault may delay the submission or the disturbance, but must not leave half a stack.
-  const isRight = hadFault ? isRenamed || isKept : isSubmitted && (isStopped ? isKept : isRenamed)
-  if (!isRight) world.judge.finds({ promise: 'settling', text: `a rename is ${await outcome()}, and leaves ${left}` })
+  const text = `a rename is ${await outcome()}, and leaves ${left}`
+  if (isSubmitted && isStopped && isRenamed)
+    world.judge.finds({ promise: 'settling', kind: 'late', sinceMs: attempt.sinceMs, text })
+  else if (!isRenamed && !(isKept && (isStopped || !isSubmitted))) world.judge.finds({ promise: 'settling', text })
   // The list of problems names the pending switch until the tenant deploys again.
-  if (!isRenamed) await operator.insist(() => stacks.deploy(filesOf(team, 2), { prune: true }))
+  if (!isRenamed) await operator.insist(() => stacks.deploy(filesOf(team, 2), { prune: true }), team)
 }

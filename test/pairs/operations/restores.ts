@@ -46,6 +46,7 @@ export const restores = {
         )
       if (isAccepted) await world.within(patienceMs, async () => (await imports()).some(({ leg }) => leg === 'write'))
       const isOpen = isAccepted && (await imports()).length > 0
+      if (isOpen) world.ledger.cancelledAtMs = world.time.nowMs
       const cancelled = isOpen && operator.run({ words: 'cancel', write: () => volumes.cancel(names.volume) })
       await meanwhile()
       await Promise.all([cancelled, ended])
@@ -86,7 +87,9 @@ function replace(
   const { restored } = world.judge.data
   restored.add(content)
   const doubt = () =>
-    restored.has(content) && !contentsOf(world, names.volume).includes(content) ? 'the volume has other data' : undefined
+    restored.has(content) && !contentsOf(world, names.volume).includes(content)
+      ? { text: 'the volume has other data' }
+      : undefined
   return world.operator.give({ words, replacesTasks: true, ...transfer(world, run), doubt })
 }
 

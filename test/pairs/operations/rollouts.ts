@@ -2,10 +2,9 @@
 
 import type { CanaryPolicy } from '../../../lib/model/tasks/canary.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
-import { tagOf } from '../../drill/simulated/programs.js'
 import { deployWithDocker } from '../world/docker-client.js'
 import { type Given, isRolling } from '../world/operator.js'
-import { names, type Quality, withVersion } from '../world/shapes.js'
+import { names, type Quality, versionOf, withVersion } from '../world/shapes.js'
 import type { World } from '../world/world.js'
 import { follow, type Operation, underWay } from './operation.js'
 
@@ -31,11 +30,16 @@ export const rollouts = {
     verbs: ['services.replace'],
     async play(world, meanwhile) {
       const version = world.operator.newVersion('good')
-      const given = await roll(world, `docker stack deploy ${version}`, (before) => {
-        // Docker's API has no field for a canary, so the service keeps its policy. A timed canary promotes itself.
-        if (before.spec.update?.canary?.promote === 'manual') world.ledger.deploysCanary(version, manual)
-        return deployWithDocker(world, before, withVersion(before.spec, world.setting, version))
-      })
+      const given = await roll(
+        world,
+        `docker stack deploy ${version}`,
+        (before) => {
+          // Docker's API has no field for a canary, so the service keeps its policy. A timed canary promotes itself.
+          if (before.spec.update?.canary?.promote === 'manual') world.ledger.deploysCanary(version, manual)
+          return deployWithDocker(world, before, withVersion(before.spec, world.setting, version))
+        },
+        version,
+      )
       await follow(world, given, meanwhile)
     },
   },
@@ -44,12 +48,15 @@ export const rollouts = {
   pause: {
     verbs: ['rollouts.steer'],
     async play(world, meanwhile) {
-      const [{ operator }, { services }] = [world, world.cluster]
+      const [{ operator, ledger }, { services }] = [world, world.cluster]
       // It pauses the rollout that is open, or else its own.
       if (!isRolling(await operator.read())) await underWay(world, await deploy(world, operator.newVersion('good')))
+      ledger.pausedUntilMs = Number.POSITIVE_INFINITY
       await operator.run({ words: 'pause', write: () => services.pauseRollout(names.service) })
       await meanwhile()
-      await (await roll(world, 'resume', () => services.resumeRollout(names.service))).ended
+      const { ended } = await roll(world, 'resume', () => services.resumeRollout(names.service))
+      ledger.pausedUntilMs = world.time.nowMs
+      await ended
     },
   },
   rollback: {
@@ -76,26 +83,28 @@ function canaryOf(decision: 'promote' | 'abort'): Operation {
   return {
     verbs: ['rollouts.decide'],
     async play(world, meanwhile) {
-      const { operator, ledger, cluster } = world
+      const { operator } = world
       const version = operator.newVersion('good')
       await (await deploy(world, version, manual)).ended
       await meanwhile()
       // The operator decides only about this version, not about a later deploy.
-      if (tagOf((await operator.read()).spec.task.image) !== version) return
-      if (decision === 'promote') ledger.unpromoted.delete(version)
-      await (await roll(world, decision, () => cluster.services[`${decision}Rollout`](names.service))).ended
+      if (versionOf(await operator.read()) === version) await decide(world, decision, version)
     },
   }
 }
 
-async function deploy(world: World, version: string, canary?: CanaryPolicy): Promise<Given> {
-  const { cluster, setting, ledger, judge } = world
-  if (canary !== undefined) ledger.deploysCanary(version, canary)
-  const given = await roll(world, `deploy ${version}`, () =>
-    cluster.services.update(names.service, (spec) => withVersion(spec, setting, version, canary)),
-  )
-  void given.ended.then((error) => judge.evidence.deployEnded(version, error))
-  return given
+export async function decide(world: World, decision: 'promote' | 'abort', version: string): Promise<void> {
+  if (decision === 'promote') world.ledger.unpromoted.delete(version)
+  await (await roll(world, decision, () => world.cluster.services[`${decision}Rollout`](names.service))).ended
+}
+
+export function deploy(world: World, version: string, canary?: CanaryPolicy): Promise<Given> {
+  const { cluster, setting, ledger } = world
+  const write = () => {
+    if (canary !== undefined) ledger.deploysCanary(version, canary)
+    return cluster.services.update(names.service, (spec) => withVersion(spec, setting, version, canary))
+  }
+  return roll(world, `deploy ${version}`, write, version)
 }
 
 /** Gives a command that begins or continues a rollout. */
@@ -103,10 +112,13 @@ export function roll(
   { operator, cluster, judge }: World,
   words: string,
   write: (before: Service) => Promise<Service>,
+  version?: string,
 ): Promise<Given> {
-  return operator.give({
+  return operator.give<Service>({
     words,
     write,
+    version,
+    rollsOut: versionOf,
     wait: (service) => cluster.services.wait([service], { after: words === 'restart' ? 'restart' : 'deploy' }),
     doubt: (service) => judge.evidence.doubtOf(service),
     // The other commands continue a rollout, during which the autoscaler may have shrunk the service.

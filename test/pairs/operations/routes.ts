@@ -58,8 +58,6 @@ class Site {
   readonly host: string
   readonly #world: World
   readonly #services: string[] = []
-  /** A fault has cut a command off. */
-  #isIncomplete = false
 
   constructor(world: World) {
     this.#world = world
@@ -70,7 +68,9 @@ class Site {
   async create(part: string, version: string, routes: readonly Route[]): Promise<void> {
     const spec = this.#specOf(part, version, routes)
     this.#services.push(spec.name)
-    await this.#run(`create ${spec.name}`, () => this.#world.cluster.services.create(spec, { wait: version.endsWith('good') }))
+    await this.#run(`create ${spec.name}`, (call) =>
+      this.#world.cluster.services.create(spec, { ...call, wait: version.endsWith('good') }),
+    )
   }
 
   async update(part: string, version: string, routes: readonly Route[]): Promise<void> {
@@ -81,7 +81,7 @@ class Site {
   async certify(name: string): Promise<void> {
     const { cluster, time } = this.#world
     const data = selfSigned(`DNS:${this.host}`, undefined, time.clock.wallMs() - 3_600_000)
-    await this.#run(`create secret ${name}`, () => cluster.secrets.create({ name, data }))
+    await this.#run(`create secret ${name}`, (call) => cluster.secrets.create({ name, data }, call))
   }
 
   /** Judges the site until `work` has taken effect, and then removes it. */
@@ -96,17 +96,18 @@ class Site {
     }
     await world.judge.routes.during(this.host, async () => {
       await work()
-      if (!this.#isIncomplete && !(await world.within(settleMs, () => this.#services.every(isSettled))))
+      if (!(await world.within(settleMs, () => this.#services.every(isSettled))))
         world.judge.finds({ promise: 'routes', text: `the switch of ${this.host} does not finish` })
     })
-    for (const name of this.#services) await this.#run(`remove ${name}`, () => world.cluster.services.remove(name))
+    for (const name of this.#services) await this.#run(`remove ${name}`, (call) => world.cluster.services.remove(name, call))
   }
 
   #specOf(part: string, version: string, routes: readonly Route[]): ServiceSpec {
     return { ...sideSpec(`${this.name}-${part}`, version), routes: routes.map((route) => ({ host: this.host, ...route })) }
   }
 
-  async #run(words: string, write: () => Promise<unknown>): Promise<void> {
-    if ((await this.#world.operator.run({ words, write })) !== undefined) this.#isIncomplete = true
+  async #run(words: string, write: (call: { readonly requestId: string }) => Promise<unknown>): Promise<void> {
+    const { operator } = this.#world
+    await operator.run({ words, write: () => operator.insist(() => write({ requestId: words }), this.name) })
   }
 }

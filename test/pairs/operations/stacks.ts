@@ -1,6 +1,6 @@
 /** The service as the only member of a stack, and stacks beside it. */
 import { deferred } from '../../../lib/base/async/deferred.js'
-import { messageOf } from '../../../lib/base/errors.js'
+import { isSkeinError, SkeinError } from '../../../lib/base/errors.js'
 import { namesUsed } from '../../../lib/features/stacks/compose/generations.js'
 import type { Stack } from '../../../lib/model/stacks/loaded-stack.js'
 import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
@@ -11,7 +11,7 @@ import type { LongCall } from '../../../lib/protocol/contract/waiting.js'
 import { clusterOver } from '../../support/cluster-over.js'
 import type { Given } from '../world/operator.js'
 import { stackOf } from '../world/set-up.js'
-import { names, replicasMax, sideSpec, withVersion } from '../world/shapes.js'
+import { names, replicasMax, sideSpec, versionOf, withVersion } from '../world/shapes.js'
 import type { World } from '../world/world.js'
 import { follow, type Operation } from './operation.js'
 
@@ -22,8 +22,11 @@ export const stacks = {
     async play(world, meanwhile) {
       const version = world.operator.newVersion('good')
       // The files state the service's present settings.
-      const given = await release(world, `stack deploy ${version}`, ({ spec }, call) =>
-        world.cluster.stacks.deploy({ loaded: stackOf(withVersion(spec, world.setting, version)) }, call),
+      const given = await release(
+        world,
+        `stack deploy ${version}`,
+        ({ spec }, call) => world.cluster.stacks.deploy({ loaded: stackOf(withVersion(spec, world.setting, version)) }, call),
+        version,
       )
       await follow(world, given, meanwhile)
     },
@@ -40,22 +43,27 @@ export const stacks = {
       const call: ControlCaller['call'] = async (verb, params, head) => {
         const answer = await caller.call(verb, params, head)
         begun.resolve()
-        if (!(await built.promise)) throw new Error('is given up, because the later deploy was refused')
+        if (!(await built.promise)) throw new SkeinError('ERR_SKEIN_ABORTED', 'the later deploy was refused', { what: verb })
         return answer
       }
       world.tell(`$ stack deploy ${older}, which is slow`)
+      const attempt = { words: `stack deploy ${older}`, sinceMs: world.time.nowMs }
       const slow = clusterOver({ ...caller, call }, world.time.clock)
         .stacks.deploy(filesOf(await operator.read(), older))
-        .catch(messageOf)
+        .then(
+          () => judge.evidence.succeeded(attempt.words, { text: 'a later deploy has overtaken it' }),
+          (error: unknown) => isSkeinError(error, 'ERR_SKEIN_ABORTED') || operator.failed(attempt, error),
+        )
       await Promise.race([begun.promise, slow])
-      const given = await release(world, `stack deploy ${newer}`, (before, call) =>
-        cluster.stacks.deploy(filesOf(before, newer), call),
+      const given = await release(
+        world,
+        `stack deploy ${newer}`,
+        (before, call) => cluster.stacks.deploy(filesOf(before, newer), call),
+        newer,
       )
       await follow(world, given, async () => {
         built.resolve(given.isAccepted)
-        const [end] = await Promise.all([slow, meanwhile()])
-        if (typeof end === 'string') world.tell(`  stack deploy ${older}: ${end}`)
-        else judge.evidence.succeeded(`stack deploy ${older}`, 'a later deploy has overtaken it')
+        await Promise.all([slow, meanwhile()])
       })
     },
   },
@@ -67,7 +75,7 @@ export const stacks = {
       const deploy = async (stack: string, value?: string): Promise<string> => {
         world.tell(`$ stack deploy ${stack}, with ${value ?? 'an external'} secret`)
         const loaded = stackWithSecret(stack, secret, value)
-        await world.operator.insist(() => world.cluster.stacks.deploy({ loaded }))
+        await world.operator.insist(() => world.cluster.stacks.deploy({ loaded }), stack)
         const { spec } = await world.operator.insist(() => world.cluster.services.get(`${stack}_app`))
         return namesUsed(spec, 'secret').join()
       }
@@ -75,7 +83,7 @@ export const stacks = {
       await deploy(user)
       const [changed] = await Promise.all([deploy(owner, 'a new'), meanwhile()])
       const taken = await deploy(user)
-      world.judge.evidence.succeeded(`stack deploy ${user}`, taken === changed ? undefined : `it keeps ${taken}`)
+      world.judge.evidence.succeeded(`stack deploy ${user}`, taken === changed ? undefined : { text: `it keeps ${taken}` })
     },
   },
   'stack-rollback': {
@@ -105,9 +113,11 @@ function release(
   { operator, judge }: World,
   words: string,
   run: (before: Service, call: LongCall<StackEvent>) => Promise<DeployResult>,
+  version?: string,
 ): Promise<Given> {
   return operator.give({
     words,
+    version,
     replacesTasks: true,
     async write(before) {
       const waiting = deferred()
@@ -115,6 +125,7 @@ function release(
       await Promise.race([waiting.promise, ended])
       return { ended, service: await operator.read() }
     },
+    rollsOut: ({ service }) => versionOf(service),
     wait: ({ ended }) => ended,
     doubt: ({ service }) => judge.evidence.doubtOf(service),
   })

@@ -16,16 +16,22 @@ export const streams = {
     shape: 'start-first',
     needs: ['history'],
     async play(world, meanwhile) {
-      const { operator, cluster, ledger, judge } = world
+      const { operator, cluster, time, judge } = world
       const { ended } = await withStreams(world, async () => {
         const given = await roll(world, 'rollback', () => cluster.services.rollback(names.service))
+        const sinceMs = time.nowMs
         const [isOver] = await Promise.all([
           world.within(rollbackMs, async () => !isRolling(await operator.read())),
           underWay(world, given).then(meanwhile),
         ])
-        // Another operation may pause or replace the rollback.
-        if (given.isAccepted && !isOver && !ledger.hasOverlap)
-          judge.finds({ promise: 'settling', text: 'the rollback waits for open streams' })
+        if (given.isAccepted && !isOver)
+          judge.finds({
+            promise: 'settling',
+            kind: 'late-rollout',
+            sinceMs,
+            hosts: world.hostsOf(undefined, sinceMs),
+            text: 'the rollback waits for open streams',
+          })
         return given
       })
       await ended

@@ -70,16 +70,19 @@ export const surroundings = {
   'dependency-canary': {
     verbs: ['services.replace', 'rollouts.decide'],
     needs: ['dependency'],
-    async play({ operator, cluster: { services } }, meanwhile) {
+    async play({ operator, ledger, cluster: { services } }, meanwhile) {
+      ledger.hasManualCanary = true
       const spec = sideSpec(names.dependency, operator.newVersion('good'), { promote: 'manual' })
       await operator.run({
         words: 'deploy a canary of the dependency',
+        about: spec.name,
         write: () => services.update(spec.name, () => spec),
         wait: (service) => services.wait([service]),
       })
       await meanwhile()
       await operator.run({
         words: 'promote the dependency',
+        about: spec.name,
         write: () => services.promoteRollout(spec.name),
         wait: (service) => services.wait([service]),
       })

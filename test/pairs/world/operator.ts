@@ -1,6 +1,9 @@
 /** Gives commands through the public client, notes them in the ledger, and shows their ends to the judges. */
-import { SkeinError } from '../../../lib/base/errors.js'
+import { isSkeinError, SkeinError } from '../../../lib/base/errors.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
+import type { Doubt } from '../judges/evidence.js'
+import type { Rollout } from '../judges/progress.js'
+import type { Attempt } from '../refusals.js'
 import type { Settings } from './ledger.js'
 import { names, type Quality, replicasMax } from './shapes.js'
 import type { World } from './world.js'
@@ -12,9 +15,14 @@ export interface Command<Written> {
   /** Follows the command to its end, as the command line does. */
   wait?(written: Written): Promise<unknown>
   /** After a reported success: what the engines show against it. */
-  doubt?(written: Written): string | undefined
+  doubt?(written: Written): Doubt | undefined
   readonly sets?: Settings
   readonly replacesTasks?: true
+  readonly about?: Attempt['about']
+  /** Set if it begins or continues a rollout of the service. Returns the version. */
+  rollsOut?(written: Written): string
+  /** The version that a deploy names. */
+  readonly version?: string | undefined
 }
 
 export interface Given {
@@ -23,10 +31,7 @@ export interface Given {
   readonly ended: Promise<SkeinError | undefined>
 }
 
-const refusalCodes = /_(PRECONDITION|INVALID_SPEC|VERSION_CONFLICT)$/
-
 export class Operator {
-  readonly refusals: string[] = []
   /** The number of commands so far. */
   commands = 0
   readonly #world: World
@@ -51,45 +56,57 @@ export class Operator {
     this.#world.tell('$ remove, and create again')
     this.#isAway = true
     await services.remove(names.service, { wait: true })
+    this.#world.ledger.stoppedUntilMs = this.#world.time.nowMs
     await services.create(spec, { wait: true })
     this.#isAway = false
   }
 
-  /** Repeats a call that a fault has cut off, or that has missed the service. */
-  async insist<T>(call: () => Promise<T>): Promise<T> {
+  /** Repeats a call until it succeeds. Each failure needs an exception. */
+  async insist<T>(call: () => Promise<T>, about?: Attempt['about']): Promise<T> {
     for (; ; await this.#world.sleep(500)) {
+      const sinceMs = this.#world.time.nowMs
       try {
         return await call()
       } catch (error) {
-        if (this.#world.ledger.faults === 0 && !this.#isAway) throw error
+        if (!(this.#isAway && isSkeinError(error, 'ERR_SKEIN_NOT_FOUND'))) this.failed({ words: 'a call', sinceMs, about }, error)
       }
     }
   }
 
   /** Resolves once the command is acknowledged or refused. */
   async give<Written>(command: Command<Written>): Promise<Given> {
-    const { ledger, judge } = this.#world
-    const { words, sets = {} } = command
+    const { ledger, judge, time } = this.#world
+    const { words, sets = {}, about, version, rollsOut, replacesTasks } = command
     const [before, number, settings] = [await this.read(), ++this.commands, ledger.settings]
+    const repeat = version === undefined ? undefined : () => this.give(command)
+    const attempt: Attempt & Rollout = { words, sinceMs: time.nowMs, before, about, version, outcome: 'open', repeat }
     this.#world.tell(`$ ${words}`)
+    if (rollsOut !== undefined) judge.progress.rollouts.push(attempt)
+    if (replacesTasks || sets.mode || sets.autoscale) ledger.changedTasksAtMs = time.nowMs
     // Until the answer, the old and the new value are both right.
     ledger.settings = Object.fromEntries(Object.entries(settings).filter(([key]) => !(key in sets)))
     try {
       const written = await command.write(before)
+      attempt.version ??= rollsOut?.(written)
       ledger.settings = { ...ledger.settings, ...sets }
-      ledger.replacesLoneTask ||= command.replacesTasks === true && before.desired <= 1
-      return { isAccepted: true, ended: this.#follow(command, written) }
+      ledger.replacesLoneTask ||= replacesTasks === true && before.desired <= 1
+      return { isAccepted: true, ended: this.#follow(command, attempt, written) }
     } catch (error) {
-      if (!(error instanceof SkeinError)) throw error
-      this.#world.tell(`  ${words}: ${error.code}: ${error.message}`)
-      if (refusalCodes.test(error.code)) {
-        this.refusals.push(`${words}: ${error.message}`)
+      attempt.outcome = this.failed(attempt, error) ? 'refused' : 'failed'
+      if (attempt.outcome === 'refused') {
         ledger.settings = { ...settings, ...ledger.settings }
         const after = await this.read()
         if (number === this.commands) judge.settings.refused(words, before, after)
-      } else judge.finds({ promise: 'settling', kind: 'command', text: `${words} is neither done nor refused: ${error.message}` })
-      return { isAccepted: false, ended: Promise.resolve(error) }
+      }
+      return { isAccepted: false, ended: Promise.resolve(error as SkeinError) }
     }
+  }
+
+  /** Shows an error to the judge of progress. Returns whether it is the right response. */
+  failed(attempt: Attempt, error: unknown): boolean {
+    if (!(error instanceof SkeinError)) throw error
+    this.#world.tell(`  ${attempt.words}: ${error.code}: ${error.message}`)
+    return this.#world.judge.progress.failed(attempt, error)
   }
 
   /** Gives a command and waits for its end. */
@@ -107,19 +124,24 @@ export class Operator {
 
   /** Notes that a command has stated a count, and so has named the further slots for removal. */
   limitsSlots({ desired, spec }: Service, count: number): void {
-    this.#world.ledger.removedSlots += Math.max(0, (spec.autoscale === undefined ? desired : replicasMax) - count)
+    this.#world.ledger.slotsToRemove += Math.max(0, (spec.autoscale === undefined ? desired : replicasMax) - count)
   }
 
-  async #follow<Written>({ words, wait, doubt }: Command<Written>, written: Written): Promise<SkeinError | undefined> {
+  async #follow<Written>(
+    { wait, doubt }: Command<Written>,
+    attempt: Attempt & Rollout,
+    written: Written,
+  ): Promise<SkeinError | undefined> {
     try {
       await wait?.(written)
     } catch (error) {
-      if (!(error instanceof SkeinError)) throw error
-      this.#world.tell(`  ${words}: ${error.code}: ${error.message}`)
-      return error
+      if (!this.failed(attempt, error)) attempt.outcome = 'failed'
+      return error as SkeinError
     }
-    this.#world.tell(`  ${words}: done`)
-    this.#world.judge.evidence.succeeded(words, doubt?.(written))
+    attempt.outcome = 'succeeded'
+    this.#world.tell(`  ${attempt.words}: done`)
+    const found = doubt?.(written)
+    this.#world.judge.evidence.succeeded(attempt.words, found && { sinceMs: attempt.sinceMs, ...found })
     return undefined
   }
 }

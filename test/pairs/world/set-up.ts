@@ -24,6 +24,7 @@ export async function setUp(world: World): Promise<void> {
     if (setting.needs.has('stack')) await stacks.deploy({ loaded: stackOf(spec) })
     else if (world.running().length === 0) await services.create(spec, { wait: true })
     else await services.update(names.service, () => spec, { wait: true })
+    world.judge.progress.rollouts.push({ words: `deploy ${version}`, sinceMs: world.time.nowMs, version, outcome: 'succeeded' })
   }
   for (const host of paused) await nodes.activate(host)
 }

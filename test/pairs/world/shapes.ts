@@ -3,6 +3,7 @@ import type { Autoscale } from '../../../lib/model/spec/autoscale.js'
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
 import type { CanaryPolicy } from '../../../lib/model/tasks/canary.js'
+import { tagOf } from '../../drill/simulated/programs.js'
 
 export const shapes = ['start-first', 'stop-first', 'named-volume', 'image-volume'] as const
 export type Shape = (typeof shapes)[number]
@@ -27,12 +28,17 @@ export const requestsPerReplica = 40
 /** How long a visitor waits for a task. A sound task starts in half of this time. */
 export const visitorWaitMs = 3_000
 /** A hanging version outlasts a shrink and a visitor's wait, so that its damage shows. */
-const update = { monitorMs: 1_000, progressDeadlineMs: 8_000 }
+export const progressDeadlineMs = 8_000
+const update = { monitorMs: 1_000, progressDeadlineMs }
 const health = { command: ['healthy'], intervalMs: 30_000, startIntervalMs: 500 }
 const ready = { command: ['ready'], intervalMs: 500, retries: 1 }
 
 export function isGood(version: string): boolean {
   return version.endsWith('good')
+}
+
+export function versionOf({ spec }: { readonly spec: ServiceSpec }): string {
+  return tagOf(spec.task.image)
 }
 
 /** The spec without a version. */

@@ -14,9 +14,9 @@ export function followStalls(world: World): void {
     const host = world.hosts.find(({ engine }) => engine.containers.has(container))
     if (host === undefined) return
     world.tell(`FAULT the worker of ${host.name} stalls`)
-    world.ledger.faults++
+    const end = world.outages.begin(host.name, 'fault')
     host.peer?.workerClock.stall(stallMs)
     host.engine.crash(container)
-    world.time.clock.after(3 * stallMs, () => world.ledger.faults--)
+    world.time.clock.after(2 * stallMs, end)
   })
 }

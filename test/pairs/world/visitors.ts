@@ -12,9 +12,10 @@ const groupSize = 18
 /** The real proxies report their rates over two seconds too. */
 const windowMs = 2_000
 
-interface Visitor extends Request {
+export interface Visitor extends Request {
   readonly proxy: VisitedProxy
-  readonly untilMs: number
+  readonly host: string
+  readonly sinceMs: number
 }
 
 export class Visitors {
@@ -34,9 +35,10 @@ export class Visitors {
   }
 
   start(): void {
-    const { time, figures } = this.#world
+    const { time, figures, judge } = this.#world
     let ticks = 0
     time.clock.every(tickMs, () => {
+      judge.record()
       if ((ticks++ * tickMs) % 1_000 === 0) figures.report(time.nowMs)
       for (const visitor of this.#waiting) this.#attempt(visitor)
       this.#arrive(loads[(Object.keys(loads) as Load[]).find((load) => this.#asked.includes(load)) ?? 'few'])
@@ -61,11 +63,13 @@ export class Visitors {
   #arrive(count: number): void {
     const { hosts, time, judge } = this.#world
     for (let left = count; left > 0; left--) {
-      const proxy = proxyAt(hosts[this.#turn++ % hosts.length])
-      if (!proxy?.hasCatalog) continue
+      const host = hosts[this.#turn++ % hosts.length]
+      const proxy = proxyAt(host)
+      if (host === undefined || !proxy?.hasCatalog) continue
       this.#arrivalsMs.push(time.nowMs)
-      judge.settings.met(proxy, proxy.service?.routes ?? [])
-      this.#attempt({ proxy, untilMs: time.nowMs + visitorWaitMs, hasFailed: false })
+      const visitor = { proxy, host: host.name, sinceMs: time.nowMs, hasFailed: false }
+      judge.settings.met(visitor)
+      this.#attempt(visitor)
     }
   }
 
@@ -73,11 +77,11 @@ export class Visitors {
     const { time, judge, figures, ledger } = this.#world
     const passed = visitor.proxy.pass(visitor)
     const answer = ledger.isAppFailing && passed?.status === 200 ? ({ ...passed, status: 500 } as const) : passed
-    if (answer === undefined && time.nowMs < visitor.untilMs) this.#waiting.add(visitor)
+    if (answer === undefined && time.nowMs < visitor.sinceMs + visitorWaitMs) this.#waiting.add(visitor)
     else {
       this.#waiting.delete(visitor)
       figures.count(visitor.proxy.service?.id ?? '', answer?.status ?? 503)
-      judge.answered(answer ?? { status: 503 })
+      judge.answered(answer ?? { status: 503 }, visitor)
     }
   }
 }

@@ -11,6 +11,8 @@ import { Judges } from '../judges/index.js'
 import { Figures } from './figures.js'
 import { Ledger } from './ledger.js'
 import { Operator } from './operator.js'
+import { Outages } from './outages.js'
+import { Placements } from './placements.js'
 import { VisitedProxy } from './proxy.js'
 import { Schemas } from './schemas.js'
 import { isGood, names, type Setting } from './shapes.js'
@@ -26,6 +28,8 @@ export class World extends Site {
   override readonly figures = new Figures()
   readonly schemas = new Schemas()
   readonly ledger = new Ledger()
+  readonly outages: Outages = new Outages(this)
+  readonly placements: Placements = new Placements(this)
   readonly judge: Judges = new Judges(this)
   readonly operator: Operator = new Operator(this)
   readonly visitors: Visitors = new Visitors(this)
@@ -48,6 +52,7 @@ export class World extends Site {
   }
 
   behaviourOf(program: Program): Behaviour {
+    if (program.name === names.service) this.ledger.lastStartMs = this.time.nowMs
     const { afterMs, outcome } = behaviourOf(program, this.time)
     return this.schemas.behaviourOf(program) ?? { afterMs: afterMs * this.pace.engines, outcome }
   }
@@ -73,6 +78,15 @@ export class World extends Site {
       ({ state, isUnready, program: { version } }) =>
         state === 'healthy' && !isUnready && isGood(version) && !this.ledger.unpromoted.has(version),
     )
+  }
+
+  hostOf(container: Container): string {
+    return this.hosts.find(({ engine }) => engine.containers.has(container))?.name ?? ''
+  }
+
+  /** The hosts that have had a task or data of a service since that time. @param about The start of its name. */
+  hostsOf(about: string | undefined, sinceMs: number): readonly string[] {
+    return [...this.placements.since(about ?? names.service, sinceMs), ...(about === undefined ? this.judge.data.hosts() : [])]
   }
 
   /** The host of the service's first container. */

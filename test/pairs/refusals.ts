@@ -1,0 +1,119 @@
+/** The errors that are the right response to a command, by reason code. Any other error is a finding. */
+import { isSkeinError, type SkeinError } from '../../lib/base/errors.js'
+import { hasEnded } from '../../lib/model/tasks/rollout.js'
+import type { Service } from '../../lib/protocol/contract/service-state.js'
+import { isRolling } from './world/operator.js'
+import { isGood, versionOf } from './world/shapes.js'
+import type { World } from './world/world.js'
+
+export interface Attempt {
+  readonly words: string
+  readonly sinceMs: number
+  /** The service before the command. Absent for the calls of `insist`. */
+  readonly before?: Service
+  /** The version that the command rolls out. */
+  readonly version?: string | undefined
+  /** The start of the names of the services that the command is about. Default: the case's own service. */
+  readonly about?: string | undefined
+}
+
+export interface Refusal {
+  readonly reason: string
+  /** The first words of the commands that may get it. */
+  readonly commands: readonly string[]
+  readonly when: string
+  applies(attempt: Attempt, world: World): boolean
+}
+
+const deploys = ['deploy', 'docker stack deploy', 'stack deploy', 'stack rollback', 'rollback', 'restart']
+/** The commands that wait for the service's rollout. */
+const followers = [...deploys, 'resume', 'promote', 'abort', 'scale']
+
+export const refusals: readonly Refusal[] = [
+  {
+    reason: 'ROLLED_BACK',
+    commands: followers,
+    when: 'the version is broken',
+    applies: ({ version, before }) => !isGood(version ?? (before === undefined ? 'good' : versionOf(before))),
+  },
+  {
+    reason: 'VERSION_CONFLICT/superseded',
+    commands: followers,
+    when: 'a later command has asked for another version',
+    applies: ({ sinceMs }, { judge }) => judge.progress.askedAfter(sinceMs).length > 0,
+  },
+  {
+    reason: 'UPDATE_PAUSED/canary',
+    commands: followers,
+    when: 'a manual canary waits for its promotion',
+    applies: (_, { ledger }) => ledger.hasManualCanary,
+  },
+  {
+    reason: 'UPDATE_PAUSED',
+    commands: followers,
+    when: 'the operator has paused the rollout',
+    applies: ({ sinceMs }, { ledger }) => ledger.pausedUntilMs >= sinceMs,
+  },
+  {
+    reason: 'TASKS_EXHAUSTED',
+    commands: ['roll back across a migration'],
+    when: 'the old migration rejects the newer schema',
+    applies: () => true,
+  },
+  { reason: 'ABORTED', commands: ['rename (cancel)'], when: 'the caller has cancelled the deploy', applies: () => true },
+  { reason: 'BAD_ACCESS_KEY', commands: ['rename (revoke)'], when: "the caller's key is revoked", applies: () => true },
+  {
+    reason: 'PRECONDITION/not-applicable',
+    commands: ['scale'],
+    when: 'the service scales automatically',
+    applies: ({ before }) => before?.spec.autoscale !== undefined,
+  },
+  {
+    reason: 'PRECONDITION/not-applicable',
+    commands: ['rebalance'],
+    when: 'tasks are starting, stopping or failing',
+    applies: ({ before, sinceMs }, { placements }) =>
+      (before !== undefined && isRolling(before)) || placements.unsteadyAtMs >= sinceMs - 500,
+  },
+  {
+    reason: 'PRECONDITION/no-rollout',
+    commands: ['pause', 'resume', 'promote', 'abort'],
+    when: 'the rollout has ended',
+    applies: ({ about }, { placements }) => hasEnded(placements.service(about)?.rollout),
+  },
+  {
+    reason: 'PRECONDITION/no-rollback',
+    commands: ['rollback', 'stack rollback'],
+    when: 'the failed update is rolled back already',
+    applies: (_, { placements }) => placements.service()?.rollout?.rollback?.failure !== undefined,
+  },
+  {
+    reason: 'PRECONDITION/transfer-failed',
+    commands: ['import', 'restore'],
+    when: 'the operator has cancelled it',
+    applies: ({ sinceMs }, { ledger }) => ledger.cancelledAtMs >= sinceMs,
+  },
+  {
+    reason: 'PRECONDITION/in-progress',
+    commands: ['move', 'copy', 'import', 'restore'],
+    when: 'another transfer of the volume is under way',
+    applies: ({ sinceMs }, { placements }) => placements.transferringAtMs >= sinceMs,
+  },
+]
+
+/** The error's code without its prefix, and its reason code if it has one. */
+export function reasonOf(error: SkeinError): string {
+  const code = error.code.replace('ERR_SKEIN_', '')
+  if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION')) return `${code}/${error.detail.reason}`
+  if (isSkeinError(error, 'ERR_SKEIN_UPDATE_PAUSED') && error.detail.canaryOf !== undefined) return `${code}/canary`
+  if (isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT') && (error.detail.isApplied || error.detail.overtakenBy !== undefined))
+    return `${code}/superseded`
+  return code
+}
+
+export function findRefusal(reason: string, attempt: Attempt, world: World): Refusal | undefined {
+  return refusals.find(
+    (each) =>
+      each.reason === reason && each.commands.some((start) => attempt.words.startsWith(start)) && each.applies(attempt, world),
+  )
+}

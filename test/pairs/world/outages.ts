@@ -1,0 +1,66 @@
+/** Records when each host was unavailable, when no manager could lead, and when no task could serve. Exceptions are limited by these. */
+import type { World } from './world.js'
+
+/** `untilMs` is infinite while the period lasts. */
+export interface Period {
+  readonly sinceMs: number
+  untilMs: number
+}
+
+export interface Outage extends Period {
+  readonly host: string
+  /** A fault comes without warning. A drained host is up, but takes no task. */
+  readonly cause: 'fault' | 'reboot' | 'drain'
+}
+
+export class Outages {
+  readonly hosts: Outage[] = []
+  /** The periods in which outages left no leader with a majority. */
+  readonly leaderless: Period[] = []
+  /** The periods in which no good, promoted version was ready on a host without a fault. */
+  readonly gaps: Period[] = []
+  readonly #world: World
+
+  constructor(world: World) {
+    this.#world = world
+  }
+
+  /** Returns the function that ends the outage. */
+  begin(host: string, cause: Outage['cause']): () => void {
+    const { time } = this.#world
+    const outage = { host, cause, sinceMs: time.nowMs, untilMs: Number.POSITIVE_INFINITY }
+    this.hosts.push(outage)
+    this.look()
+    return () => {
+      outage.untilMs = time.nowMs
+    }
+  }
+
+  /** The outages of these hosts that were not over at that time. */
+  of(hosts: readonly string[], sinceMs: number): readonly Outage[] {
+    return since(this.hosts, sinceMs).filter(({ host }) => hosts.includes(host))
+  }
+
+  look(): void {
+    const world = this.#world
+    const down = since(this.hosts, world.time.nowMs).filter(({ cause }) => cause !== 'drain')
+    const failed = down.filter(({ cause }) => cause === 'fault').map(({ host }) => host)
+    const connected = world.hosts.filter(({ name, peer }) => peer !== undefined && !world.network.isCut(name))
+    const hasLeader = connected.length > 1 && connected.some(({ peer }) => peer?.isLeading)
+    const hasTask = world.serving().some((container) => !failed.includes(world.hostOf(container)))
+    this.#track(this.leaderless, down.length > 0 && !hasLeader)
+    this.#track(this.gaps, !hasTask)
+  }
+
+  #track(periods: Period[], holds: boolean): void {
+    const { nowMs } = this.#world.time
+    const open = periods.find(({ untilMs }) => untilMs > nowMs)
+    if (holds && open === undefined) periods.push({ sinceMs: nowMs, untilMs: Number.POSITIVE_INFINITY })
+    if (!holds && open !== undefined) open.untilMs = nowMs
+  }
+}
+
+/** The periods that were not over at that time. */
+export function since<Each extends Period>(periods: readonly Each[], sinceMs: number): readonly Each[] {
+  return periods.filter(({ untilMs }) => untilMs >= sinceMs)
+}

@@ -1,0 +1,73 @@
+/** Records the leader's free choices, which the engines do not show: the host of each task, and the slots that a scale-down removes. */
+import { isFinalPhase } from '../../../lib/model/data/transfer.js'
+import { isTerminal } from '../../../lib/model/tasks/task.js'
+import type { View } from '../../../lib/protocol/store/view.js'
+import { names } from './shapes.js'
+import type { World } from './world.js'
+
+export class Placements {
+  /** When a task of the service was last starting, stopping or failing. */
+  unsteadyAtMs = Number.NEGATIVE_INFINITY
+  /** When a transfer was last under way. */
+  transferringAtMs = Number.NEGATIVE_INFINITY
+  readonly #world: World
+  #view: View | undefined
+  /** When each service last had a task on each host. */
+  readonly #seen = new Map<string, { readonly name: string; readonly host: string; readonly atMs: number }>()
+  readonly #serviceNames = new Map<string, string>()
+  #slots = new Set<number>()
+
+  constructor(world: World) {
+    this.#world = world
+  }
+
+  since(start: string, sinceMs: number): readonly string[] {
+    return [...this.#seen.values()].filter(({ name, atMs }) => name.startsWith(start) && atMs >= sinceMs).map(({ host }) => host)
+  }
+
+  service(name: string = names.service): ReturnType<View['serviceByName']> {
+    return this.#view?.serviceByName(name)
+  }
+
+  keeps(slot: number): boolean {
+    return this.#slots.has(slot)
+  }
+
+  look(): void {
+    const view = this.#world.leader?.peer?.manager.store.view()
+    if (view === undefined) return
+    this.#view = view
+    const { nowMs } = this.#world.time
+    if (view.taskCounts(this.service()?.id ?? '').unsteady.size > 0) this.unsteadyAtMs = nowMs
+    for (const { phase, from, to } of view.transfers()) {
+      if (isFinalPhase(phase)) continue
+      this.transferringAtMs = nowMs
+      for (const { nodeName } of [from, to]) this.#note(names.volume, nodeName)
+    }
+    for (const { id, namespace, spec } of view.services())
+      this.#serviceNames.set(id, namespace === undefined ? spec.name : `${namespace}/${spec.name}`)
+    for (const { service, node = '', observed } of view.tasks()) {
+      const [name, host] = [this.#serviceNames.get(service), view.node(node)?.name]
+      if (name && host && !isTerminal(observed)) this.#note(name, host)
+    }
+    this.#followSlots(view)
+  }
+
+  #note(name: string, host: string): void {
+    this.#seen.set(`${name} ${host}`, { name, host, atMs: this.#world.time.nowMs })
+  }
+
+  /** No more slots count as removed than commands have asked for. */
+  #followSlots(view: View): void {
+    const { ledger } = this.#world
+    const { id = '', parked = [] } = view.serviceByName(names.service) ?? {}
+    const kept = [...view.tasksOfService(id)].filter(({ desired }) => desired !== 'remove')
+    const slots = new Set([...kept, ...parked].map(({ slot }) => slot))
+    for (const slot of this.#slots) {
+      if (slots.has(slot) || ledger.slotsToRemove === 0) continue
+      ledger.slotsToRemove--
+      ledger.removedSlots.add(slot)
+    }
+    this.#slots = slots
+  }
+}
