@@ -32,5 +32,5 @@ t.test('a task with an unlisted field goes to no older worker', async (t) => {
 t.test('a refusal below the level names the field', async (t) => {
   const op = { op: 'service.create', id: 'a', spec: specWith({ ports: [{ target: 80, unlisted: 1 }] }) }
   const refusal = refuseAbove({ level: 4 } as never, [], [op as never])
-  t.match(refusal?.error.message, /^ports\.unlisted of web: .*level 7, and the cluster is at level 4/)
+  t.match(refusal?.error.message, new RegExp(`^ports\\.unlisted of web: .*level ${releaseLevel}, and the cluster is at level 4`))
 })
