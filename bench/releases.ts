@@ -1,13 +1,13 @@
-/** This build beside release 0.6.0. It fails for a row that is worse by more than 15 %. Options: --only NAMES --runs N --format json. */
+/** This build beside the last release. It fails for a row that is worse by more than 15 %. Options: --only NAMES --runs N --format json. */
 import { dirname, join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { ReleaseYard } from '../test/cluster/releases.js'
-import { lacksRelease } from '../test/support/earlier-releases.js'
+import { lacksRelease, lastRelease } from '../test/support/earlier-releases.js'
 import type { ComparedRow } from './releases/comparison.js'
 import { callRows, idleRows, routeRows, startRows, taskRows } from './releases/measures.js'
 import { machine, print, type Row, readArguments, rowsOrFault } from './report.js'
 
-const withoutRelease = lacksRelease('0.6.0')
+const withoutRelease = lacksRelease(lastRelease)
 const text = { type: 'string' } as const
 const { only, ...shared } = parseArgs({ options: { only: text, format: text, runs: text } }).values
 const { format, runs } = readArguments(
@@ -25,13 +25,13 @@ function withSpread(row: Row | ComparedRow): Row {
   return { ...row, figure: `${row.figure} (spread ${ours} % / ${released} %)` }
 }
 
-const yard = new ReleaseYard('0.6.0')
+const yard = new ReleaseYard(lastRelease)
 try {
-  const builds = { ours: join(import.meta.dirname, '..', 'npm'), released: dirname(yard.cli('0.6.0')) }
+  const builds = { ours: join(import.meta.dirname, '..', 'npm'), released: dirname(yard.cli(lastRelease)) }
   const report = { machine: machine(), rows: [] as Row[] }
   for (const name of chosen) report.rows.push(...(await rowsOrFault(name, () => parts.get(name)!(builds, runs))))
   print(format === 'json' ? report : { ...report, rows: report.rows.map(withSpread) }, format, [
-    'The rival is release 0.6.0. Both builds take turns, and each figure is a median. The ratio is this build / the rival.',
+    `The rival is release ${lastRelease}. Both builds take turns, and each figure is a median. The ratio is this build / the rival.`,
     'The spread is the distance between the quartiles, for this build / the rival. The 100,000 tasks run once on each side.',
   ])
   process.exitCode = report.rows.every(({ ok }) => ok !== false) ? 0 : 1

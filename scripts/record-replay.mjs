@@ -1,4 +1,4 @@
-// Records the logs and expected digests of test/protocol/store/replay.test.ts. Release 0.6.0 encodes and applies every entry.
+// Records the logs and expected digests of test/protocol/store/replay.test.ts. An earlier release encodes and applies every entry.
 // usage: node scripts/record-replay.mjs DIR, where DIR is a built checkout of that release. Build this checkout first.
 import assert from 'node:assert/strict'
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -7,10 +7,18 @@ import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { gzipSync } from 'node:zlib'
 
+/** Each feature level is recorded by one release. */
+const scopes = {
+  '0.6.0': { levels: [1, 2, 3, 4, 5, 6], taskLevels: [4, 6], writers: ['0.4.0', '0.5.0', '0.6.0'] },
+  '0.7.0': { levels: [7], taskLevels: [7], writers: ['0.7.0'] },
+}
+
 const root = join(import.meta.dirname, '..')
 const dist = resolve(process.argv[2] ?? '', 'dist')
 const load = (path) => import(pathToFileURL(join(dist, path)))
-assert.equal((await load('lib/base/version.js')).releaseVersion, '0.6.0', 'name a built checkout of release 0.6.0')
+const { releaseLevel, releaseVersion } = await load('lib/base/version.js')
+const scope = scopes[releaseVersion]
+assert(scope, `name a built checkout of release ${Object.keys(scopes).join(' or ')}`)
 const replay = 'test/protocol/store/replay.js'
 cpSync(join(root, 'dist', replay), join(dist, replay))
 const { replayDirectory, replayEntries } = await load(replay)
@@ -63,24 +71,25 @@ const probes = [
 const departures = ['stopped', 'stopped; its containers keep running', 'left the cluster', 'its process died', 'silent', '']
 
 const logs = []
-for (const level of [4, 6]) await recordTasks(level)
-for (const level of [1, 2, 3, 4, 5, 6]) await recordNodesAndRequests(level)
-await recordTransfers()
+for (const level of scope.taskLevels) await recordTasks(level)
+for (const level of scope.levels) await recordNodesAndRequests(level)
+await recordTransfers(releaseLevel)
 const operations = history.filter(({ op }) => !op.startsWith('cluster.')).map((op) => ({ ...op, mayFail: true }))
 await record(
-  6,
+  releaseLevel,
   'every operation twice',
   operations.flatMap((op) => [op, op]),
 )
-await record(6, 'every operation in reverse order', operations.toReversed())
+await record(releaseLevel, 'every operation in reverse order', operations.toReversed())
+if (releaseLevel >= 7) await recordAdditionsOfLevel7(releaseLevel)
 
 const directories = {}
-for (const name of [...[1, 2, 3, 4, 5, 6].map((n) => `format-${n}`), ...[4, 5, 6].map((n) => `written-by-0.${n}.0.tgz`)]) {
+for (const name of [...scope.levels.map((n) => `format-${n}`), ...scope.writers.map((each) => `written-by-${each}.tgz`)]) {
   const scratch = mkdtempSync(join(tmpdir(), 'skein-replay-'))
   directories[name] = await replayDirectory(join(root, 'test/data', name), scratch)
   rmSync(scratch, { recursive: true })
 }
-writeFileSync(join(root, 'test/data/replayed-by-0.6.0.json.gz'), gzipSync(JSON.stringify({ directories, logs })))
+writeFileSync(join(root, `test/data/replayed-by-${releaseVersion}.json.gz`), gzipSync(JSON.stringify({ directories, logs })))
 console.log(`recorded ${logs.length} logs with ${logs.flatMap(({ entries }) => entries).length} entries`)
 
 async function recordTasks(level) {
@@ -116,7 +125,7 @@ async function recordNodesAndRequests(level) {
   ])
 }
 
-async function recordTransfers() {
+async function recordTransfers(level) {
   const [from, to] = [a, b].map((node) => ({ node, nodeName: node }))
   const bind = { op: 'volume.bind', name: 'data', node: a, hasData: true }
   const move = { op: 'transfer.begin', id: 't', kind: 'move', names: ['data'], parts: [{ source: 'data' }], from, to }
@@ -137,9 +146,9 @@ async function recordTransfers() {
   const endLeg = (pass) => ({ op: 'transfer.endLeg', id: 't', pass, sizeBytes: 1 })
   const finish = { op: 'transfer.finish', id: 't', pass: 1, marks: {} }
   const refused = [bind, { ...move, id: 'second' }, { ...finish, pass: 9 }].map((op) => ({ ...op, mayFail: true }))
-  await record(6, 'move', [bind, move, sync, ...refused, finish, bind])
-  await record(6, 'copy of a volume that is bound again', [bind, { ...move, kind: 'copy' }, sync, bind])
-  await record(6, 'copy that cannot begin', [bind, { ...move, kind: 'copy', failure: 'no node' }])
+  await record(level, 'move', [bind, move, sync, ...refused, finish, bind])
+  await record(level, 'copy of a volume that is bound again', [bind, { ...move, kind: 'copy' }, sync, bind])
+  await record(level, 'copy that cannot begin', [bind, { ...move, kind: 'copy', failure: 'no node' }])
   for (const as of ['failed', 'cancelled'])
     for (const delay of ['', 'the node is down'])
       for (const reason of ['', 'the disk is full']) {
@@ -148,24 +157,50 @@ async function recordTransfers() {
           { op: 'transfer.abandon', id: 't', as, reason },
         ]
         const name = `${as} with "${reason}" after "${delay}"`
-        await record(6, `move ${name}`, [bind, move, sync, ...stop(1)])
-        await record(6, `restore ${name}`, [bind, ...restore([]), sync, ...stop(1)])
-        await record(6, `revertible restore ${name}`, [bind, ...restore(['data']), sync, endLeg(1), ...stop(2), endLeg(3)])
+        await record(level, `move ${name}`, [bind, move, sync, ...stop(1)])
+        await record(level, `restore ${name}`, [bind, ...restore([]), sync, ...stop(1)])
+        await record(level, `revertible restore ${name}`, [bind, ...restore(['data']), sync, endLeg(1), ...stop(2), endLeg(3)])
       }
+}
+
+async function recordAdditionsOfLevel7(level) {
+  const { parseTaskText } = await load('lib/model/legacy-text/tasks.js')
+  for (const [state, messages] of Object.entries({ failed: exits, running: probes }))
+    for (const text of messages) {
+      // The message says something else, so only the reason can decide.
+      const updates = [{ task: 1, state, message: 'other words', reason: parseTaskText(text) }]
+      await record(level, `task ${state} with the reason of: ${text}`, [...placed, { op: 'tasks.observe', updates }, update])
+    }
+  const attempt = (fingerprints) => ({ ...put('key'), requestId: 'same', fingerprints, mayFail: true })
+  await record(level, 'fingerprints of requests', [[1, 2], [1], [2], [3], undefined].map(attempt))
+  const stop = (is) => [
+    { op: 'node.shutdown', id: a, isShuttingDown: is },
+    { op: 'node.stopping', id: a, isStopping: is },
+  ]
+  await record(level, 'a host shuts down and returns', [...placed, ...stop(true), ...stop(false)])
+  const routed = (version) => ({ ...spec(version), ports: [{ target: 80 }], routes: [{ host: `v${version}.test` }] })
+  await record(level, 'a route changes with its version', [
+    { ...placed[0], spec: routed(1) },
+    ...placed.slice(1),
+    observe('running', ''),
+    { ...update, spec: routed(2) },
+    { op: 'routes.release', id },
+    { op: 'service.remove', id },
+  ])
 }
 
 /** Each step is one entry, a second after the previous one. It must succeed unless it has `mayFail`. */
 async function record(level, name, steps) {
   const tables = new Tables()
   const entries = []
-  const append = (ops, requestId = `r${entries.length}`) => {
-    const entry = encodeCommand({ requestId, atMs: 1_700_000_000_000 + entries.length * 1_000, by: 'leader', ops })
+  const append = (ops, requestId = `r${entries.length}`, fingerprints = undefined) => {
+    const entry = encodeCommand({ requestId, fingerprints, atMs: 1_700_000_000_000 + entries.length * 1_000, by: 'leader', ops })
     entries.push(Buffer.from(entry).toString('hex'))
     return applyCommand(tables, decodeCommand(entry), entries.length, 1).outcome
   }
   assert(append([found, ...(level > 1 ? [{ op: 'cluster.level', level }] : []), ...node(a), ...node(b)]).ok)
-  for (const { requestId, mayFail, ...op } of steps) {
-    const outcome = append(decided(tables, op), requestId)
+  for (const { requestId, fingerprints, mayFail, ...op } of steps) {
+    const outcome = append(decided(tables, op), requestId, fingerprints)
     assert(outcome.ok || mayFail, `${name}: ${op.op}: ${outcome.message}`)
   }
   logs.push({ name: `level ${level}: ${name}`, entries, digest: await replayEntries(entries, 'memory') })

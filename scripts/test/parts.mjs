@@ -19,7 +19,7 @@ const features = {
   routes: ['http', 'http2', 'acme', 'front-door', 'balancer'],
   secrets: ['payloads'],
   stacks: ['compose', 'frontends/cli/deploy'],
-  upgrade: ['second-release', 'old-managers', 'stored-directories', 'level'],
+  upgrade: ['mixed-releases', 'second-release', 'old-managers', 'stored-directories', 'level'],
   volumes: ['mounts', 'docker-data', 'docker-files', 'mirror'],
 }
 

@@ -1,4 +1,4 @@
-/** Replays logs and hashes the resulting state. `scripts/record-replay.mjs` runs this same module against release 0.6.0. */
+/** Replays logs and hashes the resulting state. `scripts/record-replay.mjs` runs this same module against earlier releases. */
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'

@@ -1,0 +1,3 @@
+import { testUpgradeUnderTraffic } from './under-traffic.js'
+
+testUpgradeUnderTraffic('0.6.0')

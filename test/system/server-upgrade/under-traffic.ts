@@ -1,0 +1,50 @@
+/** Three servers that `skein server add` of an earlier release has set up are upgraded under traffic. */
+import { realpathSync, rmSync, symlinkSync } from 'node:fs'
+import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import t, { type Test } from 'tap'
+import { releaseLevel, releaseVersion } from '../../../lib/base/version.js'
+import { eventually } from '../../cluster/support.js'
+import { type EarlierRelease, lacksRelease, releaseArchive, unpack } from '../../support/earlier-releases.js'
+import { install } from '../../support/installation.js'
+import { bootServers, serversObstacle } from '../../support/servers.js'
+import { deploy, visitor } from './site.js'
+
+export function testUpgradeUnderTraffic(earlier: EarlierRelease): void {
+  const skip = serversObstacle() ?? lacksRelease(earlier)
+  t.test(`an upgrade from ${earlier} fails no request`, { skip }, (t) => upgrade(t, earlier))
+}
+
+async function upgrade(t: Test, earlier: EarlierRelease): Promise<void> {
+  const servers = await bootServers(3)
+  t.teardown(() => servers.stop())
+  const skein = async (line: string) => {
+    const { code, stdout, stderr } = await servers.skein(line.split(' '))
+    if (code !== 0) throw new Error(`skein ${line} exited with ${code}:\n${stderr}${stdout}`)
+    return stdout
+  }
+  const onAll = (script: string) => Promise.all([1, 2, 3].map((n) => servers.on(n, script)))
+  const versions = () => onAll('basename "$(readlink /opt/skein/current)" | cut -c1-5')
+
+  const onLaptop = join(servers.home, 'skein')
+  const modules = realpathSync(join(onLaptop, 'node_modules'))
+  rmSync(onLaptop, { recursive: true })
+  unpack(releaseArchive(earlier), onLaptop)
+  symlinkSync(modules, join(onLaptop, 'node_modules'))
+  await skein(`server add admin@h1 admin@h2 admin@h3 --yes --ssh-config ${servers.sshConfig}`)
+  await servers.on(1, deploy)
+  t.same(await versions(), Array(3).fill(earlier))
+  await eventually('the route works', () => onAll('curl -fsH Host:shop.test 127.0.0.1'))
+
+  const visits = servers.start(['node', '-e', visitor])
+  t.teardown(() => void visits.stdin.end())
+  install(onLaptop)
+  await skein('server upgrade --yes')
+  await eventually('the level rises', async () => JSON.parse(await skein('level show --format json')).level === releaseLevel)
+  t.same(await versions(), Array(3).fill(releaseVersion))
+
+  visits.stdin.end()
+  const { served, failed } = JSON.parse(await text(visits.stdout))
+  t.same(failed, [], `no request has failed, and ${served} were served`)
+  t.ok(served > 0)
+}
