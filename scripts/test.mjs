@@ -5,10 +5,12 @@ import { availableParallelism } from 'node:os'
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { endAllContained, startContained } from './test/contained.mjs'
+import { environmentOf } from './test/inputs.mjs'
 import { installNode } from './test/node-versions.mjs'
 import { planOf } from './test/plan.mjs'
 import { Progress } from './test/progress.mjs'
 import { Record } from './test/record.mjs'
+import { Results } from './test/results.mjs'
 import { inOrder, runTogether } from './test/schedule.mjs'
 import { batchOf, computes, isInSuite, onEachNode, onSecondEngine, solitary } from './test/suites.mjs'
 import { runTapFiles } from './test/tap-file.mjs'
@@ -38,6 +40,10 @@ const allNames = listNames()
 const plan = readPlan()
 const otherEngine = plan.engine && resolve(plan.engine)
 const record = new Record([records.committed, records.local])
+const results = plan.suite.includes('release') ? new Results(root) : undefined
+if (plan.fresh) results?.clear()
+/** How many of the passed tests come from an earlier run. */
+let resumed = 0
 const progress = new Progress()
 /** The reason of each skipped test. */
 const skips = []
@@ -47,18 +53,24 @@ const ending = new AbortController()
 // A signal to the whole pipeline also ends the reader of the output. The clean-up must still run.
 process.stdout.on('error', () => undefined)
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
-  process.once(signal, async () => {
+  // npm passes a signal on, so it can arrive twice. The run then ends as usual, with its failures.
+  process.on(signal, async () => {
+    if (ending.signal.aborted) return
     progress.say(`${signal}: ending what runs`)
     ending.abort()
     await endAllContained()
-    process.exit(1)
   })
 }
 if (await check('types check and the build is made', process.execPath, 'scripts/build.mjs', '--if-stale')) await runTests()
 else progress.say('tests not run: the build failed')
 progress.end()
 for (const reason of new Set(skips)) progress.say(`skipped ${skips.filter((each) => each === reason).length}: ${reason}`)
-for (const words of failures) progress.say(`\n${words.split('\n').slice(0, 20).join('\n')}`)
+for (const words of failures) progress.say(`\n${words}`)
+if (resumed > 0) progress.say(`not repeated: ${resumed} of the passed tests; --fresh runs them again`)
+if (ending.signal.aborted) {
+  progress.counts.failed ||= 1
+  progress.say(`the run was interrupted${results ? '; the same command continues it' : ''}`)
+}
 const { passed, failed, skipped } = progress.counts
 progress.say(`${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ''}`)
 process.exit(failed === 0 ? 0 : 1)
@@ -80,7 +92,7 @@ async function runTests() {
     ...inOrder([
       ...testJobs(together),
       ...testJobs(again, { engine: otherEngine, label: 'second engine: ' }),
-      ...plan.node.flatMap((version) => testJobs(portable, { node: otherNode(version), label: `node ${version}: ` })),
+      ...plan.node.flatMap((version) => testJobs(portable, { node: otherNode(version), version, label: `node ${version}: ` })),
     ]),
   ]
   const last = testJobs(names.filter(isSolitary), { engine: otherEngine })
@@ -132,10 +144,11 @@ function testJobs(names, options = {}) {
 
 /**
  * @param options.node A promise of the path of another Node than this one.
+ * @param options.version The version of that Node, as `--node` takes it.
  * @param options.engine The directory of another `dockerd` than the installed one.
  * @param options.label Tells this run of the files from their usual one.
  */
-async function runBatch(batch, members, { node = process.execPath, engine, label = '' }) {
+async function runBatch(batch, members, { node = process.execPath, version, engine, label = '' }) {
   const title = `${label}${batch}`
   const paths = members.map((name) => join('dist', 'test', `${name}.test.js`))
   const options = {
@@ -145,9 +158,15 @@ async function runBatch(batch, members, { node = process.execPath, engine, label
     variables: engine && { SKEIN_TEST_DOCKERD: join(engine, 'dockerd') },
     maySkip: plan.maySkip,
   }
-  const { failed, words, reasons, costs } = await progress.during(title, async () => {
+  const {
+    failed,
+    words,
+    reasons = [],
+    costs = [],
+    failedPaths,
+  } = await progress.during(title, async () => {
     const program = await node
-    return program === undefined ? { reasons: [], costs: [] } : runTapFiles(title, paths, { ...options, node: program })
+    return program === undefined || ending.signal.aborted ? {} : runUnlessPassed(title, paths, { ...options, node: program })
   })
   skips.push(...reasons)
   for (const [path, cost] of costs) {
@@ -155,7 +174,25 @@ async function runBatch(batch, members, { node = process.execPath, engine, label
     record.note(file, cost)
     if (plan.times) progress.say(`${file}: ${cost.wall.toFixed(1)} s, ${cost.cpu.toFixed(1)} s of processor time`)
   }
-  if (failed > 0) report(words)
+  if (!failed) return
+  const files = failedPaths.map((path) => `test/${members[paths.indexOf(path)]}.test.ts`)
+  const flags = [engine && `--engine '${engine}'`, version && `--node ${version}`].filter(Boolean)
+  report(`${words}\nreplay: npm test -- ${[...files, ...flags].join(' ')}`)
+}
+
+async function runUnlessPassed(title, paths, options) {
+  if (results === undefined) return runTapFiles(title, paths, options)
+  const job = { paths, ...environmentOf(options) }
+  const passed = results.passedIn(job)
+  if (passed !== undefined) {
+    resumed += passed
+    progress.say(`ok  ${title} (passed in an earlier run)`)
+    return { passed }
+  }
+  const outcome = await runTapFiles(title, paths, options)
+  const obstacle = results.note(job, outcome)
+  if (obstacle !== undefined) progress.say(`${title} has passed, but will run again: ${obstacle}`)
+  return outcome
 }
 
 function report(words) {

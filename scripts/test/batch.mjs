@@ -1,9 +1,10 @@
 // Runs the test files of SKEIN_TEST_FILES in one process. Loading tap and lib/ costs more than most files take.
-// Reports to the runner which file and which tests are under way, and what each file has cost.
+// Reports to the runner which file and which tests are under way, what has failed, and what each file has cost.
 import { once } from 'node:events'
 import { delimiter } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import t from 'tap'
+import { detailsOf, isFailure } from './failure.mjs'
 import { processorSeconds } from './processor-time.mjs'
 import { report } from './reports.mjs'
 
@@ -46,6 +47,10 @@ function refuse(why) {
 function reportTestsOf(parent, names) {
   parent.on('subtestStart', (test) => {
     report({ type: 'begin', names: [...names, test.name] })
+    // Tap holds back the output of tests that run together, and a kill would lose it.
+    test.parser.on('assert', (result) => {
+      if (isFailure(result)) report({ type: 'failure', names: [...names, test.name, result.name], details: detailsOf(result) })
+    })
     reportTestsOf(test, [...names, test.name])
   })
   parent.on('subtestEnd', (test) => report({ type: 'end', names: [...names, test.name] }))

@@ -7,6 +7,7 @@ import { isInSuite, moreSeeds, suites, tiers } from './suites.mjs'
 const options = {
   'all-seeds': { type: 'boolean' },
   engine: { type: 'string' },
+  fresh: { type: 'boolean' },
   'may-skip': { type: 'string', default: '' },
   node: { type: 'string', multiple: true, default: [] },
   record: { type: 'boolean' },

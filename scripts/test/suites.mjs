@@ -50,6 +50,7 @@ const named = {
     ...coveredInCi,
     'app-deploys/more-seeds',
     'pairs/all/',
+    'scripts/results',
     'toolchains/',
     'deploys/more-seeds',
     'system/compose-mode/',

@@ -7,6 +7,7 @@ import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { Parser } from 'tap-parser'
 import { startContained } from './contained.mjs'
+import { detailsOf, isFailure } from './failure.mjs'
 import { readLine } from './reports.mjs'
 
 const BATCH = fileURLToPath(new URL('batch.mjs', import.meta.url))
@@ -14,7 +15,7 @@ const LEAN = fileURLToPath(new URL('lean.cjs', import.meta.url))
 const OUTPUT_MAX = 4_000
 
 /**
- * Resolves to `{ passed, failed, skipped, reasons, words, costs }`. `reasons` says why each test was skipped, and `words` tells
+ * Resolves to `{ passed, failed, skipped, reasons, words, costs, failedPaths }`. `reasons` says why each test was skipped, and `words` tells
  * what failed, each failure with its path of names. `costs` has each file's `{ wall, cpu }` by its path.
  * @param options.limitMs When one file has taken this long, the process is killed with all that it started.
  * @param options.node Path of the program that runs it. Default: the one that runs this.
@@ -51,6 +52,11 @@ export async function runTapFiles(name, paths, { limitMs, node = process.execPat
   ])
   clearTimeout(timer)
   if (end !== 0) removeFixtures(mark)
+  const isCutShort = isLate || seen.underWay.size > 0
+  if (isCutShort) {
+    const unprinted = seen.failures.filter(({ names }) => !words.some((each) => each.startsWith(headingOf([name, ...names]))))
+    for (const { names, details } of unprinted) words.push(`${headingOf([name, ...names])}${details}`)
+  }
   // Failures outside any test: a file that crashed, left a handle open or holds no test.
   const isEmpty = end === 0 && results.count === 0 && results.plan.skipReason === 'no tests found'
   if (results.plan.skipAll && !isEmpty && end === 0) counts.reasons.push(results.plan.skipReason || name)
@@ -76,7 +82,9 @@ export async function runTapFiles(name, paths, { limitMs, node = process.execPat
   if (counts.failed > 0 && left.length > 0) words.push(`${name} left processes, which were killed:\n${left.join('\n')}`)
   if (counts.failed > 0 && seen.output !== '') words.push(`${name} said last:\n${seen.output}`)
   const reasons = counts.reasons.filter((each) => maySkip.test(each))
-  return { ...counts, reasons, skipped: reasons.length, words: inSources(words.join('\n')), costs: seen.costs }
+  const blamed = [...seen.failures, ...(isCutShort || unreached.length > 0 ? [seen] : [])].map(({ path }) => path ?? paths[0])
+  const failedPaths = blamed.length === 0 && counts.failed > 0 ? paths : [...new Set(blamed)]
+  return { ...counts, failedPaths, reasons, skipped: reasons.length, words: inSources(words.join('\n')), costs: seen.costs }
 }
 
 /** Counts the innermost tests (those whose children are assertions, not tests), and notes what failed. */
@@ -89,9 +97,7 @@ function watchTests(parser, path, counts, words) {
   parser.on('assert', (result) => {
     if (result.skip) counts.reasons.push(result.skip === true ? result.name : result.skip)
     if (result.todo) counts.reasons.push(`to do: ${result.name}`)
-    if (!result.ok && !result.todo && !result.skip && !result.closingTestPoint) {
-      words.push(`not ok: ${[...path, result.name].join(' > ')}\n${describe(result.diag)}`)
-    }
+    if (isFailure(result)) words.push(`${headingOf([...path, result.name])}${detailsOf(result)}`)
   })
   parser.on('complete', (results) => {
     if (children > 0 || results.plan?.skipAll) return
@@ -100,9 +106,9 @@ function watchTests(parser, path, counts, words) {
   })
 }
 
-/** Returns an object that stays current: the file and the tests under way, the last result and output, and the costs. */
+/** Returns an object that stays current: the file and the tests under way, the failures, the last result and output, and the costs. */
 function follow({ stdout, stderr }, parser, onFile) {
-  const seen = { path: undefined, underWay: new Set(), lastResult: 'none', output: '', costs: new Map() }
+  const seen = { path: undefined, underWay: new Set(), failures: [], lastResult: 'none', output: '', costs: new Map() }
   const keep = (text) => {
     seen.output = (seen.output + text).slice(-OUTPUT_MAX)
   }
@@ -113,6 +119,7 @@ function follow({ stdout, stderr }, parser, onFile) {
     },
     begin: ({ names }) => seen.underWay.add(names.join(' > ')),
     end: ({ names }) => seen.underWay.delete(names.join(' > ')),
+    failure: ({ names, details }) => seen.failures.push({ path: seen.path, names, details }),
     // The process around a lab reports its first file again.
     cost: ({ path, wall, cpu }) => seen.costs.has(path) || seen.costs.set(path, { wall, cpu }),
   }
@@ -126,6 +133,10 @@ function follow({ stdout, stderr }, parser, onFile) {
   })
   parser.on('extra', keep)
   return seen
+}
+
+function headingOf(names) {
+  return `not ok: ${names.join(' > ')}\n`
 }
 
 function innermost(tests) {
@@ -143,12 +154,6 @@ function removeFixtures(mark) {
   } catch (error) {
     if (error.code !== 'ENOENT') throw error // no test made any
   }
-}
-
-function describe({ diff, found, wanted, at, stack, message, story } = {}) {
-  const place = at && `${at.fileName}:${at.lineNumber}:${at.columnNumber}`
-  const text = JSON.stringify({ message, found, wanted, at: place, stack }, undefined, 2)
-  return `${diff ?? ''}\n${text.slice(0, 2_000)}${story === undefined ? '' : `\n${story}`}`
 }
 
 /** Turns places in dist/ into places in the sources. With `--enable-source-maps` every test that passes would pay for that too. */

@@ -11,7 +11,8 @@ export function* failures(seeds: number, from = 0): Generator<string> {
     for (const pattern of patterns)
       for (const setup of setups) {
         const failure = judge(pattern, setup, seed)
-        if (failure !== undefined) yield `${pattern.name} | ${setup} | seed ${seed}: ${failure}`
+        if (failure !== undefined)
+          yield `${pattern.name} | ${setup} | seed ${seed}: ${failure} (npm run app-deploys -- --from ${seed} --seeds 1)`
       }
 }
 

@@ -1,8 +1,7 @@
 import t from 'tap'
-import { race } from './race.js'
+import { raceSeeds } from './race-seeds.js'
 
 t.test('the deploy that began last wins under many more seeds', async (t) => {
-  const endings = new Set<string>()
-  for (let seed = 11; seed <= 110; seed++) for (const ending of await race(seed)) endings.add(ending)
+  const endings = await raceSeeds(t, 11, 110)
   t.strictSame([...endings].sort(), ['failed', 'killed', 'overtaken', 'succeeded'])
 })

@@ -1,8 +1,8 @@
 import t from 'tap'
-import { race } from './race.js'
+import { raceSeeds } from './race-seeds.js'
 
 t.test('the deploy that began last wins, and the stack stays as its file says', async (t) => {
-  const endings = new Set<string>()
-  for (let seed = 1; seed <= 10; seed++) for (const ending of await race(seed)) endings.add(ending)
-  t.ok(endings.has('overtaken') && endings.has('succeeded'))
+  const only = process.env.SKEIN_DEPLOY_SEED
+  const endings = await raceSeeds(t, Number(only ?? 1), Number(only ?? 10))
+  t.ok(only === undefined ? endings.has('overtaken') && endings.has('succeeded') : endings.size > 0)
 })

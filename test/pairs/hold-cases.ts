@@ -1,9 +1,7 @@
 /** Plays cases in a process of their own, because tap's hooks on promises and the source maps slow them down. */
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import t, { type Test } from 'tap'
+import { watchPairs } from '../support/failed-cases.js'
 
 interface Options {
   /** Further assertions on the output. */
@@ -16,9 +14,7 @@ export function holdCases(what: string, flags: readonly string[], { check, nodeF
   t.setTimeout(timeout)
   t.test(`no promise breaks in ${what}`, { timeout }, async (t) => {
     const main = fileURLToPath(new URL('main.js', import.meta.url))
-    const pairs = spawn(process.execPath, ['--min-semi-space-size=32', ...nodeFlags, main, ...flags])
-    const [output, errors, [code]] = await Promise.all([text(pairs.stdout), text(pairs.stderr), once(pairs, 'close')])
-    t.equal(code, 0, 'the pairs exit 0', { story: `${output.slice(-6_000)}${errors}` })
+    const output = await watchPairs(t, ['--min-semi-space-size=32', ...nodeFlags, main, ...flags])
     const [counts] = /^\d+ cases: .*/m.exec(output) ?? []
     t.ok(counts, counts ?? 'the report has its counts')
     check?.(t, output)

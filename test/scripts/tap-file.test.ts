@@ -30,11 +30,12 @@ import { join } from 'node:path'
 import t from ${JSON.stringify(import.meta.resolve('tap'))}
 t.test('outer', async (t) => {
   await t.test('passes', async (t) => t.pass())
-  await t.test('waits for ever', async () => {
+  await t.test('waits for ever', async (t) => {
     const pids = [true, false].map((detached) => spawn('sleep', ['1000'], { detached, stdio: 'inherit' }).pid)
     const dir = mkdtempSync(join(tmpdir(), 'left-'))
     writeFileSync(process.env.STARTED, JSON.stringify({ pids, dir }))
     console.log('its last words')
+    t.fail('seed 7', { replay: 'play 7' })
     // Even its timers are blocked.
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)
   })
@@ -46,7 +47,8 @@ t.test('a file of tests that hangs is ended with all that it started, and the wo
   process.env.STARTED = started
   const outcome = await runTapFiles('hanging', [join(dir, 'hanging.test.mjs')], { limitMs: 20_000 })
   t.match(outcome, { passed: 1, failed: 1 })
-  t.match(outcome.words, /hanging > outer > waits for ever: it had not ended after 20 s; last result: ok 1 - passes/)
+  t.match(outcome.words, /hanging > outer > waits for ever: it had not ended after 20 s; last result: not ok 1 - seed 7/)
+  t.match(outcome.words, /waits for ever > seed 7\n+replay: play 7\n/, 'the case that failed before is shown')
   t.match(outcome.words, /said last:\nits last words/)
   const left = JSON.parse(readFileSync(started, 'utf8')) as { readonly pids: readonly number[]; readonly dir: string }
   for (const pid of left.pids) await until(`process ${pid} is gone`, () => readProcess(pid) === undefined, 5_000)
