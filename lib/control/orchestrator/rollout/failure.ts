@@ -34,8 +34,10 @@ export function crashIn(context: RolloutContext, rollout: Rollout, slot: Slot): 
 }
 
 function faultOf({ view, service, spec, port }: RolloutContext, rollout: Rollout, slot: Slot, task: Task): string | undefined {
-  const ofRollout = slot.tasks.filter(({ specVersion }) => specVersion >= rollout.specVersion)
-  if (delayAfterDeathsMs(view, ofRollout, task, spec.restart) !== undefined) return 'seems to kill the nodes that run it'
+  // An engine that is already down rejects the next attempt too. That attempt never ran, so it has killed nothing.
+  const started = slot.tasks.filter(({ specVersion, observed }) => specVersion >= rollout.specVersion && observed !== 'rejected')
+  if (started.includes(task) && delayAfterDeathsMs(view, started, task, spec.restart) !== undefined)
+    return 'seems to kill the nodes that run it'
   if (!endedByItself(task) || endedByNodeDeathOrStop(task)) return undefined
   if (task.observed === 'failed') return `failed: ${taskText(task)}`
   const mustRunOn = port !== undefined || (spec.restart.when === 'any' && !isRepeating(rollout, slot))

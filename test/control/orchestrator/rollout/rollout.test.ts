@@ -222,3 +222,19 @@ t.test('an update that waits for the capacity of a slowly stopping task is never
   t.equal(world.deploy('v2').run(700_000).rollout.phase, 'completed')
   t.strictSame([...reasons], [''])
 })
+
+t.test('one outage of an engine fails no version, even if it ends two attempts', async (t) => {
+  for (const [ends, phase] of [
+    [['failed', 'rejected'], 'completed'],
+    [['rejected', 'rejected'], 'completed'],
+    [['failed', 'failed'], 'rolled-back'],
+  ] as const) {
+    const world = new World({ update: { order: 'stop-first' } }, { nodes: 1, level: 5 }).deploy('v2').run(250)
+    for (const state of ends) {
+      const task = world.inSlot(world.id, 1).at(-1)?.handle ?? 0
+      world.apply({ op: 'tasks.observe', updates: [{ task, state, message: 'its Docker engine stopped or restarted' }] })
+      world.run(10)
+    }
+    t.equal(world.run().rollout.phase, phase, ends.join(', then '))
+  }
+})
