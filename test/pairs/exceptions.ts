@@ -22,18 +22,22 @@ const startMs = 3_000
 /** Both mean that no task of a promoted version took a visitor. */
 const unserved = ['no-answer', 'over-share'] as const
 const withoutLeader = ['NO_QUORUM', 'NOT_LEADER', 'OUTCOME_UNKNOWN', 'TIMEOUT', 'UNREACHABLE']
-const withoutData = ['transfer-refused', 'transfer-failed', 'backup-incomplete'].map((reason) => `PRECONDITION/${reason}`)
+const withoutData = ['transfer-refused', 'transfer-failed', 'engine-failed', 'backup-incomplete'].map(
+  (reason) => `PRECONDITION/${reason}`,
+)
 const pastDeadline = ['ROLLED_BACK', 'UPDATE_PAUSED', 'NOT_CONVERGED']
 
 export const exceptions: readonly Rule[] = [
   {
     name: 'a lone stop-first replica is replaced',
-    why: 'Its task must end before the next begins, and a broken successor gets its deadline. A later shrink by the autoscaler is no excuse.',
+    why: 'Its task must end before the next begins, and a broken successor gets its deadline, which a pause suspends. A later shrink by the autoscaler is no excuse.',
     kinds: ['no-answer'],
     covers: (finding, world) =>
       replacesLoneTask(finding, world) &&
       finding.sinceMs <=
-        Math.max(world.ledger.lastStartMs, world.outages.gaps.at(-1)?.sinceMs ?? 0) + progressDeadlineMs + startMs,
+        Math.max(world.ledger.lastStartMs, world.ledger.pausedUntilMs, world.outages.gaps.at(-1)?.sinceMs ?? 0) +
+          progressDeadlineMs +
+          startMs,
   },
   {
     name: 'a lone stop-first replica is the canary',
@@ -146,11 +150,18 @@ export const exceptions: readonly Rule[] = [
       outages.of(hosts, time.nowMs).some(({ cause, sinceMs }) => cause === 'fault' && time.nowMs <= sinceMs + detectionMs),
   },
   {
+    name: 'a scale skips a slot that waits for its data',
+    why: 'No host can run that slot, with or without the scale. The result has the true count.',
+    kinds: ['too-few'],
+    covers: ({ missing = 0 }, { outages, judge, time }) =>
+      missing <= judge.data.hosts().filter((host) => outages.of([host], time.nowMs - noticeMs).length > 0).length,
+  },
+  {
     name: 'a transfer or backup loses one of its hosts',
     why: 'The data cannot be read or written there, and the command says so.',
     kinds: ['failure'],
-    covers: ({ reason = '', hosts, sinceMs }, { outages, placements }) =>
-      withoutData.includes(reason) && outages.of([...hosts, ...placements.since(names.volume, sinceMs)], sinceMs).length > 0,
+    covers: ({ reason = '', hosts, sinceMs }, { outages, records }) =>
+      withoutData.includes(reason) && outages.of([...hosts, ...records.hostsOf(names.volume, sinceMs)], sinceMs).length > 0,
   },
   {
     name: 'a good version waits for its data beyond its deadline',

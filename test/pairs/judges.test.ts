@@ -4,9 +4,10 @@ import { SkeinError } from '../../lib/base/errors.js'
 import { ControlServer } from '../../lib/control/manager/index.js'
 import { Autoscaler } from '../../lib/features/autoscale/autoscaler.js'
 import { UsageWatch } from '../../lib/features/usage/usage-watch.js'
-import { Catalog } from '../../lib/runtime/discovery/index.js'
+import { Balancer, Catalog } from '../../lib/runtime/discovery/index.js'
 import { type Case, parseCases } from './case.js'
 import { play } from './play.js'
+import { names } from './world/shapes.js'
 
 async function brokenBy(text: string): Promise<string | undefined> {
   return (await play(parseCases(text)[0] as Case)).broken?.promise
@@ -39,14 +40,30 @@ t.test('an autoscaler that does nothing breaks the promise of what is due', asyn
   t.equal(await brokenBy('start-first: shrink'), 'due')
 })
 
-t.test("a refusal of a team's work breaks the promise of namespaces", async (t) => {
+t.test("a refusal of a team's work breaks the promise of progress", async (t) => {
   refuseAfterwards(t, 'namespaces.create')
-  t.equal(await brokenBy('named-volume: neighbour'), 'namespaces')
+  t.equal(await brokenBy('named-volume: neighbour'), 'progress')
 })
 
-t.test('a refusal after the write breaks the promise of settings', async (t) => {
-  refuseAfterwards(t, 'services.scale')
-  t.equal(await brokenBy('named-volume: scale-up'), 'settings')
+t.test('an expected refusal that follows a write breaks the promise of settings', async (t) => {
+  const { carryOut } = ControlServer.prototype
+  replace(t, ControlServer.prototype, 'carryOut', async function (this: ControlServer, ...call: Parameters<typeof carryOut>) {
+    const [verb, , context] = call
+    if (verb === 'services.scale')
+      await carryOut.call(this, 'services.restart', { ref: names.service }, { ...context, requestId: 'planted' })
+    return await carryOut.apply(this, call)
+  } as typeof carryOut)
+  t.equal(await brokenBy('named-volume: shrink; scale-up'), 'settings')
+})
+
+t.test("one host's fault excuses no outage on the others", async (t) => {
+  const { pick } = Balancer.prototype
+  let failedAtMs: number | undefined
+  replace(t, Balancer.prototype, 'pick', function (this: Balancer, wanted, nowMs, tried) {
+    if (tried?.size) failedAtMs ??= nowMs
+    return failedAtMs !== undefined && nowMs < failedAtMs + 4_000 ? undefined : pick.call(this, wanted, nowMs, tried)
+  })
+  t.equal(await brokenBy('start-first: power-cut'), 'serving')
 })
 
 t.test('a list that misses errors, or keeps them for ever, breaks the promise of candour', async (t) => {

@@ -13,6 +13,8 @@ export interface Attempt {
   readonly before?: Service
   /** The version that the command rolls out. */
   readonly version?: string | undefined
+  /** The host that the command names. */
+  readonly target?: string | undefined
   /** The start of the names of the services that the command is about. Default: the case's own service. */
   readonly about?: string | undefined
 }
@@ -72,20 +74,20 @@ export const refusals: readonly Refusal[] = [
     reason: 'PRECONDITION/not-applicable',
     commands: ['rebalance'],
     when: 'tasks are starting, stopping or failing',
-    applies: ({ before, sinceMs }, { placements }) =>
-      (before !== undefined && isRolling(before)) || placements.unsteadyAtMs >= sinceMs - 500,
+    applies: ({ before, sinceMs }, { records }) =>
+      (before !== undefined && isRolling(before)) || records.unsteadyAtMs >= sinceMs - 500,
   },
   {
     reason: 'PRECONDITION/no-rollout',
     commands: ['pause', 'resume', 'promote', 'abort'],
     when: 'the rollout has ended',
-    applies: ({ about }, { placements }) => hasEnded(placements.service(about)?.rollout),
+    applies: ({ about }, { records }) => hasEnded(records.service(about)?.rollout),
   },
   {
     reason: 'PRECONDITION/no-rollback',
     commands: ['rollback', 'stack rollback'],
     when: 'the failed update is rolled back already',
-    applies: (_, { placements }) => placements.service()?.rollout?.rollback?.failure !== undefined,
+    applies: (_, { records }) => records.service()?.rollout?.rollback?.failure !== undefined,
   },
   {
     reason: 'PRECONDITION/transfer-failed',
@@ -97,7 +99,19 @@ export const refusals: readonly Refusal[] = [
     reason: 'PRECONDITION/in-progress',
     commands: ['move', 'copy', 'import', 'restore'],
     when: 'another transfer of the volume is under way',
-    applies: ({ sinceMs }, { placements }) => placements.transferringAtMs >= sinceMs,
+    applies: ({ sinceMs }, { records }) => records.transferringAtMs >= sinceMs,
+  },
+  {
+    reason: 'PRECONDITION/transfer-failed',
+    commands: ['copy'],
+    when: 'a move or restore has taken precedence',
+    applies: ({ sinceMs }, { ledger }) => ledger.replacedDataAtMs >= sinceMs,
+  },
+  {
+    reason: 'PRECONDITION/transfer-failed',
+    commands: ['move', 'import', 'restore'],
+    when: 'a broken version has failed on the data',
+    applies: ({ sinceMs }, { ledger }) => ledger.brokenStartMs >= sinceMs,
   },
 ]
 

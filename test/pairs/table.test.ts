@@ -45,6 +45,23 @@ t.test('a failure shrinks to the steps and overlaps that it needs', async (t) =>
   t.equal(formatCase(shortest), 'stop-first: guard; rollback @7')
 })
 
+t.test('an unknown operation is rejected with its line', async (t) => {
+  const dir = t.testdir({ 'my.cases': '\ufeff# a note\r\nstop-first: deploy\r\n\r\nstop-first: deploy + dance\r\n' })
+  t.throws(
+    () => readArguments(['--replay', 'my.cases'], dir),
+    /^line 4, "stop-first: deploy \+ dance": expected one of .*got "dance"/,
+  )
+})
+
+t.test("the shards of a seed's sample hold its first triples", async (t) => {
+  const triples = drawTriples(7)
+  const [first, second, third] = Array.from({ length: 3 }, () => formatCase(triples.next().value))
+  t.strictSame(
+    ['1/2', '2/2'].map((shard) => chosen('--seed', '7', '--sample', '3', '--shard', shard)),
+    [[first, third], [second]],
+  )
+})
+
 t.test('wrong flags are refused with what was expected', async (t) => {
   t.throws(() => chosen('--case', 'stop-first: move'), /expected one of deploy, .*got "move"/)
   t.throws(() => chosen('--shard', '3/2'), /expected a part/)

@@ -41,7 +41,7 @@ export class DataJudge {
     const next: Home = { host, data }
     void exit.promise.then(() => (next.leftAtMs = time.nowMs))
     this.#homes.set(slot, next)
-    if (this.#world.placements.keeps(slot)) ledger.removedSlots.delete(slot)
+    if (this.#world.records.keeps(slot)) ledger.removedSlots.delete(slot)
   }
 
   /** The hosts with the data of the slots that the service keeps. */

@@ -41,6 +41,8 @@ export interface Finding {
   readonly about?: string | undefined
   readonly version?: string | undefined
   readonly slot?: number
+  /** The number of replicas that do not run. */
+  readonly missing?: number
   /** The reason code of a failure. */
   readonly reason?: string
 }

@@ -80,7 +80,7 @@ export class Judges implements Witness {
   /** Updates the records that limit the exceptions. */
   record(): void {
     this.#world.outages.look()
-    this.#world.placements.look()
+    this.#world.records.look()
   }
 
   look(): void {

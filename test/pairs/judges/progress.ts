@@ -51,7 +51,7 @@ export class ProgressJudge {
         sinceMs,
         about,
         version,
-        hosts: world.hostsOf(about, sinceMs),
+        hosts: world.hostsOf(about, sinceMs).concat(attempt.target ?? []),
         text,
       })
     return refusal !== undefined

@@ -1,4 +1,4 @@
-/** Each mutant takes one cure out of the built code, and names a pair that must then break this promise. */
+/** Each mutant plants a bug in the built code, or takes a fix out, and names a pair that must then break this promise. */
 import type { Mutation } from '../../support/mutant.js'
 
 export interface Mutant extends Mutation {
@@ -7,6 +7,57 @@ export interface Mutant extends Mutation {
 }
 
 export const mutants: Readonly<Record<string, Mutant>> = {
+  'a deploy never ends': {
+    file: 'control/orchestrator/rollout/tally',
+    returns: ['monitors', 'this.#context.service.spec.routes[0].allow ? (this.isMoving = true) : false'],
+    pair: 'start-first: deploy + guard',
+    promise: 'settling',
+  },
+  'a good version is rolled back when another command overlaps': {
+    file: 'control/orchestrator/rollout/failure',
+    returns: ['crashIn', "context.service.spec.routes[0].allow && !rollout.rollback ? { reason: 'planted' } : undefined"],
+    pair: 'start-first: deploy + guard',
+    promise: 'progress',
+  },
+  'a failed deploy pauses instead of rolling back': {
+    file: 'control/orchestrator/rollout/verdict',
+    returns: ['halt', 'pause(context, step, { reason, task })'],
+    pair: 'start-first: deploy-crashing',
+    promise: 'progress',
+  },
+  'a sound command is refused with an explanation': {
+    file: 'control/orchestrator/rebalance/plan-rebalances',
+    returns: ['obstacleOf', "({ kind: 'budget', why: 'planted' })"],
+    pair: 'start-first: rebalance',
+    promise: 'progress',
+  },
+  "the wrong slot's data is deleted": {
+    file: 'features/volumes/volume-keeper',
+    returns: ['hasLostItsSlot', 'slot === 1'],
+    pair: 'image-volume: scale-down + sleep',
+    promise: 'data',
+  },
+  "a node's alert never clears": {
+    file: 'features/problems/open-problems',
+    returns: ['answerFor', "({ is: 'unknown', why: 'planted' })"],
+    pair: 'named-volume: power-cut',
+    promise: 'candour',
+  },
+  'an alert about crashes never clears': {
+    file: 'features/problems/of-crashes',
+    returns: [
+      'ofCrashes',
+      "({ id: 'crashes/' + service.id, kind: 'tasks', severity: 'warning', title: 'planted', detail: '', remedy: '' })",
+    ],
+    pair: 'start-first: deploy-crashing',
+    promise: 'candour',
+  },
+  'a canary leaves a broken slot alone': {
+    file: 'control/orchestrator/rollout/canary-tasks',
+    returns: ['isBroken', 'false'],
+    pair: 'image-volume: deploy-never-healthy + canary-abort @119086',
+    promise: 'progress',
+  },
   'a scale-down ignores readiness': {
     file: 'control/orchestrator/shrink',
     returns: ['worthOfSlot', '0'],

@@ -75,7 +75,7 @@ async function returningToSlots(world: World, stopAndStart: (count: number) => P
   await stopAndStart(Math.max(1, before.length))
   const after = slotsInUse()
   // An overlapping command may add slots or remove some, but exchanges none.
-  if (after.some((slot) => !before.includes(slot)) && before.some((slot) => !world.placements.keeps(slot)))
+  if (after.some((slot) => !before.includes(slot)) && before.some((slot) => !world.records.keeps(slot)))
     judge.finds({ promise: 'data', text: `the slots ${before.join()} were stopped, and ${after.join()} have started` })
 }
 
@@ -99,6 +99,7 @@ function scaleTo(replicas: number): Operation {
             ? undefined
             : {
                 kind: 'too-few',
+                missing: replicas - world.running().length,
                 hosts: world.hostsOf(undefined, world.time.nowMs - 1_000),
                 text: `${world.running().length} containers run`,
               },

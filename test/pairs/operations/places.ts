@@ -66,8 +66,13 @@ export const places = {
     shape: 'named-volume',
     async play(world, meanwhile) {
       const to = hostAfter(world.hosts.find(({ engine }) => engine.data.has(names.volume))?.name)
+      world.ledger.replacedDataAtMs = world.time.nowMs
       const command = transfer(world, (call) => world.cluster.volumes.move(names.volume, to, call))
-      await follow(world, await world.operator.give({ words: `move to ${to}`, replacesTasks: true, ...command }), meanwhile)
+      await follow(
+        world,
+        await world.operator.give({ words: `move to ${to}`, target: to, replacesTasks: true, ...command }),
+        meanwhile,
+      )
     },
   },
   copy: {

@@ -86,6 +86,7 @@ function replace(
 ): Promise<Given> {
   const { restored } = world.judge.data
   restored.add(content)
+  world.ledger.replacedDataAtMs = world.time.nowMs
   const doubt = () =>
     restored.has(content) && !contentsOf(world, names.volume).includes(content)
       ? { text: 'the volume has other data' }

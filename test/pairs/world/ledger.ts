@@ -3,6 +3,7 @@
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import type { CanaryPolicy } from '../../../lib/model/tasks/canary.js'
 import type { Container } from '../../drill/simulated/engine.js'
+import { isGood } from './shapes.js'
 
 export type Settings = Partial<Pick<ServiceSpec, 'routes' | 'ports' | 'backup' | 'backupModes' | 'mode' | 'autoscale'>>
 
@@ -23,6 +24,10 @@ export class Ledger {
   replacesLoneTask = false
   /** When a container of the service last started. */
   lastStartMs = never
+  /** The same, for a broken version. */
+  brokenStartMs = never
+  /** When a command last asked to move the volume, or to replace its data. */
+  replacedDataAtMs = never
   /** When a command last asked for other tasks, or for another number of them. */
   changedTasksAtMs = never
   /** Infinite while the service is scaled to 0, or removed. */
@@ -43,6 +48,11 @@ export class Ledger {
   isAppFailing = false
   /** Operations have overlapped since the last rest. */
   hasOverlap = false
+
+  starts(version: string, nowMs: number): void {
+    this.lastStartMs = nowMs
+    if (!isGood(version)) this.brokenStartMs = nowMs
+  }
 
   /** A deploy's share also applies to the canaries that it supersedes. */
   deploysCanary(version: string, { percent = 100, promote }: CanaryPolicy): void {

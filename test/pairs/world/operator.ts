@@ -19,6 +19,7 @@ export interface Command<Written> {
   readonly sets?: Settings
   readonly replacesTasks?: true
   readonly about?: Attempt['about']
+  readonly target?: Attempt['target']
   /** Set if it begins or continues a rollout of the service. Returns the version. */
   rollsOut?(written: Written): string
   /** The version that a deploy names. */
@@ -76,10 +77,10 @@ export class Operator {
   /** Resolves once the command is acknowledged or refused. */
   async give<Written>(command: Command<Written>): Promise<Given> {
     const { ledger, judge, time } = this.#world
-    const { words, sets = {}, about, version, rollsOut, replacesTasks } = command
+    const { words, sets = {}, about, target, version, rollsOut, replacesTasks } = command
     const [before, number, settings] = [await this.read(), ++this.commands, ledger.settings]
     const repeat = version === undefined ? undefined : () => this.give(command)
-    const attempt: Attempt & Rollout = { words, sinceMs: time.nowMs, before, about, version, outcome: 'open', repeat }
+    const attempt: Attempt & Rollout = { words, sinceMs: time.nowMs, before, about, target, version, outcome: 'open', repeat }
     this.#world.tell(`$ ${words}`)
     if (rollsOut !== undefined) judge.progress.rollouts.push(attempt)
     if (replacesTasks || sets.mode || sets.autoscale) ledger.changedTasksAtMs = time.nowMs

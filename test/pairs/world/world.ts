@@ -12,8 +12,8 @@ import { Figures } from './figures.js'
 import { Ledger } from './ledger.js'
 import { Operator } from './operator.js'
 import { Outages } from './outages.js'
-import { Placements } from './placements.js'
 import { VisitedProxy } from './proxy.js'
+import { Records } from './records.js'
 import { Schemas } from './schemas.js'
 import { isGood, names, type Setting } from './shapes.js'
 import { Visitors } from './visitors.js'
@@ -29,7 +29,7 @@ export class World extends Site {
   readonly schemas = new Schemas()
   readonly ledger = new Ledger()
   readonly outages: Outages = new Outages(this)
-  readonly placements: Placements = new Placements(this)
+  readonly records: Records = new Records(this)
   readonly judge: Judges = new Judges(this)
   readonly operator: Operator = new Operator(this)
   readonly visitors: Visitors = new Visitors(this)
@@ -52,7 +52,7 @@ export class World extends Site {
   }
 
   behaviourOf(program: Program): Behaviour {
-    if (program.name === names.service) this.ledger.lastStartMs = this.time.nowMs
+    if (program.name === names.service) this.ledger.starts(program.version, this.time.nowMs)
     const { afterMs, outcome } = behaviourOf(program, this.time)
     return this.schemas.behaviourOf(program) ?? { afterMs: afterMs * this.pace.engines, outcome }
   }
@@ -86,7 +86,7 @@ export class World extends Site {
 
   /** The hosts that have had a task or data of a service since that time. @param about The start of its name. */
   hostsOf(about: string | undefined, sinceMs: number): readonly string[] {
-    return [...this.placements.since(about ?? names.service, sinceMs), ...(about === undefined ? this.judge.data.hosts() : [])]
+    return [...this.records.hostsOf(about ?? names.service, sinceMs), ...(about === undefined ? this.judge.data.hosts() : [])]
   }
 
   /** The host of the service's first container. */

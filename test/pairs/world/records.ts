@@ -1,11 +1,11 @@
-/** Records the leader's free choices, which the engines do not show: the host of each task, and the slots that a scale-down removes. */
+/** Follows the leader's records for what the engines do not show, such as the slots that a scale-down removes. */
 import { isFinalPhase } from '../../../lib/model/data/transfer.js'
 import { isTerminal } from '../../../lib/model/tasks/task.js'
 import type { View } from '../../../lib/protocol/store/view.js'
 import { names } from './shapes.js'
 import type { World } from './world.js'
 
-export class Placements {
+export class Records {
   /** When a task of the service was last starting, stopping or failing. */
   unsteadyAtMs = Number.NEGATIVE_INFINITY
   /** When a transfer was last under way. */
@@ -21,7 +21,8 @@ export class Placements {
     this.#world = world
   }
 
-  since(start: string, sinceMs: number): readonly string[] {
+  /** The hosts that have had a task or a transfer since that time. @param start Of the name of a service or volume. */
+  hostsOf(start: string, sinceMs: number): readonly string[] {
     return [...this.#seen.values()].filter(({ name, atMs }) => name.startsWith(start) && atMs >= sinceMs).map(({ host }) => host)
   }
 
