@@ -1,7 +1,7 @@
 /** All findings that do not fail a case. No rule names an operation or a pair. Each is limited to a service, slot or host, and to a time. */
 import type { Exception } from '../support/exceptions.js'
 import type { Finding } from './judges/finding.js'
-import { since } from './world/outages.js'
+import { isUnplanned, type Outage, since } from './world/outages.js'
 import { names, progressDeadlineMs } from './world/shapes.js'
 import type { World } from './world/world.js'
 
@@ -61,7 +61,7 @@ export const exceptions: readonly Rule[] = [
     name: "the visitor's own host is down",
     why: 'Its proxy cannot reach the tasks, or learn of new ones.',
     kinds: [...unserved, 'unguarded'],
-    covers: ({ hosts, sinceMs }, { outages }) => outages.of(hosts, sinceMs).some(({ cause }) => cause !== 'drain'),
+    covers: onHostWith('fault', 'stall', 'reboot'),
   },
   {
     name: 'a fault takes the last serving task',
@@ -70,18 +70,17 @@ export const exceptions: readonly Rule[] = [
     covers: (finding, world) =>
       hadNoTask(finding, world) &&
       world.outages.hosts.some(
-        ({ host, cause, sinceMs }) =>
-          cause === 'fault' &&
-          finding.sinceMs <= sinceMs + detectionMs + startMs &&
-          world.hostsOf(undefined, sinceMs).includes(host),
+        (outage) =>
+          isUnplanned(outage) &&
+          finding.sinceMs <= outage.sinceMs + detectionMs + startMs &&
+          world.hostsOf(undefined, outage.sinceMs).includes(outage.host),
       ),
   },
   {
-    name: 'the host with the data is unavailable',
+    name: 'the host with the data of all replicas is unavailable',
     why: 'A task waits for its data, instead of starting elsewhere without it.',
     kinds: unserved,
-    covers: (finding, world) =>
-      hadNoTask(finding, world) && world.outages.of(world.judge.data.hosts(), finding.sinceMs - startMs).length > 0,
+    covers: (finding, world) => hadNoTask(finding, world) && lacksAllData(finding, world),
   },
   {
     name: 'no leader can start a task',
@@ -147,7 +146,7 @@ export const exceptions: readonly Rule[] = [
     why: 'The failure has not been detected yet.',
     kinds: ['too-few'],
     covers: ({ hosts }, { outages, time }) =>
-      outages.of(hosts, time.nowMs).some(({ cause, sinceMs }) => cause === 'fault' && time.nowMs <= sinceMs + detectionMs),
+      outages.of(hosts, time.nowMs).some((outage) => isUnplanned(outage) && time.nowMs <= outage.sinceMs + detectionMs),
   },
   {
     name: 'a scale skips a slot that waits for its data',
@@ -202,7 +201,7 @@ export const exceptions: readonly Rule[] = [
     name: "a fault hits a migration's host",
     why: 'No process outlives its host or its engine.',
     kinds: ['killed-migration'],
-    covers: ({ hosts, sinceMs }, { outages }) => outages.of(hosts, sinceMs).some(({ cause }) => cause === 'fault'),
+    covers: onHostWith('fault'),
   },
   {
     name: 'a canary is blamed for the outage of its engine',
@@ -214,16 +213,24 @@ export const exceptions: readonly Rule[] = [
     name: "a migration's host is rebooted or drained",
     knownIssue: 'A reboot or drain stops a running migration',
     kinds: ['killed-migration'],
-    covers: ({ hosts, sinceMs }, { outages }) => outages.of(hosts, sinceMs).length > 0,
+    covers: onHostWith('reboot', 'drain'),
   },
   {
     name: "an image's VOLUME stays on a drained or lost host",
     knownIssue: "A drain or failover leaves an image's VOLUME behind",
     kinds: ['left-behind'],
-    covers: ({ hosts, sinceMs }, { setting, outages }) =>
-      setting.shape === 'image-volume' && outages.of(hosts, sinceMs).some(({ cause }) => cause !== 'reboot'),
+    covers: (finding, world) => world.setting.shape === 'image-volume' && onHostWith('fault', 'drain')(finding, world),
   },
 ]
+
+function onHostWith(...causes: readonly Outage['cause'][]): Rule['covers'] {
+  return ({ hosts, sinceMs }, { outages }) => outages.of(hosts, sinceMs).some(({ cause }) => causes.includes(cause))
+}
+
+function lacksAllData({ sinceMs }: Located, { judge, outages }: World): boolean {
+  const hosts = judge.data.hosts()
+  return hosts.length > 0 && hosts.every((host) => outages.of([host], sinceMs - startMs).length > 0)
+}
 
 /** No exception covers a visitor of a healthy host while a task was ready on another. */
 function hadNoTask({ sinceMs }: Located, { outages }: World): boolean {

@@ -103,9 +103,9 @@ export const refusals: readonly Refusal[] = [
   },
   {
     reason: 'PRECONDITION/transfer-failed',
-    commands: ['copy'],
-    when: 'a move or restore has taken precedence',
-    applies: ({ sinceMs }, { ledger }) => ledger.replacedDataAtMs >= sinceMs,
+    commands: ['copy', 'move', 'import', 'restore'],
+    when: 'a later move or restore has taken precedence',
+    applies: ({ sinceMs }, { ledger }) => ledger.replacedDataAtMs > sinceMs,
   },
   {
     reason: 'PRECONDITION/transfer-failed',

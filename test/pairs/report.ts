@@ -24,9 +24,11 @@ export class Report {
   }
 
   *lines(): Generator<string> {
-    yield '\nExpected refusals'
-    for (const each of refusals) yield `${String(this.#usesOf(each)).padStart(6)}  ${each.reason}: ${each.when}`
-    yield* usageLines(exceptions, (rule) => this.#usesOf(rule))
+    // Unused entries say nothing about a single case.
+    const isShown = (each: Rule | Refusal): boolean => this.cases > 1 || this.#uses.has(each)
+    if (refusals.some(isShown)) yield '\nExpected refusals'
+    for (const each of refusals.filter(isShown)) yield `${String(this.#usesOf(each)).padStart(6)}  ${each.reason}: ${each.when}`
+    yield* usageLines(exceptions.filter(isShown), (rule) => this.#usesOf(rule))
     const { passed, knownBugs, failed } = this.#counts
     yield `\n${this.cases} cases: ${passed} passed, ${failed} failed, ${knownBugs} met a known bug`
   }

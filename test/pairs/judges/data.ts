@@ -44,9 +44,9 @@ export class DataJudge {
     if (this.#world.records.keeps(slot)) ledger.removedSlots.delete(slot)
   }
 
-  /** The hosts with the data of the slots that the service keeps. */
+  /** The hosts with the data of the slots that should run. */
   hosts(): readonly string[] {
-    return [...this.#homes].filter(([slot]) => !this.#world.ledger.removedSlots.has(slot)).map(([, { host }]) => host)
+    return [...this.#homes].filter(([slot]) => this.#world.records.wanted.has(slot)).map(([, { host }]) => host)
   }
 
   look(): void {

@@ -14,5 +14,5 @@ for (const [name, { pair, promise, ...mutation }] of Object.entries(mutants))
     const env = { ...process.env, TMPDIR: t.testdir() }
     const pairs = spawn(process.execPath, [...mutantArguments(mutation), main, '--case', pair], { env })
     const [output, errors] = await Promise.all([text(pairs.stdout), text(pairs.stderr), once(pairs, 'close')])
-    t.match(output.slice(-2_000) + errors, new RegExp(`^FAILED .* # (${promise}):`, 'm'))
+    t.match(output + errors, new RegExp(`^FAILED .* # (${promise}):`, 'm'))
   })

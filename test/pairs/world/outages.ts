@@ -9,8 +9,8 @@ export interface Period {
 
 export interface Outage extends Period {
   readonly host: string
-  /** A fault comes without warning. A drained host is up, but takes no task. */
-  readonly cause: 'fault' | 'reboot' | 'drain'
+  /** A fault comes without warning, and a stall holds up only the worker. A drained host is up, but takes no task. */
+  readonly cause: 'fault' | 'stall' | 'reboot' | 'drain'
 }
 
 export class Outages {
@@ -44,7 +44,7 @@ export class Outages {
   look(): void {
     const world = this.#world
     const down = since(this.hosts, world.time.nowMs).filter(({ cause }) => cause !== 'drain')
-    const failed = down.filter(({ cause }) => cause === 'fault').map(({ host }) => host)
+    const failed = down.filter(isUnplanned).map(({ host }) => host)
     const connected = world.hosts.filter(({ name, peer }) => peer !== undefined && !world.network.isCut(name))
     const hasLeader = connected.length > 1 && connected.some(({ peer }) => peer?.isLeading)
     const hasTask = world.serving().some((container) => !failed.includes(world.hostOf(container)))
@@ -58,6 +58,10 @@ export class Outages {
     if (holds && open === undefined) periods.push({ sinceMs: nowMs, untilMs: Number.POSITIVE_INFINITY })
     if (!holds && open !== undefined) open.untilMs = nowMs
   }
+}
+
+export function isUnplanned({ cause }: Outage): boolean {
+  return cause === 'fault' || cause === 'stall'
 }
 
 /** The periods that were not over at that time. */

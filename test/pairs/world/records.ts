@@ -10,6 +10,8 @@ export class Records {
   unsteadyAtMs = Number.NEGATIVE_INFINITY
   /** When a transfer was last under way. */
   transferringAtMs = Number.NEGATIVE_INFINITY
+  /** The slots that should run, or that last did while the service is stopped or asleep. */
+  wanted = new Set<number>()
   readonly #world: World
   #view: View | undefined
   /** When each service last had a task on each host. */
@@ -63,6 +65,7 @@ export class Records {
     const { ledger } = this.#world
     const { id = '', parked = [] } = view.serviceByName(names.service) ?? {}
     const kept = [...view.tasksOfService(id)].filter(({ desired }) => desired !== 'remove')
+    if (kept.length > 0) this.wanted = new Set(kept.map(({ slot }) => slot))
     const slots = new Set([...kept, ...parked].map(({ slot }) => slot))
     for (const slot of this.#slots) {
       if (slots.has(slot) || ledger.slotsToRemove === 0) continue

@@ -14,7 +14,7 @@ export function followStalls(world: World): void {
     const host = world.hosts.find(({ engine }) => engine.containers.has(container))
     if (host === undefined) return
     world.tell(`FAULT the worker of ${host.name} stalls`)
-    const end = world.outages.begin(host.name, 'fault')
+    const end = world.outages.begin(host.name, 'stall')
     host.peer?.workerClock.stall(stallMs)
     host.engine.crash(container)
     world.time.clock.after(2 * stallMs, end)
