@@ -12,7 +12,7 @@ t.test('a command line that makes no sense is refused with the option', async (t
     ['--minutes', []],
     ['--minutes', ['--minutes', '0', '--history', 'h']],
     ['--minutes', ['--minutes', 'ten', '--history', 'h']],
-    ['--history', ['--minutes', '1']],
+    ['--history', ['--minutes', '1', '--history', '']],
     ['--seed', ['--minutes', '1', '--history', 'h', '--seed', '-1']],
     ['--seed', ['--minutes', '1', '--history', 'h', '--seed', 'x']],
     ['--format', ['--minutes', '1', '--history', 'h', '--format', 'yaml']],
@@ -20,4 +20,8 @@ t.test('a command line that makes no sense is refused with the option', async (t
     ['--nemesis', ['--minutes', '1', '--history', 'h', '--nemesis', 'x']],
   ]
   for (const [option, args] of bad) t.match(readChaosArguments(args), { error: new RegExp(option) }, args.join(' '))
+})
+
+t.test('the history file is named after the seed by default', async (t) => {
+  t.match(readChaosArguments(['--minutes', '3', '--seed', '7']), { historyFile: 'dist/chaos-7.jsonl' })
 })

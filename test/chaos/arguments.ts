@@ -1,9 +1,9 @@
 import { parseArgs } from 'node:util'
 import { type FaultName, faultNames } from './faults/index.js'
 
-export const usage = `usage: npm run chaos -- --minutes N --history FILE [--seed S] [--only FAULT]... [--format text|json]
-  --minutes N     minutes of trouble, above 0 and at most 1440
-  --history FILE  where every operation is kept, a line of JSON each
+export const usage = `usage: npm run chaos -- --minutes N [--history FILE] [--seed S] [--only FAULT]... [--format text|json]
+  --minutes N     minutes of fault periods and quiet periods, above 0 and at most 1440
+  --history FILE  where every operation is kept, a line of JSON each; default dist/chaos-SEED.jsonl
   --seed S        a whole number from 0; the default is drawn and printed
   --only FAULT    ${faultNames.join(', ')}; may be repeated; default all`
 
@@ -23,10 +23,10 @@ export function readChaosArguments(args: readonly string[]): ChaosArguments | { 
     const { values } = parseArgs({ args: [...args], options })
     const minutes = Number(values.minutes ?? Number.NaN)
     const seed = values.seed === undefined ? Math.floor(Math.random() * 1e6) : Number(values.seed)
-    const { history: historyFile, format = 'text' } = values
+    const { history: historyFile = `dist/chaos-${seed}.jsonl`, format = 'text' } = values
     if (!(minutes > 0 && minutes <= 1_440))
       return { error: `--minutes: expected a number above 0 and at most 1440, got ${values.minutes}` }
-    if (historyFile === undefined || historyFile === '') return { error: '--history: expected a file' }
+    if (historyFile === '') return { error: '--history: expected a file' }
     if (!Number.isSafeInteger(seed) || seed < 0) return { error: `--seed: expected a whole number from 0, got ${values.seed}` }
     if (format !== 'text' && format !== 'json') return { error: `--format: expected text or json, got ${format}` }
     const only = faultNames.filter((name) => values.only === undefined || values.only.includes(name))
