@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { below, type Random, shuffle } from '../../lib/base/random.js'
-import type { Cluster } from '../../lib/index.js'
 import type { Machine, Machines } from './machines.js'
 
 /** What a fault needs of the run. */
@@ -8,11 +7,9 @@ export interface FaultWorld {
   readonly machines: Machines
   /** The leader's machine, if any manager responds. */
   leader(): Promise<Machine | undefined>
-  /** A client of all machines except this one, and how a new machine joins through them. */
-  around(machine: Machine): { readonly cluster: Cluster; readonly joinString: string }
+  /** Begins to replace a dead manager. The replacement must finish in the next quiet period at the latest. */
+  replace(machine: Machine): void
   say(words: string): void
-  /** Called when the last machine is restarted after all were killed. */
-  allStarted(): void
 }
 
 /** What a machine needs so that the fault can be made there. */
@@ -21,7 +18,10 @@ export type Need = 'network' | 'packet filter' | 'disk'
 /** A kind of fault. Each occurrence is determined by the seed alone. */
 export interface Fault {
   readonly needs: Need | undefined
-  /** Maximum pause between faults of this kind. With short pauses, machines are mostly down and no writes get tested. */
+  /**
+   * Maximum pause between faults of this kind, or infinity for one per fault period. With short pauses, machines are mostly down
+   * and no writes get tested.
+   */
   readonly restMs: number
   draw(random: Random): Drawn
 }

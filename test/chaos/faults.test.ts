@@ -1,10 +1,8 @@
 import t from 'tap'
 import { seededRandom } from '../../lib/base/random.js'
-import type { Operation } from '../../lib/lab/sim/linearizability/index.js'
 import { faultNames, faults } from './faults/index.js'
 import { cutsOf } from './faults/partition.js'
 import { differences } from './own-tables.js'
-import { nextWriteAfter, standstills } from './standstill.js'
 
 t.test('the same seed gives the same faults, and another seed gives different faults', async (t) => {
   const plansOf = (seed: number): unknown[] => {
@@ -35,28 +33,6 @@ t.test('the shapes of a partition lose packets in the directions that they name'
     const lost = cutsOf('ring', order).filter(([from]) => from === one)
     t.equal(lost.length, 2, `${one} reaches its two neighbours only`)
   }
-})
-
-t.test('a standstill is a time without an acknowledged write, whatever else went on', async (t) => {
-  const at = (op: Operation['op'], invokeMs: number, returnMs: number | null, ok: boolean | null): Operation => {
-    const returnUs = returnMs === null ? null : returnMs * 1_000
-    return { client: 'c', op, key: 'k', value: 'v', ok, invokeUs: invokeMs * 1_000, returnUs }
-  }
-  const history = [
-    at('put', 0, 10, true),
-    at('get', 100, 900, true),
-    at('put', 200, null, null),
-    at('cas', 1_000, 1_100, false),
-    at('put', 20, 3_010, true),
-    at('cas', 2_000, 3_500, true),
-    at('put', 4_000, 5_600, true),
-  ]
-  t.same(standstills(history, 1_000), [
-    { fromMs: 10, forMs: 3_000 },
-    { fromMs: 3_500, forMs: 2_100 },
-  ])
-  t.equal(nextWriteAfter(history, 1_500), 2_000, 'a write invoked earlier does not count')
-  t.equal(nextWriteAfter(history, 4_500), undefined)
 })
 
 t.test('table differences between managers are reported by kind of row', async (t) => {

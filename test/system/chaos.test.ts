@@ -2,10 +2,13 @@ import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { checkHistory, parseHistory } from '../../lib/lab/sim/linearizability/index.js'
 import { faults } from '../chaos/faults/index.js'
-import { type ChaosReport, runChaos, whyMissing } from '../chaos/run.js'
+import { recoveryFailures } from '../chaos/recovery.js'
+import type { ChaosReport } from '../chaos/report.js'
+import { runChaos, whyMissing } from '../chaos/run.js'
 
 const missing = whyMissing()
-const troubleMs = 20_000
+/** One fault period. The quiet period then lasts only until the cluster has recovered. */
+const durationMs = 20_000
 let report: ChaosReport | undefined
 
 t.setTimeout(290_000)
@@ -18,11 +21,12 @@ t.test(
     // Each run uses a new seed. A failure prints the seed, and `npm run chaos -- --seed` repeats the faults.
     const seed = process.pid
     const said: string[] = []
-    report = await runChaos({ seed, troubleMs, historyFile, say: (words) => said.push(words) })
-    const { verdict, crashes, recovered, operations, history, faults: made } = report
+    report = await runChaos({ seed, durationMs, historyFile, say: (words) => said.push(words) })
+    const { verdict, crashes, recoveries, operations, history, faults: made } = report
     const told = { story: said.join('\n') }
     t.equal(verdict.outcome, 'linearizable', `seed ${seed}: ${'witness' in verdict ? verdict.witness : ''}`, told)
-    t.equal(recovered, true, `seed ${seed}: everybody is served after everything was healed`, told)
+    t.strictSame(recoveries.flatMap(recoveryFailures), [], `seed ${seed}: the cluster recovers in time`, told)
+    t.equal(recoveries.length, 2, 'after the faults, and after the final restart')
     t.strictSame(crashes, [], 'no process ended by itself', told)
     t.strictSame(report.differences, [], `seed ${seed}: all managers hold the same rows`, told)
     t.ok(Math.min(made.kill ?? 0, made.pause ?? 0, made.clock ?? 0, made.exchange ?? 0) > 0, JSON.stringify(made))
@@ -40,11 +44,13 @@ for (const name of ['partition', 'loss', 'full disk', 'power cut'] as const) {
 
 t.test('the same history fails with one stale read injected', async (t) => {
   const history = report?.history ?? []
-  // After the healing every client wrote this key. Its last read is changed to the first value that was there, long overwritten.
-  const reads = history.filter(({ op, ok, key, value }) => key === 'k1.0' && op === 'get' && ok === true && value !== null)
+  // The last read of the busiest key is changed to the first value that was there, long overwritten.
+  const allReads = history.filter(({ op, ok, value }) => op === 'get' && ok === true && value !== null)
+  const byKey = [...new Set(allReads.map(({ key }) => key))].map((key) => allReads.filter((read) => read.key === key))
+  const [reads = []] = byKey.sort((a, b) => b.length - a.length)
   const last = reads.at(-1)
   const first = reads.find(({ value }) => value !== last?.value)
   t.ok(first, 'it had several values')
   const changed = history.map((each) => (each === last ? { ...each, value: first?.value ?? null } : each))
-  t.match(checkHistory(changed), { outcome: 'violated', key: 'k1.0' })
+  t.match(checkHistory(changed), { outcome: 'violated', key: last?.key })
 })

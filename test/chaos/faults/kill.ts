@@ -2,14 +2,14 @@ import { between, defineFault, find, machinesCount, names, pause, planWho, type 
 
 /** SIGKILL to one machine, sometimes to two, sometimes to all at once. They come back from their directories. */
 export const kill = defineFault<{ readonly who: Who; readonly forMs: number }>({
-  restMs: 4_000,
+  restMs: 9_000,
   plan(random) {
     const chance = random()
     const count = chance < 0.7 ? 1 : chance < 0.85 ? 2 : machinesCount
     return { who: planWho(random, count), forMs: between(random, 100, 2_500) }
   },
   async make({ who, forMs }, world, signal) {
-    const { machines, say, allStarted } = world
+    const { machines, say } = world
     const victims = await find(who, world)
     if (victims.length === 0) return false
     say(`kill ${names(victims)}`)
@@ -17,7 +17,6 @@ export const kill = defineFault<{ readonly who: Who; readonly forMs: number }>({
     await pause(forMs, signal)
     say(`start ${names(victims)}`)
     for (const victim of victims) void machines.start(victim)
-    if (victims.length === machinesCount) allStarted()
     return true
   },
 })

@@ -3,10 +3,10 @@ import { between, defineFault, find, machinesCount, names, pause, planWho, type 
 /** One machine loses its power, or all at once: what was not synced to disk by then is gone. */
 export const powerCut = defineFault<{ readonly who: Who; readonly forMs: number }>({
   needs: 'disk',
-  restMs: 8_000,
+  restMs: 16_000,
   plan: (random) => ({ who: planWho(random, random() < 0.6 ? 1 : machinesCount), forMs: between(random, 0, 2_000) }),
   async make({ who, forMs }, world, signal) {
-    const { machines, say, allStarted } = world
+    const { machines, say } = world
     const victims = await find(who, world)
     if (victims.length === 0) return false
     say(`cut the power of ${names(victims)}`)
@@ -19,7 +19,6 @@ export const powerCut = defineFault<{ readonly who: Who; readonly forMs: number 
       victim.isAway = false
       void machines.start(victim)
     }
-    if (victims.length === machinesCount) allStarted()
     return true
   },
 })

@@ -2,6 +2,7 @@ import { between, defineFault, find, names, pause, planWho, type Who } from '../
 
 /** SIGSTOP to one or two machines: they miss everything, and do not know it. */
 export const stall = defineFault<{ readonly who: Who; readonly forMs: number }>({
+  restMs: 7_000,
   plan: (random) => ({ who: planWho(random, random() < 0.8 ? 1 : 2), forMs: between(random, 200, 4_000) }),
   async make({ who, forMs }, world, signal) {
     const { machines, say } = world

@@ -1,0 +1,102 @@
+import { messageOf } from '../../lib/base/errors.js'
+import { type Cluster, isSkeinError } from '../../lib/index.js'
+import { pause } from './fault.js'
+import type { Machine, Machines } from './machines.js'
+
+export interface ManagersWorld {
+  readonly machines: Machines
+  readonly invite: string
+  /** A client that talks only to this machine. */
+  clientOf(machine: Machine): Cluster
+  say(words: string): void
+}
+
+/** Acts as the cluster's operator: checks on the managers through the public API, and replaces a lost one. */
+export class Managers {
+  readonly #world: ManagersWorld
+  readonly #stopping = new AbortController()
+  /** Node ids. A removal by name could be delayed by a fault, and then hit the replacement. */
+  readonly #ids = new Map<Machine, string>()
+  #replacing: Promise<void> = Promise.resolve()
+  #whyNotReplaced: string | undefined
+
+  constructor(world: ManagersWorld) {
+    this.#world = world
+  }
+
+  /** The leader's machine, if it responds. */
+  async leader(): Promise<Machine | undefined> {
+    const { machines, clientOf } = this.#world
+    const answers = await Promise.allSettled(machines.all.map((each) => clientOf(each).clusterStatus({ deadlineMs: 300 })))
+    const known = answers.flatMap((answer) => (answer.status === 'fulfilled' && answer.value.leading ? [answer.value] : []))
+    // A leader that was cut off may not know it yet: the highest term is right.
+    const newest = known.sort((a, b) => b.term - a.term)[0]
+    return machines.all.find(({ name }) => name === newest?.name)
+  }
+
+  /** Waits until every manager is a voter and knows a leader. Resolves to what is still wrong after `withinMs`, if anything. */
+  async untilAllVote(withinMs: number): Promise<readonly string[]> {
+    const endMs = performance.now() + withinMs
+    for (;;) {
+      const found = await Promise.all(this.#world.machines.all.map((machine) => this.#check(machine)))
+      const problems = [this.#whyNotReplaced, ...found].filter((problem) => problem !== undefined)
+      if (problems.length === 0 || performance.now() > endMs) return problems
+      await pause(100, this.#stopping.signal)
+    }
+  }
+
+  /** Replaces a dead machine in the background. That needs a quorum, so it may have to wait for a quiet period. */
+  replace(machine: Machine): void {
+    this.#replacing = this.#replace(machine).catch((error: unknown) => {
+      this.#whyNotReplaced = `${machine.name} could not be replaced: ${messageOf(error)}`
+    })
+  }
+
+  /** Abandons an unfinished replacement. */
+  async stop(): Promise<void> {
+    this.#stopping.abort()
+    await this.#replacing
+  }
+
+  async #check(machine: Machine): Promise<string | undefined> {
+    const { machines, clientOf } = this.#world
+    try {
+      const { name, node, leader, quorum } = await clientOf(machine).clusterStatus({ deadlineMs: 2_000 })
+      if (name !== machine.name) return `the client of ${machine.name} reaches ${name}`
+      this.#ids.set(machine, node)
+      if (quorum.voters !== machines.all.length) return `${name} counts ${quorum.voters} voters`
+      return typeof leader === 'string' ? undefined : `${name} knows no leader`
+    } catch (error) {
+      return `${machine.name} does not respond: ${messageOf(error)}`
+    }
+  }
+
+  async #replace(machine: Machine): Promise<void> {
+    const { machines, invite, say } = this.#world
+    const others = machines.all.filter((other) => other !== machine)
+    await this.#remove(machine, others)
+    this.#whyNotReplaced = undefined
+    await machines.empty(machine)
+    say(`a new ${machine.name} joins`)
+    machine.isAway = false
+    void machines.start(machine, invite.replace(/@.*$/, `@${others.map(({ ready }) => ready?.address).join(',')}`))
+  }
+
+  /** Asks the other managers in turn, because any of them may be down or cut off. */
+  async #remove(machine: Machine, others: readonly Machine[]): Promise<void> {
+    const { signal } = this.#stopping
+    const id = this.#ids.get(machine)
+    if (id === undefined) throw new Error('it never reported its node id')
+    for (let turn = 0; ; turn++) {
+      signal.throwIfAborted()
+      const { nodes } = this.#world.clientOf(others[turn % others.length] as Machine)
+      try {
+        return await nodes.remove(id, { force: true, deadlineMs: 5_000, signal })
+      } catch (error) {
+        if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return // an earlier attempt succeeded, but its response was lost
+        this.#whyNotReplaced = `${machine.name} could not be removed: ${messageOf(error)}`
+      }
+      await pause(200, signal)
+    }
+  }
+}

@@ -1,0 +1,20 @@
+/** A fault period and the quiet period that follows it. */
+export interface Round {
+  readonly faultsMs: number
+  /** The minimum. A quiet period also lasts until the cluster has recovered. */
+  readonly quietMs: number
+}
+
+/** Long enough for the longest partition, which outlasts every link timeout. */
+const faultsMs = 20_000
+/** Fixed, so that a slower recovery lowers the share of time in which writes are possible. */
+const quietMs = 25_000
+
+/** Divides a run into rounds. The last round is cut short, starting with its quiet period. */
+export function planRounds(durationMs: number): readonly Round[] {
+  const roundMs = faultsMs + quietMs
+  return Array.from({ length: Math.ceil(durationMs / roundMs) }, (_, at) => {
+    const lengthMs = Math.min(roundMs, durationMs - at * roundMs)
+    return { faultsMs: Math.min(faultsMs, lengthMs), quietMs: Math.max(0, lengthMs - faultsMs) }
+  })
+}
