@@ -36,10 +36,10 @@ function reportOf(ofSecond: readonly Operation[], changes: Partial<Recovery> = {
 }
 
 t.test('the rounds add up to the requested time', async (t) => {
-  const full = { faultsMs: 20_000, quietMs: 25_000 }
+  const full = { faultsMs: 18_000, quietMs: 27_000 }
   const cases = [
     [6_000, [{ faultsMs: 6_000, quietMs: 0 }]],
-    [30_000, [{ faultsMs: 20_000, quietMs: 10_000 }]],
+    [30_000, [{ faultsMs: 18_000, quietMs: 12_000 }]],
     [60_000, [full, { faultsMs: 15_000, quietMs: 0 }]],
     [180_000, [full, full, full, full]],
   ] as const

@@ -6,9 +6,9 @@ export interface Round {
 }
 
 /** Long enough for the longest partition, which outlasts every link timeout. */
-const faultsMs = 20_000
+const faultsMs = 18_000
 /** Fixed, so that a slower recovery lowers the share of time in which writes are possible. */
-const quietMs = 25_000
+const quietMs = 27_000
 
 /** Divides a run into rounds. The last round is cut short, starting with its quiet period. */
 export function planRounds(durationMs: number): readonly Round[] {

@@ -8,7 +8,7 @@ import { runChaos, whyMissing } from '../chaos/run.js'
 
 const missing = whyMissing()
 /** One fault period. The quiet period then lasts only until the cluster has recovered. */
-const durationMs = 20_000
+const durationMs = 18_000
 let report: ChaosReport | undefined
 
 t.setTimeout(290_000)
