@@ -2,12 +2,15 @@
 import type { Operation } from '../../lib/lab/sim/linearizability/index.js'
 
 /**
- * Every client must have written and read within this time. The transport may need 8 s to give up an unresponsive link and 10 s
+ * The first write must be acknowledged within this time. The transport may need 8 s to give up an unresponsive link and 10 s
  * for a dial that began under a fault. The rest is for starting a process and electing a leader on a busy machine.
  */
-export const servedWithinMs = 25_000
-/** All managers must be voters within this time. A replacement can only begin once writes have resumed. */
-export const votersWithinMs = 45_000
+export const firstWriteWithinMs = 25_000
+/**
+ * Every client must have written and read, and all managers must be voters, within this time. It is longer because a lost manager
+ * can only be replaced once writes have resumed, and its clients have to wait for that.
+ */
+export const recoveredWithinMs = 45_000
 
 /** Durations count from `healedAtMs`. Null means that it did not happen. */
 export interface Recovery {
@@ -47,12 +50,14 @@ export function slowest(durationsMs: readonly (number | null)[]): number | null 
 }
 
 /** One sentence for each bound that was missed. */
-export function recoveryFailures({ after, servedMs, votersMs, unfinished }: Recovery): readonly string[] {
+export function recoveryFailures({ after, firstWriteMs, servedMs, votersMs, unfinished }: Recovery): readonly string[] {
   const failures: string[] = []
-  const late = Object.entries(servedMs).flatMap(([client, ms]) => (ms === null || ms > servedWithinMs ? [client] : []))
+  if (firstWriteMs === null || firstWriteMs > firstWriteWithinMs)
+    failures.push(`no write was acknowledged within ${firstWriteWithinMs / 1_000} s after ${after}`)
+  const late = Object.entries(servedMs).flatMap(([client, ms]) => (ms === null || ms > recoveredWithinMs ? [client] : []))
   if (late.length > 0)
-    failures.push(`writes and reads did not resume for ${late.join(', ')} within ${servedWithinMs / 1_000} s after ${after}`)
-  if (votersMs === null || votersMs > votersWithinMs)
-    failures.push([`not all managers were voters within ${votersWithinMs / 1_000} s after ${after}`, ...unfinished].join('; '))
+    failures.push(`writes and reads did not resume for ${late.join(', ')} within ${recoveredWithinMs / 1_000} s after ${after}`)
+  if (votersMs === null || votersMs > recoveredWithinMs)
+    failures.push([`not all managers were voters within ${recoveredWithinMs / 1_000} s after ${after}`, ...unfinished].join('; '))
   return failures
 }

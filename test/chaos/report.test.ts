@@ -85,12 +85,12 @@ t.test('the periods of several rounds are added up', async (t) => {
 })
 
 t.test('a linearizable run fails unless every client is served in time', async (t) => {
-  const late = ['writes and reads did not resume for c2 within 25 s after fault period 1']
+  const late = ['writes and reads did not resume for c2 within 45 s after fault period 1']
   const read = operation('get', 7_000, { client: 'c2' })
   const write = operation('put', 7_000, { client: 'c2' })
   const cases: readonly [string, Operation[], string[]][] = [
-    ['at the bound', servedAt('c2', 30_000), []],
-    ['past the bound', servedAt('c2', 30_001), late],
+    ['at the bound', servedAt('c2', 50_000), []],
+    ['past the bound', servedAt('c2', 50_001), late],
     ['never', [], late],
     ['only reads', [read], late],
     ['only writes', [write], late],
@@ -105,6 +105,7 @@ t.test('every other failure is reported with its reason', async (t) => {
   const served = servedAt('c2', 7_000)
   const good = reportOf(served)
   const cases: readonly [ChaosReport, RegExp][] = [
+    [reportOf(served, { firstWriteMs: 25_001 }), /^no write was acknowledged within 25 s after fault period 1$/],
     [reportOf(served, { votersMs: 45_001 }), /voters within 45 s after fault period 1$/],
     [reportOf(served, { votersMs: null, unfinished: ['m2 could not be removed'] }), /voters .*; m2 could not be removed$/],
     [{ ...good, crashes: ['m1 crashed'] }, /m1 crashed/],

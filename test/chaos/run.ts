@@ -13,7 +13,7 @@ import { Managers } from './managers.js'
 import { loopback, openNamespaces, whyNoNamespaces } from './network.js'
 import { differences, type OwnTables } from './own-tables.js'
 import { whyNoPacketFilter } from './packet-filter.js'
-import { type Recovery, recoveryFailures, servedWithinMs, serviceAfter, votersWithinMs } from './recovery.js'
+import { type Recovery, recoveredWithinMs, recoveryFailures, serviceAfter } from './recovery.js'
 import { repeatFault } from './repeat-fault.js'
 import { type ChaosReport, describeRecovery } from './report.js'
 import { planRounds, type Round } from './schedule.js'
@@ -223,9 +223,9 @@ class Run {
     const clients = this.#clients.map(({ name }) => name)
     const service = () => serviceAfter(this.history.slice(recorded), clients, healedAtMs)
     for (const machine of machines.all) void machines.start(machine)
-    const unfinished = await this.#managers.untilAllVote(votersWithinMs)
+    const unfinished = await this.#managers.untilAllVote(recoveredWithinMs)
     const votersMs = unfinished.length === 0 ? sinceMs() : null
-    while (Object.values(service().servedMs).includes(null) && sinceMs() <= servedWithinMs) await sleep(100)
+    while (Object.values(service().servedMs).includes(null) && sinceMs() <= recoveredWithinMs) await sleep(100)
     const recovery = { after, healedAtMs, ...service(), votersMs, unfinished }
     this.recoveries.push(recovery)
     this.#say(describeRecovery(recovery))

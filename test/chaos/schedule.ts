@@ -5,7 +5,7 @@ export interface Round {
   readonly quietMs: number
 }
 
-/** Long enough for the longest partition, which outlasts every link timeout. */
+/** Long enough for a partition to outlast every link timeout. */
 const faultsMs = 18_000
 /** Fixed, so that a slower recovery lowers the share of time in which writes are possible. */
 const quietMs = 27_000
