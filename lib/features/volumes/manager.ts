@@ -7,6 +7,7 @@ import { DiskKeeper } from './disks/disk-keeper.js'
 import { bindingsFor, volumeHandlers } from './handlers.js'
 import { volumeProblems } from './problems.js'
 import { adoptVolumes, plannedIn } from './transfers/adopt.js'
+import { FinishedTransfers } from './transfers/finished.js'
 import { transferHandlers } from './transfers/handlers.js'
 import { copyNote, homesNote } from './transfers/homes-note.js'
 import { TransferKeeper } from './transfers/transfer-keeper.js'
@@ -15,8 +16,11 @@ import { volumeKeeper } from './volume-keeper.js'
 /** Bound data: its marks, sizes, moves, copies and restores. */
 export function volumesManager(world: FeatureWorld & { readonly bulk: Bulk }) {
   const { store, engines, writer } = world
+  const finished = new FinishedTransfers(store, world.clock)
   return managerFeature({
-    handlers: { ...volumeHandlers(world, writer), ...transferHandlers(world, writer) },
+    start: () => finished.start(),
+    stop: () => finished.stop(),
+    handlers: { ...volumeHandlers(world, writer), ...transferHandlers(world, writer, finished) },
     keepers: [() => volumeKeeper(world), () => new DiskKeeper(world).loop, () => new TransferKeeper(world).loop],
     problems: volumeProblems,
     offers: {

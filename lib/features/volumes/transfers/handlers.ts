@@ -44,6 +44,7 @@ import { presentSpares } from '../disks/present-spares.js'
 import { bindingNamed } from '../handlers.js'
 import { faultOfData, movePlan, refusal, returnPlan, sameNamespace, senderOf } from './begin.js'
 import { exportFrames } from './export.js'
+import type { FinishedTransfers } from './finished.js'
 import { newerBackupWords } from './homes-note.js'
 import { arrivalOps, placesInPlace } from './in-place.js'
 import { bytesLeftIn, placesOf } from './places.js'
@@ -56,6 +57,7 @@ const never = new AbortController().signal
 export function transferHandlers(
   world: ControlWorld & { readonly bulk: Bulk },
   { submit, once }: Writer,
+  finished: FinishedTransfers,
 ): Handlers<keyof typeof transferVerbs> {
   const { engines, bulk, clock } = world
   const view = () => world.store.view()
@@ -206,7 +208,7 @@ export function transferHandlers(
       })
     },
     'volumes.transfer': async ({ id }, context) => {
-      const transfer = view().transfer(id)
+      const transfer = view().transfer(id) ?? finished.get(id)
       const found = transfer && shown(view(), transfer)
       return found && (sees(context, found) || namespaceOfCaller(context.principal) === undefined)
         ? found
