@@ -34,9 +34,10 @@ export function crashIn(context: RolloutContext, rollout: Rollout, slot: Slot): 
 }
 
 function faultOf({ view, service, spec, port }: RolloutContext, rollout: Rollout, slot: Slot, task: Task): string | undefined {
-  // An engine that is already down rejects the next attempt too. That attempt never ran, so it has killed nothing.
-  const started = slot.tasks.filter(({ specVersion, observed }) => specVersion >= rollout.specVersion && observed !== 'rejected')
-  if (started.includes(task) && delayAfterDeathsMs(view, started, task, spec.restart) !== undefined)
+  const attempts = slot.tasks.filter(
+    (each, at) => each.specVersion >= rollout.specVersion && !metSameOutage(each, slot.tasks[at - 1]),
+  )
+  if (attempts.includes(task) && delayAfterDeathsMs(view, attempts, task, spec.restart) !== undefined)
     return 'seems to kill the nodes that run it'
   if (!endedByItself(task) || endedByNodeDeathOrStop(task)) return undefined
   if (task.observed === 'failed') return `failed: ${taskText(task)}`
@@ -45,6 +46,17 @@ function faultOf({ view, service, spec, port }: RolloutContext, rollout: Rollout
   return nextNode(view, service, spec, task) === 'now'
     ? undefined
     : `was rejected, and no other node can run it: ${taskText(task)}`
+}
+
+/** An engine that has just gone down also rejects the immediate retry. That is no second death. Later retries have a delay. */
+function metSameOutage({ observed, startAfterMs, node }: Task, before: Task | undefined): boolean {
+  return (
+    observed === 'rejected' &&
+    startAfterMs === undefined &&
+    before !== undefined &&
+    before.node === node &&
+    endedByNodeDeathOrStop(before)
+  )
 }
 
 /** True if earlier versions completed in this slot too. The service then relies on restarts to repeat its task. */

@@ -238,3 +238,17 @@ t.test('one outage of an engine fails no version, even if it ends two attempts',
     t.equal(world.run().rollout.phase, phase, ends.join(', then '))
   }
 })
+
+t.test('a version that kills the engine during every preparation fails', async (t) => {
+  const world = new World({ update: { order: 'stop-first' } }, { nodes: 1, level: 5 }).deploy('v2').run(250)
+  for (let attempt = 0; attempt < 3; attempt++) {
+    world.nowMs += 10_000
+    const task = world.inSlot(world.id, 1).at(-1)?.handle ?? 0
+    world.apply({
+      op: 'tasks.observe',
+      updates: [{ task, state: 'rejected', message: 'its Docker engine stopped or restarted' }],
+    })
+    world.run(10)
+  }
+  t.equal(world.run().rollout.phase, 'rolled-back')
+})
