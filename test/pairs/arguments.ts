@@ -45,7 +45,11 @@ const options = {
 
 /** @throws an error whose message is for the user */
 export function readArguments(args: readonly string[], cwd: string): Asked {
-  const { seed, minutes, story, ...rest } = parseArgs({ args: [...args], options }).values
+  const { values, tokens } = parseArgs({ args: [...args], options, tokens: true })
+  const given = tokens.flatMap((token) => (token.kind === 'option' && token.name !== 'case' ? token.name : []))
+  const repeated = given.find((name, at) => given.indexOf(name) < at)
+  if (repeated !== undefined) throw new Error(`--${repeated} is given twice`)
+  const { seed, minutes, story, ...rest } = values
   if (seed !== undefined && !/^\d+$/.test(seed)) throw new Error(`--seed: expected a whole number, got "${seed}"`)
   const triples = seed === undefined ? undefined : drawTriples(Number(seed))
   if (triples !== undefined) {
@@ -56,12 +60,20 @@ export function readArguments(args: readonly string[], cwd: string): Asked {
       return { cases: triples, minutes: positive('minutes', minutes ?? '1'), output: story ? 'story' : 'report' }
   }
   if (minutes !== undefined) throw new Error('--minutes needs --seed, and no --sample')
-  const texts = [...(rest.case ?? []), ...(rest.replay === undefined ? [] : [readFileSync(resolve(cwd, rest.replay), 'utf8')])]
+  const texts = [...(rest.case ?? []), ...(rest.replay === undefined ? [] : [readReplay(resolve(cwd, rest.replay))])]
   const drawn = triples && Array.from({ length: positive('sample', rest.sample ?? '') }, () => triples.next().value)
   const cases = choose(drawn ?? (texts.length > 0 ? texts.flatMap(parseCases) : mixed(allPairs())), rest)
   if (cases.length === 0) throw new Error('no case matches these flags')
   if (rest.list) return { cases, output: 'list' }
   return { cases, output: story || cases.length === 1 ? 'story' : 'report' }
+}
+
+function readReplay(file: string): string {
+  const bytes = readFileSync(file)
+  // PowerShell redirects output as UTF-16.
+  const text = bytes.toString(bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf16le' : 'utf8')
+  if (parseCases(text).length === 0) throw new Error(`${file} has no cases`)
+  return text
 }
 
 function choose(

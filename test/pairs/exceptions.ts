@@ -29,15 +29,27 @@ const pastDeadline = ['ROLLED_BACK', 'UPDATE_PAUSED', 'NOT_CONVERGED']
 
 export const exceptions: readonly Rule[] = [
   {
-    name: 'a lone stop-first replica is replaced',
-    why: 'Its task must end before the next begins, and a broken successor gets its deadline, which a pause suspends. A later shrink by the autoscaler is no excuse.',
+    name: 'a broken version replaces a lone stop-first replica',
+    why: 'Its task must end before the next begins, and the successor gets its deadline, which a pause suspends.',
+    kinds: ['no-answer'],
+    covers(finding, world) {
+      const { brokenStartMs, pausedUntilMs } = world.ledger
+      const endMs = Math.max(brokenStartMs, pausedUntilMs) + progressDeadlineMs + startMs
+      return replacesLoneTask(finding, world) && brokenStartMs >= gapSinceMs(world) && finding.sinceMs <= endMs
+    },
+  },
+  {
+    name: 'a second command interrupts the replacement of a lone stop-first replica',
+    why: 'The new task must stop again before it has served.',
     kinds: ['no-answer'],
     covers: (finding, world) =>
-      replacesLoneTask(finding, world) &&
-      finding.sinceMs <=
-        Math.max(world.ledger.lastStartMs, world.ledger.pausedUntilMs, world.outages.gaps.at(-1)?.sinceMs ?? 0) +
-          progressDeadlineMs +
-          startMs,
+      replacesLoneTask(finding, world) && world.ledger.hasOverlap && finding.sinceMs <= world.ledger.changedTasksAtMs + startMs,
+  },
+  {
+    name: 'the data of a lone replica is moved or restored',
+    why: 'No task may write during the last pass.',
+    kinds: ['no-answer'],
+    covers: (finding, world) => replacesLoneTask(finding, world) && finding.sinceMs <= world.records.movingAtMs,
   },
   {
     name: 'a lone stop-first replica is the canary',
@@ -174,6 +186,12 @@ export const exceptions: readonly Rule[] = [
         .some((outage) => Math.min(outage.untilMs, time.nowMs) - Math.max(outage.sinceMs, sinceMs) >= progressDeadlineMs),
   },
   {
+    name: 'a good version stays unready beyond its deadline',
+    why: 'Nothing tells it from a broken version. Repeating the deploy must succeed.',
+    kinds: ['failure'],
+    covers: ({ reason = '', version = '' }, { ledger }) => pastDeadline.includes(reason) && ledger.longUnready.has(version),
+  },
+  {
     name: 'a deploy to a stopped service ends as pending',
     why: 'No task could try the version. Its rollout goes on after the start, and its records get no such excuse.',
     kinds: ['untried'],
@@ -235,6 +253,10 @@ function lacksAllData({ sinceMs }: Located, { judge, outages }: World): boolean 
 /** No exception covers a visitor of a healthy host while a task was ready on another. */
 function hadNoTask({ sinceMs }: Located, { outages }: World): boolean {
   return since(outages.gaps, sinceMs - noticeMs).length > 0
+}
+
+function gapSinceMs({ outages }: World): number {
+  return outages.gaps.at(-1)?.sinceMs ?? 0
 }
 
 function replacesLoneTask(finding: Located, world: World): boolean {

@@ -3,7 +3,7 @@ import { isSkeinError, type SkeinError } from '../../lib/base/errors.js'
 import { hasEnded } from '../../lib/model/tasks/rollout.js'
 import type { Service } from '../../lib/protocol/contract/service-state.js'
 import { isRolling } from './world/operator.js'
-import { isGood, versionOf } from './world/shapes.js'
+import { isGood, names } from './world/shapes.js'
 import type { World } from './world/world.js'
 
 export interface Attempt {
@@ -11,7 +11,7 @@ export interface Attempt {
   readonly sinceMs: number
   /** The service before the command. Absent for the calls of `insist`. */
   readonly before?: Service
-  /** The version that the command rolls out. */
+  /** The version that the command rolls out, or else finds. */
   readonly version?: string | undefined
   /** The host that the command names. */
   readonly target?: string | undefined
@@ -36,7 +36,7 @@ export const refusals: readonly Refusal[] = [
     reason: 'ROLLED_BACK',
     commands: followers,
     when: 'the version is broken',
-    applies: ({ version, before }) => !isGood(version ?? (before === undefined ? 'good' : versionOf(before))),
+    applies: ({ version }) => version !== undefined && !isGood(version),
   },
   {
     reason: 'VERSION_CONFLICT/superseded',
@@ -46,15 +46,22 @@ export const refusals: readonly Refusal[] = [
   },
   {
     reason: 'UPDATE_PAUSED/canary',
-    commands: followers,
+    commands: [...deploys, 'resume', 'scale'],
     when: 'a manual canary waits for its promotion',
     applies: (_, { ledger }) => ledger.hasManualCanary,
+  },
+  {
+    reason: 'UPDATE_PAUSED/canary',
+    commands: ['promote', 'abort'],
+    when: "the dependency's canary waits for its promotion",
+    applies: ({ about }, { records }) =>
+      about === undefined && records.service(names.dependency)?.rollout?.canary?.stage === 'watching',
   },
   {
     reason: 'UPDATE_PAUSED',
     commands: followers,
     when: 'the operator has paused the rollout',
-    applies: ({ sinceMs }, { ledger }) => ledger.pausedUntilMs >= sinceMs,
+    applies: ({ sinceMs }, { ledger }) => ledger.pausedUntilMs > sinceMs,
   },
   {
     reason: 'TASKS_EXHAUSTED',

@@ -53,6 +53,13 @@ t.test('an unknown operation is rejected with its line', async (t) => {
   )
 })
 
+t.test('a replay file may be UTF-16, but neither empty nor dropped for another', async (t) => {
+  const dir = t.testdir({ wide: Buffer.from('\ufeffstop-first: deploy\r\n', 'utf16le'), empty: '# a note\n' })
+  t.strictSame(chosen('--replay', `${dir}/wide`), ['stop-first: deploy'])
+  t.throws(() => chosen('--replay', `${dir}/empty`), /has no cases/)
+  t.throws(() => chosen('--replay', `${dir}/empty`, '--replay', `${dir}/wide`), /--replay is given twice/)
+})
+
 t.test("the shards of a seed's sample hold its first triples", async (t) => {
   const triples = drawTriples(7)
   const [first, second, third] = Array.from({ length: 3 }, () => formatCase(triples.next().value))

@@ -51,7 +51,8 @@ export class CandourJudge {
       const alerts = (await world.cluster.problems()).items.filter((problem) => !isAboutRollback(problem, service))
       if (alerts.length === 0) return
       const overdue = alerts.find(
-        ({ kind }) => world.time.nowMs - sinceMs >= clearsMs + (kind === 'volume' ? failedTransferMs : 0),
+        ({ id }) =>
+          world.time.nowMs - sinceMs >= clearsMs + (/^volume\/.*\/(move|restore|copy)$/.test(id) ? failedTransferMs : 0),
       )
       if (overdue !== undefined)
         return world.judge.finds({

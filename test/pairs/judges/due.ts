@@ -83,7 +83,8 @@ export class DueJudge {
       promise: 'due',
       kind: duty === 'a scheduled copy' ? 'late-snapshot' : 'late',
       sinceMs,
-      hosts: world.hostsOf(undefined, sinceMs),
+      // The autoscaler decides without any particular host.
+      hosts: duty === 'growth' || duty === 'a shrink' ? [] : world.hostsOf(undefined, sinceMs),
       text: `${duty} is ${lateMs / 1_000} s late, and no problem says so`,
     })
   }

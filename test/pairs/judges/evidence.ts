@@ -1,7 +1,8 @@
 /** Success is reported on evidence. A version that fails is never recorded as good. */
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
+import type { Container } from '../../drill/simulated/engine.js'
 import { tagOf } from '../../drill/simulated/programs.js'
-import { isGood, names } from '../world/shapes.js'
+import { isGood, names, versionOf } from '../world/shapes.js'
 import type { World } from '../world/world.js'
 import type { Finding } from './finding.js'
 
@@ -20,16 +21,24 @@ export class EvidenceJudge {
       this.#world.judge.finds({ ...doubt, promise: 'evidence', text: `${words} reports success, but ${doubt.text}` })
   }
 
-  /** What speaks against a finished rollout of this spec. */
-  doubtOf({ spec }: Pick<Service, 'spec'>): Doubt | undefined {
+  /** What speaks against a finished rollout of this spec. @param earlier The containers that a restart must replace. */
+  doubtOf({ spec }: Pick<Service, 'spec'>, earlier: readonly Container[] = []): Doubt | undefined {
     const version = tagOf(spec.task.image)
     if (!isGood(version)) return { kind: 'untried', text: `${version} cannot serve` }
     if (!this.#world.healed.some(({ program }) => program.version === version))
       return { kind: 'untried', text: `${version} has never run` }
-    const other = this.#world.running().find(({ state, program }) => state === 'healthy' && program.version !== version)
+    const other = this.#world
+      .running()
+      .find((each) => each.state === 'healthy' && (each.program.version !== version || earlier.includes(each)))
     if (other === undefined) return undefined
     const found = other.program.version
     return { kind: 'outdated', version: found, hosts: [this.#world.hostOf(other)], text: `${found} still runs` }
+  }
+
+  /** A rollback or an abort is acknowledged. Every version of a case has its own image. */
+  wentBack(words: string, before: Service, after: Service): void {
+    const [from, to] = [versionOf(before), versionOf(after)]
+    if (from === to || !isGood(to)) this.#finds(`${words} goes from ${from} to ${to}`)
   }
 
   read({ spec, rollout }: Service): void {

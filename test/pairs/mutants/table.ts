@@ -26,7 +26,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     promise: 'progress',
   },
   'a sound command is refused with an explanation': {
-    file: 'control/orchestrator/rebalance/plan-rebalances',
+    file: 'control/orchestrator/rebalance/obstacles',
     returns: ['obstacleOf', "({ kind: 'budget', why: 'planted' })"],
     pair: 'start-first: rebalance',
     promise: 'progress',

@@ -9,6 +9,8 @@ import type { Operation } from './operation.js'
 const recoveryMs = 3_000
 /** The step lasts this much longer, and nothing is excused any more. */
 const watchMs = 7_000
+/** For an election, and the detection of a lost host. */
+const failoverMs = 20_000
 
 export const faults = {
   'crash-leader': faultOf({ kind: 'restart-peer', host: 'leader', tasks: 'crash' }),
@@ -16,6 +18,24 @@ export const faults = {
   'restart-peer': faultOf({ kind: 'restart-peer', host: 'db', tasks: 'stop-tasks' }),
   'restart-engine': faultOf({ kind: 'restart-engine', host: 'db' }),
   'power-cut': faultOf({ kind: 'power-cut', host: 'db', seconds: 12 }),
+  'long-power-cut': {
+    verbs: [],
+    async play(world, meanwhile) {
+      const { name } = world.firstHost
+      const expectFailover = async (): Promise<void> => {
+        await world.sleep(failoverMs)
+        // Tasks with data may wait for their host.
+        if (!world.setting.shape.endsWith('volume') && world.records.newestTasks().some(({ host }) => host === name))
+          world.judge.finds({
+            promise: 'due',
+            kind: 'late',
+            sinceMs: world.time.nowMs - failoverMs / 2,
+            text: `a task of ${name} is not replaced`,
+          })
+      }
+      await Promise.all([faultOf({ kind: 'power-cut', host: 'db', seconds: 25 }).play(world, meanwhile), expectFailover()])
+    },
+  },
   // No record shows this fault. Only the visitors' answers do.
   'app-fails': {
     verbs: [],

@@ -7,6 +7,9 @@ import type { World } from '../world/world.js'
 import { awaitRecovery } from './faults.js'
 import { follow, type Operation } from './operation.js'
 
+/** Another operation may hold a drain up until its timeout, and a stream for 30 s more. */
+const drainMsMax = 90_000
+
 export const places = {
   drain: {
     verbs: ['nodes.availability'],
@@ -21,6 +24,12 @@ export const places = {
       const given = await operator.give({ words: `drain ${name}`, replacesTasks: true, write: () => cluster.nodes.drain(name) })
       await follow(world, given, meanwhile)
       await world.within(10_000, () => engine.containers.size === 0)
+      // An overlapping drain of the same host activates it.
+      const isOver = async (): Promise<boolean> =>
+        !world.running().some((each) => engine.containers.has(each)) ||
+        (await operator.insist(() => cluster.nodes.get(name))).availability !== 'drain'
+      if (!(await world.within(world.ledger.hasOverlap ? drainMsMax : 0, isOver)))
+        world.judge.finds({ promise: 'due', text: `a task stays on the drained host ${name}` })
       world.tell(`$ activate ${name}`)
       await operator.insist(() => cluster.nodes.activate(name))
       end()
@@ -35,6 +44,7 @@ export const places = {
       const reboot = async (): Promise<void> => {
         world.tell(`$ reboot ${host.name}`)
         ledger.rebooting = host.name
+        ledger.changedTasksAtMs = world.time.nowMs
         const end = world.outages.begin(host.name, 'reboot')
         // A task that a scale-down has removed still runs for a moment.
         const view = host.peer?.manager.store.view()

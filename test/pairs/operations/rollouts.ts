@@ -2,6 +2,7 @@
 
 import type { CanaryPolicy } from '../../../lib/model/tasks/canary.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
+import { judgePause } from '../judges/pause.js'
 import { deployWithDocker } from '../world/docker-client.js'
 import { type Given, isRolling } from '../world/operator.js'
 import { names, type Quality, versionOf, withVersion } from '../world/shapes.js'
@@ -52,11 +53,10 @@ export const rollouts = {
       // It pauses the rollout that is open, or else its own.
       if (!isRolling(await operator.read())) await underWay(world, await deploy(world, operator.newVersion('good')))
       ledger.pausedUntilMs = Number.POSITIVE_INFINITY
-      await operator.run({ words: 'pause', write: () => services.pauseRollout(names.service) })
-      await meanwhile()
-      const { ended } = await roll(world, 'resume', () => services.resumeRollout(names.service))
+      const refusal = await operator.run({ words: 'pause', write: () => services.pauseRollout(names.service) })
+      await (refusal === undefined ? judgePause(world, meanwhile) : meanwhile())
       ledger.pausedUntilMs = world.time.nowMs
-      await ended
+      await (await roll(world, 'resume', () => services.resumeRollout(names.service))).ended
     },
   },
   rollback: {
@@ -109,18 +109,24 @@ export function deploy(world: World, version: string, canary?: CanaryPolicy): Pr
 
 /** Gives a command that begins or continues a rollout. */
 export function roll(
-  { operator, cluster, judge }: World,
+  world: World,
   words: string,
   write: (before: Service) => Promise<Service>,
   version?: string,
 ): Promise<Given> {
+  const { operator, cluster, judge } = world
+  const earlier = words === 'restart' ? world.running() : []
   return operator.give<Service>({
     words,
-    write,
+    async write(before) {
+      const service = await write(before)
+      if (words === 'rollback' || words === 'abort') judge.evidence.wentBack(words, before, service)
+      return service
+    },
     version,
     rollsOut: versionOf,
     wait: (service) => cluster.services.wait([service], { after: words === 'restart' ? 'restart' : 'deploy' }),
-    doubt: (service) => judge.evidence.doubtOf(service),
+    doubt: (service) => judge.evidence.doubtOf(service, earlier),
     // The other commands continue a rollout, during which the autoscaler may have shrunk the service.
     ...(!['resume', 'promote', 'abort'].includes(words) && { replacesTasks: true }),
   })

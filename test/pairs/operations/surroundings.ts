@@ -4,7 +4,7 @@ import { callerIn } from '../../../lib/control/client/namespaces.js'
 import type { Services } from '../../../lib/protocol/contract/services.js'
 import { clusterOver } from '../../support/cluster-over.js'
 import { judgeTeamWork, judgeWriter } from '../judges/namespaces.js'
-import { names, sideSpec } from '../world/shapes.js'
+import { names, progressDeadlineMs, sideSpec } from '../world/shapes.js'
 import type { World } from '../world/world.js'
 import type { Meanwhile, Operation } from './operation.js'
 
@@ -22,12 +22,14 @@ export const surroundings = {
       // Nobody could know of an unready task that no probe reaches.
       container.isUnreached = false
       container.isUnready = true
+      const cancel = world.time.clock.after(progressDeadlineMs, () => world.ledger.longUnready.add(container.program.version))
       // Until the leader knows, it may stop the other tasks.
       lastUnready.add(container)
       await world.sleep(noticeMs)
       if (world.serving().length > 0) lastUnready.delete(container)
       await meanwhile()
       world.tell(`slot ${container.slot} turns ready`)
+      cancel()
       container.isUnready = false
       await world.sleep(noticeMs)
       lastUnready.delete(container)

@@ -3,7 +3,6 @@
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import type { CanaryPolicy } from '../../../lib/model/tasks/canary.js'
 import type { Container } from '../../drill/simulated/engine.js'
-import { isGood } from './shapes.js'
 
 export type Settings = Partial<Pick<ServiceSpec, 'routes' | 'ports' | 'backup' | 'backupModes' | 'mode' | 'autoscale'>>
 
@@ -22,9 +21,7 @@ export class Ledger {
   rebooting: string | undefined
   /** A command has replaced the task of a lone replica, or has scaled a rollout to one. Rest or growth ends that. */
   replacesLoneTask = false
-  /** When a container of the service last started. */
-  lastStartMs = never
-  /** The same, for a broken version. */
+  /** When a container of a broken version last started. */
   brokenStartMs = never
   /** When a command last asked to move the volume, or to replace its data. */
   replacedDataAtMs = never
@@ -42,17 +39,14 @@ export class Ledger {
   hasManualCanary = false
   /** Containers that turned unready while no other container of a promoted version served. */
   readonly lastUnready = new Set<Container>()
+  /** The versions that the app has kept unready for a rollout's whole deadline, since the last rest. */
+  readonly longUnready = new Set<string>()
   /** The unpromoted versions that have lost a container in a restart of its engine, since the last rest. */
   readonly canariesWithoutEngine = new Set<string>()
   /** Every version answers with errors, as when the app's database is away. */
   isAppFailing = false
   /** Operations have overlapped since the last rest. */
   hasOverlap = false
-
-  starts(version: string, nowMs: number): void {
-    this.lastStartMs = nowMs
-    if (!isGood(version)) this.brokenStartMs = nowMs
-  }
 
   /** A deploy's share also applies to the canaries that it supersedes. */
   deploysCanary(version: string, { percent = 100, promote }: CanaryPolicy): void {
@@ -67,6 +61,7 @@ export class Ledger {
     this.hasManualCanary = false
     this.hasOverlap = false
     this.unpromoted.clear()
+    this.longUnready.clear()
     this.canariesWithoutEngine.clear()
   }
 }

@@ -5,7 +5,7 @@ import type { Doubt } from '../judges/evidence.js'
 import type { Rollout } from '../judges/progress.js'
 import type { Attempt } from '../refusals.js'
 import type { Settings } from './ledger.js'
-import { names, type Quality, replicasMax } from './shapes.js'
+import { names, type Quality, replicasMax, versionOf } from './shapes.js'
 import type { World } from './world.js'
 
 export interface Command<Written> {
@@ -88,7 +88,7 @@ export class Operator {
     ledger.settings = Object.fromEntries(Object.entries(settings).filter(([key]) => !(key in sets)))
     try {
       const written = await command.write(before)
-      attempt.version ??= rollsOut?.(written)
+      attempt.version ??= rollsOut?.(written) ?? (about === undefined ? versionOf(before) : undefined)
       ledger.settings = { ...ledger.settings, ...sets }
       ledger.replacesLoneTask ||= replacesTasks === true && before.desired <= 1
       return { isAccepted: true, ended: this.#follow(command, attempt, written) }

@@ -10,6 +10,8 @@ export class Records {
   unsteadyAtMs = Number.NEGATIVE_INFINITY
   /** When a transfer was last under way. */
   transferringAtMs = Number.NEGATIVE_INFINITY
+  /** The same, for a move or a restore. */
+  movingAtMs = Number.NEGATIVE_INFINITY
   /** The slots that should run, or that last did while the service is stopped or asleep. */
   wanted = new Set<number>()
   readonly #world: World
@@ -32,6 +34,17 @@ export class Records {
     return this.#view?.serviceByName(name)
   }
 
+  /** The newest task of each slot that should run, with its host. */
+  newestTasks(): readonly { readonly slot: number; readonly specVersion: number; readonly host: string | undefined }[] {
+    const [view, id = ''] = [this.#view, this.service()?.id]
+    return [...this.wanted].flatMap((slot) => {
+      const task = [...(view?.tasksOfSlot(id, slot) ?? [])].findLast(
+        ({ desired }) => desired === 'running' || desired === 'ready',
+      )
+      return task === undefined ? [] : { slot, specVersion: task.specVersion, host: view?.node(task.node ?? '')?.name }
+    })
+  }
+
   keeps(slot: number): boolean {
     return this.#slots.has(slot)
   }
@@ -42,9 +55,10 @@ export class Records {
     this.#view = view
     const { nowMs } = this.#world.time
     if (view.taskCounts(this.service()?.id ?? '').unsteady.size > 0) this.unsteadyAtMs = nowMs
-    for (const { phase, from, to } of view.transfers()) {
+    for (const { kind, phase, from, to } of view.transfers()) {
       if (isFinalPhase(phase)) continue
       this.transferringAtMs = nowMs
+      if (kind !== 'copy') this.movingAtMs = nowMs
       for (const { nodeName } of [from, to]) this.#note(names.volume, nodeName)
     }
     for (const { id, namespace, spec } of view.services())

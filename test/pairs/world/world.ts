@@ -52,7 +52,7 @@ export class World extends Site {
   }
 
   behaviourOf(program: Program): Behaviour {
-    if (program.name === names.service) this.ledger.starts(program.version, this.time.nowMs)
+    if (program.name === names.service && !isGood(program.version)) this.ledger.brokenStartMs = this.time.nowMs
     const { afterMs, outcome } = behaviourOf(program, this.time)
     return this.schemas.behaviourOf(program) ?? { afterMs: afterMs * this.pace.engines, outcome }
   }
