@@ -24,9 +24,10 @@ t.test('the text of a year reads back as that year', async (t) => {
   }
 })
 
-t.test('a wrong step is refused with its number and what was expected', async (t) => {
+t.test('a wrong step is refused with its line, its number and what was expected', async (t) => {
   for (const [text, message] of [
-    ['backup; explode', /^step 2, "explode": expected one of deploy, /],
+    ['backup; explode', /^line 1, step 2, "explode": expected one of deploy, /],
+    ['# a; b\r\nbackup; run-job\n\nexplode # c', /^line 4, step 3, "explode": expected one of /],
     ['deploy', /expected deploy good\|crashing\|never-healthy\|slow\|faulty$/],
     ['power-cut h4 5s', /expected power-cut h1\|h2\|h3\|leader\|db\|cache\|receiver /],
     ['power-cut h1 5', /expected power-cut/],
@@ -50,7 +51,7 @@ t.test('any words are read as steps that read back, or are refused as a step', a
       accepted += steps.length
       return JSON.stringify(parseSteps(steps.map(formatStep).join(';'))) === JSON.stringify(steps)
     } catch (error) {
-      return /^step \d+, /.test((error as Error).message)
+      return /^line \d+, step \d+, /.test((error as Error).message)
     }
   }
   fc.assert(fc.property(fc.array(word, { maxLength: 5 }), readsBack), { seed: 1, numRuns: 3_000 })

@@ -164,18 +164,23 @@ export function formatAction(action: Action): string {
   return [action.kind, ...fields.map((field) => `${values.get(field)}${field === 'seconds' ? 's' : ''}`)].join(' ')
 }
 
-/** Steps are separated by `;` or by line ends, and `#` begins a comment. Throws an error that names the step. */
+/** Steps are separated by `;` or by line ends, and `#` begins a comment. Throws an error that names the line and the step. */
 export function parseSteps(text: string): Step[] {
-  const lines = text.replace(/#.*/g, '').split(/[;\n]/)
-  return lines
-    .map((line) => line.trim())
-    .filter(Boolean)
-    .map(parseStep)
+  return text
+    .split('\n')
+    .flatMap((line, at) =>
+      line
+        .replace(/#.*/s, '')
+        .split(';')
+        .map((step) => ({ step: step.trim(), lineNumber: at + 1 })),
+    )
+    .filter(({ step }) => step !== '')
+    .map(({ step, lineNumber }, index) => parseStep(step, index, lineNumber))
 }
 
-function parseStep(line: string, index: number): Step {
+function parseStep(line: string, index: number, lineNumber: number): Step {
   const refuse = (reason: string): never => {
-    throw new Error(`step ${index + 1}, "${line}": ${reason}`)
+    throw new Error(`line ${lineNumber}, step ${index + 1}, "${line}": ${reason}`)
   }
   const [first = [], second, third] = line.split('+').map((part) => part.trim().split(/\s+/))
   const action = parseAction(first, refuse)
